@@ -4,51 +4,33 @@ use std::collections::BinaryHeap;
 /// What is to happen when. Of what is due at one time, the earlier planned comes first.
 #[derive(Debug)]
 pub(crate) struct Agenda<E> {
-    planned: BinaryHeap<Reverse<Entry<E>>>,
+    /// Microseconds, the number of the entry, and the place of its event: events are large, and stay where they are.
+    planned: BinaryHeap<Reverse<(u64, u64, usize)>>,
+    events: Vec<Option<E>>,
+    free: Vec<usize>,
     count: u64,
-}
-
-#[derive(Debug)]
-struct Entry<E> {
-    /// Microseconds, and the number of the entry.
-    at: (u64, u64),
-    event: E,
-}
-
-impl<E> PartialEq for Entry<E> {
-    fn eq(&self, other: &Self) -> bool {
-        self.at == other.at
-    }
-}
-
-impl<E> Eq for Entry<E> {}
-
-impl<E> PartialOrd for Entry<E> {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl<E> Ord for Entry<E> {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        self.at.cmp(&other.at)
-    }
 }
 
 impl<E> Agenda<E> {
     pub(crate) fn new() -> Agenda<E> {
-        Agenda { planned: BinaryHeap::new(), count: 0 }
+        Agenda { planned: BinaryHeap::new(), events: Vec::new(), free: Vec::new(), count: 0 }
     }
 
     pub(crate) fn plan(&mut self, at_us: u64, event: E) {
+        let place = self.free.pop().unwrap_or(self.events.len());
+        match self.events.get_mut(place) {
+            Some(free) => *free = Some(event),
+            None => self.events.push(Some(event)),
+        }
         self.count += 1;
-        self.planned.push(Reverse(Entry { at: (at_us, self.count), event }));
+        self.planned.push(Reverse((at_us, self.count, place)));
     }
 
     /// The next event, with its time.
     pub(crate) fn next(&mut self) -> Option<(u64, E)> {
-        let Reverse(entry) = self.planned.pop()?;
-        Some((entry.at.0, entry.event))
+        let Reverse((at_us, _, place)) = self.planned.pop()?;
+        self.free.push(place);
+        Some((at_us, self.events[place].take()?))
     }
 }
 

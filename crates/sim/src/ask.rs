@@ -144,6 +144,16 @@ pub enum Ask {
         /// Which node.
         path: String,
     },
+    /// getEphemerals: those of the session.
+    GetEphemerals {
+        /// What their paths begin with.
+        prefix: String,
+    },
+    /// getAllChildrenNumber: of all that is below a node.
+    CountBelow {
+        /// Which node.
+        path: String,
+    },
     /// addWatch.
     AddWatch {
         /// Which node.
@@ -162,6 +172,9 @@ pub enum Ask {
 
 const PATHS: &[&str] = &["/a", "/b", "/c", "/a/x", "/a/y", "/b/x", "/a/x/z", "/a/x/w"];
 
+/// What the names of nodes begin with that stay for ever.
+const KEPT: &str = "/kept-";
+
 /// Nodes that make the server count what is below `/a`: the limits say nothing that it could read as one.
 const QUOTA_PATHS: &[&str] = &[
     "/zookeeper/quota/a",
@@ -173,7 +186,7 @@ impl Ask {
     /// Anything; `name` is like no other.
     pub(crate) fn draw(prng: &mut Prng, name: &str) -> Ask {
         let (path, watch) = (draw_path(prng), prng.one_in(2));
-        match prng.below(40) {
+        match prng.below(42) {
             0..20 => Ask::draw_write(prng, name),
             20..24 => {
                 let parts = (0..1 + prng.below(3)).map(|n| {
@@ -200,6 +213,8 @@ impl Ask {
                 });
                 Ask::MultiRead(parts.collect())
             }
+            39 => Ask::GetEphemerals { prefix: path },
+            40 => Ask::CountBelow { path },
             _ => Ask::Sync,
         }
     }
@@ -209,13 +224,18 @@ impl Ask {
         let version = if prng.one_in(4) { i32::from(prng.one_in(2)) } else { -1 };
         match prng.below(20) {
             0..8 => {
-                let mode = match prng.below(12) {
+                let mode = match prng.below(14) {
                     0..3 => CreateMode::Ephemeral,
                     3..6 => CreateMode::EphemeralSequential,
                     6 => CreateMode::Container,
                     7 => CreateMode::PersistentWithTtl,
+                    8 => CreateMode::PersistentSequentialWithTtl,
+                    9 => CreateMode::PersistentSequential,
                     _ => CreateMode::Persistent,
                 };
+                // Nobody finds those to delete them: what they are in stays for ever.
+                let path =
+                    if mode == CreateMode::PersistentSequential { KEPT.into() } else { path };
                 Ask::Create { path, data, mode, rights: Rights::draw(prng) }
             }
             8..14 => Ask::SetData { path, data, version },
@@ -265,6 +285,8 @@ impl Ask {
             | Ask::GetChildren { .. }
             | Ask::MultiRead(_)
             | Ask::GetAcl { .. }
+            | Ask::GetEphemerals { .. }
+            | Ask::CountBelow { .. }
             | Ask::AddWatch { .. }
             | Ask::RemoveWatches { .. }
             | Ask::Sync => false,
@@ -311,6 +333,14 @@ impl Ask {
             Ask::GetAcl { path } => {
                 PathRequest { path: path.into() }.write(&mut body);
                 OpCode::GetAcl
+            }
+            Ask::GetEphemerals { prefix } => {
+                PathRequest { path: prefix.into() }.write(&mut body);
+                OpCode::GetEphemerals
+            }
+            Ask::CountBelow { path } => {
+                PathRequest { path: path.into() }.write(&mut body);
+                OpCode::GetAllChildrenNumber
             }
             Ask::AddWatch { path, below } => {
                 let (mode, kind) = match below {
@@ -378,6 +408,8 @@ impl Ask {
             | Ask::GetChildren { .. }
             | Ask::MultiRead(_)
             | Ask::GetAcl { .. }
+            | Ask::GetEphemerals { .. }
+            | Ask::CountBelow { .. }
             | Ask::AddWatch { .. }
             | Ask::RemoveWatches { .. }
             | Ask::Sync => unreachable!("{self} is no write"),
@@ -412,6 +444,8 @@ impl fmt::Display for Ask {
             Ask::GetData { path, watch } => write!(f, "get {path}{}", watched(watch)),
             Ask::GetChildren { path, watch } => write!(f, "children of {path}{}", watched(watch)),
             Ask::GetAcl { path } => write!(f, "getAcl {path}"),
+            Ask::GetEphemerals { prefix } => write!(f, "its ephemerals {prefix}..."),
+            Ask::CountBelow { path } => write!(f, "count all below {path}"),
             Ask::AddWatch { path, below: false } => write!(f, "watch {path} for ever"),
             Ask::AddWatch { path, below: true } => write!(f, "watch all of {path} for ever"),
             Ask::RemoveWatches { path } => write!(f, "watch {path} no more"),

@@ -11,6 +11,9 @@ const QUIET_S: u64 = 20;
 /// How long after another a fault may come that meets it, in microseconds.
 const MEETING_US: u64 = 500_000;
 
+/// Clocks are slow or fast by so many thousandths at most.
+pub(crate) const CLOCKS_DRIFT_MAX: i64 = 2;
+
 /// What a run depends on, and nothing else does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
@@ -129,6 +132,12 @@ impl Plan {
         let mut prng = Prng::new(self.seed ^ 0x6570_6f63);
         let few = 300 + prng.below(2000);
         if prng.one_in(4) { u32::try_from(few).unwrap_or(u32::MAX) } else { u32::MAX }
+    }
+
+    /// By how many thousandths a server's clock is fast: more than any quartz.
+    pub(crate) fn drift(&self, number: usize) -> i64 {
+        let clock = self.seed ^ 0x6472_6966 ^ ((1 + number as u64) << 32);
+        [-CLOCKS_DRIFT_MAX, 0, CLOCKS_DRIFT_MAX][Prng::new(clock).pick(3)]
     }
 
     /// The server that something happens to which goes wrong then.

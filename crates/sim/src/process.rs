@@ -142,7 +142,7 @@ impl Process {
         let watches = WatchCell(RefCell::new(Watches::new(hash_seed)));
         let last = recovered.tree.last_zxid();
         Ok(Process {
-            log: directory.log_writer(LOG),
+            log: directory.log_writer(LOG).behind(last),
             directory,
             policy: SnapshotPolicy::new(Some(SNAP_COUNT), None, prng),
             since_snapshot: (recovered.replayed_txns, recovered.replayed_bytes),

@@ -11,6 +11,7 @@ use wire::{Limits, LogEntry, OpCode};
 
 use crate::checkers::Violation;
 use crate::client::{TIMEOUT_MS, ms};
+use crate::plan::CLOCKS_DRIFT_MAX;
 use crate::process::REAP_INTERVAL_MS;
 
 /// The longest that anything may take in quiet times, in microseconds.
@@ -48,9 +49,10 @@ impl Heard {
     }
 }
 
-/// Whether a session that was heard then has had its time.
+/// Whether a session that was heard then has had its time, by the fastest of clocks.
 fn is_over(heard_us: u64, now_us: u64) -> bool {
-    ms(now_us - heard_us) >= i64::from(TIMEOUT_MS)
+    let timeout_ms = i64::from(TIMEOUT_MS);
+    ms(now_us - heard_us) >= timeout_ms - timeout_ms * CLOCKS_DRIFT_MAX / 1000
 }
 
 /// Sees what servers do.

@@ -15,7 +15,7 @@ use storage::Error;
 
 use crate::agenda::Agenda;
 use crate::checkers::{self, Violation};
-use crate::client::{Client, ms};
+use crate::client::Client;
 use crate::connections::Stage;
 use crate::fault::Fault;
 use crate::history::{History, Life};
@@ -198,7 +198,7 @@ impl World {
             clients,
             truth,
             rate: plan.rate,
-            sites: (0..servers).map(|number| Site::new(plan.place(number))).collect(),
+            sites: (0..servers).map(|it| Site::new(plan.place(it), plan.drift(it))).collect(),
             peers: Peers::new(plan.seed, servers),
             exhausted_us: 0,
             witness: Witness::new(servers),
@@ -207,8 +207,9 @@ impl World {
     }
 
     fn now(&self, server: usize) -> Now {
-        let mono_ms = ms(self.now_us);
-        let wall_ms = self.sites[server].wall_offset_ms + mono_ms;
+        let site = &self.sites[server];
+        let mono_ms = site.mono_ms(self.now_us);
+        let wall_ms = site.wall_offset_ms + mono_ms;
         match is_planted(Mutant::WallClock) {
             true => Now { mono_ms: wall_ms - WALL_START_MS, wall_ms },
             false => Now { mono_ms, wall_ms },

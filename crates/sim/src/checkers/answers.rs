@@ -10,7 +10,7 @@ use wire::{
 };
 
 use super::Violation;
-use super::model::{Change, Model, Told, parent};
+use super::model::{Change, Model, Node, Told, parent};
 use crate::ask::Ask;
 use crate::history::{Fact, History, Life};
 
@@ -146,12 +146,28 @@ fn judge_multi_read(model: &Model, seen: &Seen<'_>, parts: &[Ask]) -> Result<(),
     Err(wrong(seen, &format!("{expected:?}")))
 }
 
+/// The session's own, in any order.
+fn judge_ephemerals(model: &Model, seen: &Seen<'_>, prefix: &str) -> Result<(), Violation> {
+    let session = seen.life.session();
+    let is_own = |(path, node): &(&String, &Node)| {
+        Some(node.stat.ephemeral_owner) == session.map(|id| id.0) && path.starts_with(prefix)
+    };
+    let expected: Vec<&str> = model.nodes.iter().filter(is_own).map(|(path, _)| &**path).collect();
+    let told = Reader::new(&seen.reply.body, Limits::default()).read::<Vec<Text<'_>>>();
+    if seen.reply.err == 0 && told.map(sorted).is_ok_and(|told| told == expected) {
+        return Ok(());
+    }
+    Err(wrong(seen, &format!("{expected:?}")))
+}
+
 fn judge_read(model: &Model, seen: &Seen<'_>) -> Result<(), Violation> {
     let path = match seen.ask {
         Ask::Exists { path, .. }
         | Ask::GetData { path, .. }
         | Ask::GetChildren { path, .. }
-        | Ask::GetAcl { path } => path,
+        | Ask::GetAcl { path }
+        | Ask::CountBelow { path } => path,
+        Ask::GetEphemerals { prefix } => return judge_ephemerals(model, seen, prefix),
         Ask::MultiRead(parts) => return judge_multi_read(model, seen, parts),
         _ => return Ok(()),
     };
@@ -165,6 +181,13 @@ fn judge_read(model: &Model, seen: &Seen<'_>) -> Result<(), Violation> {
         Ask::GetData { .. } => input.read::<DataResponse<'_>>().is_ok_and(|told| {
             (told.data.unwrap_or_default(), told.stat) == (&node.data[..], node.stat)
         }),
+        Ask::CountBelow { .. } => {
+            let is_below = |below: &&String| {
+                below.strip_prefix(&**path).is_some_and(|rest| rest.starts_with('/'))
+            };
+            let count = model.nodes.keys().filter(is_below).count();
+            input.read::<i32>().ok().and_then(|told| usize::try_from(told).ok()) == Some(count)
+        }
         Ask::GetAcl { .. } => input
             .read::<AclResponse<'_>>()
             .is_ok_and(|told| (&told.acl[..], told.stat) == (&node.rights.acl()[..], node.stat)),

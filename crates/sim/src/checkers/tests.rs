@@ -128,6 +128,13 @@ const WRONG: &[Wrong] = &[
     ("answers", "a child is missing", |history| {
         answer(history, |ask| matches!(ask, Ask::GetChildren { .. }), |reply| reply.body[3] ^= 1);
     }),
+    ("answers", "an ephemeral of the session is not named", |history| {
+        let is_it = |ask: &Ask| matches!(ask, Ask::GetEphemerals { .. });
+        answer(history, is_it, |reply| reply.body = vec![0, 0, 0, 1, 0, 0, 0, 1, b'/']);
+    }),
+    ("answers", "more is below a node than there is", |history| {
+        answer(history, |ask| matches!(ask, Ask::CountBelow { .. }), |reply| reply.body[3] ^= 1);
+    }),
     ("answers", "one of several reads shows what never was", |history| {
         let several = |ask: &Ask| matches!(ask, Ask::MultiRead(parts) if !parts.is_empty());
         // Behind the first header: a length, or an error.

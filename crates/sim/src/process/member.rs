@@ -142,7 +142,7 @@ impl Process {
                 self.end_snapshot();
                 self.log.roll()?;
                 self.directory.truncate(to.zxid)?;
-                self.log = self.directory.log_writer(LOG);
+                self.log = self.directory.log_writer(LOG).behind(to.zxid);
                 (self.written, self.durable) = (to.zxid, to.zxid);
                 self.brain.persisted(now, to);
                 self.take_orders(now);

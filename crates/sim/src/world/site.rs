@@ -2,6 +2,7 @@ use base::Zxid;
 use storage::FakeDisk;
 
 use super::{Event, Step, WALL_START_MS};
+use crate::client::ms;
 use crate::process::{Place, Process};
 
 /// A server's machine, and the process that runs on it.
@@ -27,14 +28,17 @@ pub(super) struct Site {
     /// Whether it goes before this server next takes part in an epoch.
     pub(super) cuts_before_epoch: bool,
     pub(super) wall_offset_ms: i64,
+    /// By how many thousandths its clock is fast.
+    drift: i64,
     /// Until when the process does nothing, and what it has not noticed for that.
     pub(super) stands_until_us: u64,
     pub(super) unnoticed: Vec<Event>,
 }
 
 impl Site {
-    pub(super) fn new(place: Option<Place>) -> Site {
+    pub(super) fn new(place: Option<Place>, drift: i64) -> Site {
         Site {
+            drift,
             place,
             disk: FakeDisk::new(),
             process: None,
@@ -50,6 +54,11 @@ impl Site {
             stands_until_us: 0,
             unnoticed: Vec::new(),
         }
+    }
+
+    /// What its clock shows that knows no jumps.
+    pub(super) fn mono_ms(&self, now_us: u64) -> i64 {
+        ms(now_us) + ms(now_us) * self.drift / 1000
     }
 
     pub(super) fn votes(&self) -> bool {
