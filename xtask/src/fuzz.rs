@@ -17,8 +17,11 @@ const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-leve
 /// The longest input, in bytes.
 const INPUT_BYTES_MAX: u32 = 4096;
 
-/// So much memory may an input take, in megabytes: twice the limit of a frame, and the process itself.
-const MEMORY_MB: u32 = 512;
+/// An input that takes longer has found a loop.
+const INPUT_SECONDS_MAX: u32 = 20;
+
+/// For the process and all inputs that it keeps, in megabytes. What each may take the targets count themselves.
+const MEMORY_MB: u32 = 1024;
 
 /// Compiling everything again for it.
 const BUILD: Duration = Duration::from_secs(30 * 60);
@@ -36,7 +39,12 @@ pub fn run_target(target: &str, minutes: u32) -> Result<()> {
         let mut cargo = Command::new("cargo");
         cargo.current_dir(root()).env("RUSTFLAGS", FLAGS).env("ROOKEEPER_FUZZ", target);
         // Naming the machine's own target keeps the flags from build scripts.
-        cargo.args(["run", "--release", "--package", "rookeeper-fuzz", "--features", "campaign"]);
+        cargo.args([
+            "run",
+            "--profile=simulation",
+            "--package=rookeeper-fuzz",
+            "--features=campaign",
+        ]);
         cargo.args(["--target", &host()?, "--target-dir"]).arg(dir.join("target")).arg("--");
         cargo.arg(format!("-rss_limit_mb={MEMORY_MB}")).args(options);
         Ok::<_, anyhow::Error>(cargo)
@@ -45,6 +53,7 @@ pub fn run_target(target: &str, minutes: u32) -> Result<()> {
         format!("-max_total_time={}", minutes * 60),
         format!("-max_len={INPUT_BYTES_MAX}"),
         format!("-artifact_prefix={}/failed-", dir.display()),
+        format!("-timeout={INPUT_SECONDS_MAX}"),
         "-print_final_stats=1".to_owned(),
     ];
     let deadline = BUILD + Duration::from_secs(60 * u64::from(minutes));
@@ -54,7 +63,9 @@ pub fn run_target(target: &str, minutes: u32) -> Result<()> {
         Ok(())
     };
     run_to_end(fuzzer(&search)?.arg(&found).env("ROOKEEPER_UNPACK", &found))?;
-    run_to_end(fuzzer(&["-merge=1".to_owned()])?.arg(&fewest).arg(&found))?;
+    // By what code is reached, and not by how often: that would keep ten times as many.
+    let merge = ["-set_cover_merge=1", "-use_counters=0"].map(String::from);
+    run_to_end(fuzzer(&merge)?.arg(&fewest).arg(&found))?;
     run_to_end(fuzzer(&[])?.env("ROOKEEPER_PACK", &fewest))
 }
 

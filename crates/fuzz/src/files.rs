@@ -8,7 +8,9 @@ use storage::{
     SnapshotOptions, frame_entry, load_snapshot, recover, write_snapshot,
 };
 use tree::Tree;
-use wire::{CreateTxn, LogEntry, Txn, TxnHeader};
+use wire::{CreateTxn, Frames, Limits, LogEntry, Txn, TxnHeader};
+
+use crate::requests::{framed, transactions};
 
 const SNAPSHOT: &str = "/data/version-2/snapshot.2";
 
@@ -17,18 +19,23 @@ fn layout() -> Layout {
 }
 
 /// A log behind an empty snapshot. It is recovered or refused; when it is recovered it is so again.
+///
+/// Chance does not get past a checksum: what begins as a frame does is transactions, which get theirs.
 pub(crate) fn log(bytes: &[u8]) {
     let disk = FakeDisk::new();
     disk.put(
         Path::new("/data/version-2/snapshot.0"),
-        &snapshot_of(&mut Tree::new(tree::Options::default())),
+        &snapshot_of(&mut Tree::new(tree::Options::default()), Compression::None),
     );
-    disk.put(&layout().log(Zxid(1)), bytes);
+    let file = if bytes.starts_with(&[0]) { sealed(bytes) } else { bytes.to_vec() };
+    disk.put(&layout().log(Zxid(1)), &file);
     let start = || recover(&disk, &layout(), &RecoveryOptions::default(), &mut |_| {});
     match start() {
         Ok(recovered) => {
-            let again = start().unwrap_or_else(|e| panic!("it started once and not again: {e}"));
+            let mut again =
+                start().unwrap_or_else(|e| panic!("it started once and not again: {e}"));
             assert_eq!(again.tree.digest(), recovered.tree.digest());
+            snapshot_of(&mut again.tree, Compression::None);
         }
         Err(Error::Refused(finding)) => assert!(finding.file.starts_with("/data")),
         Err(other) => panic!("{other}"),
@@ -36,9 +43,25 @@ pub(crate) fn log(bytes: &[u8]) {
 }
 
 pub(crate) fn logs() -> Vec<Vec<u8>> {
-    let mut bytes = b"ZKLG\0\0\0\x02\0\0\0\0\0\0\0\0".to_vec();
-    payloads().iter().for_each(|payload| frame_entry(payload, &mut bytes));
-    vec![bytes.clone(), [bytes, vec![0; 100]].concat()]
+    let frames = |payloads: &[Vec<u8>]| payloads.iter().flat_map(|it| framed(it)).collect();
+    let few: Vec<u8> = frames(&payloads());
+    vec![sealed(&few), [sealed(&few), vec![0; 100]].concat(), few, frames(&transactions())]
+}
+
+/// A log with these frames as its transactions, numbered as they must be.
+fn sealed(bytes: &[u8]) -> Vec<u8> {
+    let mut log = b"ZKLG\0\0\0\x02\0\0\0\0\0\0\0\0".to_vec();
+    let mut frames = Frames::new(bytes, Limits::default());
+    for zxid in 1_i64.. {
+        let Ok(Some(payload)) = frames.next_frame() else { break };
+        let mut payload = payload.to_vec();
+        // Behind session and cxid.
+        if let Some(place) = payload.get_mut(12..20) {
+            place.copy_from_slice(&zxid.to_be_bytes());
+        }
+        frame_entry(&payload, &mut log);
+    }
+    log
 }
 
 /// A snapshot by itself.
@@ -46,10 +69,16 @@ pub(crate) fn snapshot(bytes: &[u8]) {
     let disk = FakeDisk::new();
     let path = Path::new(SNAPSHOT);
     disk.put(path, bytes);
+    // As its name would say.
+    let compression = match bytes {
+        [0x1f, 0x8b, ..] => Compression::Gzip,
+        [0x82, b'S', ..] => Compression::Snappy,
+        _ => Compression::None,
+    };
     let file = SnapshotFile {
         path: path.to_owned(),
         zxid: Zxid(2),
-        compression: Compression::None,
+        compression,
         bytes: bytes.len() as u64,
     };
     // Damage is an error, which names the place.
@@ -58,18 +87,23 @@ pub(crate) fn snapshot(bytes: &[u8]) {
 
 pub(crate) fn snapshots() -> Vec<Vec<u8>> {
     let mut tree = Tree::new(tree::Options::default());
-    for payload in payloads() {
-        let entry = LogEntry::decode(&payload, wire::Limits::default());
+    let mut transactions = transactions();
+    // The session stays, and its ephemerals.
+    transactions.pop();
+    for payload in transactions {
+        let entry = LogEntry::decode(&payload, Limits::default());
         if let Ok(entry) = entry {
             tree.replay(&entry);
         }
     }
-    vec![snapshot_of(&mut tree)]
+    let all = [Compression::None, Compression::Gzip, Compression::Snappy];
+    all.map(|compression| snapshot_of(&mut tree, compression)).to_vec()
 }
 
-fn snapshot_of(tree: &mut Tree) -> Vec<u8> {
+fn snapshot_of(tree: &mut Tree, compression: Compression) -> Vec<u8> {
     let disk = FakeDisk::new();
-    let (dir, options) = (Path::new("/"), SnapshotOptions::default());
+    let (dir, options) =
+        (Path::new("/"), SnapshotOptions { compression, ..SnapshotOptions::default() });
     let written = write_snapshot(&disk, dir, &mut AtRest::new(tree), options, &mut FullSpeed);
     let written = written.ok().and_then(|file| disk.content(&file.path));
     written.unwrap_or_default()

@@ -13,16 +13,36 @@ mod text;
 
 pub use corpus::{kept, pack, unpack};
 pub use mutate::mutate;
+use peak_alloc::PeakAlloc;
+
+#[global_allocator]
+static MEMORY: PeakAlloc = PeakAlloc;
+
+/// Twice what a frame or a field may hold.
+const MEMORY_BYTES_MAX: usize = 2 * wire::Limits::DEFAULT_MAX_BUFFER as usize;
 
 /// Code that reads what others wrote.
 #[derive(Clone, Copy)]
 pub struct Target {
     /// Its name.
     pub name: &'static str,
-    /// Reads the bytes.
-    pub run: fn(&[u8]),
+    run: fn(&[u8]),
     /// Good inputs, to begin with.
     pub examples: fn() -> Vec<Vec<u8>>,
+}
+
+impl Target {
+    /// Has it read the bytes. Memory is counted of the whole process: one input at a time.
+    ///
+    /// # Panics
+    /// If it does, or takes more memory than it may.
+    pub fn feed(&self, bytes: &[u8]) {
+        MEMORY.reset_peak_usage();
+        let before = MEMORY.current_usage();
+        (self.run)(bytes);
+        let taken = MEMORY.peak_usage().saturating_sub(before);
+        assert!(taken < MEMORY_BYTES_MAX, "{taken} bytes taken");
+    }
 }
 
 /// All of them.

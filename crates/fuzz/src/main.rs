@@ -25,4 +25,4 @@ fn begin() {
     }
 }
 
-fuzz_target!(init: begin(), |bytes: &[u8]| (TARGET.run)(bytes));
+fuzz_target!(init: begin(), |bytes: &[u8]| TARGET.feed(bytes));

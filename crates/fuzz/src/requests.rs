@@ -38,6 +38,7 @@ pub(crate) fn frames(bytes: &[u8]) {
     while let Ok(Some(_)) = frames.next_frame() {}
     let mut server = connected();
     server.hear(bytes);
+    server.start_again();
 }
 
 pub(crate) fn streams() -> Vec<Vec<u8>> {
@@ -77,7 +78,7 @@ pub(crate) fn requests() -> Vec<Vec<u8>> {
         WriteRequest::Check(CheckVersionRequest { path: path(), version: 0 }),
         WriteRequest::Delete(DeleteRequest { path: path(), version: -1 }),
     ];
-    let multi = WriteRequest::Multi(writes.to_vec());
+    let multi = WriteRequest::Multi([0, 1, 5, 4].map(|place| writes[place].clone()).to_vec());
     let reads = [OpCode::GetData, OpCode::Exists, OpCode::GetChildren2, OpCode::GetChildren];
     let reads = reads.map(|op| {
         of(op, &|out: &mut Vec<u8>| WatchRequest { path: path(), watch: true }.write(out))
@@ -90,13 +91,26 @@ pub(crate) fn requests() -> Vec<Vec<u8>> {
     reads.into_iter().chain(others).chain(writes).collect()
 }
 
+/// What a server logs of a session that asks for all of these, and ends.
+pub(crate) fn transactions() -> Vec<Vec<u8>> {
+    let mut server = connected();
+    let delete = requests().into_iter().rev().nth(1).unwrap_or_default();
+    for request in requests() {
+        server.hear(&as_frame(1, &request));
+        server.hear(&as_frame(1, &delete));
+    }
+    server.hear(&streams().concat());
+    server.hear(&framed(&[1, OpCode::CloseSession.code()].map(i32::to_be_bytes).concat()));
+    server.logged().map(<[u8]>::to_vec).collect()
+}
+
 fn connected() -> ServerAlone {
     let mut server = ServerAlone::new();
     server.hear(&framed(&connects().concat()));
     server
 }
 
-fn framed(payload: &[u8]) -> Vec<u8> {
+pub(crate) fn framed(payload: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
     let start = wire::begin_frame(&mut bytes);
     bytes.extend_from_slice(payload);

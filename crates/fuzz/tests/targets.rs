@@ -2,16 +2,9 @@
 
 use base::Prng;
 use fuzz::{TARGETS, kept, mutate};
-use peak_alloc::PeakAlloc;
-
-#[global_allocator]
-static MEMORY: PeakAlloc = PeakAlloc;
 
 /// Inputs for each target.
 const RUNS: usize = if cfg!(debug_assertions) { 2000 } else { 30_000 };
-
-/// What a frame or a field may hold, in bytes.
-const LIMIT: usize = wire::Limits::DEFAULT_MAX_BUFFER as usize;
 
 /// Tells the input when the test dies of it.
 struct Shown<'b>(&'static str, &'b [u8]);
@@ -24,10 +17,6 @@ impl Drop for Shown<'_> {
     }
 }
 
-fn below(prng: &mut Prng, bound: usize) -> usize {
-    usize::try_from(prng.below(bound as u64)).unwrap_or(0)
-}
-
 /// One test, for the memory is counted of the whole process.
 #[test]
 fn no_input_ends_a_server_or_takes_its_memory() {
@@ -37,17 +26,13 @@ fn no_input_ends_a_server_or_takes_its_memory() {
         let corpus = [(target.examples)(), kept(target).expect("the corpus")].concat();
         for run in 0..RUNS {
             let input = corpus.get(run).cloned().unwrap_or_else(|| {
-                let mut input = corpus[below(&mut prng, corpus.len())].clone();
-                let other = &corpus[below(&mut prng, corpus.len())];
+                let mut input = corpus[prng.pick(corpus.len())].clone();
+                let other = &corpus[prng.pick(corpus.len())];
                 mutate(&mut input, other, &mut prng);
                 input
             });
             let shown = Shown(target.name, &input);
-            MEMORY.reset_peak_usage();
-            let before = MEMORY.current_usage();
-            (target.run)(&input);
-            let taken = MEMORY.peak_usage() - before;
-            assert!(taken < 2 * LIMIT, "{taken} bytes taken");
+            target.feed(&input);
             drop(shown);
         }
     }

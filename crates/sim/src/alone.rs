@@ -1,6 +1,6 @@
 use base::{Now, Prng, ServerId};
 use node::zab::Input as Fact;
-use node::{News, Order};
+use node::{Append, News, Order};
 use storage::{AtRest, Error, FakeDisk, send_state};
 use tree::{ConnId, Tree};
 
@@ -11,6 +11,7 @@ const CONN: ConnId = ConnId(1);
 
 /// A server with a single client, whose bytes are anybody's.
 pub struct ServerAlone {
+    disk: FakeDisk,
     process: Process,
     prng: Prng,
     now: Now,
@@ -30,10 +31,10 @@ impl ServerAlone {
     #[must_use]
     pub fn new() -> ServerAlone {
         let (mut prng, now) = (Prng::new(1), Now { mono_ms: 0, wall_ms: 1_700_000_000_000 });
-        let mut process =
-            Process::start(&FakeDisk::new(), now, &mut prng, None).expect("an empty disk");
+        let disk = FakeDisk::new();
+        let mut process = Process::start(&disk, now, &mut prng, None).expect("an empty disk");
         process.open(CONN, LinkId(1), now);
-        ServerAlone { process, prng, now }
+        ServerAlone { disk, process, prng, now }
     }
 
     /// The client says this; returns what it is told, once the server has nothing left to do.
@@ -53,12 +54,26 @@ impl ServerAlone {
             }
             process.apply(now);
             process.serve(CONN, now);
-            process.logged.clear();
             if !process.has_news() && !process.may_write() {
                 break;
             }
         }
         process.connections.get(CONN).map(|it| std::mem::take(&mut it.outbox)).unwrap_or_default()
+    }
+
+    /// The transactions that it has logged.
+    pub fn logged(&self) -> impl Iterator<Item = &[u8]> {
+        self.process.logged.iter().flat_map(Append::payloads)
+    }
+
+    /// Whatever a client has made it log, it starts again, and with the same tree (known faults 31b and 33b).
+    ///
+    /// # Panics
+    /// If it does not.
+    pub fn start_again(mut self) {
+        let again = Process::start(&self.disk, self.now, &mut self.prng, None);
+        let again = again.unwrap_or_else(|error| panic!("it does not start again: {error}"));
+        assert_eq!(again.replica.tree.digest(), self.process.replica.tree.digest());
     }
 }
 

@@ -48,7 +48,7 @@ pub(crate) fn header() -> [u8; 16] {
     header_behind(Zxid::ZERO)
 }
 
-/// The same of one that begins with a new epoch, behind `last`.
+/// The same of one that begins with a new epoch, behind `last` (C-041).
 pub(crate) fn header_behind(last: Zxid) -> [u8; 16] {
     let mut bytes = [0; 16];
     bytes[..4].copy_from_slice(&MAGIC);
