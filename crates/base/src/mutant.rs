@@ -46,6 +46,7 @@ mutants! {
     AnsweredBeforeDurable "writes are answered before they are durable"
     CommitRunsAhead "what is written later is committed with what is durable"
     ReadsOvertakeWrites "reads do not wait for the writes before them (1863)"
+    GateCountsToSixteen "the read gate counts in four bits: behind sixteen requests it is open again"
     RenewalDoesNotWait "a session goes on while writes of its old connection are under way"
 
     // Sessions.

@@ -18,7 +18,10 @@ impl ReadGate {
     #[must_use]
     pub fn is_open(&self) -> bool {
         // Pairs with `leave`: what was appended to the outbox before is seen.
-        self.0.load(Ordering::SeqCst) == 0 || is_planted(Mutant::ReadsOvertakeWrites)
+        let under_way = self.0.load(Ordering::SeqCst);
+        under_way == 0
+            || is_planted(Mutant::ReadsOvertakeWrites)
+            || is_planted(Mutant::GateCountsToSixteen) && under_way == 16
     }
 
     /// Number of requests under way.

@@ -97,8 +97,13 @@ impl ServerAmong {
     #[must_use]
     pub fn start() -> ServerAmong {
         let (mut prng, now) = (Prng::new(1), Now { mono_ms: 0, wall_ms: 1_700_000_000_000 });
-        let place =
-            Place { me: ServerAmong::ME, voters: 3, observers: 1, epoch_txns_max: u32::MAX };
+        let place = Place {
+            me: ServerAmong::ME,
+            voters: 3,
+            observers: 1,
+            epoch_txns_max: u32::MAX,
+            groups: &[],
+        };
         let process = Process::start(&FakeDisk::new(), now, &mut prng, Some(&place));
         ServerAmong { process: process.expect("an empty disk"), prng, now, is_over: false }
     }

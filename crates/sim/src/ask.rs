@@ -161,8 +161,10 @@ pub enum Ask {
         /// Whether everything below it is watched too.
         below: bool,
     },
-    /// removeWatches, of all kinds.
+    /// removeWatches.
     RemoveWatches {
+        /// Which of its watches.
+        kind: WatchedKind,
         /// Which node's.
         path: String,
     },
@@ -171,6 +173,12 @@ pub enum Ask {
 }
 
 const PATHS: &[&str] = &["/a", "/b", "/c", "/a/x", "/a/y", "/b/x", "/a/x/z", "/a/x/w"];
+
+/// Mostly all: else hardly a node would be without a watch that stays.
+const REMOVED: &[WatchedKind] = {
+    use WatchedKind::{Any, Children, Data, Persistent, PersistentRecursive};
+    &[Any, Any, Any, Any, Any, Any, Data, Children, Persistent, PersistentRecursive]
+};
 
 /// What the names of nodes begin with that stay for ever.
 const KEPT: &str = "/kept-";
@@ -204,7 +212,7 @@ impl Ask {
             32..35 => Ask::GetChildren { path, watch },
             35 => Ask::GetAcl { path },
             36 => Ask::AddWatch { path, below: watch },
-            37 => Ask::RemoveWatches { path },
+            37 => Ask::RemoveWatches { path, kind: REMOVED[prng.pick(REMOVED.len())] },
             38 => {
                 let watch = false;
                 let parts = (0..prng.below(4)).map(|_| match (draw_path(prng), prng.one_in(2)) {
@@ -351,8 +359,8 @@ impl Ask {
                 watching = Watching::Adds(Watch { kind, path: path.clone() });
                 OpCode::AddWatch
             }
-            Ask::RemoveWatches { path } => {
-                let kind = WatchedKind::Any;
+            Ask::RemoveWatches { path, kind } => {
+                let kind = *kind;
                 CheckWatchesRequest { path: path.into(), kind }.write(&mut body);
                 watching = Watching::Removes(path.clone(), kind);
                 OpCode::RemoveWatches
@@ -448,7 +456,7 @@ impl fmt::Display for Ask {
             Ask::CountBelow { path } => write!(f, "count all below {path}"),
             Ask::AddWatch { path, below: false } => write!(f, "watch {path} for ever"),
             Ask::AddWatch { path, below: true } => write!(f, "watch all of {path} for ever"),
-            Ask::RemoveWatches { path } => write!(f, "watch {path} no more"),
+            Ask::RemoveWatches { path, kind } => write!(f, "watch {path} no more ({kind:?})"),
             Ask::Sync => write!(f, "sync"),
         }
     }

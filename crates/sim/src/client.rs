@@ -12,8 +12,12 @@ use crate::user::{Happening, User, Wish};
 /// The session timeout that clients ask for, in milliseconds.
 pub(crate) const TIMEOUT_MS: i32 = 6000;
 
+/// The client that writes nothing, and the one that says so little that its session lives on pings: a server's brain hears of neither.
+const READER: usize = 2;
+const IDLER: usize = 5;
+
 /// A user with a session, and with another when that is over. It asks for anything.
-pub(crate) struct Client {
+pub struct Client {
     number: usize,
     /// How many servers there are.
     servers: usize,
@@ -31,7 +35,9 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) fn new(number: usize, servers: usize, seed: u64, now_ms: i64) -> Client {
+    /// The user of this number, among so many servers.
+    #[must_use]
+    pub fn new(number: usize, servers: usize, seed: u64, now_ms: i64) -> Client {
         let mut prng = Prng::new(seed);
         let is_friend = number % 2 == 1;
         Client {
@@ -45,6 +51,19 @@ impl Client {
             distrusted: 0,
             life: Life { is_friend, ..Life::default() },
             past: Vec::new(),
+        }
+    }
+
+    /// What it has done and seen in its present session.
+    #[must_use]
+    pub fn life(&self) -> &Life {
+        &self.life
+    }
+
+    fn put(&mut self, now_us: u64, ask: Ask) {
+        let ticket = Ticket(self.asked);
+        if self.session.ask(ms(now_us), ticket, ask.request()).is_ok() {
+            self.life.facts.push((now_us, Fact::Asked(ticket, ask)));
         }
     }
 
@@ -141,12 +160,15 @@ impl User for Client {
     /// Asks for anything, if there is room.
     fn ask(&mut self, now_us: u64) {
         self.asked += 1;
-        let ask = Ask::draw(&mut self.prng, &format!("{}:{}", self.number, self.asked));
-        let ticket = Ticket(self.asked);
-        self.life.facts.push((now_us, Fact::Asked(ticket, ask.clone())));
-        if self.session.ask(ms(now_us), ticket, ask.request()).is_err() {
-            self.life.facts.pop();
+        if self.number == IDLER && !self.prng.one_in(32) {
+            return;
         }
+        let name = format!("{}:{}", self.number, self.asked);
+        let mut ask = Ask::draw(&mut self.prng, &name);
+        while self.number == READER && ask.is_write() {
+            ask = Ask::draw(&mut self.prng, &name);
+        }
+        self.put(now_us, ask);
     }
 
     /// Ends the session right behind a write, and asks for another in spite of that.
@@ -156,11 +178,7 @@ impl User for Client {
         }
         self.asked += 1;
         let name = format!("{}:{}", self.number, self.asked);
-        let ask = Ask::last_words(&name);
-        let ticket = Ticket(self.asked);
-        if self.session.ask(ms(now_us), ticket, ask.request()).is_ok() {
-            self.life.facts.push((now_us, Fact::Asked(ticket, ask)));
-        }
+        self.put(now_us, Ask::last_words(&name));
         self.session.handle(ms(now_us), Input::Closed);
         let late = Ask::last_words(&format!("{name} late")).request();
         let start = begin_frame(&mut self.late);

@@ -3,6 +3,8 @@ use std::fmt;
 use base::Prng;
 use storage::Lie;
 
+use crate::conduct::Milestone;
+
 /// Something that goes wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
@@ -69,6 +71,13 @@ pub enum Fault {
         /// In microseconds.
         for_us: u64,
     },
+    /// The same, and its connection breaks.
+    Absence {
+        /// Whose.
+        client: usize,
+        /// In microseconds.
+        for_us: u64,
+    },
     /// A client ends its session, and asks for more.
     Leave {
         /// Which.
@@ -122,6 +131,8 @@ pub enum Fault {
     Rolling,
     /// Power goes everywhere at once.
     Blackout,
+    /// Something goes wrong at a chosen moment of the next synchronisation.
+    Ambush(Ambush),
     /// Its disk does nothing for a while.
     DiskStands {
         /// In microseconds.
@@ -134,11 +145,47 @@ pub enum Fault {
     },
 }
 
+/// A fault that waits for its moment. A learner joins within milliseconds: what strikes at any time hardly ever strikes then.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ambush {
+    /// When this word arrives.
+    pub at: Milestone,
+    /// Whether it strikes who has said it, or who hears it.
+    pub strikes_speaker: bool,
+    /// What happens.
+    pub blow: &'static Fault,
+}
+
+impl Ambush {
+    /// So long it waits, in microseconds: longer than a server stays away.
+    pub(crate) const PATIENCE_US: u64 = 7_000_000;
+
+    const BLOWS: &[Fault] = &[
+        Fault::Reset,
+        Fault::Reset,
+        Fault::Kill,
+        Fault::PowerCut,
+        Fault::Blackout,
+        Fault::Alone { for_us: 4_000_000 },
+        Fault::DiskStands { for_us: 300_000 },
+        Fault::Standstill { for_us: 4_000_000 },
+    ];
+
+    pub(crate) fn draw(prng: &mut Prng) -> Ambush {
+        Ambush {
+            at: Milestone::ALL[prng.pick(Milestone::ALL.len())],
+            strikes_speaker: prng.one_in(2),
+            blow: &Ambush::BLOWS[prng.pick(Ambush::BLOWS.len())],
+        }
+    }
+}
+
 impl Fault {
     /// Any of them; `client` is whom it happens to, if it happens to one.
     pub(crate) fn draw(prng: &mut Prng, client: usize) -> Fault {
         let after = prng.below(12);
-        match prng.below(23) {
+        match prng.below(24) {
+            23 => Fault::Absence { client, for_us: 100_000 + prng.below(12_000_000) },
             0 | 1 => Fault::Kill,
             2 => Fault::PowerCut,
             3 | 19 => Fault::PowerCutInSync,
@@ -160,9 +207,7 @@ impl Fault {
             }
         }
     }
-}
 
-impl Fault {
     /// What somebody has to notice by itself who holds something.
     pub(crate) fn draw_isolation(prng: &mut Prng, clients: usize) -> Fault {
         let for_us = 100_000 + prng.below(Fault::BETWEEN_US_MAX - 100_000);
@@ -224,6 +269,10 @@ impl fmt::Display for Fault {
                 write!(f, "nothing reaches or leaves client {client} for {for_us} us")
             }
             Fault::Pause { client, for_us } => write!(f, "client {client} sleeps for {for_us} us"),
+            Fault::Absence { client, for_us } => {
+                write!(f, "client {client} loses its connection, and sleeps for {for_us} us")
+            }
+            Fault::Ambush(Ambush { at, blow, .. }) => write!(f, "at anybody's next {at:?}: {blow}"),
             Fault::Alone { for_us } => write!(f, "nothing reaches or leaves it for {for_us} us"),
             Fault::Mute { for_us } => write!(f, "no other server hears it for {for_us} us"),
             Fault::Deaf { for_us } => write!(f, "it hears no other server for {for_us} us"),

@@ -1,10 +1,12 @@
 //! Runs worlds from seeds; one that fails can be replayed and read.
 
+use std::ops::RangeInclusive;
 use std::process::ExitCode;
 use std::time::Instant;
 
 use base::Mutant;
 use clap::Parser;
+use clap::builder::RangedU64ValueParser;
 use sim::{Plan, Recipe, Tally, haunt, hunt, run, run_many, shrink, with_mutant};
 
 /// Lives through simulated worlds and checks what clients saw
@@ -26,9 +28,16 @@ struct Arguments {
     /// Have clients use a recipe together, on the client library: this one, or each in turn
     #[arg(long, value_name = "NAME", num_args = 0..=1)]
     recipe: Option<Option<Recipe>>,
-    /// Run no worlds but those with so many servers that vote
-    #[arg(long, value_name = "COUNT")]
+    /// Run no worlds but those with so many servers that vote, seven at most
+    #[arg(long, value_name = "COUNT", value_parser = within(1..=7))]
     voters: Option<usize>,
+    /// Run no worlds but those with so many clients, eight at most
+    #[arg(long, value_name = "COUNT", value_parser = within(1..=8))]
+    clients: Option<usize>,
+}
+
+fn within(range: RangeInclusive<u64>) -> RangedU64ValueParser<usize> {
+    RangedU64ValueParser::new().range(range)
 }
 
 #[derive(Clone)]
@@ -60,8 +69,11 @@ fn main() -> ExitCode {
         (Some(seed), None) => replay(draw(seed)),
         (None, Some(Chosen(mutants))) => hunt_all(&mutants, arguments.from, arguments.seeds),
         (None, None) => {
-            let seeds = (arguments.from..)
-                .filter(|seed| arguments.voters.is_none_or(|voters| draw(*seed).voters == voters));
+            let seeds = (arguments.from..).filter(|seed| {
+                let plan = Plan::drawn(*seed);
+                arguments.voters.is_none_or(|voters| plan.voters == voters)
+                    && arguments.clients.is_none_or(|clients| plan.clients == clients)
+            });
             let seeds: Vec<u64> =
                 seeds.take(usize::try_from(arguments.seeds).unwrap_or(usize::MAX)).collect();
             many(draw, &seeds)
@@ -95,6 +107,8 @@ fn many(draw: impl Fn(u64) -> Plan + Sync, seeds: &[u64]) -> ExitCode {
         seeds.len(),
         failed.len()
     );
+    let (seconds, checked) = (seconds as f64 / took, checked as f64 / took);
+    println!("in one second: {seconds:.0} simulated seconds, {checked:.0} answers");
     if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 

@@ -4,7 +4,7 @@ use base::Prng;
 
 /// One connection between a client and a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct LinkId(pub(crate) u64);
+pub struct LinkId(pub u64);
 
 /// A connection's ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,7 +1,9 @@
+use std::mem::{Discriminant, discriminant};
+
 use base::{Prng, ServerId};
 use clap::ValueEnum;
 
-use crate::fault::Fault;
+use crate::fault::{Ambush, Fault};
 use crate::process::Place;
 use crate::programs::Recipe;
 
@@ -42,6 +44,7 @@ impl Plan {
     #[must_use]
     pub fn drawn(seed: u64) -> Plan {
         let mut prng = Prng::new(seed ^ 0x706c_616e);
+        let kinds = Kinds::draw(&mut prng);
         let clients = 1 + usize::try_from(prng.below(8)).unwrap_or(0);
         let seconds = 60 + prng.below(60);
         let upto_us = (seconds - QUIET_S) * 1_000_000;
@@ -49,14 +52,14 @@ impl Plan {
         for _ in 0..5 + prng.below(5) {
             let client = usize::try_from(prng.below(clients as u64)).unwrap_or(0);
             let at_us = prng.below(upto_us);
-            faults.push((at_us, Fault::draw(&mut prng, client)));
+            faults.push((at_us, kinds.first(|| Fault::draw(&mut prng, client))));
             // Two that meet at one client find what neither finds alone.
             if prng.one_in(2) {
                 let later_us = at_us + prng.below(MEETING_US);
-                faults.push((later_us, Fault::draw(&mut prng, client)));
+                faults.push((later_us, kinds.first(|| Fault::draw(&mut prng, client))));
             }
         }
-        let rate = (20 + prng.below(60)).div_ceil(clients as u64);
+        let rate = (25 + prng.below(40)).div_ceil(clients as u64);
         // Every other world has an ensemble.
         let (voters, observers) = match seed % 2 {
             0 => ([3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 7, 4, 6, 2, 2][prng.pick(16)], prng.pick(2)),
@@ -64,12 +67,19 @@ impl Plan {
         };
         if voters == 2 {
             // Neither can do without the other, and who has lost what it knew has no say.
-            faults.retain(|(_, fault)| !matches!(fault, Fault::BitRot | Fault::Lie(_)));
+            let damages = |fault: &&mut Fault| matches!(fault, Fault::BitRot | Fault::Lie(_));
+            let all = faults.iter_mut().map(|(_, fault)| fault);
+            all.filter(damages).for_each(|fault| *fault = Fault::PowerCut);
         }
         if voters > 1 {
             for _ in 0..2 + prng.below(5) {
                 let at_us = prng.below(upto_us - Fault::BETWEEN_US_MAX);
-                faults.push((at_us, Fault::draw_between(&mut prng)));
+                faults.push((at_us, kinds.first(|| Fault::draw_between(&mut prng))));
+            }
+            // Each waits for what another fault brings about.
+            for _ in 0..prng.below(8) {
+                let at_us = faults[prng.pick(faults.len())].0.min(upto_us - Fault::BETWEEN_US_MAX);
+                faults.push((at_us, Fault::Ambush(Ambush::draw(&mut prng))));
             }
         }
         faults.sort_by_key(|(at_us, _)| *at_us);
@@ -124,7 +134,20 @@ impl Plan {
             voters: signed(self.voters),
             observers: signed(self.observers),
             epoch_txns_max: self.epoch_txns_max(),
+            groups: self.groups(),
         })
+    }
+
+    /// In some ensembles not all votes are equal. Each can do without any one server.
+    fn groups(&self) -> &'static [&'static [u32]] {
+        match self.voters {
+            _ if !Prng::new(self.seed ^ 0x6772_6f75).one_in(3) => &[],
+            4 => &[&[1, 1, 1, 0]],
+            5 => &[&[3, 2, 2, 1, 1]],
+            6 => &[&[1, 1], &[1, 2], &[1, 0]],
+            7 => &[&[1, 1, 1], &[1, 1, 1], &[1]],
+            _ => &[],
+        }
     }
 
     /// Some ensembles run out of zxids again and again.
@@ -143,5 +166,28 @@ impl Plan {
     /// The server that something happens to which goes wrong then.
     pub(crate) fn struck(&self, at_us: u64) -> usize {
         Prng::new(self.seed ^ at_us).pick(self.servers())
+    }
+}
+
+/// The kinds of faults that a world has. In one of three they are few, and meet each other and themselves more often than among all
+/// (Groce et al., "Swarm Testing", ISSTA 2012).
+struct Kinds(Option<Vec<Discriminant<Fault>>>);
+
+impl Kinds {
+    fn draw(prng: &mut Prng) -> Kinds {
+        Kinds(prng.one_in(3).then(|| {
+            let few = (0..3).flat_map(|_| [Fault::draw(prng, 0), Fault::draw_between(prng)]);
+            few.map(|fault| discriminant(&fault)).collect()
+        }))
+    }
+
+    /// The first fault that is drawn and of these kinds.
+    fn first(&self, mut draw: impl FnMut() -> Fault) -> Fault {
+        loop {
+            let fault = draw();
+            if self.0.as_ref().is_none_or(|few| few.contains(&discriminant(&fault))) {
+                return fault;
+            }
+        }
     }
 }

@@ -16,8 +16,9 @@ use node::{
     SessionLimits, Settings, Standing, Ticket, is_read, read,
 };
 use storage::{
-    AtRest, Case, DataDirectory, DirectoryOptions, Error, FakeDisk, FullSpeed, LogOptions,
-    LogWriter, Origin, RecoveryOptions, SnapshotFile, SnapshotOptions, SnapshotPolicy, frame_entry,
+    AtRest, Case, DataDirectory, DirectoryOptions, EpochFile, Error, FakeDisk, FullSpeed,
+    LogOptions, LogWriter, Origin, RecoveryOptions, SnapshotFile, SnapshotOptions, SnapshotPolicy,
+    frame_entry,
 };
 use tree::{Authenticator, ConnId, DigestScheme, ExtendedTypes, Rules, View, Watches};
 use wire::{
@@ -76,6 +77,8 @@ pub(crate) enum Deed {
     Order(Order),
     /// The brain takes in a learner's first word now: what it says to it from now on is for the connection on which that came.
     Admit(ServerId),
+    /// An epoch is durable.
+    Saved(EpochFile, i64),
 }
 
 /// What the brain is told.
@@ -384,11 +387,14 @@ impl Process {
         }
     }
 
-    pub(crate) fn tick(&mut self, now: Now) {
-        if self.brain.poll_timeout().is_some_and(|due_ms| due_ms <= now.mono_ms) {
+    /// Whether anything was due.
+    pub(crate) fn tick(&mut self, now: Now) -> bool {
+        let is_due = self.brain.poll_timeout().is_some_and(|due_ms| due_ms <= now.mono_ms);
+        if is_due {
             self.brain.tick(&self.replica, now, &mut self.connections);
             self.take_orders(now);
         }
+        is_due
     }
 
     // --- the log's thread

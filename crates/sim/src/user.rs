@@ -4,7 +4,7 @@ use crate::history::Life;
 use crate::network::LinkId;
 
 /// Somebody who uses the servers. It is told what happens, and asked what it wants; times are in microseconds.
-pub(crate) trait User {
+pub trait User {
     /// What it wants of the network next.
     fn next_wish(&mut self, now_us: u64) -> Option<Wish>;
 
@@ -47,18 +47,24 @@ pub(crate) trait User {
 
 /// What a user wants of the network.
 #[derive(Debug)]
-pub(crate) enum Wish {
+pub enum Wish {
     /// A connection to the server of this number.
     Connect(usize),
+    /// Its end.
     Disconnect(LinkId),
+    /// Bytes on it.
     Send(LinkId, Vec<u8>),
 }
 
 /// What happens to a user.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Happening<'a> {
+pub enum Happening<'a> {
+    /// A connection is open.
     Connected(LinkId),
+    /// Bytes have come on it.
     Received(LinkId, &'a [u8]),
+    /// It has ended, or never came about.
     Disconnected(LinkId),
+    /// It looks at its clock.
     TimePassed,
 }

@@ -7,10 +7,11 @@ use base::{Now, SessionId, Zxid};
 use node::Append;
 use storage::{FakeDisk, SnapshotContent, SnapshotFile, load_snapshot};
 use tree::{Owner, Tree};
-use wire::{Limits, LogEntry, OpCode};
+use wire::{Limits, OpCode, Reader, TxnHeader};
 
 use crate::checkers::Violation;
 use crate::client::{TIMEOUT_MS, ms};
+use crate::conduct::Conduct;
 use crate::plan::CLOCKS_DRIFT_MAX;
 use crate::process::REAP_INTERVAL_MS;
 
@@ -66,6 +67,7 @@ pub(crate) struct Witness {
     pub(crate) heard: BTreeMap<SessionId, Heard>,
     /// When the present server started, or began to lead: it gives each session all of its time again.
     started_us: u64,
+    pub(crate) conduct: Conduct,
     pub(crate) violation: Option<Violation>,
 }
 
@@ -77,13 +79,21 @@ impl Witness {
             leaders: BTreeMap::new(),
             heard: BTreeMap::new(),
             started_us: 0,
+            conduct: Conduct::default(),
             violation: None,
         }
     }
 
     /// What must not happen has happened.
     pub(crate) fn accuse(&mut self, rule: &'static str, what: String) {
-        self.violation = Some(Violation::new(rule, what));
+        self.violation.get_or_insert(Violation::new(rule, what));
+    }
+
+    /// The same of a server's conduct, if that was not as it should be.
+    pub(crate) fn blame(&mut self, server: usize, judged: Result<(), Violation>) {
+        if let Err(Violation { rule, what }) = judged {
+            self.accuse(rule, format!("server {server} {what}"));
+        }
     }
 
     /// A server starts at `last`: with all that anybody has `seen`.
@@ -110,23 +120,21 @@ impl Witness {
     /// Takes down what is on its way to the log.
     pub(crate) fn see_writes(&mut self, append: &Append, now_us: u64) {
         for ((zxid, _), payload) in append.entries.iter().zip(append.payloads()) {
-            if self.is_alone {
-                self.log.split_off(zxid);
-            }
-            let before = self.log.insert(*zxid, payload.to_vec());
-            if before.is_none() {
+            match self.log.get(zxid) {
+                Some(known) if known == payload => {}
+                Some(_) => self.accuse("agreement", format!("there are two transactions {zxid}")),
                 // The first to log it is the one that made it.
-                self.check_expiry(payload, now_us);
-            }
-            if before.is_some_and(|before| before != payload) {
-                self.accuse("agreement", format!("there are two transactions {zxid}"));
+                None => {
+                    self.log.insert(*zxid, payload.to_vec());
+                    self.check_expiry(payload, now_us);
+                }
             }
         }
     }
 
     /// No session is ended for its silence before its timeout. What its leader has not heard of, a follower heard that the leader does not hear.
     fn check_expiry(&mut self, payload: &[u8], now_us: u64) {
-        let Ok(LogEntry { header, .. }) = LogEntry::decode(payload, Limits::default()) else {
+        let Ok(header) = Reader::new(payload, Limits::default()).read::<TxnHeader>() else {
             return;
         };
         // Clients number their requests from 1.

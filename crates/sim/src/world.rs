@@ -17,7 +17,7 @@ use crate::agenda::Agenda;
 use crate::checkers::{self, Violation};
 use crate::client::Client;
 use crate::connections::Stage;
-use crate::fault::Fault;
+use crate::fault::{Ambush, Fault};
 use crate::history::{History, Life};
 use crate::network::{End, LinkId, Network};
 use crate::plan::Plan;
@@ -81,7 +81,7 @@ enum Event {
     Server(usize, u64, Step),
     Start(usize),
     /// A server is told something by another.
-    Told(usize, Told),
+    Told(usize, Box<Told>),
     /// Something goes wrong, with this server if it is a server's.
     Fault(usize, Fault),
     /// A client has slept long enough.
@@ -129,6 +129,8 @@ struct World {
     sites: Vec<Site>,
     /// What servers say to each other.
     peers: Peers,
+    /// Faults that wait for their moment, and until when.
+    ambushes: Vec<(Ambush, u64)>,
     /// When a leader last had no zxids left.
     exhausted_us: u64,
     witness: Witness,
@@ -200,6 +202,7 @@ impl World {
             rate: plan.rate,
             sites: (0..servers).map(|it| Site::new(plan.place(it), plan.drift(it))).collect(),
             peers: Peers::new(plan.seed, servers),
+            ambushes: Vec::new(),
             exhausted_us: 0,
             witness: Witness::new(servers),
             trace: Trace::new(plan.is_traced),
@@ -283,7 +286,7 @@ impl World {
                 }
             }
             Event::Start(server) => self.start(server),
-            Event::Told(server, told) => self.tell(server, told),
+            Event::Told(server, told) => self.tell(server, *told),
             Event::Fault(server, fault) => self.meet(server, fault),
             Event::Wake(client) => self.wake(client),
             Event::Resume(server) => self.resume(server),
@@ -403,13 +406,13 @@ impl World {
         let site = &mut self.sites[server];
         site.planned[step as usize] = false;
         let Some(process) = &mut site.process else { return };
-        let mut done = Ok(());
+        let (mut done, mut has_ticked) = (Ok(()), false);
         match step {
             Step::Think => {
                 process.think(now);
             }
             Step::Apply => process.apply(now),
-            Step::Tick => process.tick(now),
+            Step::Tick => has_ticked = process.tick(now),
             Step::Write if site.cuts_before_epoch && process.enters_epoch() => {
                 site.cuts_before_epoch = false;
                 return self.cut_power(server);
@@ -441,7 +444,9 @@ impl World {
         }
         if step == Step::Tick {
             self.plan_step(server, Step::Tick, 50_000);
-            self.plan_step(server, Step::Think, 1);
+            if has_ticked {
+                self.plan_step(server, Step::Think, 1);
+            }
         }
         if step == Step::Settle {
             self.plan_step(server, Step::Settle, SETTLE_US);
@@ -512,7 +517,8 @@ impl World {
     }
 
     fn finish(mut self) -> Report {
-        let starts: u64 = self.sites.iter().map(|site| site.generation).sum();
+        // Each start and each end begins a generation.
+        let starts: u64 = self.sites.iter().map(|site| site.generation.div_ceil(2)).sum();
         let starts = usize::try_from(starts).unwrap_or(0);
         let found = self.witness.violation.take().map_or_else(|| self.settled(), Err);
         let lives = self.take_lives();

@@ -10,7 +10,7 @@ use wire::{
 };
 
 use super::Violation;
-use super::model::{Change, Model, Node, Told, parent};
+use super::model::{Model, Node, Told, parent};
 use crate::ask::Ask;
 use crate::history::{Fact, History, Life};
 
@@ -40,10 +40,10 @@ fn seen(life: &Life) -> Vec<Seen<'_>> {
     seen
 }
 
-/// The number of answers, and all changes that the log made.
-pub(super) fn check(history: &History) -> Result<(usize, Vec<Change>), Violation> {
+/// The number of answers, and what the log has made.
+pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(usize, Model), Violation> {
     let mut answers: Vec<Seen<'_>> = history.lives.iter().flat_map(seen).collect();
-    answers.sort_by_key(|seen| (seen.reply.zxid, !seen.ask.is_write()));
+    answers.sort_by_cached_key(|seen| (seen.reply.zxid, !seen.ask.is_write()));
     let count = answers.len();
     let mut answers = answers.into_iter().peekable();
     let mut model = Model::new();
@@ -51,9 +51,8 @@ pub(super) fn check(history: &History) -> Result<(usize, Vec<Change>), Violation
         judge_read(&model, &seen)?;
     }
     let mut last = Zxid::ZERO;
-    for payload in &history.log {
-        let next = LogEntry::decode(payload, Limits::default()).map(|entry| entry.header.zxid);
-        let next = next.map_err(|error| Violation::new("log", error.to_string()))?;
+    for entry in log {
+        let (header, next) = (&entry.header, entry.header.zxid);
         if !next.follows(last) {
             return Err(Violation::new("log", format!("{next} follows {last}")));
         }
@@ -62,7 +61,7 @@ pub(super) fn check(history: &History) -> Result<(usize, Vec<Change>), Violation
         // The write that is this transaction comes first: see above.
         let write = answers.peek().filter(|seen| seen.reply.zxid.0 == zxid && seen.ask.is_write());
         let verdict = write.and_then(|seen| model.verdict(seen.ask, seen.life.is_friend));
-        let (header, told) = model.apply(payload)?;
+        let told = model.apply(entry)?;
         if let Some((seen, verdict)) = answers.peek().zip(verdict)
             && told.refusal() != verdict
         {
@@ -73,14 +72,14 @@ pub(super) fn check(history: &History) -> Result<(usize, Vec<Change>), Violation
                 judge_read(&model, &seen)?;
             } else if seen.life.session() != Some(header.session) {
                 return Err(wrong(&seen, &format!("the write of {}", header.session)));
-            } else if answer_to_write(&seen) != Some(told.clone()) {
+            } else if answer_to_write(&seen).as_ref() != Some(&told) {
                 return Err(wrong(&seen, &format!("{told:?}")));
             }
         }
     }
     match answers.next() {
         Some(seen) => Err(wrong(&seen, "a state that is lost")),
-        None => Ok((count, model.changes)),
+        None => Ok((count, model)),
     }
 }
 
@@ -112,7 +111,7 @@ fn answer_to_write(seen: &Seen<'_>) -> Option<Told> {
 
 /// The names of a node's children, in order.
 fn names<'m>(model: &'m Model, path: &str) -> Vec<&'m str> {
-    let below = model.nodes.keys().filter(|below| parent(below) == path && *below != "/");
+    let below = model.below(path).filter(|below| parent(below) == path);
     below.filter_map(|below| Some(below.rsplit_once('/')?.1)).collect()
 }
 
@@ -149,10 +148,10 @@ fn judge_multi_read(model: &Model, seen: &Seen<'_>, parts: &[Ask]) -> Result<(),
 /// The session's own, in any order.
 fn judge_ephemerals(model: &Model, seen: &Seen<'_>, prefix: &str) -> Result<(), Violation> {
     let session = seen.life.session();
-    let is_own = |(path, node): &(&String, &Node)| {
-        Some(node.stat.ephemeral_owner) == session.map(|id| id.0) && path.starts_with(prefix)
-    };
-    let expected: Vec<&str> = model.nodes.iter().filter(is_own).map(|(path, _)| &**path).collect();
+    let is_own =
+        |(_, node): &(&String, &Node)| Some(node.stat.ephemeral_owner) == session.map(|id| id.0);
+    let own = model.beginning_with(prefix.to_owned()).filter(is_own);
+    let expected: Vec<&str> = own.map(|(path, _)| &**path).collect();
     let told = Reader::new(&seen.reply.body, Limits::default()).read::<Vec<Text<'_>>>();
     if seen.reply.err == 0 && told.map(sorted).is_ok_and(|told| told == expected) {
         return Ok(());
@@ -182,10 +181,7 @@ fn judge_read(model: &Model, seen: &Seen<'_>) -> Result<(), Violation> {
             (told.data.unwrap_or_default(), told.stat) == (&node.data[..], node.stat)
         }),
         Ask::CountBelow { .. } => {
-            let is_below = |below: &&String| {
-                below.strip_prefix(&**path).is_some_and(|rest| rest.starts_with('/'))
-            };
-            let count = model.nodes.keys().filter(is_below).count();
+            let count = model.below(path).count();
             input.read::<i32>().ok().and_then(|told| usize::try_from(told).ok()) == Some(count)
         }
         Ask::GetAcl { .. } => input

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use session::{Outcome, State, Ticket, WatchEvent};
-use wire::{ErrorCode, EventType};
+use wire::{ErrorCode, EventType, WatchedKind};
 
 use super::Violation;
 use super::model::Change;
@@ -17,19 +17,19 @@ enum Table {
     Children,
 }
 
-type Subject = (Table, String);
+type Subject<'c> = (Table, &'c str);
 
 /// The changes of each subject, in order.
-type Changes = BTreeMap<Subject, Vec<(i64, EventType)>>;
+type Changes<'c> = BTreeMap<Subject<'c>, Vec<(i64, EventType)>>;
 
 /// The subjects that a change concerns.
-fn subjects(kind: EventType, path: &str) -> Vec<Subject> {
+fn subjects(kind: EventType, path: &str) -> impl Iterator<Item = Subject<'_>> {
     let tables: &[Table] = match kind {
         EventType::NodeCreated | EventType::NodeDataChanged => &[Table::Data],
         EventType::NodeChildrenChanged => &[Table::Children],
         EventType::NodeDeleted => &[Table::Data, Table::Children],
     };
-    tables.iter().map(|table| (*table, path.to_owned())).collect()
+    tables.iter().map(move |table| (*table, path))
 }
 
 pub(super) fn check(history: &History, changes: &[Change]) -> Result<(), Violation> {
@@ -53,10 +53,10 @@ enum Due {
 
 /// One session's watches.
 struct Watcher<'c> {
-    changes: &'c Changes,
-    watched: BTreeMap<Subject, (Due, bool)>,
+    changes: &'c Changes<'c>,
+    watched: BTreeMap<Subject<'c>, (Due, bool)>,
     /// The same by when they are due.
-    due: BTreeSet<(i64, Subject)>,
+    due: BTreeSet<(i64, Subject<'c>)>,
     /// Whether some may be due and may be not.
     is_unsure: bool,
     /// The latest change that was told after a reconnect: the next answer must not be older.
@@ -71,7 +71,7 @@ struct Staying<'c> {
     /// How many of them were shown.
     shown: usize,
     /// The node, whether all below it is watched too, and since which transaction.
-    watches: BTreeMap<(String, bool), i64>,
+    watches: BTreeMap<(&'c str, bool), i64>,
     /// What was told of changes that are not shown yet.
     told: Vec<Change>,
     /// Whether there was a time without a server: what happened then is not told.
@@ -83,7 +83,7 @@ impl Staying<'_> {
         let Change { zxid, kind, path } = change;
         self.watches.iter().any(|((top, below), since)| {
             let is_there = path == top
-                || (*below && path.strip_prefix(&**top).is_some_and(|rest| rest.starts_with('/')));
+                || (*below && path.strip_prefix(top).is_some_and(|rest| rest.starts_with('/')));
             let is_meant = !below || *kind != EventType::NodeChildrenChanged;
             is_there && is_meant && zxid > since
         })
@@ -118,7 +118,7 @@ impl Staying<'_> {
 }
 
 impl<'c> Watcher<'c> {
-    fn new(by_subject: &'c Changes, changes: &'c [Change]) -> Watcher<'c> {
+    fn new(by_subject: &'c Changes<'c>, changes: &'c [Change]) -> Watcher<'c> {
         let staying = Staying {
             changes,
             shown: 0,
@@ -136,7 +136,7 @@ impl<'c> Watcher<'c> {
         }
     }
 
-    fn follow(mut self, life: &Life) -> Result<(), Violation> {
+    fn follow(mut self, life: &'c Life) -> Result<(), Violation> {
         let mut asked: BTreeMap<Ticket, &Ask> = BTreeMap::new();
         for (_, fact) in &life.facts {
             match fact {
@@ -199,53 +199,65 @@ impl<'c> Watcher<'c> {
             }
             let next = after.first().map(|(at, _)| *at);
             *due = Due::At(next);
-            self.due.extend(next.map(|next| (next, subject.clone())));
+            self.due.extend(next.map(|next| (next, *subject)));
         }
         Ok(())
     }
 
-    fn watch(&mut self, ask: &Ask, zxid: i64, err: i32) {
+    fn watch(&mut self, ask: &'c Ask, zxid: i64, err: i32) {
         let is_absent = err == ErrorCode::NoNode.code();
         let subject = match ask {
             Ask::Exists { path, watch: true } if err == 0 || is_absent => (Table::Data, path),
             Ask::GetData { path, watch: true } if err == 0 => (Table::Data, path),
             Ask::GetChildren { path, watch: true } if err == 0 => (Table::Children, path),
             Ask::AddWatch { path, below } if err == 0 => {
-                self.staying.watches.entry((path.clone(), *below)).or_insert(zxid);
+                self.staying.watches.entry((path, *below)).or_insert(zxid);
                 return;
             }
-            Ask::RemoveWatches { path } if err == 0 => {
-                for table in [Table::Data, Table::Children] {
-                    self.forget(&(table, path.clone()));
-                }
-                self.staying.watches.retain(|(watched, _), _| watched != path);
-                return;
-            }
+            Ask::RemoveWatches { path, kind } if err == 0 => return self.remove(path, *kind),
             _ => return,
         };
-        let subject = (subject.0, subject.1.clone());
+        let subject = (subject.0, subject.1.as_str());
         let changes = self.changes.get(&subject).map_or(&[][..], Vec::as_slice);
         let next = changes.partition_point(|(change, _)| *change <= zxid);
         let due = changes.get(next).map(|(change, _)| *change);
         self.forget(&subject);
-        self.due.extend(due.map(|due| (due, subject.clone())));
+        self.due.extend(due.map(|due| (due, subject)));
         self.watched.insert(subject, (Due::At(due), is_absent));
     }
 
-    fn forget(&mut self, subject: &Subject) -> Option<Due> {
+    fn remove(&mut self, path: &'c str, kind: WatchedKind) {
+        let is_meant = |it| kind == it || kind == WatchedKind::Any;
+        for (table, it) in
+            [(Table::Data, WatchedKind::Data), (Table::Children, WatchedKind::Children)]
+        {
+            if is_meant(it) {
+                self.forget(&(table, path));
+            }
+        }
+        for (below, it) in
+            [(false, WatchedKind::Persistent), (true, WatchedKind::PersistentRecursive)]
+        {
+            if is_meant(it) {
+                self.staying.watches.remove(&(path, below));
+            }
+        }
+    }
+
+    fn forget(&mut self, subject: &Subject<'c>) -> Option<Due> {
         let (due, _) = self.watched.remove(subject)?;
         if let Due::At(Some(at)) = due {
-            self.due.remove(&(at, subject.clone()));
+            self.due.remove(&(at, *subject));
         }
         Some(due)
     }
 
-    fn fired(&mut self, event: &WatchEvent) -> Result<(), Violation> {
+    fn fired(&mut self, event: &'c WatchEvent) -> Result<(), Violation> {
         let WatchEvent { kind, path, zxid } = event;
         let wrong = |what: &str| {
             Err(Violation::new("events", format!("{kind:?} {path} at {zxid}: {what}")))
         };
-        let dues: Vec<Due> = subjects(*kind, path).iter().filter_map(|s| self.forget(s)).collect();
+        let dues: Vec<Due> = subjects(*kind, path).filter_map(|it| self.forget(&it)).collect();
         let change = Change { zxid: zxid.0, kind: *kind, path: path.clone() };
         let stays = if zxid.0 > 0 {
             self.staying.is_watched(&change)
@@ -283,7 +295,7 @@ impl<'c> Watcher<'c> {
         self.staying.was_away = true;
         let absent = self.watched.iter().filter(|(_, (_, is_absent))| *is_absent);
         self.is_unsure = true;
-        let absent: Vec<Subject> = absent.map(|(subject, _)| subject.clone()).collect();
+        let absent: Vec<Subject<'c>> = absent.map(|(subject, _)| *subject).collect();
         for subject in absent {
             self.forget(&subject);
             self.watched.insert(subject, (Due::Perhaps, true));

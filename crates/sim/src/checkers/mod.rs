@@ -11,6 +11,8 @@ mod tree;
 
 use std::fmt;
 
+use wire::{Limits, LogEntry};
+
 use crate::history::History;
 
 /// Something that must not happen.
@@ -39,9 +41,12 @@ impl fmt::Display for Violation {
 /// # Errors
 /// The first violation that is found.
 pub fn check(history: &History) -> Result<usize, Violation> {
-    order::check(history)?;
-    let (checked, changes) = answers::check(history)?;
-    events::check(history, &changes)?;
-    tree::check(history)?;
+    let log = history.log.iter().map(|payload| LogEntry::decode(payload, Limits::default()));
+    let log: Result<Vec<_>, _> = log.collect();
+    let log = log.map_err(|error| Violation::new("log", error.to_string()))?;
+    order::check(history, &log)?;
+    let (checked, model) = answers::check(history, &log)?;
+    events::check(history, &model.changes)?;
+    tree::check(history, &model)?;
     Ok(checked)
 }

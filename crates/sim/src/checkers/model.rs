@@ -1,6 +1,7 @@
 //! A tree too simple to be wrong, made of the log's transactions one by one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::ops::Bound;
 
 use base::{SessionId, Zxid};
 use wire::{
@@ -82,7 +83,7 @@ pub(crate) struct Model {
     pub(crate) nodes: BTreeMap<String, Node>,
     sessions: BTreeSet<SessionId>,
     /// All data ever written: each is like no other.
-    written: BTreeSet<Vec<u8>>,
+    written: HashSet<Vec<u8>>,
     pub(crate) changes: Vec<Change>,
 }
 
@@ -105,15 +106,24 @@ impl Model {
         for child in ["/zookeeper/config", "/zookeeper/quota"] {
             nodes.insert(child.into(), node(0));
         }
-        Model { nodes, sessions: BTreeSet::new(), written: BTreeSet::new(), changes: Vec::new() }
+        Model { nodes, sessions: BTreeSet::new(), written: HashSet::new(), changes: Vec::new() }
     }
 
     /// Carries out the next entry of the log.
-    pub(crate) fn apply(&mut self, payload: &[u8]) -> Result<(TxnHeader, Told), Violation> {
-        let entry = LogEntry::decode(payload, Limits::default());
-        let entry = entry.map_err(|error| Violation::new("log", error.to_string()))?;
-        let told = self.carry_out(&entry.header, &entry.txn)?;
-        Ok((entry.header, told))
+    pub(crate) fn apply(&mut self, entry: &LogEntry<'_>) -> Result<Told, Violation> {
+        self.carry_out(&entry.header, &entry.txn)
+    }
+
+    /// The nodes whose paths begin so, in order.
+    pub(crate) fn beginning_with(&self, prefix: String) -> impl Iterator<Item = (&String, &Node)> {
+        let from = self.nodes.range::<str, _>((Bound::Included(&*prefix), Bound::Unbounded));
+        from.take_while(move |(path, _)| path.starts_with(&prefix))
+    }
+
+    /// The paths of all that is below a node, in order.
+    pub(crate) fn below<'m>(&'m self, path: &str) -> impl Iterator<Item = &'m str> + use<'m> {
+        let below = self.beginning_with([path.trim_end_matches('/'), "/"].concat());
+        below.map(|(path, _)| path.as_str()).filter(|path| *path != "/")
     }
 
     fn carry_out(&mut self, header: &TxnHeader, txn: &Txn<'_>) -> Result<Told, Violation> {

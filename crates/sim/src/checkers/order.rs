@@ -1,16 +1,16 @@
 //! Time goes one way: a session never sees an older state than before, nor one from before a write that it had
 //! asked for; and whoever asks for a sync sees whatever anybody saw before. Of one server everybody does, sync or not.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use session::{Outcome, Ticket};
-use wire::{Limits, LogEntry, Txn};
+use wire::{LogEntry, Txn};
 
 use super::Violation;
 use crate::ask::Ask;
 use crate::history::{Fact, History};
 
-pub(super) fn check(history: &History) -> Result<(), Violation> {
+pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(), Violation> {
     for life in &history.lives {
         let mut seen = 0;
         for (_, fact) in &life.facts {
@@ -23,13 +23,12 @@ pub(super) fn check(history: &History) -> Result<(), Violation> {
             }
         }
     }
-    first_in_first_out(history)?;
+    first_in_first_out(history, &written(log))?;
     acknowledged(history)
 }
 
 /// A write may be carried out although its answer was lost; then it comes before all that was asked for later.
-fn first_in_first_out(history: &History) -> Result<(), Violation> {
-    let written = written(history);
+fn first_in_first_out(history: &History, written: &HashMap<&[u8], i64>) -> Result<(), Violation> {
     for life in &history.lives {
         let mut asked: BTreeMap<Ticket, &Ask> = BTreeMap::new();
         // Of each lost write that was carried out: its ticket, and its transaction.
@@ -46,8 +45,9 @@ fn first_in_first_out(history: &History) -> Result<(), Violation> {
                 }
                 Fact::Done(ticket, Outcome::Answered(reply)) => {
                     asked.remove(ticket);
-                    let earlier =
-                        lost.iter().find(|(lost, at)| lost < ticket && *at > reply.zxid.0);
+                    // Later answers show no less.
+                    lost.retain(|(_, at)| *at > reply.zxid.0);
+                    let earlier = lost.iter().find(|(lost, _)| lost < ticket);
                     if let Some((lost, at)) = earlier {
                         let what = format!(
                             "{ticket:?} shows {}, though {lost:?} was asked before, and done at {at:#x}",
@@ -64,9 +64,8 @@ fn first_in_first_out(history: &History) -> Result<(), Violation> {
 }
 
 /// In which transaction all data was written; each is like no other.
-fn written(history: &History) -> BTreeMap<Vec<u8>, i64> {
-    let entries = history.log.iter().filter_map(|payload| {
-        let entry = LogEntry::decode(payload, Limits::default()).ok()?;
+fn written<'l>(log: &[LogEntry<'l>]) -> HashMap<&'l [u8], i64> {
+    let entries = log.iter().filter_map(|entry| {
         let data = match &entry.txn {
             Txn::Create(create) | Txn::Create2(create) => create.data,
             Txn::CreateContainer(create) => create.data,
@@ -74,7 +73,7 @@ fn written(history: &History) -> BTreeMap<Vec<u8>, i64> {
             Txn::SetData(set) => set.data,
             _ => None,
         };
-        Some((data?.to_vec(), entry.header.zxid.0))
+        Some((data?, entry.header.zxid.0))
     });
     entries.collect()
 }

@@ -10,11 +10,7 @@ use crate::history::History;
 
 type Tree = BTreeMap<String, (Vec<u8>, Stat)>;
 
-pub(super) fn check(history: &History) -> Result<(), Violation> {
-    let mut model = Model::new();
-    for payload in &history.log {
-        model.apply(payload)?;
-    }
+pub(super) fn check(history: &History, model: &Model) -> Result<(), Violation> {
     let own = |path: &&String| !path.starts_with("/zookeeper");
     let expected: BTreeMap<&String, _> = model.nodes.iter().filter(|(path, _)| own(path)).collect();
     let found: BTreeMap<&String, _> = history.tree.iter().filter(|(path, _)| own(path)).collect();

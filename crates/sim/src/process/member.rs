@@ -2,7 +2,7 @@
 
 use base::{Now, Prng, ServerId, Zxid};
 use bytes::Bytes;
-use node::zab::{Ensemble, Epochs, History, Input as Fact, Kept, Patience, Quorum, Timing};
+use node::zab::{Ensemble, Epochs, History, Input as Fact, Kept, Member, Patience, Quorum, Timing};
 use node::{Brain, Chore, LocalSessions, Membership, News, Order, Reread, Ticket};
 use storage::{
     Aside, Asides, AtRest, EpochFile, Error, Logged, Old, Origin, Recovered, RecoveryOptions,
@@ -18,18 +18,42 @@ pub(crate) struct Place {
     pub(crate) voters: i64,
     pub(crate) observers: i64,
     pub(crate) epoch_txns_max: u32,
+    /// The weights of the voters, group by group; none if a majority decides.
+    pub(crate) groups: &'static [&'static [u32]],
 }
 
 /// Bytes of transactions that a server keeps for others.
 const KEPT_BYTES: usize = 1 << 20;
 
 impl Place {
+    /// Whether these voters are enough, by their numbers. `zab` is not asked.
+    pub(crate) fn are_enough(&self, agrees: impl Fn(usize) -> bool) -> bool {
+        let voters = usize::try_from(self.voters).unwrap_or(0);
+        let mut votes = (0..voters).map(agrees);
+        if self.groups.is_empty() {
+            return 2 * votes.filter(|agrees| *agrees).count() > voters;
+        }
+        let agreeing = self.groups.iter().filter(|weights| {
+            let agreeing = weights.iter().zip(&mut votes).filter(|(_, agrees)| *agrees);
+            2 * agreeing.map(|(weight, _)| weight).sum::<u32>() > weights.iter().sum()
+        });
+        2 * agreeing.count() > self.groups.len()
+    }
+
+    fn quorum(&self) -> Quorum {
+        let voters = (1..=self.voters).map(ServerId);
+        if self.groups.is_empty() {
+            return Quorum::Majority(voters.collect());
+        }
+        let members = (0..).zip(self.groups).flat_map(|(group, weights)| {
+            weights.iter().map(move |weight| Member { group, weight: *weight })
+        });
+        Quorum::Hierarchical(voters.zip(members).collect())
+    }
+
     pub(super) fn brain(&self, recovered: &mut Recovered, now: Now) -> Brain {
-        let ids = |from: i64, count: i64| (from + 1..=from + count).map(ServerId).collect();
-        let ensemble = Ensemble {
-            quorum: Quorum::Majority(ids(0, self.voters)),
-            observers: ids(self.voters, self.observers),
-        };
+        let observers = (1..=self.observers).map(|number| ServerId(self.voters + number));
+        let ensemble = Ensemble { quorum: self.quorum(), observers: observers.collect() };
         let timing = Timing {
             tick_ms: 1000,
             init_ms: 5000,
@@ -102,8 +126,12 @@ impl Process {
         self.inbox.push_back(Heard::News(news));
     }
 
-    fn hear_fact(&mut self, fact: Fact<node::Entry>) {
-        self.hear(News::Agreement(fact));
+    fn saved(&mut self, file: EpochFile, epoch: i64) {
+        self.deeds.push_back(Deed::Saved(file, epoch));
+        self.hear(News::Agreement(match file {
+            EpochFile::Accepted => Fact::AcceptedEpochSaved(epoch),
+            EpochFile::Current => Fact::CurrentEpochSaved(epoch),
+        }));
     }
 
     /// What the log still has of this, if the disk can say so.
@@ -155,12 +183,12 @@ impl Process {
             }
             Chore::SaveAcceptedEpoch(epoch) => {
                 self.directory.save_epoch(EpochFile::Accepted, epoch)?;
-                self.hear_fact(Fact::AcceptedEpochSaved(epoch));
+                self.saved(EpochFile::Accepted, epoch);
             }
             Chore::SaveCurrentEpoch(epoch) => {
                 self.member.has_other_tree = false;
                 self.directory.save_epoch(EpochFile::Current, epoch)?;
-                self.hear_fact(Fact::CurrentEpochSaved(epoch));
+                self.saved(EpochFile::Current, epoch);
             }
             Chore::StepAside { state, .. } => {
                 self.member.aside = self.member.taken.choose(&state)?;
@@ -186,7 +214,7 @@ impl Process {
                 self.durable = self.written;
                 self.since_snapshot = (0, 0);
                 self.log = self.directory.log_writer(LOG);
-                self.hear_fact(Fact::CurrentEpochSaved(epoch));
+                self.saved(EpochFile::Current, epoch);
             }
         }
         Ok(())

@@ -5,7 +5,8 @@ use storage::Fault as DiskFault;
 
 use super::site::Site;
 use super::{Event, Step, World};
-use crate::fault::Fault;
+use crate::conduct::Milestone;
+use crate::fault::{Ambush, Fault};
 use crate::network::End;
 use crate::process::Process;
 
@@ -70,12 +71,11 @@ impl World {
                 seat.user.fall_silent();
                 self.agenda.plan(until_us, Event::Wake(client));
             }
-            Fault::ClockJump { by_ms } => site.wall_offset_ms += by_ms,
-            Fault::Standstill { for_us } => {
-                let until_us = self.now_us + for_us;
-                site.stands_until_us = until_us.max(site.stands_until_us);
-                self.agenda.plan(until_us, Event::Resume(server));
+            Fault::Absence { client, for_us } => {
+                self.meet(server, Fault::Pause { client, for_us });
+                self.meet(server, Fault::Cut { client });
             }
+            Fault::ClockJump { by_ms } => site.wall_offset_ms += by_ms,
             between => self.meet_between(server, between),
         }
     }
@@ -103,10 +103,29 @@ impl World {
                     at_us += pause_us;
                 }
             }
+            Fault::Standstill { for_us } => {
+                let (site, until_us) = (&mut self.sites[server], self.now_us + for_us);
+                site.stands_until_us = until_us.max(site.stands_until_us);
+                self.agenda.plan(until_us, Event::Resume(server));
+            }
+            Fault::Ambush(ambush) => {
+                self.ambushes.push((ambush, self.now_us + Ambush::PATIENCE_US))
+            }
             Fault::Reset => self.reset_peers(server),
             Fault::Stop => self.end(server),
             Fault::Blackout => (0..self.sites.len()).for_each(|server| self.cut_power(server)),
             other => unreachable!("{other} happens to one server"),
+        }
+    }
+
+    /// A word has arrived that an ambush may wait for: that strikes before, while or just after something is done about it.
+    pub(super) fn spring_ambush(&mut self, word: Milestone, speaker: usize, hearer: usize) {
+        self.ambushes.retain(|(_, until_us)| self.now_us < *until_us);
+        if let Some(place) = self.ambushes.iter().position(|(ambush, _)| ambush.at == word) {
+            let (ambush, _) = self.ambushes.remove(place);
+            let struck = if ambush.strikes_speaker { speaker } else { hearer };
+            self.agenda
+                .plan(self.now_us + self.prng.below(500), Event::Fault(struck, *ambush.blow));
         }
     }
 

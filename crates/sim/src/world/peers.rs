@@ -11,6 +11,7 @@ use tree::View;
 
 use super::{Event, World};
 use crate::checkers::Violation;
+use crate::conduct::Milestone;
 use crate::process::{Deed, Process};
 
 /// A connection between a learner and its leader.
@@ -154,20 +155,24 @@ impl Peers {
 
 impl World {
     fn plan_told(&mut self, from: usize, to: usize, told: Told) {
+        if let Told::Said(_, link, Said::Zab(packet)) = &told {
+            let judged = self.witness.conduct.see_word(*link, packet, self.sites[from].durable);
+            self.witness.blame(from, judged);
+        }
         let at_us = self.peers.arrival_us(from, to, self.now_us);
-        self.agenda.plan(at_us, Event::Told(to, told));
+        self.agenda.plan(at_us, Event::Told(to, told.into()));
     }
 
     /// Who cannot be reached answers at once that nobody listens, or not at all.
     fn plan_unreachable(&mut self, server: usize, to: usize) {
         let at_us = self.now_us + 200 + self.peers.prng.below(2000);
-        self.agenda.plan(at_us, Event::Told(to, Told::Unreachable(server)));
+        self.agenda.plan(at_us, Event::Told(to, Told::Unreachable(server).into()));
     }
 
     pub(super) fn carry_out_orders(&mut self, server: usize) {
         loop {
             let Some(process) = &mut self.sites[server].process else { return };
-            for append in std::mem::take(&mut process.logged) {
+            for append in process.logged.drain(..) {
                 self.witness.see_writes(&append, self.now_us);
             }
             if let Some(zxid) = process.connections.differs.take() {
@@ -182,6 +187,14 @@ impl World {
                         && let Some(old) = self.peers.links.insert(ends, link)
                     {
                         self.plan_told(server, ends.1, Told::Ended(server, old));
+                    }
+                }
+                Some(Deed::Saved(file, epoch)) => {
+                    let site = &self.sites[server];
+                    if site.votes() {
+                        let conduct = &mut self.witness.conduct;
+                        let judged = conduct.see_epoch(server, (file, epoch), site.durable);
+                        self.witness.blame(server, judged);
                     }
                 }
                 None => break,
@@ -271,7 +284,7 @@ impl World {
             Some(_) => self.peers.arrival_us(leader, server, self.now_us),
             None => self.now_us + 300_000,
         };
-        self.agenda.plan(at_us, Event::Told(server, Told::Linked { leader, attempt, link }));
+        self.agenda.plan(at_us, Event::Told(server, Told::Linked { leader, attempt, link }.into()));
     }
 
     /// A server ends its connection to another, which finds out.
@@ -332,6 +345,13 @@ impl World {
         let is_early = matches!(told, Told::State(..)) && process.member.wants.is_none();
         if is_early || is_on_link && self.peers.unread.contains_key(&server) {
             return self.peers.unread.entry(server).or_default().push_back(told);
+        }
+        if let Told::Said(from, _, Said::Zab(packet)) = &told
+            && let Ok(word) = Milestone::of(packet)
+        {
+            self.trace
+                .line(self.now_us, || format!("  server {server} hears of {from}: {packet:?}"));
+            self.spring_ambush(word, *from, server);
         }
         let news = match told {
             Told::Vote(from, said) => News::Agreement(Fact::Notified(id(from), said)),
@@ -399,14 +419,11 @@ impl World {
         let led = leader.map(Process::last_zxid);
         let before = std::mem::replace(&mut site.led, led);
         let Some(committed) = led.filter(|_| led != before) else { return };
-        let voters = self.sites.iter().filter(|site| site.votes());
-        let (keep, all) = voters.fold((0, 0), |(keep, all), site| {
-            (keep + usize::from(site.durable >= committed), all + 1)
-        });
-        if 2 * keep <= all {
-            let what = format!(
-                "server {server} has committed {committed}, and {keep} of {all} disks have it"
-            );
+        let keeps = |voter: usize| self.sites[voter].durable >= committed;
+        if !self.sites[server].place.as_ref().is_some_and(|place| place.are_enough(keeps)) {
+            let keep: Vec<usize> = (0..self.sites.len()).filter(|it| keeps(*it)).collect();
+            let what =
+                format!("server {server} has committed {committed}, and only {keep:?} have it");
             self.witness.accuse("quorum", what);
         }
     }
