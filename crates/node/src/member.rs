@@ -282,8 +282,21 @@ impl Member {
     }
 
     pub(crate) fn tell_peer(&mut self, now: Now, input: Input<Entry>) {
+        if let Input::Received(server, Packet::Info { .. }) | Input::Disconnected(server) = &input {
+            self.forget_link(*server);
+        }
         self.peer.handle(now.mono_ms, input);
         self.collect();
+    }
+
+    /// A link has ended, or another has taken its place: what was meant for it would go out on the next.
+    fn forget_link(&mut self, server: ServerId) {
+        if let Role::Leads(wards) = &mut self.role {
+            wards.forget_learner(server);
+        }
+        self.steps.retain(|step| {
+            !matches!(step, Step::SendState(to, _) | Step::Other(Effect::Send(to, _) | Effect::HangUp(to)) if *to == server)
+        });
     }
 
     /// Proposes what was prepared. If this server does not lead any more, nobody hears of it: its clients are cut off.
@@ -465,5 +478,61 @@ impl Member {
             self.order_append();
         }
         self.orders.pop_front()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use zab::{Kept, Patience, Quorum, State, Vote};
+
+    use super::*;
+
+    const NOW: Now = Now { mono_ms: 0, wall_ms: 0 };
+    const ME: ServerId = ServerId(2);
+    const OTHER: ServerId = ServerId(1);
+
+    fn one_of_two() -> Member {
+        let (quorum, election) = (Quorum::Majority([ME, OTHER].into()), Patience::default());
+        let (tick_ms, init_ms, sync_ms, rest_ms_max, epoch_txns_max) = (1, 10, 5, 1, 9);
+        let membership = Membership {
+            me: ME,
+            ensemble: Ensemble { quorum, observers: [].into() },
+            timing: Timing { tick_ms, init_ms, sync_ms, rest_ms_max, election, epoch_txns_max },
+            leader_serves: true,
+            local_sessions: LocalSessions::Never,
+            shows_after_ms: None,
+            members: String::new(),
+            epochs: Epochs::default(),
+            history: History::recovered(Zxid::ZERO, [], Zxid::ZERO, Kept { count: 1, bytes: 1 }),
+        };
+        Member::new(membership, NOW)
+    }
+
+    /// What it says when it hears all of this in one turn.
+    fn answer(
+        member: &mut Member,
+        heard: impl IntoIterator<Item = Input<Entry>>,
+    ) -> Vec<Packet<Entry>> {
+        heard.into_iter().for_each(|input| member.tell_peer(NOW, input));
+        while member.next_step().is_some() {}
+        let said =
+            |order| if let Order::Tell(_, Said::Zab(packet)) = order { Some(packet) } else { None };
+        core::iter::from_fn(|| member.next_order()).filter_map(said).collect()
+    }
+
+    #[test]
+    fn what_waits_to_be_said_on_a_link_is_not_said_on_the_next() {
+        let (mut member, said) = (one_of_two(), |packet| Input::Received(OTHER, packet));
+        let vote = Vote { epoch: 0, zxid: Zxid::ZERO, leader: ME };
+        let way = [
+            Input::Notified(OTHER, Notification { state: State::Looking, vote, round: 1 }),
+            said(Packet::Info { accepted: 0 }),
+            Input::AcceptedEpochSaved(1),
+            said(Packet::Promise { current: Some(0), last: Zxid::ZERO }),
+            Input::CurrentEpochSaved(1),
+        ];
+        assert_eq!(answer(&mut member, way).last(), Some(&Packet::NewLeader(1)));
+        let anew = [Packet::Ack(Zxid(1 << 32)), Packet::Info { accepted: 1 }].map(said);
+        assert_eq!(answer(&mut member, anew), [Packet::NewEpoch(1)]);
     }
 }

@@ -102,14 +102,7 @@ impl Brain {
     ) {
         let Some(member) = &mut self.member else { return };
         match news {
-            News::Agreement(input) => {
-                if let (Input::Disconnected(server), Role::Leads(wards)) =
-                    (&input, &mut member.role)
-                {
-                    wards.forget_learner(*server);
-                }
-                member.tell_peer(now, input);
-            }
+            News::Agreement(input) => member.tell_peer(now, input),
             News::Said(from, said) => self.listen(replica, now, from, said, sink),
             News::StateTaken(ticket, tree) => {
                 member.tell_peer(now, Input::StateTaken(ticket));
@@ -140,9 +133,6 @@ impl Brain {
                     self.note_touched(now, sink);
                 }
                 let Some(member) = &mut self.member else { return };
-                if let (Packet::Info { .. }, Role::Leads(wards)) = (&packet, &mut member.role) {
-                    wards.forget_learner(from);
-                }
                 match judge(&replica.tree, member.peer.ensemble(), &packet) {
                     Verdict::Sound => member.tell_peer(now, Input::Received(from, packet)),
                     Verdict::Nonsense => {
