@@ -53,6 +53,14 @@ const CAMPAIGNS: &[Campaign] = &[
         unit: "kills under load",
     },
     Campaign {
+        name: "history",
+        suite: &["-p", "compat", "--test", "history", "between_its_kills"],
+        variable: "ROOKEEPER_KILLS",
+        slice: 50,
+        total: 1000,
+        unit: "kills under load, judged by the simulator's checkers",
+    },
+    Campaign {
         name: "kills",
         suite: &["-p", "compat", "--test", "ensemble", "survives_whoever_is_killed"],
         variable: "ROOKEEPER_KILLS",
@@ -86,11 +94,19 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "worlds",
-        suite: &["--profile", "campaign", "-p", "rookeeper-sim", "--test", "worlds"],
+        suite: &["--profile=campaign", "-p", "rookeeper-sim", "--test", "worlds", "a_server"],
+        variable: "ROOKEEPER_WORLDS",
+        slice: 2000,
+        total: 100_000,
+        unit: "simulated worlds of one server",
+    },
+    Campaign {
+        name: "ensembles",
+        suite: &["--profile=campaign", "-p", "rookeeper-sim", "--test", "worlds", "an_ensemble"],
         variable: "ROOKEEPER_WORLDS",
         slice: 1000,
-        total: 200_000,
-        unit: "simulated worlds",
+        total: 100_000,
+        unit: "simulated worlds of two to eight servers",
     },
     Campaign {
         name: "recipes",

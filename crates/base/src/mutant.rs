@@ -101,7 +101,7 @@ mutants! {
     EpochBeforeHistory "a learner takes part in an epoch before it has the history (4643)"
     EpochUsedAgain "a leader takes an epoch that others have promised to somebody already (335, 1081)"
     CounterRunsOver "a leader without zxids goes on with those of the next epoch (1277, 2789)"
-    OldEpochJoined "a learner goes back to an older epoch than it has promised to keep to (582)"
+    OldEpochJoined "a leader counts epochs by its log alone, and learners go back to that one (582)"
     ClientsOutliveLeader "clients keep their connections when their server loses its leader"
     ShownBeforeSynced "a sync does not wait for what was proposed before it"
     // The client library, as programs that use recipes meet it.

@@ -26,7 +26,8 @@ struct Link {
 #[derive(Debug, Default)]
 pub(crate) struct Network {
     links: BTreeMap<LinkId, Link>,
-    count: u64,
+    /// Where each led that there ever was.
+    servers: Vec<usize>,
     /// Delay of each client's messages beyond the usual, and until when, in microseconds.
     slow: BTreeMap<usize, (u64, u64)>,
     /// Until when nothing reaches or leaves a client, in microseconds. Then comes what is still being sent.
@@ -35,8 +36,8 @@ pub(crate) struct Network {
 
 impl Network {
     pub(crate) fn open(&mut self, client: usize, server: usize) -> LinkId {
-        self.count += 1;
-        let link = LinkId(self.count);
+        self.servers.push(server);
+        let link = LinkId(self.servers.len() as u64);
         self.links.insert(link, Link { client, server, last_us: [0; 2] });
         link
     }
@@ -48,6 +49,11 @@ impl Network {
     /// The server that the connection leads to.
     pub(crate) fn server(&self, link: LinkId) -> Option<usize> {
         self.links.get(&link).map(|link| link.server)
+    }
+
+    /// The same, though it may be broken: its server has yet to hear of that.
+    pub(crate) fn former_server(&self, link: LinkId) -> Option<usize> {
+        self.servers.get(usize::try_from(link.0 - 1).ok()?).copied()
     }
 
     /// Everything of a server that is gone.

@@ -240,7 +240,7 @@ impl World {
             Event::Server(server, ..) | Event::Told(server, _) => *server,
             Event::Open { link, .. }
             | Event::Arrive { link, to: End::Server, .. }
-            | Event::Broken { link, to: End::Server, .. } => self.network.server(*link)?,
+            | Event::Broken { link, to: End::Server, .. } => self.network.former_server(*link)?,
             _ => return None,
         };
         (self.sites[server].stands_until_us > self.now_us).then_some(server)

@@ -2,9 +2,9 @@
 
 use sim::{Plan, Tally, run, run_many};
 
-/// How many worlds there are. Optimised, there is time for many more.
+/// How many worlds there are of each kind. Optimised, there is time for many more.
 fn worlds() -> u64 {
-    let usual = if cfg!(debug_assertions) { 40 } else { 500 };
+    let usual = if cfg!(debug_assertions) { 20 } else { 500 };
     std::env::var("ROOKEEPER_WORLDS").map_or(usual, |text| text.parse().expect("a number"))
 }
 
@@ -18,23 +18,55 @@ fn seeds(count: u64) -> impl Iterator<Item = u64> {
     (0..count).map(move |number| first.wrapping_add(number))
 }
 
-#[test]
-fn whatever_goes_wrong_promises_are_kept() {
-    let worlds = worlds();
-    let Tally { checked, starts, failed, .. } = run_many(Plan::drawn, seeds(worlds));
-    if let Some((seed, violation)) = failed.first() {
+/// What has failed once. A change of the simulator makes other worlds of them: each bug has a script, too (docs/design/simulator.md).
+const PAST: &[u64] = &[8_837_833_445_885_771_330, 1656];
+
+fn live(seeds: Vec<u64>) -> Tally {
+    let tally = run_many(Plan::drawn, seeds.into_iter());
+    if let Some((seed, violation)) = tally.failed.first() {
         panic!("{violation}\nread what happened: cargo xtask sim --seed {seed}");
     }
-    println!("{worlds} worlds, {checked} answers, {starts} starts");
-    // A world in which little happens shows nothing.
-    let worlds = usize::try_from(worlds).unwrap();
+    tally
+}
+
+/// Of an odd seed comes a single server, of an even one an ensemble.
+fn live_busily(lowest_bit: u64) {
+    let seeds: Vec<u64> = seeds(worlds()).map(|seed| seed << 1 | lowest_bit).collect();
+    let plans: Vec<Plan> = seeds.iter().copied().map(Plan::drawn).collect();
+    let median = |least: u64, of: fn(&Plan) -> u64| {
+        let mut all: Vec<u64> = plans.iter().map(of).collect();
+        all.sort_unstable();
+        assert!(all[0] >= least, "a world in which little happens shows nothing");
+        all[all.len() / 2]
+    };
+    let seconds = median(60, |plan| plan.seconds);
+    let rate = median(20, |plan| plan.rate * plan.clients as u64);
+    let faults = median(5, |plan| plan.faults.len() as u64);
+    let (worlds, Tally { checked, starts, .. }) = (plans.len(), live(seeds));
+    println!(
+        "{worlds} worlds, {checked} answers, {starts} starts; medians: {seconds} s, {rate} requests a second, {faults} faults"
+    );
     assert!(checked > 2000 * worlds && starts > 2 * worlds, "the worlds are busy");
 }
 
 #[test]
+fn whatever_goes_wrong_a_server_keeps_its_promises() {
+    live_busily(1);
+}
+
+#[test]
+fn whatever_goes_wrong_an_ensemble_keeps_its_promises() {
+    live_busily(0);
+}
+
+#[test]
+fn what_has_failed_once_does_not_again() {
+    live(PAST.to_vec());
+}
+
+#[test]
 fn equal_plans_give_equal_runs() {
-    // A campaign has many slices.
-    for seed in seeds((worlds() / 10).min(50)) {
+    for seed in seeds(worlds() / 10) {
         let plan = Plan::drawn(seed);
         assert_eq!(run(&plan).trace.hash(), run(&plan).trace.hash(), "seed {seed}");
     }

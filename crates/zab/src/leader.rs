@@ -271,6 +271,9 @@ impl Leader {
             let promised = self.learners.values().map(|learner| learner.accepted);
             let next = i64::from(!is_planted(Mutant::EpochUsedAgain));
             self.epoch = promised.fold(self.epoch, i64::max) + next;
+            if is_planted(Mutant::OldEpochJoined) {
+                self.epoch = i64::from(self.initial.epoch().0) + 1;
+            }
             self.enter(Phase::Promising, orders);
             orders.save_accepted(self.epoch);
         }

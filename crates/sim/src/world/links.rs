@@ -121,7 +121,7 @@ impl World {
             }
             End::Client => {}
             End::Server => {
-                let Some(server) = self.network.server(link) else { return };
+                let Some(server) = self.network.former_server(link) else { return };
                 self.network.cut(link);
                 if let Some(process) = &mut self.sites[server].process {
                     process.end(ConnId(link.0));

@@ -269,6 +269,8 @@ impl World {
         } else if sent.is_ok() {
             tell(said(Packet::Snap(at)));
             tell(Told::State(server, link, bytes));
+            // It has filled the link: what follows comes later.
+            *self.peers.last_us.entry((server, to)).or_default() += self.peers.prng.below(20_000);
         }
     }
 
@@ -300,7 +302,13 @@ impl World {
         let mine = ends.filter(|((a, b), _)| *a == server || *b == server);
         let mine: Vec<(Ends, PeerLink)> = mine.map(|(ends, link)| (*ends, *link)).collect();
         for ((owner, other), link) in mine {
-            self.plan_told(other, owner, Told::Ended(other, link));
+            let ended = Told::Ended(other, link);
+            if self.peers.prng.one_in(2) && self.peers.free_us(other, owner) <= self.now_us {
+                // Ahead of what is on its way, which is lost.
+                self.agenda.plan(self.now_us + 30, Event::Told(owner, ended.into()));
+            } else {
+                self.plan_told(other, owner, ended);
+            }
         }
     }
 
