@@ -9,7 +9,7 @@ use super::{create, layout, only, tree_at};
 use crate::disk::Disk;
 use crate::disk::fake::{FakeDisk, Fault};
 use crate::{
-    AtRest, DataDirectory, DirectoryOptions, Error, FullSpeed, LogOptions, Recovered,
+    AtRest, DataDirectory, DirectoryOptions, EpochFile, Error, FullSpeed, LogOptions, Recovered,
     RecoveryOptions, SnapshotOptions, truncate_log,
 };
 
@@ -126,6 +126,51 @@ fn a_second_fault_during_the_next_start_does_no_more_harm() {
                 break;
             }
             second += 1;
+        }
+    }
+}
+
+/// A member promises to keep to an epoch and takes part in it; `saved` is what it may have told others.
+fn enter_epoch(disk: &FakeDisk, epoch: i64, saved: &mut [i64; 2]) -> Result<(), Error> {
+    let held = open(disk)?;
+    let found = held.recover(&RecoveryOptions::default(), &mut |_| {})?.epochs;
+    let found = [found.accepted, found.current].map(Option::unwrap_or_default);
+    assert!(saved[0] <= found[0] && saved[1] <= found[1], "{found:?} behind {saved:?}");
+    assert!(found[1] <= found[0] && found[0] < epoch, "{found:?} before {epoch}");
+    // It votes with what it has found.
+    *saved = found;
+    for (file, saved) in [EpochFile::Accepted, EpochFile::Current].into_iter().zip(saved) {
+        held.save_epoch(file, epoch)?;
+        *saved = epoch;
+    }
+    Ok(())
+}
+
+#[test]
+fn no_two_faults_take_an_epoch_back() {
+    // From one digit to two: half a write is a number as well.
+    let begin = || {
+        let (disk, mut saved) = (FakeDisk::new(), [0; 2]);
+        enter_epoch(&disk, 9, &mut saved).unwrap();
+        (disk, saved)
+    };
+    let (disk, mut saved) = begin();
+    let before = disk.calls();
+    enter_epoch(&disk, 10, &mut saved).unwrap();
+    let calls = disk.calls() - before;
+    for (first, second) in (0..calls).flat_map(|first| (0..calls).map(move |it| (first, it))) {
+        for (fault, is_killed) in FAULTS.into_iter().flat_map(|it| [(it, true), (it, false)]) {
+            let (disk, mut saved) = begin();
+            disk.fail(first, fault);
+            let _ = enter_epoch(&disk, 10, &mut saved);
+            match is_killed {
+                true => disk.kill(),
+                false => disk.power_cut(Some(&mut Prng::new(second))),
+            }
+            disk.fail(second, Fault::Stop);
+            let _ = enter_epoch(&disk, 11, &mut saved);
+            disk.power_cut(None);
+            enter_epoch(&disk, 12, &mut saved).unwrap();
         }
     }
 }
