@@ -101,8 +101,9 @@ impl Ensemble {
         for (n, kind) in (0..count).zip(kinds) {
             let mut settings = settings(&folder.join(format!("{}", n + 1)));
             settings.port = Some(first + 3 * n);
-            let limits = ["initLimit=10", "syncLimit=5", "commitLogCount=500"];
-            settings.lines.extend(limits.map(String::from));
+            // A later line wins.
+            settings.lines.insert(0, "commitLogCount=500".into());
+            settings.lines.extend(["initLimit=10", "syncLimit=5"].map(String::from));
             settings.lines.extend((0..count).map(|other| line(n, other)));
             settings.lines.extend(observes(n).then(|| "peerType=observer".to_owned()));
             fs::create_dir_all(&settings.data_dir)?;

@@ -18,6 +18,7 @@ pub const SUITES: &[Suite] = &[
     Suite { name: "installation", minutes: 0.3 },
     Suite { name: "tools", minutes: 0.3 },
     Suite { name: "crash", minutes: 0.4 },
+    Suite { name: "history", minutes: 0.6 },
     Suite { name: "java_client", minutes: 0.7 },
     Suite { name: "partitions", minutes: 0.4 },
     Suite { name: "ensemble", minutes: 0.5 },
