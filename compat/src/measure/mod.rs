@@ -18,7 +18,7 @@ pub mod scene;
 mod subject;
 pub mod summary;
 mod tool;
-mod usage;
+pub mod usage;
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -14,13 +14,11 @@ const MIB: usize = 1 << 20;
 
 /// What the server holds in memory, in bytes.
 fn resident(server: &Server) -> usize {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", server.pid())).unwrap();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
-    line.trim().trim_end_matches(" kB").parse::<usize>().unwrap() * 1024
+    usize::try_from(server.usage().unwrap().rss_bytes).unwrap()
 }
 
 fn descriptors(server: &Server) -> usize {
-    std::fs::read_dir(format!("/proc/{}/fd", server.pid())).unwrap().count()
+    server.open_files().unwrap()
 }
 
 fn await_that(what: &str, mut seen: impl FnMut() -> bool) {

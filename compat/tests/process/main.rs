@@ -6,6 +6,7 @@
 mod disk;
 mod ending;
 mod frames;
+mod memory;
 mod ordering;
 mod refusing;
 mod sessions;

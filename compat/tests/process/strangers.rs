@@ -13,14 +13,12 @@ use wire::{CreateMode, MultiHeader, OpCode};
 use crate::{await_that, folder, settings, start};
 
 fn files(server: &Server) -> usize {
-    fs::read_dir(format!("/proc/{}/fd", server.pid())).unwrap().count()
+    server.open_files().unwrap()
 }
 
 /// What the server holds in memory, in kilobytes.
-fn resident_kb(server: &Server) -> usize {
-    let status = fs::read_to_string(format!("/proc/{}/status", server.pid())).unwrap();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
-    line.trim().trim_end_matches(" kB").parse().unwrap()
+fn resident_kb(server: &Server) -> u64 {
+    server.usage().unwrap().rss_bytes >> 10
 }
 
 /// A session, and more watches than anybody needs.
@@ -42,16 +40,13 @@ impl Drop for Over<'_> {
     }
 }
 
-#[test]
-fn strangers_cost_a_client_nothing() {
-    let strangers = make_room(10_000).unwrap();
-    let folder = folder();
-    let server = start(&settings(&folder).property("zookeeper.nio.sessionlessCnxnTimeout=3000"));
+/// Does something to a server while a client that behaves writes, reads and waits for a znode: that must not notice.
+pub(crate) fn beside_a_client(server: &Server, mischief: impl FnOnce()) {
     let mut client = Session::open(server.addr(), 30_000).unwrap();
-    client.create("/n", b"", CreateMode::Persistent).unwrap();
-    let (files_before, kb_before) = (files(&server), resident_kb(&server));
+    client.create("/n", b"x", CreateMode::Persistent).unwrap();
+    client.exists("/awaited", true).unwrap();
     let is_over = AtomicBool::new(false);
-    let served = std::thread::scope(|scope| {
+    std::thread::scope(|scope| {
         let serving = scope.spawn(|| {
             let mut served = 0;
             while !is_over.load(Ordering::Relaxed) {
@@ -62,20 +57,39 @@ fn strangers_cost_a_client_nothing() {
             served
         });
         let over = Over(&is_over);
+        mischief();
+        drop(over);
+        let served = serving.join().unwrap();
+        assert!(served > 100, "{served}");
+    });
+    client.create("/awaited", b"", CreateMode::Persistent).unwrap();
+    assert_eq!(client.events.len(), 1, "its watch has stayed");
+    assert!(!server.log().contains("panicked"));
+}
+
+#[test]
+fn strangers_cost_a_client_nothing() {
+    const STRANGERS: usize = 10_000;
+    assert_eq!(
+        make_room(STRANGERS).unwrap(),
+        STRANGERS,
+        "raise the limit of open files (ulimit -Hn)"
+    );
+    let folder = folder();
+    let server = start(&settings(&folder).property("zookeeper.nio.sessionlessCnxnTimeout=3000"));
+    beside_a_client(&server, || {
+        let (files_before, kb_before) = (files(&server), resident_kb(&server));
         let strangers: Vec<TcpStream> =
-            (0..strangers).map(|number| intrude(server.addr(), number).unwrap()).collect();
+            (0..STRANGERS).map(|number| intrude(server.addr(), number).unwrap()).collect();
         let sessions: Vec<Session> =
             (0..500).map(|number| watch_everything(server.addr(), number)).collect();
+        (0..2000).for_each(|_| drop(Session::open(server.addr(), 4000).unwrap()));
         let grown = resident_kb(&server).saturating_sub(kb_before);
         assert!(grown < 128 << 10, "{grown} kB");
         await_that("strangers are sent away", || files(&server) < files_before + 600);
         drop((strangers, sessions));
         await_that("files are given back", || files(&server) <= files_before);
-        drop(over);
-        serving.join().unwrap()
     });
-    assert!(served > 100, "{served}");
-    assert!(!server.log().contains("panicked"));
 }
 
 /// C-030: the server keeps some files for itself: it logs and writes snapshots whatever clients take.

@@ -18,6 +18,8 @@ pub(crate) struct Candidate {
     pub(crate) is_orphan: bool,
     /// Requests that the brain owes answers to.
     pub(crate) in_process: usize,
+    /// Whether it would take memory that is not there.
+    pub(crate) lacks_memory: bool,
 }
 
 /// What becomes of a request.
@@ -59,7 +61,8 @@ impl Admission {
             return Verdict::Hold;
         }
         let patience_ms = i64::from(self.0.throttled_op_wait_time_ms);
-        if patience_ms > 0 && candidate.waited_ms > patience_ms && may_be_refused(candidate.op) {
+        let is_late = patience_ms > 0 && candidate.waited_ms > patience_ms;
+        if candidate.lacks_memory || is_late && may_be_refused(candidate.op) {
             return Verdict::Refuse;
         }
         if is_stale { Verdict::AdmitStale } else { Verdict::Admit }
@@ -89,6 +92,7 @@ mod tests {
         session_timeout_ms: 6_000,
         is_orphan: false,
         in_process: 10,
+        lacks_memory: false,
     };
 
     #[track_caller]

@@ -16,6 +16,7 @@ use wire::{Id, Limits};
 use crate::client::Client;
 use crate::hub::Hub;
 use crate::inbox::Message;
+use crate::memory::Share;
 use crate::metrics::{Counter, Recorder};
 use crate::outbox::Flushed;
 use crate::words_desk::WordsDesk;
@@ -62,6 +63,8 @@ pub(crate) struct Desk {
     /// What the brain is to be told once all have had their turn whose requests came together.
     outgoing: Vec<Message>,
     outgoing_bytes: usize,
+    /// What has come since this thread last saw to memory.
+    unmeasured_bytes: usize,
     /// Wakes the thread's courier.
     courier: Option<Waker>,
     pub(crate) recorder: Recorder,
@@ -74,6 +77,7 @@ impl Desk {
             left: 0,
             outgoing: Vec::new(),
             outgoing_bytes: 0,
+            unmeasured_bytes: 0,
             courier: None,
             recorder,
         }
@@ -109,6 +113,16 @@ impl Desk {
         self.deliver(hub);
     }
 
+    fn note_received(&mut self, hub: &Hub, bytes: usize) {
+        self.recorder.add(Counter::BytesReceivedCount, bytes as u64);
+        self.spend(cost(bytes));
+        self.unmeasured_bytes += bytes;
+        if self.unmeasured_bytes > hub.memory.unmeasured_bytes_max() {
+            self.unmeasured_bytes = 0;
+            hub.see_to_memory();
+        }
+    }
+
     pub(crate) fn spend(&mut self, cost: usize) {
         self.left = self.left.saturating_sub(cost);
     }
@@ -116,6 +130,18 @@ impl Desk {
 
 /// How long the client of a connection that is ending may take nothing of its last replies.
 const FAREWELL: Duration = Duration::from_secs(2);
+
+/// So much of a handshake is kept while the rest is awaited; clients send 49 bytes.
+const HANDSHAKE_BYTES_MAX: usize = 1 << 10;
+
+/// What a client may not make the server keep.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+enum Excess {
+    #[error("no handshake is so long")]
+    Handshake,
+    #[error("requests that have come in part take too much memory, and this is one of the longest")]
+    Unfinished,
+}
 
 /// How far the connection has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -138,6 +164,7 @@ pub(crate) struct Connection {
     pub(crate) stage: Stage,
     /// What has come and was not taken at once: part of a frame, or more than there was room for.
     kept: Vec<u8>,
+    kept_share: Share,
     /// How much of it has been taken since.
     taken: usize,
     /// Whether there may be whole frames in it.
@@ -158,6 +185,7 @@ impl Connection {
         let ip = client.peer.ip().to_string();
         service.hub.tell([Message::Opened(client.clone())]);
         Connection {
+            kept_share: service.hub.memory.unfinished.share(),
             service,
             client,
             socket,
@@ -193,6 +221,7 @@ impl Connection {
             }
             if self.has_more {
                 self.take_kept(desk);
+                self.count_kept();
             } else if !ready!(self.poll_read(cx, desk)) {
                 return Poll::Ready(());
             }
@@ -295,8 +324,7 @@ impl Connection {
             return Poll::Ready(false);
         }
         self.client.heard_ms.store(self.service.hub.clock.mono_ms(), Ordering::Relaxed);
-        desk.recorder.add(Counter::BytesReceivedCount, len as u64);
-        desk.spend(cost(len));
+        desk.note_received(&self.service.hub, len);
         if self.kept.is_empty() {
             let scratch = std::mem::take(&mut desk.scratch);
             let taken = self.take(&scratch[..len], desk);
@@ -307,7 +335,22 @@ impl Connection {
             self.kept.extend_from_slice(&desk.scratch[..len]);
             self.take_kept(desk);
         }
+        self.count_kept();
         Poll::Ready(true)
+    }
+
+    /// Ten thousand who send all of a request but its last byte would have ten gigabytes.
+    fn count_kept(&mut self) {
+        // Whole requests that wait for their turn are the server's doing, and nothing is read behind them.
+        self.kept_share.set(if self.has_more { 0 } else { self.kept.len() });
+        let excess = match self.stage {
+            Stage::Fresh if self.kept.len() > HANDSHAKE_BYTES_MAX => Excess::Handshake,
+            _ if self.kept_share.is_too_much() => Excess::Unfinished,
+            _ => return,
+        };
+        (self.kept, self.taken) = (Vec::new(), 0);
+        self.kept_share.set(0);
+        self.refuse(&excess);
     }
 
     fn take_kept(&mut self, desk: &mut Desk) {

@@ -11,7 +11,6 @@ use tree::{ConnId, Tree, Watches};
 use wire::{ErrorCode, OpCode, path};
 
 use crate::admission::{Admission, Candidate, Verdict};
-use crate::arrears::Arrears;
 use crate::client::Client;
 use crate::clock::Clock;
 use crate::config::ServerConfig;
@@ -19,16 +18,11 @@ use crate::ensemble::{Link, Links, Measures};
 use crate::inbox::{Inbox, Load, Message};
 use crate::large_requests::LargeRequests;
 use crate::log_queue::LogQueue;
+use crate::memory::Memory;
 use crate::metrics::{Counter, Metrics, Recorder, Summary};
 use crate::outboxes::Outboxes;
 use crate::sending::Sending;
 use crate::throttle::{ConnectionThrottle, Errand};
-
-/// Past this many bytes of unfinished requests nothing is read from those who have some of them.
-const CROWDED_BYTES: usize = 64 << 20;
-
-/// Past this many nothing is read from anybody.
-const IN_FLIGHT_BYTES_MAX: usize = 4 * CROWDED_BYTES;
 
 /// If nobody is read from for so long, the disk stands. Under much load it is so for moments again and again, which keeps nobody from being heard.
 const OVERLOAD_MS: i64 = 500;
@@ -141,7 +135,7 @@ pub(crate) struct Hub {
     pub(crate) metrics: Metrics,
     pub(crate) turnstile: Mutex<Turnstile>,
     pub(crate) large_requests: LargeRequests,
-    pub(crate) arrears: Arrears,
+    pub(crate) memory: Memory,
     pub(crate) auth_failed: AtomicU64,
     next_timeout_ms: AtomicI64,
     /// Rung when something is due earlier than was said before.
@@ -188,7 +182,7 @@ impl Hub {
             metrics,
             turnstile: Mutex::new(turnstile),
             large_requests: LargeRequests::new(&config.limits),
-            arrears: Arrears::default(),
+            memory: Memory::of_process(),
             auth_failed: AtomicU64::new(0),
             next_timeout_ms: AtomicI64::new(0),
             hurry: Notify::new(),
@@ -199,13 +193,13 @@ impl Hub {
 
     /// Whether all requests must wait in their sockets.
     pub(crate) fn is_overloaded(&self) -> bool {
-        self.inbox.in_process().bytes > IN_FLIGHT_BYTES_MAX
+        self.inbox.in_process().bytes > self.memory.in_flight_bytes_max()
     }
 
     /// Whether those must wait whose clients have requests in process already.
     pub(crate) fn is_crowded(&self) -> bool {
         let load = self.inbox.in_process();
-        load.requests > self.in_process_max || load.bytes > CROWDED_BYTES
+        load.requests > self.in_process_max || load.bytes > self.memory.crowded_bytes()
     }
 
     /// When a [`Message::Tick`] has something to do next, on the monotonic clock.
@@ -223,6 +217,21 @@ impl Hub {
     pub(crate) fn tick(&self) {
         if !self.has_ticked.swap(true, Ordering::Relaxed) {
             self.tell([Message::Tick { mono_ms: self.clock.mono_ms() }]);
+        }
+    }
+
+    /// Looks how much memory is used, and cuts off whose watches take too much of it. No lock may be held.
+    pub(crate) fn see_to_memory(&self) {
+        self.memory.measure();
+        let bytes_max = self.memory.awaited_bytes_max();
+        let hoarders = self.replica.read().watches.with(|watches| watches.hoarders(bytes_max));
+        for conn in hoarders {
+            let Some(client) = self.look().clients.get(&conn).cloned() else { continue };
+            tracing::warn!(peer = %client.peer, "closing the connection: it watches too many paths that are not there");
+            // In this order: it is shown nothing of which it was not told.
+            client.outbox.lock().abort();
+            self.replica.read().watches.with(|watches| watches.remove_conn(conn));
+            client.waker.wake();
         }
     }
 
@@ -440,7 +449,7 @@ impl Hub {
                 core.clients.insert(client.id, client);
             }
             Message::Input(input) => {
-                let input = match self.admit(core, now, input) {
+                let input = match self.admit(core, &replica.tree, now, input) {
                     Ok(admitted) => admitted?,
                     Err(held) => return Some(Message::Input(held)),
                 };
@@ -484,7 +493,13 @@ impl Hub {
     }
 
     /// Decides whether an input is taken in: none if it is dropped, an error if it must wait.
-    fn admit(&self, core: &Core, now: Now, input: Input) -> Result<Option<Input>, Input> {
+    fn admit(
+        &self,
+        core: &Core,
+        tree: &Tree,
+        now: Now,
+        input: Input,
+    ) -> Result<Option<Input>, Input> {
         let (conn, op, received_ms) = match &input {
             Input::Requested { conn, op, received_ms, .. } => (*conn, *op, *received_ms),
             Input::Connected { conn, .. } => (*conn, OpCode::CreateSession, now.mono_ms),
@@ -504,6 +519,7 @@ impl Hub {
             session_timeout_ms: client.timeout_ms.load(Ordering::Relaxed),
             is_orphan: client.is_gone(),
             in_process: core.brain.unanswered(),
+            lacks_memory: matches!(&input, Input::Requested { body, .. } if self.memory.refuses(op, body, tree)),
         };
         let verdict = core.admission.judge(&candidate);
         note_verdict(&core.recorder, &candidate, verdict);
@@ -530,7 +546,7 @@ impl Hub {
         let mut load = Load { requests: core.brain.unanswered(), bytes };
         core.held.iter().for_each(|message| load.add(message.load()));
         let before = self.inbox.settle(load);
-        if before.bytes > IN_FLIGHT_BYTES_MAX {
+        if before.bytes > self.memory.in_flight_bytes_max() {
             let now_ms = self.clock.mono_ms();
             if now_ms - *core.overloaded_since_ms.get_or_insert(now_ms) >= OVERLOAD_MS {
                 core.deaf_until_ms = now_ms + HEARING_MS;

@@ -5,7 +5,6 @@
 
 mod acceptor;
 mod admission;
-mod arrears;
 mod buffers;
 mod calendar;
 pub mod capture;
@@ -24,6 +23,7 @@ mod inbox;
 mod large_requests;
 mod listening;
 mod log_queue;
+mod memory;
 pub mod metrics;
 mod outbox;
 mod outboxes;

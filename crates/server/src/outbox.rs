@@ -2,8 +2,8 @@ use std::io;
 
 use tokio::net::tcp::OwnedWriteHalf;
 
-use crate::arrears::{Arrears, Share};
 use crate::buffers::Buffers;
+use crate::memory::{Budget, Share};
 use crate::metrics::Recorder;
 use crate::traffic::note_sent;
 use crate::unsent::Unsent;
@@ -51,7 +51,7 @@ pub(crate) enum Flushed {
 }
 
 impl Outbox {
-    pub(crate) fn new(socket: OwnedWriteHalf, arrears: &Arrears, buffers: &Buffers) -> Outbox {
+    pub(crate) fn new(socket: OwnedWriteHalf, arrears: &Budget, buffers: &Buffers) -> Outbox {
         Outbox {
             socket: Some(socket),
             unsent: Unsent::default(),
@@ -95,7 +95,7 @@ impl Outbox {
     }
 
     fn note_arrears(&mut self) {
-        self.arrears.set(if self.is_full() { self.unsent_bytes() } else { 0 });
+        self.arrears.set(self.unsent_bytes());
     }
 
     fn write(&mut self, write: impl FnOnce(&mut Vec<u8>)) -> bool {

@@ -574,5 +574,6 @@ async fn tick(hub: Arc<Hub>, mut stage: watch::Receiver<Stage>) {
             _ = stage.wait_for(|stage| *stage >= Stage::Closing) => return,
         }
         hub.tick();
+        hub.see_to_memory();
     }
 }

@@ -5,6 +5,7 @@ use core::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
 use hashbrown::HashTable;
+use roaring::RoaringBitmap;
 
 use crate::watch_table::Subject;
 
@@ -15,10 +16,14 @@ pub(crate) struct MissingPaths {
     /// Places in `paths`.
     by_path: HashTable<u32>,
     hasher: FixedState,
+    bytes: usize,
 }
 
 /// Subjects from here on are missing paths.
 const MISSING: u32 = 1 << 31;
+
+/// What a watched path takes beside its text, here and in the tables.
+const ENTRY_BYTES: usize = 64;
 
 impl MissingPaths {
     pub(crate) fn new(hash_seed: u64) -> MissingPaths {
@@ -27,7 +32,20 @@ impl MissingPaths {
             free: Vec::new(),
             by_path: HashTable::new(),
             hasher: FixedState::with_seed(hash_seed),
+            bytes: 0,
         }
+    }
+
+    /// What all of them take.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// What those take that are among these subjects.
+    pub(crate) fn bytes_of(&self, subjects: &RoaringBitmap) -> usize {
+        let numbers = subjects.range(MISSING..).map(|subject| (subject & !MISSING) as usize);
+        let paths = numbers.filter_map(|number| self.paths[number].as_deref());
+        paths.map(|path| ENTRY_BYTES + path.len()).sum()
     }
 
     pub(crate) fn find(&self, path: &str) -> Option<Subject> {
@@ -45,6 +63,7 @@ impl MissingPaths {
             u32::try_from(self.paths.len() - 1).expect("fewer than 2^31 watched paths")
         });
         self.paths[number as usize] = Some(path.into());
+        self.bytes += ENTRY_BYTES + path.len();
         let MissingPaths { paths, by_path, hasher, .. } = self;
         let rehash =
             |number: &u32| hasher.hash_one(paths[*number as usize].as_deref().unwrap_or(""));
@@ -60,6 +79,7 @@ impl MissingPaths {
                 entry.remove();
             }
             self.free.push(number);
+            self.bytes -= ENTRY_BYTES + path.len();
         }
     }
 

@@ -246,6 +246,26 @@ impl Watches {
         self.data.count() + self.child.count()
     }
 
+    /// Who has to go, if watched paths without a node take more than `bytes_max`: those who watch most of them, until a quarter of that
+    /// is free. Such paths need no permission, and nothing else bounds them.
+    #[must_use]
+    pub fn hoarders(&self, bytes_max: usize) -> Vec<ConnId> {
+        let mut left = self.missing.bytes();
+        if left <= bytes_max {
+            return Vec::new();
+        }
+        let holders = self.holders.iter().flatten();
+        let mut shares: Vec<_> =
+            holders.map(|it| (self.missing.bytes_of(&it.data), it.conn)).collect();
+        shares.sort_unstable();
+        let mut hoarders = Vec::new();
+        while let Some((bytes, conn)) = shares.pop_if(|_| left > bytes_max / 4 * 3) {
+            left = left.saturating_sub(bytes);
+            hoarders.push(conn);
+        }
+        hoarders
+    }
+
     /// Numbers of the data table, which is all that ZooKeeper's words show.
     #[must_use]
     pub fn summary(&self) -> WatchSummary {

@@ -1,21 +1,17 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Past this many unsent bytes nothing more is appended for a client and it is cut off: its events
-/// cannot be dropped, and memory is everybody's. As many reads of the largest nodes as may wait
-/// behind a write are below it.
-const CLIENT_BYTES_MAX: usize = 160 << 20;
+/// So much a connection may hold without being counted: most never touch what all threads share.
+const USUAL_BYTES: usize = 16 << 10;
 
-/// Past this many unsent bytes of all who are behind, the next of them whose socket is found full is
-/// cut off.
-const TOGETHER_BYTES_MAX: usize = 512 << 20;
-
-/// What those clients have not taken who are far behind.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Arrears(Arc<Together>);
+/// Memory of one kind that connections hold, and how much of it they may.
+#[derive(Clone, Debug)]
+pub(crate) struct Budget(Arc<Together>);
 
 #[derive(Debug, Default)]
 struct Together {
+    client_bytes_max: usize,
+    bytes_max: usize,
     bytes: AtomicUsize,
     clients: AtomicUsize,
 }
@@ -23,21 +19,27 @@ struct Together {
 /// One client's share of it.
 #[derive(Debug)]
 pub(crate) struct Share {
-    together: Arrears,
+    together: Budget,
     bytes: usize,
 }
 
-impl Arrears {
+impl Budget {
+    /// So many bytes for one client, and so many for all.
+    pub(crate) fn new(client_bytes_max: usize, bytes_max: usize) -> Budget {
+        Budget(Arc::new(Together { client_bytes_max, bytes_max, ..Together::default() }))
+    }
+
     pub(crate) fn share(&self) -> Share {
         Share { together: self.clone(), bytes: 0 }
     }
 }
 
 impl Share {
-    /// Notes how much the client is behind; 0 if that is no more than usual.
+    /// Notes how much the client holds.
     pub(crate) fn set(&mut self, bytes: usize) {
+        let bytes = if bytes > USUAL_BYTES { bytes } else { 0 };
         if bytes != self.bytes {
-            let Together { bytes: together, clients } = &*self.together.0;
+            let Together { bytes: together, clients, .. } = &*self.together.0;
             together.fetch_add(bytes, Ordering::Relaxed);
             together.fetch_sub(self.bytes, Ordering::Relaxed);
             clients.fetch_add(usize::from(bytes > 0), Ordering::Relaxed);
@@ -49,12 +51,15 @@ impl Share {
     /// Whether the client is to be cut off: it has too much by itself, or more than its part of what all may have. If that does not help, it
     /// may be anybody.
     pub(crate) fn is_too_much(&self) -> bool {
-        let Together { bytes, clients } = &*self.together.0;
+        if self.bytes == 0 {
+            return false;
+        }
+        let Together { client_bytes_max, bytes_max, bytes, clients } = &*self.together.0;
         let together = bytes.load(Ordering::Relaxed);
-        let fair = TOGETHER_BYTES_MAX / clients.load(Ordering::Relaxed).max(1);
-        self.bytes > CLIENT_BYTES_MAX
-            || together > TOGETHER_BYTES_MAX && self.bytes > fair
-            || together > 2 * TOGETHER_BYTES_MAX && self.bytes > 0
+        let fair = bytes_max / clients.load(Ordering::Relaxed).max(1);
+        self.bytes > *client_bytes_max
+            || together > *bytes_max && self.bytes > fair
+            || together > 2 * bytes_max
     }
 }
 
@@ -68,10 +73,13 @@ impl Drop for Share {
 mod tests {
     use super::*;
 
+    const CLIENT_BYTES_MAX: usize = 160 << 20;
+    const TOGETHER_BYTES_MAX: usize = 512 << 20;
+
     #[test]
     fn who_is_far_behind_is_cut_off_alone() {
-        let arrears = Arrears::default();
-        let (mut deaf, mut slow) = (arrears.share(), arrears.share());
+        let budget = Budget::new(CLIENT_BYTES_MAX, TOGETHER_BYTES_MAX);
+        let (mut deaf, mut slow) = (budget.share(), budget.share());
         deaf.set(CLIENT_BYTES_MAX + 1);
         slow.set(CLIENT_BYTES_MAX);
         assert!(deaf.is_too_much() && !slow.is_too_much());
@@ -79,16 +87,16 @@ mod tests {
 
     #[test]
     fn together_they_are_bounded_too() {
-        let arrears = Arrears::default();
-        let mut shares: Vec<Share> = (0..4).map(|_| arrears.share()).collect();
+        let budget = Budget::new(CLIENT_BYTES_MAX, TOGETHER_BYTES_MAX);
+        let mut shares: Vec<Share> = (0..4).map(|_| budget.share()).collect();
         shares.iter_mut().for_each(|share| share.set(TOGETHER_BYTES_MAX / 4));
         assert!(!shares.iter().any(Share::is_too_much));
-        let mut more = arrears.share();
-        more.set(1);
+        let mut more = budget.share();
+        more.set(USUAL_BYTES + 1);
         // Who has least does not suffer for the others.
         assert!(shares.iter().all(Share::is_too_much) && !more.is_too_much());
         // Who takes everything that comes has nothing to do with it.
-        assert!(!arrears.share().is_too_much());
+        assert!(!budget.share().is_too_much());
         shares.pop();
         assert!(!shares.iter().any(Share::is_too_much));
     }

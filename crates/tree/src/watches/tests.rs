@@ -258,3 +258,15 @@ fn expected(model: &mut BTreeMap<(&'static str, u64), u8>, path: &str) -> BTreeS
     });
     told
 }
+
+#[test]
+fn whoever_watches_most_of_what_is_not_there_has_to_go() {
+    let World { tree, mut watches, .. } = World::new();
+    watches.watch_data(&tree, A, "/awaited");
+    watches.watch_data(&tree, A, "/a");
+    (0..100).for_each(|number| watches.watch_data(&tree, B, &std::format!("/{number:0100}")));
+    assert_eq!(watches.hoarders(20_000), []);
+    assert_eq!(watches.hoarders(10_000), [B]);
+    watches.remove_conn(B);
+    assert_eq!(watches.hoarders(100), []);
+}

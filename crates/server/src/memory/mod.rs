@@ -1,0 +1,144 @@
+//! What clients may make a server hold, and what happens when its memory runs out all the same (C-042).
+//!
+//! Whatever a client can pile up by itself has a budget, a part of the limit, and past that whoever has most of it loses its connection:
+//! nobody else notices. Znodes are everybody's: when they have filled the memory, writes that add to them are refused, and all else goes
+//! on. The alternative is the system's, which kills the process, and every other member for the same znodes.
+
+mod budget;
+mod limit;
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use tree::Tree;
+use wire::{CreateMode, Limits, OpCode, WriteRequest};
+
+pub(crate) use self::budget::{Budget, Share};
+use self::limit::Gauge;
+
+const MIB: usize = 1 << 20;
+
+/// Memory is short past so many hundredths of the limit: the rest is for what is under way, for snapshots and for sockets.
+const SHORT_PERCENT: usize = 80;
+/// It is so until no more than this is used.
+const ENOUGH_PERCENT: usize = 75;
+
+/// A server's memory.
+#[derive(Debug)]
+pub(crate) struct Memory {
+    limit_bytes: usize,
+    gauge: Gauge,
+    is_short: AtomicBool,
+    /// Replies and events that clients have not taken.
+    pub(crate) unsent: Budget,
+    /// Requests of which a part has come.
+    pub(crate) unfinished: Budget,
+}
+
+impl Memory {
+    /// With the limit that the system sets.
+    pub(crate) fn of_process() -> Memory {
+        Memory::within(limit::of_process())
+    }
+
+    fn within(limit_bytes: usize) -> Memory {
+        Memory {
+            limit_bytes,
+            gauge: Gauge::open(),
+            is_short: AtomicBool::new(false),
+            // Events cannot be dropped. As many reads of the largest nodes as may wait behind a write are below what one may have.
+            unsent: Budget::new(160 * MIB, (limit_bytes / 8).min(512 * MIB)),
+            // `jute.maxbuffer` bounds each.
+            unfinished: Budget::new(usize::MAX, (limit_bytes / 8).min(1024 * MIB)),
+        }
+    }
+
+    /// Past so many bytes of requests in process nothing is read from those who have some of them.
+    pub(crate) fn crowded_bytes(&self) -> usize {
+        (self.limit_bytes / 64).min(64 * MIB)
+    }
+
+    /// Past so many nothing is read from anybody.
+    pub(crate) fn in_flight_bytes_max(&self) -> usize {
+        4 * self.crowded_bytes()
+    }
+
+    /// What watched paths may take that have no znode.
+    pub(crate) fn awaited_bytes_max(&self) -> usize {
+        self.limit_bytes / 8
+    }
+
+    /// Behind so many bytes from clients it is time to [measure](Memory::measure): a flood does not wait for a tick.
+    pub(crate) fn unmeasured_bytes_max(&self) -> usize {
+        self.limit_bytes / 512
+    }
+
+    /// Looks how much is used.
+    pub(crate) fn measure(&self) {
+        if let Some(used_bytes) = self.gauge.used_bytes() {
+            self.note(used_bytes);
+        }
+    }
+
+    fn note(&self, used_bytes: usize) {
+        let was_short = self.is_short.load(Ordering::Relaxed);
+        let percent = if was_short { ENOUGH_PERCENT } else { SHORT_PERCENT };
+        let is_short = used_bytes > self.limit_bytes / 100 * percent;
+        if is_short == was_short || self.is_short.swap(is_short, Ordering::Relaxed) == is_short {
+            return;
+        }
+        let (used, limit) = (used_bytes / MIB, self.limit_bytes / MIB);
+        match is_short {
+            true => tracing::error!(
+                "memory is short, {used} of {limit} MiB are used: writes that add to the tree are refused. \
+                 Delete znodes, or start the server with more memory"
+            ),
+            false => tracing::info!("there is memory again, {used} of {limit} MiB are used"),
+        }
+    }
+
+    /// Whether a request is refused for want of memory.
+    pub(crate) fn refuses(&self, op: OpCode, body: &[u8], tree: &Tree) -> bool {
+        // Its frame has bounded it; whether its fields are too long the brain says.
+        let limits = || Limits::new(u32::try_from(body.len()).unwrap_or(u32::MAX), 0);
+        self.is_short.load(Ordering::Relaxed)
+            && op.is_write()
+            && WriteRequest::decode(op, body, limits()).is_ok_and(|write| adds_to(tree, &write))
+    }
+}
+
+/// Whether the tree may be larger once a write is carried out.
+fn adds_to(tree: &Tree, write: &WriteRequest<'_>) -> bool {
+    let len = |data: Option<&[u8]>| data.map_or(0, <[u8]>::len);
+    let is_more =
+        |path: &str, data| tree.node(path).is_none_or(|node| len(data) > len(node.data()));
+    match write {
+        // Programs see to it that their folders are there before they do anything, and are told so as ever.
+        WriteRequest::Create(create) => {
+            let is_numbered =
+                CreateMode::from_code(create.flags).is_some_and(CreateMode::is_sequential);
+            is_numbered || is_more(&create.path, create.data)
+        }
+        WriteRequest::SetData(set) => is_more(&set.path, set.data),
+        WriteRequest::SetAcl(_) => true,
+        WriteRequest::Multi(parts) => parts.iter().any(|part| adds_to(tree, part)),
+        WriteRequest::Delete(_)
+        | WriteRequest::DeleteContainer(_)
+        | WriteRequest::Check(_)
+        | WriteRequest::Reconfig(_)
+        | WriteRequest::CloseSession => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memory_is_short_until_there_is_room_to_spare() {
+        let memory = Memory::within(100 * MIB);
+        for (used, expect) in [(79, false), (81, true), (76, true), (74, false), (79, false)] {
+            memory.note(used * MIB);
+            assert_eq!(memory.is_short.load(Ordering::Relaxed), expect, "{used}");
+        }
+    }
+}
