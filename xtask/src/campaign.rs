@@ -66,15 +66,15 @@ const CAMPAIGNS: &[Campaign] = &[
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 300,
-        unit: "kills among three servers",
+        unit: "kills among three servers and among five, each on a host of its own",
     },
     Campaign {
         name: "partitions",
-        suite: &["-p", "compat", "--test", "partitions"],
+        suite: &["-p", "compat", "--test", "partitions", "packets_are_dropped"],
         variable: "ROOKEEPER_PARTITIONS",
         slice: 1,
-        total: 13,
-        unit: "times through eight partitions of three servers",
+        total: 9,
+        unit: "times through eight partitions of three hosts and four of five",
     },
     Campaign {
         name: "lines",
@@ -118,11 +118,11 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "orders",
-        suite: &["--profile", "simulation", "-p", "rookeeper-zab", "--lib", "half_a_decision"],
+        suite: &["--profile", "simulation", "-p", "rookeeper-zab", "--lib", "every_moment"],
         variable: "ROOKEEPER_ORDERS",
         slice: 1,
         total: 1,
-        unit: "half a decision, a lost link and a crash, in every order",
+        unit: "two writes, two crashes and two losses of links among three, at every moment",
     },
     Campaign {
         name: "damage",

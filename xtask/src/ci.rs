@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use crate::process::run_lines;
 use crate::suites::SUITES;
 use crate::workspace::{BIN, SEED, binary, root, seed};
-use crate::{bench, fetch, tidy};
+use crate::{bench, fetch, scenarios, tidy};
 
 /// A step may take this many times its budget before it is killed, and never less than the other: the budget is for two idle cores, and some machines
 /// have slow ones.
@@ -119,6 +119,7 @@ fn steps() -> Vec<Step> {
         ),
         Step::new("fetch", 2.0, FULL, Action::Own(fetch::run)),
         Step::new("harness", 1.0, FULL, cargo("test --workspace --lib -- harness::")),
+        Step::new("scenarios", 0.7, FULL, Action::Own(scenarios::run)),
         Step::new("benchmark", 3.0, FULL, Action::Own(bench::smoke)),
     ];
     steps.extend(SUITES.iter().map(|suite| {

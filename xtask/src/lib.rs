@@ -7,6 +7,7 @@ pub mod dist;
 pub mod fetch;
 pub mod fuzz;
 pub mod process;
+pub mod scenarios;
 pub mod suites;
 pub mod tidy;
 pub mod workspace;

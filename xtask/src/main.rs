@@ -3,13 +3,14 @@
 use std::process::ExitCode;
 
 use anyhow::{Result, bail};
-use xtask::{bench, campaign, ci, dist, fetch, fuzz, process, tidy};
+use xtask::{bench, campaign, ci, dist, fetch, fuzz, process, scenarios, tidy};
 
 const USAGE: &str = "\
 cargo xtask ci           the gate: every check and test, with what they need
 cargo xtask ci --quick   the part that needs neither a release build nor Java
 cargo xtask fetch        bring everything that the tests need
 cargo xtask tidy         check the project's shape
+cargo xtask scenarios    plant ZooKeeper's known bugs: the test of each must fail
 cargo xtask dist         make the archive that users unpack
 cargo xtask campaign N   a suite at full size; a name that there is not lists those that there are
 cargo xtask bench …      ours beside Apache ZooKeeper; --help says more
@@ -35,6 +36,7 @@ fn run(words: &[&str]) -> Result<()> {
         ["ci", "--quick"] => ci::run(true),
         ["fetch"] => fetch::run(),
         ["tidy"] => tidy::run(),
+        ["scenarios"] => scenarios::run(),
         ["dist"] => dist::run(),
         ["bench", ..] => bench::run_bench(&words[1..]),
         ["sim", ..] => bench::run_sim(&words[1..]),

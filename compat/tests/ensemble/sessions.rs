@@ -64,6 +64,20 @@ fn fault_25_4541_4837_5010_dead_sessions_leave_nothing_anywhere() -> Result<()> 
     Ok(())
 }
 
+/// Whatever it created there would stay for ever.
+#[test]
+fn fault_23_2355_a_session_that_has_ended_goes_on_nowhere() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ensemble = Ensemble::start(&ours(3), folder.path())?;
+    let session = Session::open(ensemble.addr(0), 30_000)?;
+    let id = session.id;
+    session.close()?;
+    for member in 0..3 {
+        ensure!(Session::restore(ensemble.addr(member), id).is_err(), "it goes on at {member}");
+    }
+    Ok(())
+}
+
 /// A local session gets its first node, another within a multi, and ends, all in one breath.
 #[test]
 fn fault_26_3471_2725_3113_a_session_becomes_global_while_it_writes_and_ends() -> Result<()> {

@@ -1,6 +1,6 @@
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
-use base::Now;
+use base::{Mutant, Now, is_planted};
 
 /// Reads the server's two clocks. The only place that does.
 #[derive(Clone, Copy, Debug)]
@@ -13,12 +13,18 @@ impl Clock {
     }
 
     pub(crate) fn mono_ms(self) -> i64 {
+        if is_planted(Mutant::WallClock) {
+            return wall_ms();
+        }
         i64::try_from(self.0.elapsed().as_millis()).unwrap_or(i64::MAX)
     }
 
     pub(crate) fn now(self) -> Now {
-        let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let wall_ms = i64::try_from(wall.as_millis()).unwrap_or(i64::MAX);
-        Now { mono_ms: self.mono_ms(), wall_ms }
+        Now { mono_ms: self.mono_ms(), wall_ms: wall_ms() }
     }
+}
+
+fn wall_ms() -> i64 {
+    let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    i64::try_from(wall.as_millis()).unwrap_or(i64::MAX)
 }

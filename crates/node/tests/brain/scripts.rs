@@ -2,7 +2,7 @@
 //!
 //! A line that is not indented is a command (`scene`), an indented one below it is what came of it,
 //! `#` begins a comment. `BLESS=1 cargo test -p rookeeper-node` writes what came of them anew: read
-//! the difference before you keep it.
+//! the difference before you keep it. `ROOKEEPER_SCRIPT=<claim>` plays that one alone.
 
 use std::fs;
 use std::panic;
@@ -14,6 +14,9 @@ fn scripts() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts");
     let files = fs::read_dir(folder).unwrap();
     let mut scripts: Vec<PathBuf> = files.map(|file| file.unwrap().path()).collect();
+    if let Some(name) = std::env::var_os("ROOKEEPER_SCRIPT") {
+        scripts.retain(|path| path.file_stem() == Some(&name));
+    }
     scripts.sort();
     scripts
 }

@@ -1,11 +1,11 @@
 //! Every order in which things can happen, as long as not too much goes wrong.
 
 use std::collections::HashSet;
-use std::hash::{Hash, Hasher};
 use std::vec::Vec;
 
 use base::{ServerId, Zxid};
 
+use super::marked::mark;
 use super::world::{Action, World};
 use crate::{Patience, Timing};
 
@@ -26,18 +26,26 @@ struct Budget {
     cuts: u8,
     timeouts: u8,
     proposals: u8,
+    /// How often something under way may get on before its turn; none is at any time.
+    overtakings: Option<u8>,
 }
 
 impl Budget {
+    /// Nothing goes wrong, in every order.
+    const NOTHING: Budget =
+        Budget { crashes: 0, cuts: 0, timeouts: 0, proposals: 0, overtakings: None };
+
     /// What is left once this has happened; none if it may not.
-    fn after(mut self, action: Action) -> Option<Budget> {
+    fn after(mut self, action: Action, is_its_turn: bool) -> Option<Budget> {
         let left = match action {
+            _ if is_its_turn => return Some(self),
             Action::Crash(_) | Action::Damage(_) => &mut self.crashes,
             Action::CutLinks(_) => &mut self.cuts,
             Action::PassTime(_) => &mut self.timeouts,
             Action::Propose(_) => &mut self.proposals,
             Action::Start(_) | Action::Write(_) | Action::Deliver(..) | Action::Notify(..) => {
-                return Some(self);
+                let Some(left) = &mut self.overtakings else { return Some(self) };
+                left
             }
         };
         *left = left.checked_sub(1)?;
@@ -45,49 +53,26 @@ impl Budget {
     }
 }
 
-/// A state's mark: two states with one are one, or a wonder has happened. Most of the time goes into this, so it takes a word at a time.
-struct Mark(u128);
-
-impl Hasher for Mark {
-    fn write(&mut self, bytes: &[u8]) {
-        // The multiplier of PCG's generators of 128 bits.
-        const MULTIPLIER: u128 = 0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645;
-        for chunk in bytes.chunks(8) {
-            let mut word = [0; 8];
-            word[..chunk.len()].copy_from_slice(chunk);
-            self.0 = (self.0 ^ u128::from(u64::from_le_bytes(word))).wrapping_mul(MULTIPLIER);
-            self.0 ^= self.0 >> 67;
-        }
-    }
-
-    fn finish(&self) -> u64 {
-        unreachable!("all of it counts")
-    }
-}
-
-fn mark(world: &World, budget: Budget) -> u128 {
-    let mut mark = Mark(1);
-    (world, budget).hash(&mut mark);
-    mark.0
-}
-
 /// Visits every state that can be reached, and counts them. The world itself looks whether a promise is broken.
 fn explore(world: World, budget: Budget) -> usize {
-    let mut seen = HashSet::from([mark(&world, budget)]);
+    let mut seen = HashSet::from([mark(&(mark(&world), budget))]);
     let mut next = Vec::from([(world, budget)]);
     while let Some((world, budget)) = next.pop() {
-        let each = |make: fn(ServerId) -> Action| world.servers.keys().copied().map(make);
-        let may_happen = each(Action::Start)
-            .chain(each(Action::Crash))
-            .chain(each(Action::CutLinks))
-            .chain(each(Action::PassTime))
-            .chain(each(Action::Propose))
-            .chain(world.under_way());
-        for action in may_happen {
-            let Some(budget) = budget.after(action) else { continue };
+        let (mut due, mishaps) = (world.under_way(), world.mishaps());
+        due.extend(
+            world
+                .servers
+                .iter()
+                .filter(|(_, it)| it.peer.is_none())
+                .map(|(id, _)| Action::Start(*id)),
+        );
+        let before = mark(&world);
+        for action in due.iter().chain(&mishaps) {
+            let Some(budget) = budget.after(*action, due.first() == Some(action)) else { continue };
             let mut after = world.clone();
-            after.act(action);
-            if after != world && seen.insert(mark(&after, budget)) {
+            after.act(*action);
+            let marked = mark(&after);
+            if marked != before && seen.insert(mark(&(marked, budget))) {
                 next.push((after, budget));
             }
         }
@@ -103,14 +88,14 @@ fn started(voters: i64) -> World {
 
 #[test]
 fn two_servers_keep_their_promises_in_every_order() {
-    let budget = Budget { crashes: 1, cuts: 1, timeouts: 1, proposals: 1 };
+    let budget = Budget { crashes: 1, cuts: 1, timeouts: 1, proposals: 1, overtakings: None };
     let states = explore(started(2), budget);
     assert!(states > 10_000, "{states}");
 }
 
 #[test]
 fn three_servers_begin_an_epoch_in_every_order() {
-    let budget = Budget { crashes: 0, cuts: 0, timeouts: 1, proposals: 0 };
+    let budget = Budget { timeouts: 1, ..Budget::NOTHING };
     let states = explore(started(3), budget);
     assert!(states > 50_000, "{states}");
 }
@@ -124,7 +109,7 @@ fn three_servers_whose_logs_differ_agree_in_every_order() {
     world.remember(3, 1, &[(1, 1), (1, 2)]);
     world.decided = Vec::from([(Zxid(1 << 32 | 1), 1)]);
     (1..=3).for_each(|id| world.act(Action::Start(ServerId(id))));
-    let budget = Budget { crashes: 0, cuts: 0, timeouts: 1, proposals: 0 };
+    let budget = Budget { timeouts: 1, ..Budget::NOTHING };
     let states = explore(world, budget);
     assert!(states > 10_000, "{states}");
 }
@@ -161,17 +146,31 @@ fn half_decided() -> World {
 
 #[test]
 fn an_ensemble_lives_through_a_crash_in_every_order() {
-    let budget = Budget { crashes: 1, cuts: 0, timeouts: 0, proposals: 0 };
+    let budget = Budget { crashes: 1, ..Budget::NOTHING };
     let states = explore(established(), budget);
     assert!(states > 20_000, "{states}");
 }
 
-/// `ROOKEEPER_ORDERS=1` lets a server crash as well, which takes long.
 #[test]
 fn half_a_decision_is_made_whole_in_every_order() {
-    let crashes = u8::from(std::env::var("ROOKEEPER_ORDERS").is_ok());
-    let budget = Budget { crashes, cuts: 1, timeouts: 0, proposals: 0 };
-    let states = explore(half_decided(), budget);
+    let states = explore(half_decided(), Budget { cuts: 1, ..Budget::NOTHING });
+    assert!(states > 5_000, "{states}");
+}
+
+/// From the first start on: a write, a crash and a loss of links, at every moment and at every server. All orders of the rest would be too
+/// many: what is under way keeps its turn but once (Emmi, Qadeer and Rakamaric, "Delay-Bounded Scheduling", POPL 2011). With
+/// `ROOKEEPER_ORDERS` there are two of each, and nothing overtakes.
+#[test]
+fn writes_crashes_and_lost_links_come_at_every_moment() {
+    let each = if std::env::var("ROOKEEPER_ORDERS").is_ok() { 2 } else { 1 };
+    let budget = Budget {
+        crashes: each,
+        cuts: each,
+        proposals: each,
+        timeouts: 0,
+        overtakings: Some(2 - each),
+    };
+    let states = explore(started(3), budget);
     std::println!("{budget:?}: {states} states");
     assert!(states > 5_000, "{states}");
 }

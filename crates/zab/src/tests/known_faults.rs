@@ -20,6 +20,17 @@ impl Run {
         self.world.act(Action::Crash(id));
     }
 
+    fn crash_all(&mut self) {
+        self.living().into_iter().for_each(|id| self.crash(id));
+    }
+
+    /// Something gets on, if need be the time.
+    fn step(&mut self) {
+        if !self.get_on() {
+            self.pass_time();
+        }
+    }
+
     fn living(&self) -> Vec<ServerId> {
         let servers = self.world.servers.iter();
         servers.filter(|(_, server)| server.peer.is_some()).map(|(id, _)| *id).collect()
@@ -129,6 +140,14 @@ fn fault_02_2832_an_epoch_without_transactions_counts_all_the_same() {
         run.see_that_all_are_equal();
         assert_eq!(run.world.decided.len(), 2);
     });
+    // Or have gone on behind such an epoch: a lower zxid is not always a part of theirs.
+    in_any_order(|run| {
+        run.world.remember(1, 2, &[(1, 1), (2, 1)]);
+        run.world.remember(2, 4, &[(1, 1), (4, 1)]);
+        run.world.decided = run.world.logged(ServerId(2));
+        run.start(&[1, 2]);
+        run.see_that_all_are_equal();
+    });
 }
 
 #[test]
@@ -140,6 +159,15 @@ fn fault_03_1549_1558_what_is_not_decided_is_not_applied() {
         run.world.act(Action::Propose(leader));
         run.world.act(Action::Write(leader));
         assert_eq!(run.world.servers[&leader].state, run.world.decided);
+        // Nor when it leads again and passes that on: it may fall before a quorum has it.
+        run.crash_all();
+        run.start(&[leader.0, run.others(leader)[0]]);
+        let epochs = run.world.leaders.len();
+        while run.world.leaders.len() == epochs {
+            assert_eq!(run.world.decided.len(), 1);
+            run.step();
+        }
+        run.see_that_all_are_equal();
     });
 }
 
@@ -160,10 +188,10 @@ fn fault_04_2678_2845_a_state_that_lives_on_is_what_the_log_makes() {
     });
 }
 
-/// Transactions go on while a server takes a whole state, and it may die at any moment of that.
+/// Transactions go on while a server takes a whole state, and it may die or lose its link at any moment of that.
 #[test]
 fn fault_05_06_3104_3642_what_is_decided_while_a_state_is_taken_follows_it() {
-    for dies_after in (0..60).step_by(3) {
+    for dies_after in 0..60 {
         for seed in 0..8 {
             let mut run = Run::of_three(seed, TIMING);
             run.start(&[1, 2]);
@@ -176,7 +204,8 @@ fn fault_05_06_3104_3642_what_is_decided_while_a_state_is_taken_follows_it() {
                 }
                 run.get_on();
             }
-            run.crash(ServerId(3));
+            let blow = if seed % 2 == 0 { Action::Crash } else { Action::CutLinks };
+            run.world.act(blow(ServerId(3)));
             run.start(&[3]);
             run.decide(1);
             run.see_that_all_are_equal();
@@ -197,10 +226,28 @@ fn fault_08_09_13_3911_4643_4646_1653_2307_a_crash_while_an_epoch_begins_loses_n
             (0..dies_after).for_each(|_| {
                 run.get_on();
             });
-            run.living().into_iter().for_each(|id| run.crash(id));
+            run.crash_all();
             run.start(&[1, 2, 3]);
             run.see_that_all_are_equal();
             assert!(run.world.decided.len() >= 2, "{lost:?} died first");
+        }
+    }
+}
+
+/// With the number of an epoch and without its history it would be elected, and the other's log be cut.
+#[test]
+fn fault_09_4643_who_dies_while_it_catches_up_does_not_pass_for_ahead() {
+    for dies_after in 0..40 {
+        for seed in 0..4 {
+            let mut run = Run::of_three(seed, TIMING);
+            run.start(&[1, 2]);
+            run.decide(3);
+            run.crash_all();
+            run.start(&[2, 3]);
+            (0..dies_after).for_each(|_| run.step());
+            run.crash_all();
+            run.start(&[1, 3]);
+            run.see_that_all_are_equal();
         }
     }
 }
@@ -305,6 +352,14 @@ fn fault_16_582_an_epoch_does_not_come_again() {
         run.start(&[1, 2, 3]);
         run.decide(1);
         assert!(run.world.leaders.keys().all(|epoch| *epoch > 5), "{:?}", run.world.leaders);
+        // And the other way round: no log tells of these.
+        for _ in 0..2 {
+            let epochs = run.world.leaders.len();
+            run.crash_all();
+            run.start(&[1, 2, 3]);
+            run.agree();
+            assert!(run.world.leaders.len() > epochs, "{:?}", run.world.leaders);
+        }
     });
 }
 

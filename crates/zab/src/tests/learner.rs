@@ -99,3 +99,13 @@ fn a_learner_need_not_catch_up_with_the_load() {
 fn sends_ack(effects: &[Effect<u32>]) -> bool {
     effects.iter().any(|effect| matches!(effect, Effect::Send(_, Packet::Ack(_))))
 }
+
+/// They have heard of different elections: nobody has done wrong.
+#[test]
+fn two_that_turn_to_each_other_look_again() {
+    let effects = hear(&mut learner(Zxid(5 << 32 | 1)), Packet::Info { accepted: 5 });
+    assert!(
+        effects.contains(&Effect::Looking(Some(Ending::Learned(Departure::Lost)))),
+        "{effects:?}"
+    );
+}

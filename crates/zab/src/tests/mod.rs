@@ -7,5 +7,6 @@
 mod exhaustive;
 mod known_faults;
 mod learner;
+mod marked;
 mod random;
 mod world;

@@ -6,6 +6,7 @@ use std::vec::Vec;
 
 use base::{ServerId, Zxid};
 
+use super::marked::Marked;
 use crate::*;
 
 /// Transactions in their order.
@@ -102,12 +103,12 @@ pub(super) enum Action {
     Propose(ServerId),
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct World {
     pub(super) now_ms: i64,
     timing: Timing,
     ensemble: Ensemble,
-    pub(super) servers: BTreeMap<ServerId, Server>,
+    pub(super) servers: BTreeMap<ServerId, Marked<Server>>,
     /// Notifications under way. Only the last counts.
     notified: BTreeMap<(ServerId, ServerId), Notification>,
     /// The last that each living server sent, which is sent again to who starts.
@@ -143,7 +144,7 @@ impl World {
             quorum: Quorum::Majority((1..=voters).map(ServerId).collect()),
             observers: (voters + 1..=voters + observers).map(ServerId).collect(),
         };
-        let servers = (1..=voters + observers).map(|id| (ServerId(id), Server::default()));
+        let servers = (1..=voters + observers).map(|id| (ServerId(id), Marked::default()));
         World {
             now_ms: 0,
             timing,
@@ -182,7 +183,7 @@ impl World {
 
     /// What is under way and may get on.
     pub(super) fn under_way(&self) -> Vec<Action> {
-        let has_orders = |(_, server): &(&ServerId, &Server)| !server.orders.is_empty();
+        let has_orders = |(_, server): &(&ServerId, &Marked<Server>)| !server.orders.is_empty();
         let writes = self.servers.iter().filter(has_orders).map(|(id, _)| Action::Write(*id));
         let notified = self.notified.keys().map(|(from, to)| Action::Notify(*from, *to));
         // Nothing is read behind a state before that is in its place.
@@ -193,13 +194,27 @@ impl World {
         writes.chain(notified).chain(packets).collect()
     }
 
+    /// What may happen and need not.
+    pub(super) fn mishaps(&self) -> Vec<Action> {
+        let mut all = Vec::new();
+        for (&id, server) in &self.servers {
+            let Some(peer) = &server.peer else { continue };
+            all.extend([Action::Crash(id), Action::PassTime(id)]);
+            all.extend(
+                self.links.keys().any(|(from, _)| *from == id).then_some(Action::CutLinks(id)),
+            );
+            all.extend(peer.leads().map(|_| Action::Propose(id)));
+        }
+        all
+    }
+
     pub(super) fn act(&mut self, action: Action) {
         match action {
             Action::Start(id) => self.start(id),
             Action::Crash(id) => self.crash(id),
             Action::Damage(id) => {
                 self.crash(id);
-                let server = self.servers.get_mut(&id).unwrap();
+                let server = &mut **self.servers.get_mut(&id).unwrap();
                 (server.log, server.is_lost) = (Log::new(), true);
             }
             Action::CutLinks(id) => self.cut_links(id),
@@ -243,7 +258,7 @@ impl World {
         };
         let (log, epochs) = (std::mem::take(&mut server.log), server.epochs);
         let (link, is_lost) = (server.link, server.is_lost);
-        *server = Server { log, is_lost, epochs, link, ..Server::default() };
+        **server = Server { log, is_lost, epochs, link, ..Server::default() };
         self.notified.retain(|(from, to), _| *from != id && *to != id);
         self.said.retain(|(from, _), _| *from != id);
         self.cut_links(id);
@@ -297,7 +312,7 @@ impl World {
 
     fn carry_out(&mut self, id: ServerId) {
         loop {
-            let server = self.servers.get_mut(&id).unwrap();
+            let server = &mut **self.servers.get_mut(&id).unwrap();
             let Some(effect) = server.peer.as_mut().and_then(Peer::poll_effect) else { return };
             match effect {
                 Effect::Notify(to, said) => {
@@ -374,7 +389,7 @@ impl World {
 
     /// Nobody may ever have another transaction in the place of one that was committed anywhere.
     fn commit(&mut self, id: ServerId, upto: Zxid) {
-        let server = self.servers.get_mut(&id).unwrap();
+        let server = &mut **self.servers.get_mut(&id).unwrap();
         server.peer.as_mut().unwrap().note_applied(upto, |_| 1);
         let rest = server.written.iter().skip(server.state.len());
         let applied: Log = rest.take_while(|(zxid, _)| *zxid <= upto).copied().collect();
@@ -403,7 +418,7 @@ impl World {
     // --- what gets on
 
     fn write(&mut self, id: ServerId) {
-        let server = self.servers.get_mut(&id).unwrap();
+        let server = &mut **self.servers.get_mut(&id).unwrap();
         let Some(order) = server.orders.pop_front() else { return };
         let done = match order {
             Order::Append(ticket, txn) => {
