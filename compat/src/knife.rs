@@ -1,14 +1,19 @@
 //! Connections that break behind a certain byte.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use base::SessionId;
 use rookeeper_client::{Pending, Runtime, Server, Tokio, Transport};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use wire::{Frames, Limits, OpCode, RequestHeader};
+
+use crate::client::{Session, reader};
 
 /// How many bytes still pass; most of the time there is no end.
 #[derive(Debug)]
@@ -23,7 +28,11 @@ pub struct Knife {
     network: Arc<Tokio>,
     held: Arc<Mutex<Option<Arc<Budget>>>>,
     is_closed: Arc<AtomicBool>,
+    doomed: Arc<Mutex<Option<Doom>>>,
 }
+
+/// A session at a server, which ends when a request of this kind is about to be sent.
+pub type Doom = (SocketAddr, SessionId, OpCode);
 
 /// Where a connection breaks.
 #[derive(Clone, Copy, Debug)]
@@ -58,6 +67,21 @@ impl Knife {
         }
     }
 
+    /// Has a session end at a chosen moment.
+    pub fn doom(&self, doom: Doom) {
+        *self.doomed.lock().unwrap_or_else(PoisonError::into_inner) = Some(doom);
+    }
+
+    fn see_to_doom(&self, written: &[u8]) -> anyhow::Result<()> {
+        let is_due = |(.., op): &mut Doom| {
+            let mut frames = Frames::new(written, Limits::default());
+            let mut headers = std::iter::from_fn(|| reader(frames.next_frame().ok()??).read().ok());
+            headers.any(|header: RequestHeader| header.op == op.code())
+        };
+        let due = self.doomed.lock().unwrap_or_else(PoisonError::into_inner).take_if(is_due);
+        due.map_or(Ok(()), |(server, session, _)| Session::restore(server, session)?.close())
+    }
+
     /// Has the connection that there is break there.
     pub fn cut(&self, cut: Cut) {
         let held = self.held();
@@ -80,7 +104,7 @@ impl Runtime for Knife {
             let whole = || AtomicUsize::new(usize::MAX);
             let budget = Arc::new(Budget { written: whole(), read: whole() });
             *knife.held() = Some(budget.clone());
-            Ok(Box::new(Breaking { transport, budget }) as Box<dyn Transport>)
+            Ok(Box::new(Breaking { transport, budget, knife }) as Box<dyn Transport>)
         })
     }
 
@@ -102,6 +126,7 @@ impl Runtime for Knife {
 }
 
 struct Breaking {
+    knife: Knife,
     transport: Box<dyn Transport>,
     budget: Arc<Budget>,
 }
@@ -148,6 +173,7 @@ impl AsyncWrite for Breaking {
         if self.is_broken() {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
+        self.knife.see_to_doom(bytes).map_err(io::Error::other)?;
         let most = self.budget.written.load(Ordering::Relaxed).min(bytes.len());
         let polled = Pin::new(&mut self.transport).poll_write(cx, &bytes[..most]);
         if let Poll::Ready(Ok(count)) = polled {

@@ -7,14 +7,17 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use compat::ensemble::Ensemble;
 use compat::knife::{Cut, Knife};
-use compat::{Kind, Settings};
+use compat::{Kind, Server, Settings};
 use rookeeper_client::{Client, Retry};
-use rookeeper_recipes::{Error, Mutex as Lock, PersistentNode, Queue, Sessions};
+use rookeeper_recipes::{
+    Error, Mutex as Lock, PersistentNode, Queue, ReadWriteLock, Semaphore, Sessions,
+};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use wire::OpCode;
 use xtask::workspace;
 
-use crate::{block_on, expect, within};
+use crate::{block_on, expect, start, within};
 
 const WORKERS: usize = 4;
 /// How often each of them has the lock.
@@ -230,4 +233,39 @@ impl Faults<'_> {
         self.knives[victim].close(false);
         gone?
     }
+}
+
+/// Sessions of which the first ends when it first gives something back.
+async fn doomed(server: &Server) -> Result<Sessions> {
+    let knife = Knife::default();
+    let client = Client::connect(&server.addr().to_string()).runtime(Arc::new(knife.clone()));
+    let sessions = Sessions::open(client).await?;
+    knife.doom((
+        server.addr(),
+        sessions.client().status().session.context("it has a session")?,
+        OpCode::Delete,
+    ));
+    Ok(sessions)
+}
+
+#[test]
+fn no_lease_is_handed_out_whose_session_ended_while_its_turn_was_given_back() -> Result<()> {
+    let (_folder, server) = start()?;
+    block_on(async {
+        let semaphore = Semaphore::new(&doomed(&server).await?, "/leases", 1);
+        let _lease = within("a lease", semaphore.acquire()).await??;
+        let others = crate::sessions(&server).await?;
+        expect("leases given", &Semaphore::new(&others, "/leases", 1).given().await?, &1)
+    })
+}
+
+#[test]
+fn a_writer_whose_session_ends_while_it_steps_down_is_no_reader() -> Result<()> {
+    let (_folder, server) = start()?;
+    block_on(async {
+        let writing = ReadWriteLock::new(&doomed(&server).await?, LOCK).write().await?;
+        let reading = within("the answer", writing.downgrade()).await?;
+        ensure!(matches!(reading, Err(Error::Lost { .. })), "{reading:?}");
+        Ok(())
+    })
 }
