@@ -8,8 +8,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
+use crate::client::Session;
 use crate::kind::Kind;
 use crate::load::{self, Load, SeenTree, seen};
+use crate::network::Network;
 use crate::ports;
 use crate::server::{Server, Settings, four_letter_word};
 use crate::wires::Wires;
@@ -61,7 +63,24 @@ impl Ensemble {
         observers: u16,
     ) -> Result<Ensemble> {
         let first = ports::free(3 * u16::try_from(kinds.len())?);
-        Ensemble::start_at(first, kinds, folder, settings, observers, None)
+        Ensemble::start_at(first, kinds, each(kinds, folder, settings), observers, None)
+    }
+
+    /// The same with each on a host of its own.
+    ///
+    /// # Errors
+    /// When one does not serve.
+    pub fn start_on(
+        network: &Network,
+        kinds: &[Kind],
+        folder: &Path,
+        settings: impl Fn(&Path) -> Settings,
+    ) -> Result<Ensemble> {
+        let mut all = each(kinds, folder, settings);
+        for (host, settings) in all.iter_mut().enumerate() {
+            (settings.host, settings.wrapper) = (Network::address(host), network.wrapper(host));
+        }
+        Ensemble::start_at(ports::free(3 * u16::try_from(kinds.len())?), kinds, all, 0, None)
     }
 
     /// The same with wires between them that can be held up, and are listened to if it is to be recorded.
@@ -77,14 +96,19 @@ impl Ensemble {
         let count = u16::try_from(kinds.len())?;
         let first = ports::free(3 * count);
         let own: Vec<[u16; 2]> = (0..count).map(|n| own_ports(first, n)).collect();
-        Ensemble::start_at(first, kinds, folder, settings, 0, Some(Wires::new(&own, is_recorded)?))
+        Ensemble::start_at(
+            first,
+            kinds,
+            each(kinds, folder, settings),
+            0,
+            Some(Wires::new(&own, is_recorded)?),
+        )
     }
 
     fn start_at(
         first: u16,
         kinds: &[Kind],
-        folder: &Path,
-        settings: impl Fn(&Path) -> Settings,
+        all: Vec<Settings>,
         observers: u16,
         wires: Option<Wires>,
     ) -> Result<Ensemble> {
@@ -95,11 +119,11 @@ impl Ensemble {
             let wired = wires.as_ref().and_then(|wires| wires.ports(way));
             let [quorum, election] = wired.unwrap_or_else(|| own_ports(first, n));
             let role = if observes(n) { ":observer" } else { "" };
-            format!("server.{}=127.0.0.1:{quorum}:{election}{role}", n + 1)
+            format!("server.{}={}:{quorum}:{election}{role}", n + 1, all[usize::from(n)].host)
         };
         let mut servers = Vec::new();
         for (n, kind) in (0..count).zip(kinds) {
-            let mut settings = settings(&folder.join(format!("{}", n + 1)));
+            let mut settings = all[usize::from(n)].clone();
             settings.port = Some(first + 3 * n);
             // A later line wins.
             settings.lines.insert(0, "commitLogCount=500".into());
@@ -187,10 +211,22 @@ impl Ensemble {
     /// # Errors
     /// When it does not serve in time.
     pub fn read(&mut self, member: usize) -> Result<SeenTree> {
+        self.ask(member, seen::read)
+    }
+
+    /// Waits until a member has a write decided: the begin of a session.
+    ///
+    /// # Errors
+    /// When it does not in time.
+    pub fn await_write(&mut self, member: usize) -> Result<()> {
+        self.ask(member, |address| Session::open(address, 60_000)?.close())
+    }
+
+    fn ask<T>(&mut self, member: usize, ask: fn(SocketAddr) -> Result<T>) -> Result<T> {
         let end = Instant::now() + ELECTION_DEADLINE;
         loop {
             self.servers[member].revive()?;
-            match seen::read(self.addr(member)) {
+            match ask(self.addr(member)) {
                 Err(_) if Instant::now() < end => thread::sleep(PAUSE),
                 read => return read.with_context(|| format!("server {}", member + 1)),
             }
@@ -215,6 +251,11 @@ impl Ensemble {
         let logs = self.servers.iter().enumerate();
         logs.map(|(n, server)| format!("--- server {}\n{}\n", n + 1, server.log_tail())).collect()
     }
+}
+
+/// The settings of each member, in a folder of its own.
+fn each(kinds: &[Kind], folder: &Path, settings: impl Fn(&Path) -> Settings) -> Vec<Settings> {
+    (1..=kinds.len()).map(|id| settings(&folder.join(id.to_string()))).collect()
 }
 
 /// Where a member listens to the others: the ports for the quorum and for elections.

@@ -52,7 +52,7 @@ fn run(offset: u32, len: u16) -> Range<u16> {
 
 /// Whether process `pid` itself holds a listening socket on TCP port `port`.
 pub fn listens(pid: u32, port: u16) -> bool {
-    let sockets = listening_sockets(port);
+    let sockets = listening_sockets(pid, port);
     let Ok(descriptors) = fs::read_dir(format!("/proc/{pid}/fd")) else {
         return false;
     };
@@ -64,12 +64,12 @@ pub fn listens(pid: u32, port: u16) -> bool {
 }
 
 /// The inodes of the sockets that listen on `port`, on any address.
-fn listening_sockets(port: u16) -> Vec<u64> {
-    listeners().into_iter().filter(|listener| listener.port == port).map(|l| l.inode).collect()
+fn listening_sockets(pid: u32, port: u16) -> Vec<u64> {
+    listeners(pid).into_iter().filter(|listener| listener.port == port).map(|l| l.inode).collect()
 }
 
 fn listening_ports() -> Vec<u16> {
-    listeners().into_iter().map(|listener| listener.port).collect()
+    listeners(std::process::id()).into_iter().map(|listener| listener.port).collect()
 }
 
 struct Listener {
@@ -77,11 +77,11 @@ struct Listener {
     inode: u64,
 }
 
-/// Every listening TCP socket of this machine, by the kernel's own tables.
-fn listeners() -> Vec<Listener> {
+/// Every listening TCP socket in the network of a process, by the kernel's own tables.
+fn listeners(pid: u32) -> Vec<Listener> {
     const LISTEN: &str = "0A";
-    let tables = ["/proc/net/tcp", "/proc/net/tcp6"]
-        .map(|table| fs::read_to_string(table).unwrap_or_default());
+    let tables = ["tcp", "tcp6"]
+        .map(|table| fs::read_to_string(format!("/proc/{pid}/net/{table}")).unwrap_or_default());
     let rows = tables.iter().flat_map(|table| table.lines().skip(1));
     rows.filter_map(|row| {
         // sl, local address, remote address, state, queues, timer, retransmits, uid, timeout, inode

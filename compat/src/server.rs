@@ -38,6 +38,8 @@ pub struct Settings {
     pub folder: PathBuf,
     /// `dataDir`.
     pub data_dir: PathBuf,
+    /// Where it listens to clients.
+    pub host: Ipv4Addr,
     /// The client port; `None` takes a free one.
     pub port: Option<u16>,
     /// Lines of the configuration file besides `dataDir`, `clientPort` and `clientPortAddress`.
@@ -67,6 +69,7 @@ impl Settings {
         Self {
             data_dir: folder.join("data"),
             folder,
+            host: Ipv4Addr::LOCALHOST,
             port: None,
             lines: lines.map(String::from).into(),
             properties: Vec::new(),
@@ -155,6 +158,14 @@ impl Server {
         Ok(())
     }
 
+    /// The same; says how long it took until it served.
+    pub fn begin_again_timed(&mut self) -> Result<Duration> {
+        self.kill9()?;
+        let begun = Instant::now();
+        self.begin_again()?;
+        Ok(self.wait_until_serving(PAUSE)? - begun)
+    }
+
     /// Starts an Apache ZooKeeper again that has ended by its own fault, as whoever runs it would.
     pub fn revive(&mut self) -> Result<()> {
         let has_ended = matches!(self.kind, Kind::Java(_)) && !self.is_running();
@@ -236,7 +247,7 @@ impl Server {
 
     /// The address that clients connect to.
     pub fn addr(&self) -> SocketAddr {
-        (Ipv4Addr::LOCALHOST, self.port).into()
+        (self.settings.host, self.port).into()
     }
 
     /// The process.
@@ -368,8 +379,8 @@ pub fn four_letter_word(addr: SocketAddr, word: &str) -> Result<String> {
 /// Writes zoo.cfg, hands back where.
 fn write_config(settings: &Settings, port: u16) -> Result<PathBuf> {
     let path = settings.folder.join("zoo.cfg");
-    let data = settings.data_dir.display();
-    let mut text = format!("dataDir={data}\nclientPort={port}\nclientPortAddress=127.0.0.1\n");
+    let (data, host) = (settings.data_dir.display(), settings.host);
+    let mut text = format!("dataDir={data}\nclientPort={port}\nclientPortAddress={host}\n");
     for line in &settings.lines {
         text += line;
         text += "\n";

@@ -40,7 +40,7 @@ static KILOBYTES: Stage =
 static TEN_KILOBYTES: Stage =
     Stage { name: "20k znodes of 10 KB", tree: flat(20_000, 10_240), subjects: ALL, ..EMPTY };
 static SLOW_DISK: Stage = Stage {
-    name: "a disk that takes 2 ms more to sync, by strace, which slows a JVM down by itself",
+    name: "a disk that takes 2 ms more to sync",
     tree: flat(100_000, 100),
     sync_delay_us: 2000,
     ..EMPTY
@@ -89,13 +89,19 @@ static THREE_WITH_MILLION: Stage = Stage {
 };
 
 static THREE_SLOW_DISKS: Stage = Stage {
-    name: "three servers, whose disks take 2 ms more to sync, by strace",
+    name: "three servers, whose disks take 2 ms more to sync",
     tree: flat(100_000, 100),
     heap: "2g",
     members: 3,
     sync_delay_us: 2000,
     rounds: 3,
     ..EMPTY
+};
+
+static THREE_SLOW_WITH_MILLION: Stage = Stage {
+    name: "three servers, 1M znodes of 100 B, whose disks take 2 ms more to sync",
+    sync_delay_us: 2000,
+    ..THREE_WITH_MILLION
 };
 
 const fn growth(name: &'static str, keys: u32, subjects: &'static [Subject]) -> Stage {
@@ -591,6 +597,27 @@ pub static ROWS: &[Row] = &[
         PLAIN,
     ),
     Row {
+        id: "Q1-follower-2ms",
+        title: "set 32x16 at a follower of three",
+        stage: &THREE_SLOW_DISKS,
+        work: Work::LoadOnFollower(traffic("set=100", 32, 16)),
+        figures: PLAIN,
+    },
+    load(
+        "Q2-1x1-2ms",
+        "set 1x1 at the leader of three",
+        &THREE_SLOW_DISKS,
+        traffic("set=100", 1, 1),
+        PLAIN,
+    ),
+    load(
+        "Q3-2ms",
+        "90 % get, 10 % set, 32x16 at the leader of three",
+        &THREE_SLOW_DISKS,
+        traffic("get=90,set=10", 32, 16),
+        PLAIN,
+    ),
+    Row {
         id: "F1-2ms",
         title: "kill -9 of the leader of three",
         stage: &THREE_SLOW_DISKS,
@@ -603,6 +630,20 @@ pub static ROWS: &[Row] = &[
         stage: &THREE_SLOW_DISKS,
         work: Work::Departure(Going::Asked),
         figures: &[pause(&[AtMost(0.15)]), back(&[])],
+    },
+    Row {
+        id: "F4-all-2ms",
+        title: "SIGTERM of all three, one after the other",
+        stage: &THREE_SLOW_DISKS,
+        work: Work::Departure(Going::InTurn),
+        figures: &[pause(&[AtMost(0.15)])],
+    },
+    Row {
+        id: "F2-2ms",
+        title: "kill -9 of the leader of three with 1M znodes",
+        stage: &THREE_SLOW_WITH_MILLION,
+        work: Work::Departure(Going::Killed),
+        figures: &[pause(&[AtMost(0.3)]), back(&[AtMost(0.8)])],
     },
     Row {
         id: "N1-1k",

@@ -13,7 +13,7 @@ use super::row::Stage;
 use super::subject::Subject;
 use super::usage::Usage;
 use crate::ensemble::Ensemble;
-use crate::strace::delaying_syncs;
+use crate::slow_disk::delaying_syncs;
 use crate::{Server, Settings};
 
 /// How a server of this stage is set up, in `folder`.

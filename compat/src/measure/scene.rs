@@ -354,10 +354,8 @@ impl<'a> Scene<'a> {
             anyhow::bail!("who is alone has nobody to take over");
         };
         let left = departure::longest_pause(ensemble, *leader, going)?;
-        let begun = Instant::now();
-        ensemble.servers[*leader].begin_again()?;
+        let back = ensemble.servers[*leader].begin_again_timed()?;
         ensemble.wait_until_serving()?;
-        let back = begun.elapsed();
         *leader = ensemble.leader()?;
         Ok(figures([("pause_s", left.as_secs_f64()), ("back_s", back.as_secs_f64())]))
     }
@@ -376,9 +374,7 @@ impl<'a> Scene<'a> {
         tool.load(traffic, missed, path.as_deref())?;
         let (client, back) = thread::scope(|scope| {
             let client = scope.spawn(|| tool.quiet_client(200, whole));
-            let begun = Instant::now();
-            let back = ensemble.servers[follower].begin_again();
-            let back = back.and_then(|()| ensemble.wait_until_serving()).map(|()| begun.elapsed());
+            let back = ensemble.servers[follower].begin_again_timed();
             (client.join(), back)
         });
         let client = client.ok().context("the quiet client panicked")??;

@@ -19,6 +19,7 @@ use base::{Prng, SessionId, Zxid};
 use compat::client::{Connection, Session, encoded};
 use compat::ensemble::Ensemble;
 use compat::load::{self, End, Load};
+use compat::network::Network;
 use compat::strangers::intrude;
 use compat::{Kind, Release, Server};
 use rustix::process::Signal;
@@ -46,12 +47,23 @@ fn ours(count: usize) -> Vec<Kind> {
 
 #[test]
 fn what_was_acknowledged_survives_whoever_is_killed() -> Result<()> {
-    survive(&ours(3), kills(KILLS)?)
+    survive_on_hosts("what_was_acknowledged_survives_whoever_is_killed", &ours(3))
 }
 
 #[test]
-fn what_was_acknowledged_survives_two_of_five() -> Result<()> {
-    survive(&ours(5), kills(KILLS)?)
+fn what_was_acknowledged_survives_whoever_is_killed_of_five() -> Result<()> {
+    survive_on_hosts("what_was_acknowledged_survives_whoever_is_killed_of_five", &ours(5))
+}
+
+fn survive_on_hosts(test: &str, kinds: &[Kind]) -> Result<()> {
+    Network::around(test, kinds.len(), |network| {
+        let folder = tempfile::tempdir()?;
+        survive(
+            Ensemble::start_on(network, kinds, folder.path(), load::settings)?,
+            kinds,
+            kills(KILLS)?,
+        )
+    })
 }
 
 fn kills(usually: usize) -> Result<usize> {
@@ -61,19 +73,16 @@ fn kills(usually: usize) -> Result<usize> {
 /// One of Apache's among them: it follows, leads, and dies like the others.
 #[test]
 fn what_was_acknowledged_survives_beside_an_apache_zookeeper() -> Result<()> {
-    survive(
-        &[Kind::rookeeper(), Kind::Java(Release::V3_9), Kind::rookeeper()],
-        kills(KILLS_BESIDE_JAVA)?,
-    )
+    let folder = tempfile::tempdir()?;
+    let kinds = [Kind::rookeeper(), Kind::Java(Release::V3_9), Kind::rookeeper()];
+    survive(Ensemble::start(&kinds, folder.path())?, &kinds, kills(KILLS_BESIDE_JAVA)?)
 }
 
 /// Kills under load, so often: the leader, followers, or all. But for the last, no more than a majority can do without.
-fn survive(kinds: &[Kind], kills: usize) -> Result<()> {
+fn survive(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<()> {
     let seed = workspace::seed()?;
-    let folder = tempfile::tempdir()?;
     let (mut prng, count) = (Prng::new(seed), kinds.len());
     let mut any = |count: usize| usize::try_from(prng.below(count as u64)).unwrap_or(0);
-    let mut ensemble = Ensemble::start(kinds, folder.path())?;
     // Where the clients are.
     let mut at = any(count);
     let mut load = Load::begin(ensemble.addr(at), WORKERS, seed)?.led_by(kinds);
@@ -115,7 +124,8 @@ fn survive(kinds: &[Kind], kills: usize) -> Result<()> {
         Ok(session.get_data("/zookeeper/config", false)?.0.unwrap_or_default())
     });
     let lists: Vec<Vec<u8>> = lists.collect::<Result<_>>()?;
-    ensure!(lists[0].starts_with(b"server.1=127.0.0.1:"), "{lists:?}");
+    let first = format!("server.1={}:", ensemble.addr(0).ip());
+    ensure!(lists[0].starts_with(first.as_bytes()), "{lists:?}");
     ensure!(lists.iter().all(|list| *list == lists[0]), "each has other members: {lists:?}");
     println!(
         "{kills} kills in {} s: {acknowledged} writes acknowledged, {outstanding} cut off",

@@ -1,7 +1,7 @@
 //! A server that is told to end, and the one that comes after it.
 
 use compat::client::{Session, create_body};
-use compat::strace::delaying_syncs;
+use compat::slow_disk::delaying_syncs;
 use compat::{Kind, Server, Settings};
 use rustix::process::Signal;
 use wire::{CreateMode, OpCode};

@@ -1,0 +1,117 @@
+//! Hosts of a test's own: network namespaces, and a router between them that drops packets on order.
+//!
+//! What [wires](crate::wires) cannot show: calls that nobody answers, and connections of which the system itself hears nothing any more.
+
+use std::env;
+use std::fs;
+use std::io::{Read, Write};
+use std::net::Ipv4Addr;
+use std::process::{Child, Command, Stdio};
+
+use anyhow::{Context, Result, ensure};
+
+use crate::wires::Way;
+
+/// Set in the process that is the router.
+const IS_ROUTER: &str = "ROOKEEPER_ROUTER";
+
+/// The hosts. This process is their router, and reaches each whatever is dropped between them.
+#[derive(Debug)]
+pub struct Network {
+    /// A namespace goes with its last process, and these end with their input.
+    holders: Vec<Child>,
+}
+
+impl Network {
+    /// Runs `test` with so many hosts. The test of this `name`, which calls this, is started once more for that, in namespaces in
+    /// which it may make them: the machine's own network is not touched, and nobody has to be root.
+    ///
+    /// # Errors
+    /// When the system has no namespaces for this user, or the test fails.
+    pub fn around(
+        name: &str,
+        hosts: usize,
+        test: impl FnOnce(&Network) -> Result<()>,
+    ) -> Result<()> {
+        if env::var_os(IS_ROUTER).is_some() {
+            return test(&Network::of(hosts)?);
+        }
+        let mut again = Command::new("unshare");
+        again.args(["--net", "--map-root-user"]).arg(env::current_exe()?);
+        again.args(["--exact", name, "--nocapture"]).env(IS_ROUTER, "");
+        let output = again.env("PATH", env::var("PATH")? + ":/usr/sbin:/sbin").output()?;
+        let [said, errors] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+        ensure!(said.contains("test result: ok. 1 passed"), "{said}{errors}");
+        let is_own = |line: &&str| !["test ", "running "].iter().any(|it| line.starts_with(it));
+        said.lines().filter(is_own).filter(|it| !it.is_empty()).for_each(|it| println!("{it}"));
+        Ok(())
+    }
+
+    fn of(hosts: usize) -> Result<Network> {
+        fs::write("/proc/sys/net/ipv4/ip_forward", "1")?;
+        let mut network = Network { holders: Vec::new() };
+        for host in 0..hosts {
+            let mut holder = Command::new("unshare");
+            holder.args(["--net", "sh", "-c", "echo; read line"]);
+            let mut holder = holder.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+            holder.stdout.take().context("no pipe")?.read_exact(&mut [0])?;
+            let (pid, router, own) =
+                (holder.id(), format!("10.0.{host}.1"), Network::address(host));
+            network.holders.push(holder);
+            let here = [
+                format!("link add host{host} type veth peer name router netns {pid}"),
+                format!("address add {router}/24 dev host{host}"),
+                format!("link set host{host} up"),
+            ];
+            ip(&[], here)?;
+            let there = [
+                format!("address add {own}/24 dev router"),
+                "link set router up".to_owned(),
+                format!("route add default via {router}"),
+            ];
+            ip(&network.wrapper(host), there)?;
+        }
+        Ok(network)
+    }
+
+    /// Of a host, counted from 0.
+    #[must_use]
+    pub fn address(host: usize) -> Ipv4Addr {
+        Ipv4Addr::new(10, 0, host.to_le_bytes()[0], 2)
+    }
+
+    /// What has a command run on a host.
+    #[must_use]
+    pub fn wrapper(&self, host: usize) -> Vec<String> {
+        vec!["nsenter".into(), format!("--net=/proc/{}/ns/net", self.holders[host].id())]
+    }
+
+    /// Drops every packet on these ways, and no others. Nobody is told.
+    ///
+    /// # Errors
+    /// When the system refuses.
+    pub fn drop_packets(&self, ways: &[Way]) -> Result<()> {
+        let rules = ways.iter().map(|&way| {
+            let [from, to] = <[usize; 2]>::from(way).map(Network::address);
+            format!("rule add priority 1 from {from} to {to} blackhole")
+        });
+        ip(&[], ["rule flush priority 1".to_owned()])?;
+        ip(&[], rules)
+    }
+}
+
+impl Drop for Network {
+    fn drop(&mut self) {
+        // To wait closes their input.
+        self.holders.iter_mut().for_each(|holder| drop(holder.wait()));
+    }
+}
+
+fn ip(wrapper: &[String], lines: impl IntoIterator<Item = String>) -> Result<()> {
+    let lines: String = lines.into_iter().map(|line| line + "\n").collect();
+    let mut ip = Command::new("env");
+    let mut ip = ip.args(wrapper).args(["ip", "-batch", "-"]).stdin(Stdio::piped()).spawn()?;
+    ip.stdin.take().context("no pipe")?.write_all(lines.as_bytes())?;
+    ensure!(ip.wait()?.success(), "ip (of iproute2) fails with\n{lines}");
+    Ok(())
+}

@@ -1,0 +1,22 @@
+//! A disk whose syncs take longer, and nothing else. Under strace, which can do that too, reads were five to ten times slower as well.
+
+use std::fs;
+use std::process::Command;
+
+use crate::Settings;
+
+/// Has every fsync and fdatasync of the server take so many microseconds more.
+///
+/// # Panics
+/// Without a C compiler.
+#[must_use]
+pub fn delaying_syncs(mut settings: Settings, delay_us: u32) -> Settings {
+    let library = settings.folder.join("slow_disk.so");
+    let mut cc = Command::new("cc");
+    cc.args(["-shared", "-fPIC", &format!("-DDELAY_US={delay_us}"), "-o"]).arg(&library);
+    cc.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/src/slow_disk.c"));
+    let made = fs::create_dir_all(&settings.folder).and_then(|()| cc.status());
+    assert!(made.as_ref().is_ok_and(|status| status.success()), "{cc:?}: {made:?}");
+    settings.env.push(("LD_PRELOAD".into(), library.display().to_string()));
+    settings
+}
