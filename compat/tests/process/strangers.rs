@@ -43,15 +43,19 @@ impl Drop for Over<'_> {
 /// Does something to a server while a client that behaves writes, reads and waits for a znode: that must not notice.
 pub(crate) fn beside_a_client(server: &Server, mischief: impl FnOnce()) {
     let mut client = Session::open(server.addr(), 30_000).unwrap();
-    client.create("/n", b"x", CreateMode::Persistent).unwrap();
+    let values = [("/n", vec![1]), ("/long", vec![2; 500_000])];
+    for (path, value) in &values {
+        client.create(path, value, CreateMode::Persistent).unwrap();
+    }
     client.exists("/awaited", true).unwrap();
     let is_over = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let serving = scope.spawn(|| {
             let mut served = 0;
             while !is_over.load(Ordering::Relaxed) {
-                client.set_data("/n", b"x").unwrap();
-                assert_eq!(client.get_data("/n", false).unwrap().0.as_deref(), Some(&b"x"[..]));
+                let (path, value) = &values[usize::from(served % 64 == 63)];
+                client.set_data(path, value).unwrap();
+                assert!(client.get_data(path, false).unwrap().0.as_ref() == Some(value));
                 served += 1;
             }
             served

@@ -105,7 +105,11 @@ pub fn read<L: WatchLock>(
         Err(_) => Err(ErrorCode::MarshallingError),
     };
     if let Err(code) = answer {
+        let was_long = out.len() - start > MULTI_READ_BYTES_MAX;
         out.truncate(start);
+        if was_long {
+            out.shrink_to_fit();
+        }
         let writes_in_multi_read = op == OpCode::MultiRead
             && WriteRequest::decode(OpCode::Multi, body, asker.limits).is_ok();
         write_reply(out, ReplyHeader { xid, zxid, err: code.code() }, |out| {

@@ -1,5 +1,6 @@
 //! ZooKeeper, built anew: one binary, a subcommand for each thing that it does.
 
+mod allocator;
 mod bench;
 mod doctor;
 mod ensemble;
@@ -11,11 +12,6 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use rustix::process::{Resource, Signal, getrlimit, setrlimit};
-use tikv_jemallocator::Jemalloc;
-
-/// Its options are in `.cargo/config.toml` (decision 0005).
-#[global_allocator]
-static ALLOCATOR: Jemalloc = Jemalloc;
 
 /// ZooKeeper, built anew: server, tools and benchmark in one binary.
 #[derive(Parser)]

@@ -10,6 +10,7 @@ use server::{End, Server, ServerError};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
 
+use crate::allocator::giving_back;
 use crate::log_file::LogFile;
 
 /// Where data is kept when no configuration says anything.
@@ -137,5 +138,5 @@ fn serve(config: &ServerConfig) -> Result<End, ServerError> {
             ensemble.servers.len(),
         ),
     }
-    server.serve()
+    giving_back(|| server.serve())
 }

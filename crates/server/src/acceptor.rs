@@ -235,7 +235,7 @@ fn seat_client(
     }
     let (reader, writer) = tokio::net::TcpStream::from_std(socket)?.into_split();
     let hub = &service.hub;
-    let outbox = Outbox::new(writer, &hub.memory.unsent, buffers);
+    let outbox = Outbox::new(writer, &hub.memory.arrears, buffers);
     let client = Client::new(conn, peer, outbox, hub.clock.now());
     Ok(Connection::new(service.clone(), Arc::new(client), reader))
 }

@@ -16,7 +16,7 @@ use wire::{Id, Limits};
 use crate::client::Client;
 use crate::hub::Hub;
 use crate::inbox::Message;
-use crate::memory::Share;
+use crate::memory::{Claim, Part, USUAL_BYTES};
 use crate::metrics::{Counter, Recorder};
 use crate::outbox::Flushed;
 use crate::words_desk::WordsDesk;
@@ -28,8 +28,10 @@ const SCRATCH_BYTES: usize = 64 << 10;
 const UNDER_WAY_MAX: usize = 4096;
 
 /// Reads of one connection that may wait behind its writes: nobody knows how long the replies will
-/// be, and all of them come at once.
-pub(crate) const READS_BEHIND_MAX: usize = 128;
+/// be, and all of them come at once. Fewer where so many of a megabyte would get it cut off.
+pub(crate) fn reads_behind_max() -> usize {
+    (Part::FAR_BEHIND.bytes() >> 22).clamp(1, 128)
+}
 
 /// Past this many bytes, what was posted does not wait for others.
 const POSTED_BYTES_MAX: usize = 1 << 20;
@@ -117,7 +119,7 @@ impl Desk {
         self.recorder.add(Counter::BytesReceivedCount, bytes as u64);
         self.spend(cost(bytes));
         self.unmeasured_bytes += bytes;
-        if self.unmeasured_bytes > hub.memory.unmeasured_bytes_max() {
+        if self.unmeasured_bytes > Part::UNMEASURED.bytes() {
             self.unmeasured_bytes = 0;
             hub.see_to_memory();
         }
@@ -139,7 +141,7 @@ const HANDSHAKE_BYTES_MAX: usize = 1 << 10;
 enum Excess {
     #[error("no handshake is so long")]
     Handshake,
-    #[error("requests that have come in part take too much memory, and this is one of the longest")]
+    #[error("a long request has come in part and does not go on, while others wait for the room")]
     Unfinished,
 }
 
@@ -164,7 +166,8 @@ pub(crate) struct Connection {
     pub(crate) stage: Stage,
     /// What has come and was not taken at once: part of a frame, or more than there was room for.
     kept: Vec<u8>,
-    kept_share: Share,
+    /// Room for the frame that it begins with, if that is long.
+    claim: Option<Box<Claim>>,
     /// How much of it has been taken since.
     taken: usize,
     /// Whether there may be whole frames in it.
@@ -185,7 +188,7 @@ impl Connection {
         let ip = client.peer.ip().to_string();
         service.hub.tell([Message::Opened(client.clone())]);
         Connection {
-            kept_share: service.hub.memory.unfinished.share(),
+            claim: None,
             service,
             client,
             socket,
@@ -207,6 +210,7 @@ impl Connection {
     /// Drives the connection as far as it goes without waiting; ready once it has ended.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>, desk: &mut Desk) -> Poll<()> {
         self.client.waker.register(cx.waker());
+        self.service.hub.see_to_arrears();
         desk.left = TURN_COST_MAX;
         while desk.left > 0 {
             if ready!(self.poll_flush(cx)) == Flushed::Ended {
@@ -221,7 +225,6 @@ impl Connection {
             }
             if self.has_more {
                 self.take_kept(desk);
-                self.count_kept();
             } else if !ready!(self.poll_read(cx, desk)) {
                 return Poll::Ready(());
             }
@@ -310,14 +313,20 @@ impl Connection {
         let under_way = self.client.gate.under_way();
         under_way == 0
             || under_way < UNDER_WAY_MAX
-                && self.reads_behind < READS_BEHIND_MAX
+                && self.reads_behind < reads_behind_max()
                 && !self.service.hub.is_crowded()
     }
 
     /// Reads what has come; ready with false if there will be nothing more.
     fn poll_read(&mut self, cx: &mut Context<'_>, desk: &mut Desk) -> Poll<bool> {
-        let mut buffer = ReadBuf::new(&mut desk.scratch);
-        let polled = ready!(Pin::new(&mut self.socket).poll_read(cx, &mut buffer));
+        let room = ready!(self.poll_room(cx));
+        let mut buffer = ReadBuf::new(&mut desk.scratch[..room]);
+        let Poll::Ready(polled) = Pin::new(&mut self.socket).poll_read(cx, &mut buffer) else {
+            let Some(claim) = &mut self.claim else { return Poll::Pending };
+            ready!(claim.poll_stalled(cx, self.kept.len(), &self.service.hub.memory.intake));
+            self.refuse(&Excess::Unfinished);
+            return Poll::Ready(false);
+        };
         let len = buffer.filled().len();
         if polled.is_err() || len == 0 {
             desk.recorder.add(Counter::ConnectionDropCount, u64::from(polled.is_ok()));
@@ -331,32 +340,37 @@ impl Connection {
             self.kept.extend_from_slice(&scratch[taken..len]);
             desk.scratch = scratch;
         } else {
-            self.kept.drain(..std::mem::take(&mut self.taken));
             self.kept.extend_from_slice(&desk.scratch[..len]);
             self.take_kept(desk);
         }
-        self.count_kept();
+        if self.is_fresh() && self.kept.len() > HANDSHAKE_BYTES_MAX {
+            self.refuse(&Excess::Handshake);
+        }
         Poll::Ready(true)
     }
 
-    /// Ten thousand who send all of a request but its last byte would have ten gigabytes.
-    fn count_kept(&mut self) {
-        // Whole requests that wait for their turn are the server's doing, and nothing is read behind them.
-        self.kept_share.set(if self.has_more { 0 } else { self.kept.len() });
-        let excess = match self.stage {
-            Stage::Fresh if self.kept.len() > HANDSHAKE_BYTES_MAX => Excess::Handshake,
-            _ if self.kept_share.is_too_much() => Excess::Unfinished,
-            _ => return,
-        };
-        (self.kept, self.taken) = (Vec::new(), 0);
-        self.kept_share.set(0);
-        self.refuse(&excess);
+    /// Lets go of what was taken, and waits for room if the rest is the begin of a long frame. Ready with how many bytes may be read.
+    fn poll_room(&mut self, cx: &mut Context<'_>) -> Poll<usize> {
+        if self.taken > 0 {
+            self.kept = self.kept.split_off(std::mem::take(&mut self.taken));
+        }
+        let intake = &self.service.hub.memory.intake;
+        if self.kept.len() <= USUAL_BYTES {
+            return Poll::Ready(if intake.is_full() { USUAL_BYTES } else { SCRATCH_BYTES });
+        }
+        let claim = self.claim.get_or_insert_with(|| Box::new(intake.claim(&self.kept)));
+        let granted = claim.poll_granted(cx);
+        self.hold_back(granted.is_pending());
+        granted.map(|()| SCRATCH_BYTES)
     }
 
     fn take_kept(&mut self, desk: &mut Desk) {
         let kept = std::mem::take(&mut self.kept);
         self.taken += self.take(&kept[self.taken..], desk);
-        if self.taken < kept.len() {
+        if self.taken > 0 && self.claim.take().is_some() {
+            // Its room goes with it.
+            self.kept = kept[std::mem::take(&mut self.taken)..].to_vec();
+        } else if self.taken < kept.len() {
             self.kept = kept;
         } else {
             // The buffer goes back to the allocator.

@@ -18,7 +18,7 @@ use crate::ensemble::{Link, Links, Measures};
 use crate::inbox::{Inbox, Load, Message};
 use crate::large_requests::LargeRequests;
 use crate::log_queue::LogQueue;
-use crate::memory::Memory;
+use crate::memory::{Memory, Part};
 use crate::metrics::{Counter, Metrics, Recorder, Summary};
 use crate::outboxes::Outboxes;
 use crate::sending::Sending;
@@ -193,13 +193,13 @@ impl Hub {
 
     /// Whether all requests must wait in their sockets.
     pub(crate) fn is_overloaded(&self) -> bool {
-        self.inbox.in_process().bytes > self.memory.in_flight_bytes_max()
+        self.inbox.in_process().bytes > Part::IN_FLIGHT.bytes()
     }
 
     /// Whether those must wait whose clients have requests in process already.
     pub(crate) fn is_crowded(&self) -> bool {
         let load = self.inbox.in_process();
-        load.requests > self.in_process_max || load.bytes > self.memory.crowded_bytes()
+        load.requests > self.in_process_max || load.bytes > Part::CROWDED.bytes()
     }
 
     /// When a [`Message::Tick`] has something to do next, on the monotonic clock.
@@ -217,21 +217,6 @@ impl Hub {
     pub(crate) fn tick(&self) {
         if !self.has_ticked.swap(true, Ordering::Relaxed) {
             self.tell([Message::Tick { mono_ms: self.clock.mono_ms() }]);
-        }
-    }
-
-    /// Looks how much memory is used, and cuts off whose watches take too much of it. No lock may be held.
-    pub(crate) fn see_to_memory(&self) {
-        self.memory.measure();
-        let bytes_max = self.memory.awaited_bytes_max();
-        let hoarders = self.replica.read().watches.with(|watches| watches.hoarders(bytes_max));
-        for conn in hoarders {
-            let Some(client) = self.look().clients.get(&conn).cloned() else { continue };
-            tracing::warn!(peer = %client.peer, "closing the connection: it watches too many paths that are not there");
-            // In this order: it is shown nothing of which it was not told.
-            client.outbox.lock().abort();
-            self.replica.read().watches.with(|watches| watches.remove_conn(conn));
-            client.waker.wake();
         }
     }
 
@@ -546,7 +531,7 @@ impl Hub {
         let mut load = Load { requests: core.brain.unanswered(), bytes };
         core.held.iter().for_each(|message| load.add(message.load()));
         let before = self.inbox.settle(load);
-        if before.bytes > self.memory.in_flight_bytes_max() {
+        if before.bytes > Part::IN_FLIGHT.bytes() {
             let now_ms = self.clock.mono_ms();
             if now_ms - *core.overloaded_since_ms.get_or_insert(now_ms) >= OVERLOAD_MS {
                 core.deaf_until_ms = now_ms + HEARING_MS;

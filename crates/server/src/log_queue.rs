@@ -6,11 +6,10 @@ use node::{Append, Chore};
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
+use crate::memory::Part;
+
 /// So many bytes are written at once, and one group more: whoever waits for the first of a long backlog is not to wait for the last.
 const TOGETHER_BYTES: usize = 8 << 20;
-
-/// Past so many bytes nothing is heard of other servers: the disk does not keep up.
-const BEHIND_BYTES_MAX: usize = 64 << 20;
 
 /// Groups on their way to the log. Bounded by back-pressure: nothing is read, neither from clients nor from other servers, while too
 /// many bytes are under way.
@@ -99,7 +98,7 @@ impl LogQueue {
             let mut rung = pin!(self.has_room.notified());
             // From now on no ringing is missed.
             rung.as_mut().enable();
-            if self.bytes() <= BEHIND_BYTES_MAX {
+            if self.bytes() <= Part::CROWDED.bytes() {
                 return;
             }
             rung.await;
@@ -143,11 +142,11 @@ impl LogQueue {
     /// What was taken is durable. To be said before anybody hears of it: who waits for room looks then.
     pub(crate) fn written(&self) {
         let mut state = self.state.lock();
-        let was_behind = state.bytes() > BEHIND_BYTES_MAX;
+        let was_behind = state.bytes() > Part::CROWDED.bytes();
         state.under_way = 0;
         state.written = state.taken;
         self.has_written.notify_all();
-        if was_behind && state.bytes() <= BEHIND_BYTES_MAX {
+        if was_behind && state.bytes() <= Part::CROWDED.bytes() {
             self.has_room.notify_waiters();
         }
     }
@@ -243,7 +242,7 @@ mod tests {
     #[tokio::test]
     async fn whoever_waits_for_room_goes_on_as_soon_as_there_is_some() {
         let queue = LogQueue::default();
-        queue.push(append(1, BEHIND_BYTES_MAX + 1));
+        queue.push(append(1, Part::CROWDED.bytes() + 1));
         let take_and_write = async {
             assert_eq!(take(&queue), Some(vec![1]));
             queue.written();

@@ -1,9 +1,10 @@
 use std::io;
+use std::time::Instant;
 
 use tokio::net::tcp::OwnedWriteHalf;
 
 use crate::buffers::Buffers;
-use crate::memory::{Budget, Share};
+use crate::memory::{Arrears, Share};
 use crate::metrics::Recorder;
 use crate::traffic::note_sent;
 use crate::unsent::Unsent;
@@ -51,7 +52,7 @@ pub(crate) enum Flushed {
 }
 
 impl Outbox {
-    pub(crate) fn new(socket: OwnedWriteHalf, arrears: &Budget, buffers: &Buffers) -> Outbox {
+    pub(crate) fn new(socket: OwnedWriteHalf, arrears: &Arrears, buffers: &Buffers) -> Outbox {
         Outbox {
             socket: Some(socket),
             unsent: Unsent::default(),
@@ -131,6 +132,10 @@ impl Outbox {
 
     pub(crate) fn unsent_bytes(&self) -> usize {
         self.unsent.len()
+    }
+
+    pub(crate) fn behind_since(&self) -> Option<Instant> {
+        self.arrears.since()
     }
 
     pub(crate) fn is_open(&self) -> bool {

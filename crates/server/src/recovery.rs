@@ -7,6 +7,7 @@ use tree::ExtendedTypes;
 
 use crate::config::ServerConfig;
 use crate::ensemble::is_spare;
+use crate::memory::Part;
 use crate::metrics::{Counter, Metrics, Summary};
 use crate::server::{ServerError, random_seed, snapshot_options};
 
@@ -107,6 +108,7 @@ pub(crate) fn recovery_options(config: &ServerConfig) -> RecoveryOptions {
         snapshot: snapshot_options(config),
         trust_empty: config.snapshots.trust_empty,
         db_autocreate: config.snapshots.db_autocreate,
+        kept_bytes_max: Part::HISTORY.bytes(),
         entries_kept: config.ensemble.as_ref().map_or(0, |e| e.transactions_kept as usize),
         is_running: false,
     }

@@ -19,6 +19,8 @@ impl Unsent {
     pub(crate) fn forget_sent(&mut self) {
         if self.sent >= self.len() {
             self.bytes.drain(..std::mem::take(&mut self.sent));
+            // Budgets go by the length.
+            self.bytes.shrink_to(4 * self.bytes.len());
         }
     }
 }

@@ -36,11 +36,11 @@ const GREETING_MS: u64 = 5_000;
 /// only; on a new connection it is said at once.
 const UNANSWERED_MS: u32 = 10_000;
 
-/// Who has not been there for so long is left alone for as long.
+/// Whose connections end sooner than this is left alone for twice as long each time, up to as long.
 const REST: Duration = Duration::from_millis(100);
 
-/// How long the member with the greater id may take to call again when a connection has ended.
-const CALLS_AGAIN: Duration = Duration::from_millis(20);
+/// The first such rest. A process that ends still takes calls for a moment, and the member with the greater id calls again within it.
+const REST_MIN: Duration = Duration::from_millis(10);
 
 /// A member calls.
 pub(crate) enum Call {
@@ -119,6 +119,8 @@ pub(crate) struct Talk {
     pub(crate) calls: mpsc::Receiver<Call>,
     /// Why the member could not be called last, as that was said: once, until there is another reason or none.
     pub(crate) unreachable: Option<String>,
+    /// How long it was left alone when its last connection ended.
+    pub(crate) rest: Duration,
 }
 
 /// Tells a member how this server votes, and hears how it does, until the server ends: then the member finds out at once that
@@ -199,12 +201,12 @@ impl Talk {
             // It is gone, or has called anew.
             Err(_) => {}
         }
-        let rest = match begun.elapsed() < REST {
-            true => REST,
-            false if self.me < self.peer => CALLS_AGAIN,
+        self.rest = match begun.elapsed() < REST {
+            true => (2 * self.rest).clamp(REST_MIN, REST),
+            false if self.me < self.peer => REST_MIN,
             false => Duration::ZERO,
         };
-        match timeout(rest, self.calls.recv()).await {
+        match timeout(self.rest, self.calls.recv()).await {
             Ok(Some(Call::Kept(socket, received))) => Some((socket, received)),
             // Perhaps it is gone: then nobody need wait for it.
             Ok(_) | Err(_) => self.call().await,
@@ -216,6 +218,8 @@ impl Talk {
         socket: &mut TcpStream,
         mut received: Vec<u8>,
     ) -> io::Result<Option<Connection>> {
+        // A second vote must not wait until the first is acknowledged, which takes 40 ms where nothing is answered.
+        socket.set_nodelay(true)?;
         set_tcp_user_timeout(&*socket, UNANSWERED_MS)?;
         // It may have forgotten what it was told on the last connection.
         self.vote.mark_changed();

@@ -9,10 +9,8 @@ use rustix::net::{Shutdown, shutdown};
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
+use crate::memory::Part;
 use crate::unsent::Unsent;
-
-/// Past this many unsent bytes the other server does not keep up, and has to begin anew.
-const BEHIND_BYTES_MAX: usize = 512 << 20;
 
 /// So much of a state is under way at most, in bytes.
 const STATE_BYTES_MAX: usize = 1 << 20;
@@ -68,7 +66,7 @@ impl Link {
         }
         write(behind.as_mut().unwrap_or(&mut unsent.bytes));
         // While it takes a state it cannot take what follows.
-        if unsent.len().max(behind.as_ref().map_or(0, Vec::len)) > BEHIND_BYTES_MAX {
+        if unsent.len().max(behind.as_ref().map_or(0, Vec::len)) > Part::LINK.bytes() {
             tracing::warn!(server = self.peer.0, "it does not keep up: it has to connect again");
             self.end(&mut outbox);
         }

@@ -23,13 +23,11 @@ use super::quorum_port::{Quorum, accept_learners, run_errands};
 use super::state::Taking;
 use crate::config::{Ensemble, PeerAddress, ServerConfig};
 use crate::hub::Hub;
+use crate::memory::Part;
 use crate::server::Stage;
 
 /// The longest rest after attempts in vain to lead or to learn, in milliseconds.
 const REST_MS_MAX: i64 = 1_000;
-
-/// Transactions are kept for members that come back up to so many bytes, however few they are: who lacks more gets the whole state.
-const KEPT_BYTES_MAX: usize = 128 << 20;
 
 /// A server does not show its state to clients that only read before it was without a leader for so long, in milliseconds, or a tick.
 const SHOWS_AFTER_MS_MIN: i64 = 2_000;
@@ -173,7 +171,8 @@ pub(crate) fn membership(
     }
     let kept = std::mem::take(&mut recovered.kept);
     let entries = kept.entries.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
-    let kept_most = Kept { count: ensemble.transactions_kept as usize, bytes: KEPT_BYTES_MAX };
+    let kept_most =
+        Kept { count: ensemble.transactions_kept as usize, bytes: Part::HISTORY.bytes() };
     let ticks = |count: u32| tick_ms * i64::from(count);
     Ok(Membership {
         me: ServerId(ensemble.my_id),
@@ -254,8 +253,9 @@ impl Tasks {
             let (call, called) = mpsc::channel::<Call>(CALLS_MAX);
             calls.insert(peer, call);
             let (hub, addresses, config) = (hub.clone(), addresses.clone(), config.clone());
-            let calls = called;
-            let it = Talk { hub, me, peer, addresses, config, vote, calls, unreachable: None };
+            let (calls, rest) = (called, Duration::ZERO);
+            let it =
+                Talk { hub, me, peer, addresses, config, vote, calls, rest, unreachable: None };
             tokio::task::spawn_local(talk(it, stage.clone()));
         }
         tokio::task::spawn_local(accept_calls(self.ports.election, me, calls, stage.clone()));

@@ -12,10 +12,8 @@ use storage::{DataDirectory, Logged, State, send_state};
 use super::link::StateWriter;
 use super::state::{Live, REPORT_INTERVAL};
 use crate::hub::Hub;
+use crate::memory::Part;
 use crate::metrics::Counter;
-
-/// What is sent from the log is held in memory, here and by the learner: it is no more than this, in bytes.
-const FROM_LOG_BYTES_MAX: u64 = 128 << 20;
 
 /// So much is passed on at once, in bytes.
 const PIECE_BYTES: usize = 64 << 10;
@@ -56,7 +54,7 @@ impl Source<'_> {
         hub.log.wait_until_written(LOG_PATIENCE);
         let missing = self.directory.snapshot_bytes().and_then(|snapshot| {
             let worth = if share == 0 { u64::MAX } else { snapshot / 1000 * share };
-            self.directory.logged_since(since, upto, worth.min(FROM_LOG_BYTES_MAX))
+            self.directory.logged_since(since, upto, worth.min(Part::HISTORY.bytes() as u64))
         });
         missing.unwrap_or_else(|error| {
             tracing::warn!(%error, "a member gets the whole state, since the log cannot be read");

@@ -1,65 +1,90 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
 
-/// So much a connection may hold without being counted: most never touch what all threads share.
-const USUAL_BYTES: usize = 16 << 10;
+use super::{MIB, USUAL_BYTES};
 
-/// Memory of one kind that connections hold, and how much of it they may.
+/// Past this many unsent bytes a client is far behind: the reply that has taken it past the point where it is not read any more is below it.
+const FAR_BYTES: usize = 3 * MIB;
+
+/// Past this many nothing more is appended for it and it is cut off: its events cannot be dropped, and memory is everybody's.
+const CLIENT_BYTES_MAX: usize = 160 * MIB;
+
+/// What clients have not taken.
 #[derive(Clone, Debug)]
-pub(crate) struct Budget(Arc<Together>);
+pub(crate) struct Arrears(Arc<Together>);
 
 #[derive(Debug, Default)]
 struct Together {
-    client_bytes_max: usize,
-    bytes_max: usize,
     bytes: AtomicUsize,
-    clients: AtomicUsize,
+    /// Of those who are far behind.
+    far_bytes_max: usize,
+    far_bytes: AtomicUsize,
+    far_clients: AtomicUsize,
 }
 
 /// One client's share of it.
 #[derive(Debug)]
 pub(crate) struct Share {
-    together: Budget,
+    together: Arrears,
     bytes: usize,
+    since: Option<Instant>,
 }
 
-impl Budget {
-    /// So many bytes for one client, and so many for all.
-    pub(crate) fn new(client_bytes_max: usize, bytes_max: usize) -> Budget {
-        Budget(Arc::new(Together { client_bytes_max, bytes_max, ..Together::default() }))
+impl Arrears {
+    /// Those who are far behind may have so many bytes together.
+    pub(super) fn new(far_bytes_max: usize) -> Arrears {
+        Arrears(Arc::new(Together { far_bytes_max, ..Together::default() }))
     }
 
     pub(crate) fn share(&self) -> Share {
-        Share { together: self.clone(), bytes: 0 }
+        Share { together: self.clone(), bytes: 0, since: None }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.0.bytes.load(Ordering::Relaxed)
     }
 }
 
+fn beyond(floor: usize, bytes: usize) -> usize {
+    if bytes > floor { bytes } else { 0 }
+}
+
 impl Share {
-    /// Notes how much the client holds.
+    /// Notes how much the client is behind.
     pub(crate) fn set(&mut self, bytes: usize) {
-        let bytes = if bytes > USUAL_BYTES { bytes } else { 0 };
-        if bytes != self.bytes {
-            let Together { bytes: together, clients, .. } = &*self.together.0;
-            together.fetch_add(bytes, Ordering::Relaxed);
-            together.fetch_sub(self.bytes, Ordering::Relaxed);
-            clients.fetch_add(usize::from(bytes > 0), Ordering::Relaxed);
-            clients.fetch_sub(usize::from(self.bytes > 0), Ordering::Relaxed);
-            self.bytes = bytes;
+        let (old, new) = (self.bytes, beyond(USUAL_BYTES, bytes));
+        if new == old {
+            return;
         }
+        let recount = |sum: &AtomicUsize, of: fn(usize) -> usize| {
+            sum.fetch_add(of(new).wrapping_sub(of(old)), Ordering::Relaxed)
+        };
+        let together = &*self.together.0;
+        recount(&together.bytes, |bytes| bytes);
+        recount(&together.far_bytes, |bytes| beyond(FAR_BYTES, bytes));
+        recount(&together.far_clients, |bytes| usize::from(bytes > FAR_BYTES));
+        self.bytes = new;
+        self.since = (new > 0).then(|| self.since.unwrap_or_else(Instant::now));
     }
 
-    /// Whether the client is to be cut off: it has too much by itself, or more than its part of what all may have. If that does not help, it
-    /// may be anybody.
+    /// Since when it is behind, if it is.
+    pub(crate) fn since(&self) -> Option<Instant> {
+        self.since
+    }
+
+    /// Whether the client is to be cut off: it has too much by itself, or more than its part of what those may have who are far behind. If
+    /// that does not help, it may be any of them.
     pub(crate) fn is_too_much(&self) -> bool {
-        if self.bytes == 0 {
+        if self.bytes <= FAR_BYTES {
             return false;
         }
-        let Together { client_bytes_max, bytes_max, bytes, clients } = &*self.together.0;
-        let together = bytes.load(Ordering::Relaxed);
-        let fair = bytes_max / clients.load(Ordering::Relaxed).max(1);
-        self.bytes > *client_bytes_max
-            || together > *bytes_max && self.bytes > fair
-            || together > 2 * bytes_max
+        let Together { far_bytes_max, far_bytes, far_clients, .. } = &*self.together.0;
+        let together = far_bytes.load(Ordering::Relaxed);
+        let fair = far_bytes_max / far_clients.load(Ordering::Relaxed).max(1);
+        self.bytes > CLIENT_BYTES_MAX
+            || together > *far_bytes_max && self.bytes > fair
+            || together > 2 * far_bytes_max
     }
 }
 
@@ -73,13 +98,12 @@ impl Drop for Share {
 mod tests {
     use super::*;
 
-    const CLIENT_BYTES_MAX: usize = 160 << 20;
     const TOGETHER_BYTES_MAX: usize = 512 << 20;
 
     #[test]
     fn who_is_far_behind_is_cut_off_alone() {
-        let budget = Budget::new(CLIENT_BYTES_MAX, TOGETHER_BYTES_MAX);
-        let (mut deaf, mut slow) = (budget.share(), budget.share());
+        let arrears = Arrears::new(TOGETHER_BYTES_MAX);
+        let (mut deaf, mut slow) = (arrears.share(), arrears.share());
         deaf.set(CLIENT_BYTES_MAX + 1);
         slow.set(CLIENT_BYTES_MAX);
         assert!(deaf.is_too_much() && !slow.is_too_much());
@@ -87,16 +111,16 @@ mod tests {
 
     #[test]
     fn together_they_are_bounded_too() {
-        let budget = Budget::new(CLIENT_BYTES_MAX, TOGETHER_BYTES_MAX);
-        let mut shares: Vec<Share> = (0..4).map(|_| budget.share()).collect();
+        let arrears = Arrears::new(TOGETHER_BYTES_MAX);
+        let mut shares: Vec<Share> = (0..4).map(|_| arrears.share()).collect();
         shares.iter_mut().for_each(|share| share.set(TOGETHER_BYTES_MAX / 4));
         assert!(!shares.iter().any(Share::is_too_much));
-        let mut more = budget.share();
-        more.set(USUAL_BYTES + 1);
+        let mut more = arrears.share();
+        more.set(FAR_BYTES + 1);
         // Who has least does not suffer for the others.
         assert!(shares.iter().all(Share::is_too_much) && !more.is_too_much());
         // Who takes everything that comes has nothing to do with it.
-        assert!(!budget.share().is_too_much());
+        assert!(!arrears.share().is_too_much());
         shares.pop();
         assert!(!shares.iter().any(Share::is_too_much));
     }

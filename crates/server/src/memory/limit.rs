@@ -3,11 +3,14 @@
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::sync::LazyLock;
 
 use rustix::process::{Resource, getrlimit};
 
 /// The least of all limits, in bytes: of the machine, of each control group that the process is in, and of `ulimit`.
-pub(super) fn of_process() -> usize {
+pub(super) static LIMIT_BYTES: LazyLock<usize> = LazyLock::new(of_process);
+
+fn of_process() -> usize {
     let read = |path: &Path| fs::read_to_string(path).ok();
     let machine = read(Path::new("/proc/meminfo")).and_then(|text| size(&text, "MemTotal:"));
     // Linux does nothing about the first: it says what is wanted. The others count addresses, which allocators take well ahead.

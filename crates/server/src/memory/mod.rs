@@ -1,21 +1,29 @@
 //! What clients may make a server hold, and what happens when its memory runs out all the same (C-042).
 //!
-//! Whatever a client can pile up by itself has a budget, a part of the limit, and past that whoever has most of it loses its connection:
+//! Whatever a client can pile up by itself has its [`Part`] of the limit, and past that whoever is to blame loses its connection:
 //! nobody else notices. Znodes are everybody's: when they have filled the memory, writes that add to them are refused, and all else goes
 //! on. The alternative is the system's, which kills the process, and every other member for the same znodes.
 
-mod budget;
+mod arrears;
+mod intake;
 mod limit;
+mod part;
+mod relief;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tree::Tree;
 use wire::{CreateMode, Limits, OpCode, WriteRequest};
 
-pub(crate) use self::budget::{Budget, Share};
-use self::limit::Gauge;
+pub(crate) use self::arrears::{Arrears, Share};
+pub(crate) use self::intake::{Claim, Intake};
+use self::limit::{Gauge, LIMIT_BYTES};
+pub(crate) use self::part::Part;
 
 const MIB: usize = 1 << 20;
+
+/// So much of requests, and of replies, a connection holds without being counted: most never touch what all threads share.
+pub(crate) const USUAL_BYTES: usize = 16 << 10;
 
 /// Memory is short past so many hundredths of the limit: the rest is for what is under way, for snapshots and for sockets.
 const SHORT_PERCENT: usize = 80;
@@ -28,16 +36,14 @@ pub(crate) struct Memory {
     limit_bytes: usize,
     gauge: Gauge,
     is_short: AtomicBool,
-    /// Replies and events that clients have not taken.
-    pub(crate) unsent: Budget,
-    /// Requests of which a part has come.
-    pub(crate) unfinished: Budget,
+    pub(crate) arrears: Arrears,
+    pub(crate) intake: Intake,
 }
 
 impl Memory {
     /// With the limit that the system sets.
     pub(crate) fn of_process() -> Memory {
-        Memory::within(limit::of_process())
+        Memory::within(*LIMIT_BYTES)
     }
 
     fn within(limit_bytes: usize) -> Memory {
@@ -45,35 +51,13 @@ impl Memory {
             limit_bytes,
             gauge: Gauge::open(),
             is_short: AtomicBool::new(false),
-            // Events cannot be dropped. As many reads of the largest nodes as may wait behind a write are below what one may have.
-            unsent: Budget::new(160 * MIB, (limit_bytes / 8).min(512 * MIB)),
-            // `jute.maxbuffer` bounds each.
-            unfinished: Budget::new(usize::MAX, (limit_bytes / 8).min(1024 * MIB)),
+            arrears: Arrears::new(Part::FAR_BEHIND.bytes()),
+            intake: Intake::new(Part::UNFINISHED.bytes()),
         }
     }
 
-    /// Past so many bytes of requests in process nothing is read from those who have some of them.
-    pub(crate) fn crowded_bytes(&self) -> usize {
-        (self.limit_bytes / 64).min(64 * MIB)
-    }
-
-    /// Past so many nothing is read from anybody.
-    pub(crate) fn in_flight_bytes_max(&self) -> usize {
-        4 * self.crowded_bytes()
-    }
-
-    /// What watched paths may take that have no znode.
-    pub(crate) fn awaited_bytes_max(&self) -> usize {
-        self.limit_bytes / 8
-    }
-
-    /// Behind so many bytes from clients it is time to [measure](Memory::measure): a flood does not wait for a tick.
-    pub(crate) fn unmeasured_bytes_max(&self) -> usize {
-        self.limit_bytes / 512
-    }
-
     /// Looks how much is used.
-    pub(crate) fn measure(&self) {
+    fn measure(&self) {
         if let Some(used_bytes) = self.gauge.used_bytes() {
             self.note(used_bytes);
         }
@@ -116,7 +100,11 @@ fn adds_to(tree: &Tree, write: &WriteRequest<'_>) -> bool {
         WriteRequest::Create(create) => {
             let is_numbered =
                 CreateMode::from_code(create.flags).is_some_and(CreateMode::is_sequential);
-            is_numbered || is_more(&create.path, create.data)
+            // The node may be deleted first.
+            let has_same_acl = tree
+                .node(&create.path)
+                .is_some_and(|node| Some(&node.acl()[..]) == create.acl.as_deref());
+            is_numbered || !has_same_acl || is_more(&create.path, create.data)
         }
         WriteRequest::SetData(set) => is_more(&set.path, set.data),
         WriteRequest::SetAcl(_) => true,

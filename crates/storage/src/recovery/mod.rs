@@ -47,6 +47,8 @@ pub struct RecoveryOptions {
     pub db_autocreate: bool,
     /// How many of the last log entries are wanted, for the other members of an ensemble.
     pub entries_kept: usize,
+    /// How many bytes of them at most.
+    pub kept_bytes_max: usize,
     /// Whether the server runs and reads its files once more: what lies aside may be a state that it is just taking.
     pub is_running: bool,
 }
@@ -59,6 +61,7 @@ impl Default for RecoveryOptions {
             trust_empty: false,
             db_autocreate: true,
             entries_kept: 0,
+            kept_bytes_max: usize::MAX,
             is_running: false,
         }
     }
@@ -192,7 +195,7 @@ pub fn recover(
     };
     let (tree, digest, origin) = recovery.begin(&survey, progress)?;
     let trusted = origin == Origin::LogOnly;
-    let mut replay = Replay::new(tree, digest, trusted, options.entries_kept);
+    let mut replay = Replay::new(tree, digest, trusted, options);
     let replayed = recovery.replay(&survey, synced, &mut replay, progress);
     // What seems to be missing may be in the snapshot that could not be read.
     replayed.map_err(|error| recovery.failed.take().unwrap_or(error))?;

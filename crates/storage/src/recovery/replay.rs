@@ -5,7 +5,7 @@ use base::{Mutant, Zxid, is_planted};
 use tree::{Replayed, Tree};
 use wire::{Limits, LogEntry, Txn};
 
-use super::{Case, Finding, KnownDigest, Progress};
+use super::{Case, Finding, KnownDigest, Progress, RecoveryOptions};
 use crate::disk::Disk;
 use crate::error::Error;
 use crate::file_name::FileName;
@@ -23,10 +23,8 @@ pub struct KeptEntries {
     pub entries: VecDeque<(Zxid, Vec<u8>)>,
     bytes: usize,
     most: usize,
+    bytes_max: usize,
 }
-
-/// Entries are kept up to so many bytes.
-const KEPT_BYTES_MAX: usize = 128 << 20;
 
 impl KeptEntries {
     fn push(&mut self, zxid: Zxid, payload: &[u8]) {
@@ -36,13 +34,15 @@ impl KeptEntries {
         }
         let mut entry = Vec::new();
         self.bytes += payload.len();
-        while (self.entries.len() >= self.most || self.bytes > KEPT_BYTES_MAX)
+        while (self.entries.len() >= self.most || self.bytes > self.bytes_max)
             && let Some((first, spare)) = self.entries.pop_front()
         {
             self.bytes -= spare.len();
             (self.base, entry) = (first, spare);
         }
         entry.clear();
+        // What a long one has left would not be counted.
+        entry.shrink_to(2 * payload.len());
         entry.extend_from_slice(payload);
         self.entries.push_back((zxid, entry));
     }
@@ -99,7 +99,7 @@ impl Replay {
         tree: Tree,
         digest: KnownDigest,
         starts_anywhere: bool,
-        entries_kept: usize,
+        options: &RecoveryOptions,
     ) -> Replay {
         let start = tree.last_zxid();
         let mut replay = Replay {
@@ -112,7 +112,12 @@ impl Replay {
             synced: None,
             has_rest: false,
             empty_files: Vec::new(),
-            kept: KeptEntries { base: start, most: entries_kept, ..KeptEntries::default() },
+            kept: KeptEntries {
+                base: start,
+                most: options.entries_kept,
+                bytes_max: options.kept_bytes_max,
+                ..KeptEntries::default()
+            },
             start,
             last: start,
             last_sum: 0,

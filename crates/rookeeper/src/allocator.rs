@@ -1,0 +1,39 @@
+//! jemalloc (decision 0005). Its options are in `.cargo/config.toml`.
+
+use std::ptr::null_mut;
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::thread;
+use std::time::Duration;
+
+use tikv_jemallocator::Jemalloc;
+
+#[global_allocator]
+static ALLOCATOR: Jemalloc = Jemalloc;
+
+const REMINDED_EVERY: Duration = Duration::from_secs(1);
+
+/// Does `work`, and sees meanwhile that freed memory goes back to the system: jemalloc thinks of that only while it is asked for more.
+/// With a thread of its own for it, it would no longer give the largest blocks back at once.
+pub(crate) fn giving_back<R>(work: impl FnOnce() -> R) -> R {
+    thread::scope(|scope| {
+        let (_goes_on, ended) = channel::<()>();
+        let remind = move || {
+            while ended.recv_timeout(REMINDED_EVERY) == Err(RecvTimeoutError::Timeout) {
+                give_back_what_is_due();
+            }
+        };
+        if let Err(error) = thread::Builder::new().name("memory".into()).spawn_scoped(scope, remind)
+        {
+            tracing::warn!(%error, "no thread to give memory back");
+        }
+        work()
+    })
+}
+
+#[allow(unsafe_code, reason = "no library has a safe call for it")]
+fn give_back_what_is_due() {
+    // The number stands for all arenas (`MALLCTL_ARENAS_ALL`).
+    let name = c"arena.4096.decay";
+    // SAFETY: the name ends with a zero, and this control neither reads nor writes a value.
+    unsafe { tikv_jemalloc_sys::mallctl(name.as_ptr(), null_mut(), null_mut(), null_mut(), 0) };
+}

@@ -1,0 +1,77 @@
+//! Room for long requests while they come in. Ten thousand who send all of one but its last byte would have ten gigabytes.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, Sleep, sleep};
+
+/// While others wait for room, who has some sends so many bytes in this time, or loses it. A lost packet takes 200 ms.
+const PACE: (usize, Duration) = (32 << 10, Duration::from_millis(400));
+
+/// The room, which is given in the order of asking.
+#[derive(Debug)]
+pub(crate) struct Intake {
+    free: Arc<Semaphore>,
+    bytes_max: u32,
+}
+
+/// Room for the whole of one request: whoever has begun can finish.
+pub(crate) enum Claim {
+    Waiting(Pin<Box<dyn Future<Output = Result<OwnedSemaphorePermit, AcquireError>>>>),
+    Granted {
+        _room: Option<OwnedSemaphorePermit>,
+        /// When it is looked next how far the request has come, and how far it had the last time.
+        look: Pin<Box<Sleep>>,
+        had_bytes: usize,
+    },
+}
+
+impl Intake {
+    pub(super) fn new(bytes_max: usize) -> Intake {
+        let free = Arc::new(Semaphore::new(bytes_max));
+        Intake { free, bytes_max: u32::try_from(bytes_max).unwrap_or(u32::MAX) }
+    }
+
+    /// For the frame that begins so.
+    pub(crate) fn claim(&self, begun: &[u8]) -> Claim {
+        let bytes = begun.first_chunk().map_or(0, |len| u32::from_be_bytes(*len));
+        Claim::Waiting(Box::pin(self.free.clone().acquire_many_owned(bytes.min(self.bytes_max))))
+    }
+
+    /// Whether anybody may be waiting: the first who does is given all that is left.
+    pub(crate) fn is_full(&self) -> bool {
+        self.free.available_permits() == 0
+    }
+}
+
+impl Claim {
+    pub(crate) fn poll_granted(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if let Claim::Waiting(room) = self {
+            // Nobody closes it.
+            let _room = ready!(room.as_mut().poll(cx)).ok();
+            *self = Claim::Granted { _room, look: Box::pin(sleep(PACE.1)), had_bytes: 0 };
+        }
+        Poll::Ready(())
+    }
+
+    /// So many bytes have come, and no more are there. Ready once the client keeps others waiting.
+    pub(crate) fn poll_stalled(
+        &mut self,
+        cx: &mut Context<'_>,
+        bytes: usize,
+        intake: &Intake,
+    ) -> Poll<()> {
+        let Claim::Granted { look, had_bytes, .. } = self else { return Poll::Pending };
+        loop {
+            ready!(look.as_mut().poll(cx));
+            if bytes < *had_bytes + PACE.0 && intake.is_full() {
+                return Poll::Ready(());
+            }
+            *had_bytes = bytes;
+            look.as_mut().reset(Instant::now() + PACE.1);
+        }
+    }
+}

@@ -1,0 +1,33 @@
+use super::MIB;
+use super::limit::LIMIT_BYTES;
+
+/// What something may take: one part in so many of the memory that the process may have, and no more than so many MiB.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Part(usize, usize);
+
+const ANY: usize = usize::MAX / MIB;
+
+impl Part {
+    /// Requests of which a part has come. Past it the next long one waits.
+    pub(crate) const UNFINISHED: Part = Part(8, 1024);
+    /// Requests in process. Past it nothing is read from those who have some of them, nor from a leader while they wait for the disk.
+    pub(crate) const CROWDED: Part = Part(64, 64);
+    /// The same. Past it nothing is read from any client.
+    pub(crate) const IN_FLIGHT: Part = Part(16, 256);
+    /// Replies and events that are not taken. Past it who is far behind is cut off.
+    pub(crate) const FAR_BEHIND: Part = Part(8, 512);
+    /// The same. Past it who has been behind for longest is cut off, however little.
+    pub(crate) const BEHIND: Part = Part(4, ANY);
+    /// Watched paths that have no znode.
+    pub(crate) const AWAITED: Part = Part(8, ANY);
+    /// Transactions that are kept for members that come back, or read from the log for one: who lacks more gets the whole state.
+    pub(crate) const HISTORY: Part = Part(16, 128);
+    /// What another member has not taken. Past it that does not keep up, and has to begin anew.
+    pub(crate) const LINK: Part = Part(6, 512);
+    /// What may come from clients between two looks at the memory: a flood does not wait for a tick.
+    pub(crate) const UNMEASURED: Part = Part(512, ANY);
+
+    pub(crate) fn bytes(self) -> usize {
+        (*LIMIT_BYTES / self.0).min(self.1 * MIB)
+    }
+}
