@@ -338,18 +338,9 @@ impl Ask {
                 MultiHeader::END.write(&mut body);
                 OpCode::MultiRead
             }
-            Ask::GetAcl { path } => {
-                PathRequest { path: path.into() }.write(&mut body);
-                OpCode::GetAcl
-            }
-            Ask::GetEphemerals { prefix } => {
-                PathRequest { path: prefix.into() }.write(&mut body);
-                OpCode::GetEphemerals
-            }
-            Ask::CountBelow { path } => {
-                PathRequest { path: path.into() }.write(&mut body);
-                OpCode::GetAllChildrenNumber
-            }
+            Ask::GetAcl { path } => return of_path(OpCode::GetAcl, path),
+            Ask::GetEphemerals { prefix } => return of_path(OpCode::GetEphemerals, prefix),
+            Ask::CountBelow { path } => return of_path(OpCode::GetAllChildrenNumber, path),
             Ask::AddWatch { path, below } => {
                 let (mode, kind) = match below {
                     true => (AddWatchMode::PersistentRecursive, WatchKind::Recursive),
@@ -365,10 +356,7 @@ impl Ask {
                 watching = Watching::Removes(path.clone(), kind);
                 OpCode::RemoveWatches
             }
-            Ask::Sync => {
-                PathRequest { path: "/".into() }.write(&mut body);
-                OpCode::Sync
-            }
+            Ask::Sync => return of_path(OpCode::Sync, "/"),
             write => {
                 let write = write.write_request();
                 write.write(&mut body);
@@ -423,6 +411,13 @@ impl Ask {
             | Ask::Sync => unreachable!("{self} is no write"),
         }
     }
+}
+
+/// A request that names a path and nothing else.
+fn of_path(op: OpCode, path: &str) -> Request {
+    let mut body = Vec::new();
+    PathRequest { path: path.into() }.write(&mut body);
+    Request { op, body, watching: Watching::Unchanged }
 }
 
 fn draw_path(prng: &mut Prng) -> String {

@@ -75,22 +75,15 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::GapUntold, 1),
 ];
 
-/// What takes faults that meet more closely than worlds have them. Tests of `node` and `zab` find these.
-const FOUND_ELSEWHERE: &[Mutant] = &[
-    Mutant::SilenceSinceConnect,
-    Mutant::EpochBeforeHistory,
-    Mutant::OldEpochJoined,
-    Mutant::HistoryOutlivesState,
-    Mutant::ProposalsAckedFirst,
-];
-
 /// What bugs are found by.
 const RULES: &[&str] = &[
     "acknowledged",
     "agreement",
     "answers",
+    "conduct",
     "durability",
     "ephemerals",
+    "epochs",
     "events",
     "expiry",
     "liveness",
@@ -103,8 +96,7 @@ const RULES: &[&str] = &[
 
 #[test]
 fn planted_bugs_are_found() {
-    let known = FOUND.len() + FOUND_ELSEWHERE.len();
-    assert_eq!(known, Mutant::ALL.len(), "each is looked for");
+    assert_eq!(FOUND.len(), Mutant::ALL.len(), "each is looked for");
     let mut rules = BTreeSet::new();
     for (mutant, seed) in FOUND {
         let caught = hunt(*mutant, *seed..seed + WORLDS);
