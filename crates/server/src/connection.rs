@@ -8,6 +8,7 @@ use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use node::Input;
+use rustix::io::ioctl_fionread;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::tcp::OwnedReadHalf;
 use tokio::time::{Sleep, sleep};
@@ -28,10 +29,8 @@ const SCRATCH_BYTES: usize = 64 << 10;
 const UNDER_WAY_MAX: usize = 4096;
 
 /// Reads of one connection that may wait behind its writes: nobody knows how long the replies will
-/// be, and all of them come at once. Fewer where so many of a megabyte would get it cut off.
-pub(crate) fn reads_behind_max() -> usize {
-    (Part::FAR_BEHIND.bytes() >> 22).clamp(1, 128)
-}
+/// be, and all of them come at once.
+pub(crate) const READS_BEHIND_MAX: usize = 128;
 
 /// Past this many bytes, what was posted does not wait for others.
 const POSTED_BYTES_MAX: usize = 1 << 20;
@@ -260,11 +259,13 @@ impl Connection {
             if outbox.is_full() {
                 // It is the client's own doing now.
                 self.hold_back(false);
-                return Poll::Pending;
+                drop(outbox);
+                return self.poll_stalled(cx).map(|()| Flushed::Ended);
             }
             return Poll::Ready(Flushed::Blocked);
         }
         // The connection is ending, and its client does not take what is left.
+        (self.claim, self.kept, self.taken) = (None, Vec::new(), 0);
         let farewell = self.farewell.get_or_insert_with(|| Box::pin(sleep(FAREWELL)));
         ready!(farewell.as_mut().poll(cx));
         outbox.abort();
@@ -313,7 +314,8 @@ impl Connection {
         let under_way = self.client.gate.under_way();
         under_way == 0
             || under_way < UNDER_WAY_MAX
-                && self.reads_behind < reads_behind_max()
+                && self.reads_behind < READS_BEHIND_MAX
+                && self.service.hub.memory.arrears.has_room_for(self.reads_behind)
                 && !self.service.hub.is_crowded()
     }
 
@@ -322,10 +324,7 @@ impl Connection {
         let room = ready!(self.poll_room(cx));
         let mut buffer = ReadBuf::new(&mut desk.scratch[..room]);
         let Poll::Ready(polled) = Pin::new(&mut self.socket).poll_read(cx, &mut buffer) else {
-            let Some(claim) = &mut self.claim else { return Poll::Pending };
-            ready!(claim.poll_stalled(cx, self.kept.len(), &self.service.hub.memory.intake));
-            self.refuse(&Excess::Unfinished);
-            return Poll::Ready(false);
+            return self.poll_stalled(cx).map(|()| false);
         };
         let len = buffer.filled().len();
         if polled.is_err() || len == 0 {
@@ -358,10 +357,28 @@ impl Connection {
         if self.kept.len() <= USUAL_BYTES {
             return Poll::Ready(if intake.is_full() { USUAL_BYTES } else { SCRATCH_BYTES });
         }
-        let claim = self.claim.get_or_insert_with(|| Box::new(intake.claim(&self.kept)));
-        let granted = claim.poll_granted(cx);
-        self.hold_back(granted.is_pending());
-        granted.map(|()| SCRATCH_BYTES)
+        let len = self.kept.first_chunk().map_or(0, |len| u32::from_be_bytes(*len));
+        self.service.hub.memory.arrears.note_length(len as usize);
+        let missing = (size_of::<u32>() + len as usize).saturating_sub(self.kept.len());
+        let is_there = || ioctl_fionread(self.socket.as_ref()).is_ok_and(|it| it >= missing as u64);
+        if self.claim.is_none()
+            && (1..=SCRATCH_BYTES).contains(&missing)
+            && intake.is_full()
+            && is_there()
+        {
+            // It is taken in the same breath.
+            return Poll::Ready(missing);
+        }
+        let claim = self.claim.get_or_insert_with(|| Box::new(intake.claim(len)));
+        claim.poll_granted(cx, self.kept.len()).map(|()| SCRATCH_BYTES)
+    }
+
+    /// Nothing can be read, by the client's doing. Ready once it has lost its connection for the room that it keeps from others.
+    fn poll_stalled(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let Some(claim) = &mut self.claim else { return Poll::Pending };
+        ready!(claim.poll_stalled(cx, self.kept.len(), &self.service.hub.memory.intake));
+        self.refuse(&Excess::Unfinished);
+        Poll::Ready(())
     }
 
     fn take_kept(&mut self, desk: &mut Desk) {

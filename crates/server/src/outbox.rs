@@ -69,6 +69,7 @@ impl Outbox {
         self.cut_if_deaf();
         let start = self.unsent.len();
         let was_open = self.write(write);
+        self.arrears.together().note_length(self.unsent.len() - start);
         self.packets += note_sent(recorder, &self.unsent.rest()[start..]);
         was_open
     }
@@ -154,6 +155,7 @@ impl Outbox {
                 Ok(n) if n > 0 => self.unsent.sent += n,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     self.unsent.forget_sent();
+                    self.unsent.shrink(0);
                     self.cut_if_deaf();
                     return if self.socket.is_some() { Flushed::Blocked } else { Flushed::Ended };
                 }

@@ -10,7 +10,7 @@ use wire::{
     RequestHeader, path, write_reply,
 };
 
-use crate::connection::{Connection, Desk, Stage, cost, reads_behind_max};
+use crate::connection::{Connection, Desk, READS_BEHIND_MAX, Stage, cost};
 use crate::inbox::Message;
 use crate::metrics::{Counter, Recorder, Summary};
 use crate::traffic::note_read;
@@ -206,7 +206,7 @@ impl Connection {
         let before = if self.client.gate.is_open() { 0 } else { self.reads_behind };
         // To count takes as long as there are nodes: nothing more is answered in the same breath.
         let counts = op == OpCode::GetAllChildrenNumber;
-        self.reads_behind = before + if counts { reads_behind_max() } else { is_read(op).into() };
+        self.reads_behind = before + if counts { READS_BEHIND_MAX } else { is_read(op).into() };
         self.client.gate.enter();
         true
     }

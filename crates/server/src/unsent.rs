@@ -19,9 +19,12 @@ impl Unsent {
     pub(crate) fn forget_sent(&mut self) {
         if self.sent >= self.len() {
             self.bytes.drain(..std::mem::take(&mut self.sent));
-            // Budgets go by the length.
-            self.bytes.shrink_to(4 * self.bytes.len());
         }
+    }
+
+    /// Gives back most of the room that is not used, but for so many bytes: limits go by the length.
+    pub(crate) fn shrink(&mut self, spare_bytes: usize) {
+        self.bytes.shrink_to(4 * self.bytes.len() + spare_bytes);
     }
 }
 

@@ -41,6 +41,8 @@ struct Outbox {
     unsent: Unsent,
     /// What comes behind a state that is being sent.
     behind: Option<Vec<u8>>,
+    /// Bytes of the longest packet so far: `jute.maxbuffer` may allow more than a link is meant to hold.
+    longest: usize,
     is_closed: bool,
 }
 
@@ -60,13 +62,16 @@ impl Link {
     /// Appends something to be said.
     pub(crate) fn append(&self, write: impl FnOnce(&mut Vec<u8>)) {
         let mut outbox = self.outbox.lock();
-        let Outbox { unsent, behind, is_closed } = &mut *outbox;
+        let Outbox { unsent, behind, longest, is_closed } = &mut *outbox;
         if *is_closed {
             return;
         }
-        write(behind.as_mut().unwrap_or(&mut unsent.bytes));
+        let out = behind.as_mut().unwrap_or(&mut unsent.bytes);
+        let before = out.len();
+        write(out);
+        *longest = (out.len() - before).max(*longest);
         // While it takes a state it cannot take what follows.
-        if unsent.len().max(behind.as_ref().map_or(0, Vec::len)) > Part::LINK.bytes() {
+        if unsent.len().max(behind.as_ref().map_or(0, Vec::len)) > Part::LINK.bytes() + *longest {
             tracing::warn!(server = self.peer.0, "it does not keep up: it has to connect again");
             self.end(&mut outbox);
         }
@@ -93,6 +98,7 @@ impl Link {
             self.moved.notify_all();
         }
         outbox.unsent.forget_sent();
+        outbox.unsent.shrink(2 * STATE_BYTES_MAX);
     }
 
     /// Sends the rest whenever the socket takes more, as long as there is a link.

@@ -17,6 +17,8 @@ pub(crate) struct Arrears(Arc<Together>);
 #[derive(Debug, Default)]
 struct Together {
     bytes: AtomicUsize,
+    /// The longest reply or request so far.
+    longest: AtomicUsize,
     /// Of those who are far behind.
     far_bytes_max: usize,
     far_bytes: AtomicUsize,
@@ -39,6 +41,18 @@ impl Arrears {
 
     pub(crate) fn share(&self) -> Share {
         Share { together: self.clone(), bytes: 0, since: None }
+    }
+
+    /// A reply may be so long.
+    pub(crate) fn note_length(&self, bytes: usize) {
+        if bytes > USUAL_BYTES && bytes > self.0.longest.load(Ordering::Relaxed) {
+            self.0.longest.fetch_max(bytes, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether a client can be given so many replies at once without being cut off for them, if they are as long as znodes are here.
+    pub(crate) fn has_room_for(&self, replies: usize) -> bool {
+        replies * self.0.longest.load(Ordering::Relaxed).min(MIB) <= self.0.far_bytes_max / 2
     }
 
     pub(crate) fn bytes(&self) -> usize {
@@ -66,6 +80,10 @@ impl Share {
         recount(&together.far_clients, |bytes| usize::from(bytes > FAR_BYTES));
         self.bytes = new;
         self.since = (new > 0).then(|| self.since.unwrap_or_else(Instant::now));
+    }
+
+    pub(crate) fn together(&self) -> &Arrears {
+        &self.together
     }
 
     /// Since when it is behind, if it is.

@@ -35,9 +35,8 @@ impl Intake {
         Intake { free, bytes_max: u32::try_from(bytes_max).unwrap_or(u32::MAX) }
     }
 
-    /// For the frame that begins so.
-    pub(crate) fn claim(&self, begun: &[u8]) -> Claim {
-        let bytes = begun.first_chunk().map_or(0, |len| u32::from_be_bytes(*len));
+    /// For a frame of this length.
+    pub(crate) fn claim(&self, bytes: u32) -> Claim {
         Claim::Waiting(Box::pin(self.free.clone().acquire_many_owned(bytes.min(self.bytes_max))))
     }
 
@@ -48,22 +47,24 @@ impl Intake {
 }
 
 impl Claim {
-    pub(crate) fn poll_granted(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+    /// So many bytes have come.
+    pub(crate) fn poll_granted(&mut self, cx: &mut Context<'_>, bytes: usize) -> Poll<()> {
         if let Claim::Waiting(room) = self {
             // Nobody closes it.
             let _room = ready!(room.as_mut().poll(cx)).ok();
-            *self = Claim::Granted { _room, look: Box::pin(sleep(PACE.1)), had_bytes: 0 };
+            *self = Claim::Granted { _room, look: Box::pin(sleep(PACE.1)), had_bytes: bytes };
         }
         Poll::Ready(())
     }
 
-    /// So many bytes have come, and no more are there. Ready once the client keeps others waiting.
+    /// So many bytes have come, and no more can be read. Ready once the client keeps others waiting.
     pub(crate) fn poll_stalled(
         &mut self,
         cx: &mut Context<'_>,
         bytes: usize,
         intake: &Intake,
     ) -> Poll<()> {
+        ready!(self.poll_granted(cx, bytes));
         let Claim::Granted { look, had_bytes, .. } = self else { return Poll::Pending };
         loop {
             ready!(look.as_mut().poll(cx));

@@ -23,7 +23,7 @@ impl Part {
     /// Transactions that are kept for members that come back, or read from the log for one: who lacks more gets the whole state.
     pub(crate) const HISTORY: Part = Part(16, 128);
     /// What another member has not taken. Past it that does not keep up, and has to begin anew.
-    pub(crate) const LINK: Part = Part(6, 512);
+    pub(crate) const LINK: Part = Part(4, 512);
     /// What may come from clients between two looks at the memory: a flood does not wait for a tick.
     pub(crate) const UNMEASURED: Part = Part(512, ANY);
 
