@@ -110,7 +110,7 @@ fn steps() -> Vec<Step> {
         Step::new("unit tests", 1.3, QUICK, cargo("test --workspace --exclude compat")),
         Step::new(
             "simulator",
-            4.0,
+            5.0,
             FULL,
             cargo(
                 "test --profile simulation --package rookeeper-sim --package rookeeper-fuzz \

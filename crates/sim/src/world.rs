@@ -35,6 +35,9 @@ pub(crate) const WALL_START_MS: i64 = 1_700_000_000_000;
 /// So long before the end nobody may lose its server, in microseconds.
 const QUIET_US: u64 = 5_000_000;
 
+/// So long before the end a new epoch brings no power cut: they begin in quiet times too, when zxids run out.
+const TRUCE_US: u64 = 15_000_000;
+
 /// So long it may take until all are served in the next, if an epoch had no zxids left, in microseconds.
 const NEW_EPOCH_US: u64 = 3_000_000;
 
@@ -88,6 +91,8 @@ enum Event {
     Wake(usize),
     /// A server's process goes on.
     Resume(usize),
+    /// No fault waits for an epoch any more.
+    Truce,
     End,
 }
 
@@ -175,6 +180,7 @@ impl World {
         let servers = plan.servers();
         (0..servers).for_each(|server| agenda.plan(0, Event::Start(server)));
         agenda.plan(plan.seconds * 1_000_000, Event::End);
+        agenda.plan((plan.seconds * 1_000_000).saturating_sub(TRUCE_US), Event::Truce);
         for (at_us, fault) in &plan.faults {
             // Chance of its own: a world of one server is the same whatever else there is.
             let server = plan.struck(*at_us);
@@ -290,6 +296,7 @@ impl World {
             Event::Fault(server, fault) => self.meet(server, fault),
             Event::Wake(client) => self.wake(client),
             Event::Resume(server) => self.resume(server),
+            Event::Truce => self.sites.iter_mut().for_each(|site| site.cuts_before_epoch = false),
             Event::End => {
                 // Others may have applied what their leader has only committed.
                 for server in 0..self.sites.len() {

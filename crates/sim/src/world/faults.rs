@@ -163,6 +163,7 @@ impl World {
             let mut prng = Prng::new(self.prng.bits());
             let is_harsh = self.prng.one_in(3);
             site.disk.power_cut((!is_harsh).then_some(&mut prng));
+            self.trace.line(self.now_us, || format!("server {server} ends: power is cut"));
             self.stop(server);
         }
     }
