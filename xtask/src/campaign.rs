@@ -15,6 +15,9 @@ const RECORD: &str = "docs/campaigns.md";
 /// How long one slice may take.
 const SLICE_DEADLINE: Duration = Duration::from_secs(3600);
 
+/// Selects a suite that runs real servers. With the whole workspace, features are those that the gate has built everything with.
+const REAL: &str = "--workspace";
+
 /// A suite at full size.
 struct Campaign {
     name: &'static str,
@@ -30,7 +33,7 @@ struct Campaign {
 const CAMPAIGNS: &[Campaign] = &[
     Campaign {
         name: "differential",
-        suite: &["-p", "compat", "--test", "differential"],
+        suite: &[REAL, "--test", "differential"],
         variable: "ROOKEEPER_OPERATIONS",
         slice: 50_000,
         total: 1_000_000,
@@ -38,7 +41,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "files",
-        suite: &["-p", "compat", "--test", "cross_open"],
+        suite: &[REAL, "--test", "cross_open"],
         variable: "ROOKEEPER_ROUNDS",
         slice: 10,
         total: 100,
@@ -46,7 +49,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "crash",
-        suite: &["-p", "compat", "--test", "crash"],
+        suite: &[REAL, "--test", "crash"],
         variable: "ROOKEEPER_KILLS",
         slice: 20,
         total: 1000,
@@ -54,7 +57,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "history",
-        suite: &["-p", "compat", "--test", "history", "between_its_kills"],
+        suite: &[REAL, "--test", "history", "between_its_kills"],
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 1000,
@@ -62,7 +65,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "kills",
-        suite: &["-p", "compat", "--test", "ensemble", "survives_whoever_is_killed"],
+        suite: &[REAL, "--test", "ensemble", "survives_whoever_is_killed"],
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 300,
@@ -70,7 +73,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "partitions",
-        suite: &["-p", "compat", "--test", "partitions", "packets_are_dropped"],
+        suite: &[REAL, "--test", "partitions", "packets_are_dropped"],
         variable: "ROOKEEPER_PARTITIONS",
         slice: 1,
         total: 9,
@@ -78,7 +81,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "lines",
-        suite: &["-p", "compat", "--test", "migration", "of_an_older_line"],
+        suite: &[REAL, "--test", "migration", "of_an_older_line"],
         variable: "ROOKEEPER_LINES",
         slice: 4,
         total: 4,
@@ -86,7 +89,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "failovers",
-        suite: &["-p", "compat", "--test", "ensemble", "beside_an_apache"],
+        suite: &[REAL, "--test", "ensemble", "beside_an_apache"],
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 300,
@@ -158,7 +161,7 @@ pub fn run_campaign(name: &str) -> Result<()> {
     let commit = commit()?;
     let first_seed = workspace::seed()?;
     ensure!(is_clean()?, "a campaign is of a commit: commit first, what is changed is not in it");
-    if campaign.suite.contains(&"compat") {
+    if campaign.suite.contains(&REAL) {
         workspace::build_release()?;
     }
     let record = root().join(RECORD);
