@@ -297,6 +297,10 @@ impl World {
             Event::Wake(client) => self.wake(client),
             Event::Resume(server) => self.resume(server),
             Event::Truce => self.sites.iter_mut().for_each(|site| site.cuts_before_epoch = false),
+            // Between two epochs nobody can tell what is decided.
+            Event::End if self.decider().is_none() && at_us < self.exhausted_us + NEW_EPOCH_US => {
+                self.agenda.plan(self.exhausted_us + NEW_EPOCH_US, Event::End);
+            }
             Event::End => {
                 // Others may have applied what their leader has only committed.
                 for server in 0..self.sites.len() {
