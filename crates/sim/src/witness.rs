@@ -67,6 +67,8 @@ pub(crate) struct Witness {
     pub(crate) heard: BTreeMap<SessionId, Heard>,
     /// When the present server started, or began to lead: it gives each session all of its time again.
     started_us: u64,
+    /// By how much what servers say was late, and until when it was said so.
+    pub(crate) delays: Vec<(u64, u64)>,
     pub(crate) conduct: Conduct,
     pub(crate) violation: Option<Violation>,
 }
@@ -79,6 +81,7 @@ impl Witness {
             leaders: BTreeMap::new(),
             heard: BTreeMap::new(),
             started_us: 0,
+            delays: Vec::new(),
             conduct: Conduct::default(),
             violation: None,
         }
@@ -148,7 +151,11 @@ impl Witness {
         }
         let unheard_us = if self.is_alone { 0 } else { UNHEARD_US };
         let span_us = self.heard.get(&header.session).map_or(0, |heard| heard.span_us(now_us));
-        if !is_over(self.started_us, now_us + unheard_us) || span_us > unheard_us {
+        // A follower tells whom it has heard when it is asked, and goes on while it is: late questions add at both ends.
+        let lately =
+            self.delays.iter().filter(|(_, until_us)| !is_over(now_us.min(*until_us), now_us));
+        let late_us: u64 = lately.map(|(by_us, _)| 2 * by_us).sum();
+        if !is_over(self.started_us, now_us + unheard_us) || span_us > unheard_us + late_us {
             let what = format!(
                 "{} is ended, and was heard for {span_us} us within its timeout",
                 header.session

@@ -19,8 +19,13 @@ fn seeds(count: u64) -> impl Iterator<Item = u64> {
 }
 
 /// What has failed once. A change of the simulator makes other worlds of them: each bug has a script, too (docs/design/simulator.md).
-const PAST: &[u64] =
-    &[8_837_833_445_885_771_330, 1656, 14_820_279_215_330_809_266, 3_523_926_065_845_652_034];
+const PAST: &[u64] = &[
+    8_837_833_445_885_771_330,
+    1656,
+    14_820_279_215_330_809_266,
+    3_523_926_065_845_652_034,
+    6_628_526_021_383_848_464,
+];
 
 fn live(seeds: Vec<u64>) -> Tally {
     let tally = run_many(Plan::drawn, seeds.into_iter());

@@ -93,7 +93,9 @@ impl World {
             Fault::Split { for_us } => self.peers.part_halves(server, 0, self.now_us + for_us),
             Fault::Bridge { for_us } => self.peers.part_halves(server, 1, self.now_us + for_us),
             Fault::SlowPeer { by_us } => {
-                self.peers.slow_down(server, by_us, self.now_us + 3_000_000);
+                let until_us = self.now_us + 3_000_000;
+                self.peers.slow_down(server, by_us, until_us);
+                self.witness.delays.push((by_us, until_us));
             }
             Fault::Rolling => {
                 let pause_us = Fault::BETWEEN_US_MAX / self.sites.len() as u64;
