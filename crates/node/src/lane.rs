@@ -78,10 +78,11 @@ impl Lane {
 
     /// The next that is answered from this server's own state, if it is its turn.
     pub(crate) fn pop_answerable(&mut self, backlog: &mut Backlog) -> Option<Queued> {
-        match self.0.front()? {
-            Queued::Write(_) | Queued::Passed(_) | Queued::Sync(..) => None,
-            Queued::Read(..) | Queued::Refused(..) | Queued::Leave(_) => self.pop(backlog),
-        }
+        if self.has_answerable() { self.pop(backlog) } else { None }
+    }
+
+    pub(crate) fn has_answerable(&self) -> bool {
+        self.answerable_reads().next().is_some()
     }
 
     /// The write whose turn it is.

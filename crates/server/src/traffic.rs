@@ -1,5 +1,6 @@
 //! Counts what goes to clients, by looking at the frames themselves.
 
+use bstr::ByteSlice;
 use tree::Change;
 use wire::{ReplyHeader, path};
 
@@ -56,8 +57,8 @@ fn note_set(recorder: &Recorder, set: SummarySet, path: &[u8], bytes: usize) {
 /// The first component of a path, which is looked at no further: every read counts.
 fn namespace(path: &[u8]) -> Option<&str> {
     let names = path.strip_prefix(b"/")?;
-    let end = names.iter().position(|byte| *byte == b'/').unwrap_or(names.len());
-    str::from_utf8(&names[..end]).ok().filter(|namespace| !namespace.is_empty())
+    let end = names.find_byte(b'/').unwrap_or(names.len());
+    names[..end].to_str().ok().filter(|namespace| !namespace.is_empty())
 }
 
 #[cfg(test)]

@@ -231,7 +231,7 @@ impl Tree {
         let Some((parent, name)) = wire::path::split(path) else {
             return Outcome::error(ErrorCode::NodeExists);
         };
-        let Some(parent_id) = self.store.find(parent) else {
+        let Some(parent_id) = self.store.find_parent(parent) else {
             return Outcome::error(ErrorCode::NoNode);
         };
         // Only what a fuzzy snapshot already holds can be there: the ACL is made whole, and for
@@ -294,7 +294,7 @@ impl Tree {
         let Some((parent, name)) = wire::path::split(path) else {
             return Outcome::error(ErrorCode::BadArguments);
         };
-        let Some(parent_id) = self.store.find(parent) else {
+        let Some(parent_id) = self.store.find_parent(parent) else {
             return Outcome::error(ErrorCode::NoNode);
         };
         self.restat(parent_id, parent, |stat| stat.pzxid = stat.pzxid.max(zxid));

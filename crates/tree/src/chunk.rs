@@ -5,16 +5,18 @@
 //! - A record's index names an entry of `large` that no other record names.
 
 use alloc::borrow::ToOwned;
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use bstr::ByteSlice;
 use wire::StatPersisted;
 
 use crate::acl_table::AclId;
 use crate::record::{self, Elsewhere, Head, Links, Record};
 
 /// Nodes per chunk: what is moved about when one of them grows, and as many as have their places in
-/// the chunk's first cache line.
+/// one cache line.
 pub(crate) const CHUNK: usize = 16;
 
 /// What a node is made of beside its place.
@@ -27,6 +29,10 @@ pub(crate) struct Content<'a> {
     pub(crate) digest_prefix: u32,
 }
 
+/// What a full chunk keeps at least, for the first change of four nodes. Without it a few writes here and there would move every heap,
+/// and leave holes where they were.
+const SPARE_BYTES: usize = 4 * 28;
+
 /// The place of a record that is not there.
 const FREE: u16 = u16::MAX;
 
@@ -36,10 +42,18 @@ pub(crate) struct Chunk {
     heap: Vec<u8>,
     /// Where the record of each slot is in the heap.
     places: [u16; CHUNK],
-    taken: u8,
-    /// Names and data of large nodes, one behind the other, shared with views.
-    large: Vec<Option<Arc<[u8]>>>,
+    /// None as long as no node was large.
+    large: Option<Box<Large>>,
 }
+
+/// Bytes that the processor fetches at once.
+pub(crate) const CACHE_LINE: usize = 64;
+
+const _: () = assert!(size_of::<Chunk>() == CACHE_LINE);
+
+/// Names and data of large nodes, one behind the other, shared with views.
+#[derive(Default)]
+struct Large(Vec<Option<Arc<[u8]>>>);
 
 /// A node, as it lies there.
 #[derive(Clone, Copy)]
@@ -72,7 +86,7 @@ impl<'a> Node<'a> {
 
     pub(crate) fn name(self) -> &'a str {
         // Made from a str, so this never falls back.
-        core::str::from_utf8(self.name_bytes()).unwrap_or_default()
+        self.name_bytes().to_str().unwrap_or_default()
     }
 
     pub(crate) fn name_bytes(self) -> &'a [u8] {
@@ -102,11 +116,17 @@ impl<'a> Node<'a> {
 
 impl Chunk {
     pub(crate) fn new() -> Chunk {
-        Chunk { heap: Vec::new(), places: [FREE; CHUNK], taken: 0, large: Vec::new() }
+        Chunk { heap: Vec::new(), places: [FREE; CHUNK], large: None }
+    }
+
+    /// The chunk that is filled next. It has room for whatever comes, and gives the rest back when it is full.
+    pub(crate) fn roomy() -> Chunk {
+        Chunk { heap: Vec::with_capacity(CHUNK * record::RECORD_MAX), ..Chunk::new() }
     }
 
     /// # Panics
     /// If the slot is free.
+    #[inline(always)]
     pub(crate) fn node(&self, slot: usize) -> Node<'_> {
         let record = Record(self.record(slot).expect("links name live nodes"));
         Node { record, large: record.elsewhere().map(|elsewhere| &self.large(elsewhere)[..]) }
@@ -123,12 +143,9 @@ impl Chunk {
         Record(self.record(slot)?).elsewhere().map(|elsewhere| self.large(elsewhere))
     }
 
-    /// Some byte of each cache line that a usual node takes.
-    pub(crate) fn touch(&self, slot: usize) -> u8 {
-        const LINE: usize = 64;
-        let place = usize::from(self.places[slot]);
-        let byte = |line| self.heap.get(place + line * LINE).copied().unwrap_or(0);
-        byte(0) ^ byte(1) ^ byte(2)
+    /// The heap from a slot's record on, found without a look into it; nothing if the slot is free.
+    pub(crate) fn heap_from(&self, slot: usize) -> &[u8] {
+        self.heap.get(usize::from(self.places[slot])..).unwrap_or_default()
     }
 
     /// Changes the node's links.
@@ -148,12 +165,12 @@ impl Chunk {
     /// Takes a free slot.
     pub(crate) fn insert(&mut self, slot: usize, content: &Content<'_>, links: Links) {
         debug_assert_eq!(self.places[slot], FREE, "the slot is free");
-        self.taken += 1;
-        self.write(slot, links, content);
-        if usize::from(self.taken) == CHUNK
-            && self.heap.capacity() - self.heap.len() > self.heap.len() / 8
-        {
-            self.heap.shrink_to_fit();
+        let bytes = record::len(content.name.as_bytes(), content.data, &content.stat);
+        self.heap.reserve(bytes + SPARE_BYTES);
+        self.places[slot] = short(self.heap.len());
+        pack(content, links, &mut self.large, &mut self.heap);
+        if !self.places.contains(&FREE) {
+            self.heap.shrink_to(size_class(self.heap.len() + SPARE_BYTES));
         }
     }
 
@@ -162,8 +179,7 @@ impl Chunk {
         self.forget_large(slot);
         self.put(slot, &[]);
         self.places[slot] = FREE;
-        self.taken -= 1;
-        if self.taken == 0 {
+        if self.heap.is_empty() {
             *self = Chunk::new();
         }
     }
@@ -199,45 +215,22 @@ impl Chunk {
         let (links, acl, name) = (node.links(), node.acl(), node.name().to_owned());
         self.forget_large(slot);
         let content = Content { name: &name, data, stat: *stat, acl, digest_prefix };
-        self.write(slot, links, &content);
-    }
-
-    /// Writes a record for a slot whose former one is of no use any more.
-    fn write(&mut self, slot: usize, links: Links, content: &Content<'_>) {
-        let Content { name, data, stat, acl, digest_prefix } = content;
-        let (name, head) =
-            (name.as_bytes(), Head { links, acl: *acl, digest_prefix: *digest_prefix });
         let mut packed = Vec::with_capacity(record::RECORD_MAX);
-        if record::is_small(name, *data) {
-            record::put_small(&head, name, *data, stat, &mut packed);
-        } else {
-            let elsewhere = Elsewhere {
-                index: self.keep_large([name, data.unwrap_or_default()].concat().into()),
-                name_len: u32::try_from(name.len()).expect("names are shorter than a frame"),
-                has_data: data.is_some(),
-            };
-            record::put_large(&head, elsewhere, stat, &mut packed);
-        }
+        pack(&content, links, &mut self.large, &mut packed);
         self.put(slot, &packed);
     }
 
     fn large(&self, elsewhere: Elsewhere) -> &Arc<[u8]> {
-        self.large[usize::from(elsewhere.index)].as_ref().expect("records name what is there")
-    }
-
-    fn keep_large(&mut self, bytes: Arc<[u8]>) -> u8 {
-        let index = self.large.iter().position(Option::is_none).unwrap_or_else(|| {
-            self.large.push(None);
-            self.large.len() - 1
-        });
-        self.large[index] = Some(bytes);
-        u8::try_from(index).expect("one for each slot at most")
+        let kept = self.large.as_ref().and_then(|it| it.0[usize::from(elsewhere.index)].as_ref());
+        kept.expect("records name what is there")
     }
 
     /// Lets go of what the slot keeps outside the heap.
     fn forget_large(&mut self, slot: usize) {
-        if let Some(elsewhere) = self.node(slot).record.elsewhere() {
-            self.large[usize::from(elsewhere.index)] = None;
+        if let (Some(elsewhere), Some(large)) =
+            (self.node(slot).record.elsewhere(), &mut self.large)
+        {
+            large.0[usize::from(elsewhere.index)] = None;
         }
     }
 
@@ -247,16 +240,13 @@ impl Chunk {
         &mut self.heap[place..place + len]
     }
 
-    /// Puts a record where the slot's last one was, or at the end; those behind it move.
+    /// Puts a record where the slot's last one was; those behind it move.
     fn put(&mut self, slot: usize, record: &[u8]) {
         let old = self.record(slot).map_or(0, <[u8]>::len);
-        let place = match self.places[slot] {
-            FREE => self.heap.len(),
-            place => usize::from(place),
-        };
+        let place = usize::from(self.places[slot]);
         let (end, behind) = (self.heap.len(), place + old);
         if record.len() > old {
-            self.make_room(slot, record.len() - old);
+            self.make_room(record.len() - old);
             self.heap.resize(end + record.len() - old, 0);
         }
         self.heap.copy_within(behind..end, place + record.len());
@@ -269,24 +259,47 @@ impl Chunk {
                 }
             }
         }
-        self.places[slot] = short(place);
     }
 
     /// Sees that the heap takes so much more without growing.
-    fn make_room(&mut self, slot: usize, bytes: usize) {
-        if self.heap.capacity() - self.heap.len() >= bytes {
-            return;
-        }
-        if self.heap.is_empty() && slot == 0 {
-            // A new chunk, most likely: it is filled at once, mostly with nodes of about the same size.
-            self.heap.reserve_exact(bytes * CHUNK);
-        } else if usize::from(self.taken) < CHUNK {
-            self.heap.reserve(bytes);
-        } else {
-            // No more will come: what grows now are nodes that are changed, one after the other.
-            self.heap.reserve_exact(bytes.max(self.heap.len() / 8));
+    fn make_room(&mut self, bytes: usize) {
+        let len = self.heap.len();
+        if len + bytes > self.heap.capacity() {
+            self.heap.reserve_exact(size_class(len + bytes) - len);
         }
     }
+}
+
+impl Large {
+    fn keep(&mut self, bytes: Arc<[u8]>) -> u8 {
+        let index = self.0.iter().position(Option::is_none).unwrap_or_else(|| {
+            self.0.push(None);
+            self.0.len() - 1
+        });
+        self.0[index] = Some(bytes);
+        u8::try_from(index).expect("one for each slot at most")
+    }
+}
+
+/// Appends a node's record to `out`; what is too long for one goes to `large`.
+fn pack(content: &Content<'_>, links: Links, large: &mut Option<Box<Large>>, out: &mut Vec<u8>) {
+    let Content { name, data, stat, acl, digest_prefix } = content;
+    let (name, head) = (name.as_bytes(), Head { links, acl: *acl, digest_prefix: *digest_prefix });
+    if record::is_small(name, *data) {
+        return record::put_small(&head, name, *data, stat, out);
+    }
+    let elsewhere = Elsewhere {
+        index: large.get_or_insert_default().keep([name, data.unwrap_or_default()].concat().into()),
+        name_len: u32::try_from(name.len()).expect("names are shorter than a frame"),
+        has_data: data.is_some(),
+    };
+    record::put_large(&head, elsewhere, stat, out);
+}
+
+/// What the allocator sets aside for so many bytes anyway: it has four sizes from one power of two to the next (decision 0005). A heap
+/// that asks for all of that takes the first changes of its nodes without being moved.
+fn size_class(bytes: usize) -> usize {
+    bytes.next_multiple_of(bytes.next_power_of_two().div_ceil(8))
 }
 
 /// A place in a heap: all records together take less than 64 KiB.
@@ -344,7 +357,7 @@ mod tests {
             let (name, data, _) = *told;
             !record::is_small(name.as_bytes(), data.as_deref())
         };
-        let kept = chunk.large.iter().flatten().count();
+        let kept = chunk.large.iter().flat_map(|large| &large.0).flatten().count();
         assert_eq!(kept, model.iter().flatten().filter(large).count());
     }
 
@@ -390,7 +403,7 @@ mod tests {
     /// What a change needs least: the same size again.
     #[test]
     fn a_node_written_again_and_again_takes_no_more_room() {
-        let mut chunk = Chunk::new();
+        let mut chunk = Chunk::roomy();
         let stat = StatPersisted::default();
         for index in 0..CHUNK {
             let content = Content {
@@ -402,12 +415,12 @@ mod tests {
             };
             chunk.insert(index, &content, Links::NONE);
         }
-        assert_eq!(chunk.heap.capacity(), chunk.heap.len());
+        assert_eq!((chunk.heap.len(), chunk.heap.capacity()), (CHUNK * 163, 3072));
         for round in 1..1000 {
             let stat = StatPersisted { mzxid: Zxid(round), ..stat };
             chunk.set(7, Some(&[2; 100]), &stat, 0);
         }
-        assert!(chunk.heap.capacity() <= CHUNK * 163 * 9 / 8, "{}", chunk.heap.capacity());
+        assert_eq!((chunk.heap.len(), chunk.heap.capacity()), (CHUNK * 163 + 16, 3072));
     }
 
     #[test]

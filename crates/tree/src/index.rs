@@ -15,6 +15,9 @@ use crate::store::NodeId;
 /// Parts of the index, so that growing one never moves all entries at once.
 const SHARDS: usize = 256;
 
+/// Most searches end within so many entries.
+const USUAL_RUN: usize = 6;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Entry {
     hash: u32,
@@ -43,6 +46,14 @@ impl Index {
         let shard = &self.0[shard(hash)];
         let found = shard.position(hash, is)?;
         Some(shard.entries[found].id)
+    }
+
+    /// Something of the two cache lines in which a search for this hash begins, without a decision that depends on it.
+    pub(crate) fn touch(&self, hash: u32) -> u32 {
+        let shard = &self.0[shard(hash)];
+        let home = shard.home(hash);
+        let at = |place| shard.entries.get(place).map_or(0, |entry: &Entry| entry.hash);
+        at(home) ^ at(home + USUAL_RUN)
     }
 
     pub(crate) fn insert(&mut self, hash: u32, id: NodeId) {

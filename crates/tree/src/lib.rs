@@ -27,6 +27,7 @@ mod missing_paths;
 mod options;
 mod overlay;
 mod owner;
+mod paged;
 mod permission;
 mod prepare;
 mod quota;

@@ -40,8 +40,6 @@ pub fn closed_acl() -> [Acl<'static>; 1] {
 /// Builds a tree from a snapshot.
 pub struct Loader {
     tree: Tree,
-    /// The parent of the last node: usually the next one's too.
-    parent: (String, NodeId),
     /// Lists by the snapshot's number: each is used once by this.
     acls: HashMap<i64, AclId, FixedState>,
     closed: Vec<String>,
@@ -52,12 +50,7 @@ impl Loader {
     #[must_use]
     pub fn new(options: Options) -> Loader {
         let hasher = FixedState::with_seed(options.hash_seed);
-        Loader {
-            tree: Tree::bare(options),
-            parent: ("/".into(), NodeId::ROOT),
-            acls: HashMap::with_hasher(hasher),
-            closed: Vec::new(),
-        }
+        Loader { tree: Tree::bare(options), acls: HashMap::with_hasher(hasher), closed: Vec::new() }
     }
 
     /// Adds a session with its timeout in milliseconds.
@@ -108,17 +101,14 @@ impl Loader {
         }
         let no_parent = || LoadError::NoParent { path: path.into() };
         let (parent, name) = wire::path::split(path).ok_or_else(no_parent)?;
-        if self.parent.0 != parent {
-            let id = self.tree.store.find(parent).ok_or_else(no_parent)?;
-            self.parent = (parent.into(), id);
-        }
+        let parent = self.tree.store.find_parent(parent).ok_or_else(no_parent)?;
         let acl = self.acl_of(path, acl_id);
         let digest = match self.tree.options.digest_disabled {
             true => NodeDigest::default(),
             false => digest,
         };
         let newcomer = Newcomer { path, name, data, acl, stat, digest };
-        self.tree.place(self.parent.1, spot, &newcomer);
+        self.tree.place(parent, spot, &newcomer);
         Ok(())
     }
 

@@ -92,7 +92,13 @@ pub(crate) fn is_small(name: &[u8], data: Option<&[u8]>) -> bool {
     name.len() <= NAME_MAX && data.map_or(0, <[u8]>::len) <= DATA_MAX
 }
 
-/// A record that holds name and data, in `out`.
+/// How long the record of such a node is, in bytes.
+pub(crate) fn len(name: &[u8], data: Option<&[u8]>, stat: &StatPersisted) -> usize {
+    let held = SMALL_HEAD + name.len() + data.map_or(0, <[u8]>::len);
+    stat_len(stat_flags(stat)) + if is_small(name, data) { held } else { LARGE_HEAD }
+}
+
+/// Appends a record that holds name and data.
 pub(crate) fn put_small(
     head: &Head,
     name: &[u8],
@@ -101,11 +107,11 @@ pub(crate) fn put_small(
     out: &mut Vec<u8>,
 ) {
     let name_len = u8::try_from(name.len()).expect("a small name");
-    put_head(head, stat_flags(stat) | has_data(data.is_some()), name_len, out);
+    let flags = stat_flags(stat) | has_data(data.is_some());
+    put_head(len(name, data, stat), head, [flags, name_len], out);
     out.extend_from_slice(name);
     put_stat(stat, out);
     out.extend_from_slice(data.unwrap_or_default());
-    close(out);
 }
 
 /// Where a large node's name and data are.
@@ -116,7 +122,7 @@ pub(crate) struct Elsewhere {
     pub(crate) has_data: bool,
 }
 
-/// A record whose name and data are kept elsewhere, in `out`.
+/// Appends a record whose name and data are kept elsewhere.
 pub(crate) fn put_large(
     head: &Head,
     elsewhere: Elsewhere,
@@ -124,25 +130,17 @@ pub(crate) fn put_large(
     out: &mut Vec<u8>,
 ) {
     let flags = stat_flags(stat) | LARGE | has_data(elsewhere.has_data);
-    put_head(head, flags, elsewhere.index, out);
+    put_head(LARGE_HEAD + stat_len(flags), head, [flags, elsewhere.index], out);
     out.extend_from_slice(&elsewhere.name_len.to_le_bytes());
     put_stat(stat, out);
-    close(out);
 }
 
-fn put_head(head: &Head, flags: u8, byte: u8, out: &mut Vec<u8>) {
-    out.clear();
-    out.extend_from_slice(&[0; LINKS_AT]);
+fn put_head(len: usize, head: &Head, flags_and_byte: [u8; 2], out: &mut Vec<u8>) {
+    out.extend_from_slice(&u16::try_from(len).expect("a record is short").to_le_bytes());
     out.extend_from_slice(&head.links.pack());
     out.extend_from_slice(&head.acl.0.to_le_bytes());
     out.extend_from_slice(&head.digest_prefix.to_le_bytes());
-    out.extend_from_slice(&[flags, byte]);
-}
-
-/// Writes the length in front.
-fn close(record: &mut [u8]) {
-    let len = u16::try_from(record.len()).expect("a record is short");
-    record[..LINKS_AT].copy_from_slice(&len.to_le_bytes());
+    out.extend_from_slice(&flags_and_byte);
 }
 
 /// The record at the front of `bytes`.
@@ -170,9 +168,11 @@ pub(crate) fn overwrite_digest_prefix(record: &mut [u8], digest_prefix: u32) {
 pub(crate) fn overwrite_stat(record: &mut [u8], stat: &StatPersisted) -> bool {
     let same = record[FLAGS_AT] & STAT == stat_flags(stat);
     if same {
-        let at = Record(record).stat_at();
-        let (packed, length) = pack(stat);
-        record[at..at + length].copy_from_slice(&packed[..length]);
+        let mut at = Record(record).stat_at();
+        pack(stat, |field| {
+            record[at..at + field.len()].copy_from_slice(field);
+            at += field.len();
+        });
     }
     same
 }
@@ -304,31 +304,30 @@ fn stat_flags(stat: &StatPersisted) -> u8 {
     parts.iter().fold(0, |flags, (flag, present)| if *present { flags | flag } else { flags })
 }
 
-/// The stat's bytes, and how many of them there are.
-fn pack(stat: &StatPersisted) -> ([u8; 60], usize) {
+/// Gives `put` the fields of the stat that a record holds, in order.
+fn pack(stat: &StatPersisted, mut put: impl FnMut(&[u8])) {
     let flags = stat_flags(stat);
-    let (mut packed, mut length) = ([0; 60], 0);
-    let mut put = |present: u8, bytes: &[u8]| {
-        if flags & present == present {
-            packed[length..length + bytes.len()].copy_from_slice(bytes);
-            length += bytes.len();
-        }
-    };
-    put(0, &stat.czxid.0.to_le_bytes());
-    put(0, &stat.ctime.to_le_bytes());
-    put(CHANGED, &stat.mzxid.0.to_le_bytes());
-    put(CHANGED, &stat.mtime.to_le_bytes());
-    put(PARENT, &stat.pzxid.0.to_le_bytes());
-    put(OWNED, &stat.ephemeral_owner.to_le_bytes());
-    for count in [stat.version, stat.cversion, stat.aversion] {
-        put(COUNTED, &count.to_le_bytes());
+    put(&stat.czxid.0.to_le_bytes());
+    put(&stat.ctime.to_le_bytes());
+    if flags & CHANGED != 0 {
+        put(&stat.mzxid.0.to_le_bytes());
+        put(&stat.mtime.to_le_bytes());
     }
-    (packed, length)
+    if flags & PARENT != 0 {
+        put(&stat.pzxid.0.to_le_bytes());
+    }
+    if flags & OWNED != 0 {
+        put(&stat.ephemeral_owner.to_le_bytes());
+    }
+    if flags & COUNTED != 0 {
+        for count in [stat.version, stat.cversion, stat.aversion] {
+            put(&count.to_le_bytes());
+        }
+    }
 }
 
 fn put_stat(stat: &StatPersisted, out: &mut Vec<u8>) {
-    let (packed, length) = pack(stat);
-    out.extend_from_slice(&packed[..length]);
+    pack(stat, |field| out.extend_from_slice(field));
 }
 
 fn stat_len(flags: u8) -> usize {

@@ -4,8 +4,11 @@
 //! - A node's slot never moves while it lives.
 //! - `parent`, `next`, `prev`, `first_child` always name live nodes or [`NodeId::NONE`].
 //! - Every live node but the root is in the index.
+//! - The parent that is remembered lives, at the path that is remembered with it.
 //! - Nothing of a node changes but by [`Store::chunk_mut`], which first keeps it for the views.
 
+use alloc::borrow::ToOwned;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use base::{Mutant, is_planted};
@@ -13,13 +16,15 @@ use foldhash::fast::FixedState;
 use wire::StatPersisted;
 
 use core::hash::BuildHasher;
+use core::hint::black_box;
 
 use crate::acl_table::AclId;
-use crate::chunk::{CHUNK, Chunk, Content, Node};
+use crate::chunk::{CACHE_LINE, CHUNK, Chunk, Content, Node};
 use crate::index::Index;
 use crate::kept::{Kept, ViewId};
 use crate::listings::Listings;
-use crate::record::Links;
+use crate::paged::Paged;
+use crate::record::{Links, Record};
 use crate::watch_table::Subject;
 
 /// See [`Tree::WARM_MAX`](crate::Tree::WARM_MAX).
@@ -66,11 +71,13 @@ pub(crate) struct Spot {
 
 /// All nodes, found by path.
 pub(crate) struct Store {
-    chunks: Vec<Chunk>,
+    chunks: Paged<Chunk>,
     free: Vec<NodeId>,
     index: Index,
     hasher: FixedState,
     len: usize,
+    /// What [`Store::find_parent`] found last.
+    parent: (String, NodeId),
     /// What `children` tells of large directories.
     pub(crate) listings: Listings,
     /// What views need of what has changed; mostly there are none.
@@ -82,11 +89,12 @@ impl Store {
     /// A store that holds nothing but `root`.
     pub(crate) fn new(hash_seed: u64, root: &Content<'_>) -> Store {
         let mut store = Store {
-            chunks: Vec::new(),
+            chunks: Paged::new(),
             free: Vec::new(),
             index: Index::new(),
             hasher: FixedState::with_seed(hash_seed),
             len: 0,
+            parent: (String::new(), NodeId::ROOT),
             listings: Listings::default(),
             kept: Vec::new(),
             next_view: ViewId(0),
@@ -100,6 +108,7 @@ impl Store {
         self.len
     }
 
+    #[inline(always)]
     pub(crate) fn node(&self, id: NodeId) -> Node<'_> {
         self.chunks[id.chunk()].node(id.slot())
     }
@@ -141,11 +150,6 @@ impl Store {
         None
     }
 
-    /// Some bytes of the node.
-    fn touch(&self, id: NodeId) -> u8 {
-        self.chunks.get(id.chunk()).map_or(0, |chunk| chunk.touch(id.slot()))
-    }
-
     pub(crate) fn set_acl(&mut self, id: NodeId, acl: AclId) -> AclId {
         self.chunk_mut(id).set_acl(id.slot(), acl)
     }
@@ -181,17 +185,29 @@ impl Store {
     /// Touches what lookups of these paths will touch. Each waits for memory some five times, one
     /// after the other, and in a large tree that is most of what a read takes; here the processor
     /// waits for all of them at once. At most [`WARM_MAX`] paths count.
+    ///
+    /// Each step is a short loop of its own in which nothing is decided by what is fetched: the processor runs ahead by a few hundred
+    /// instructions at most, and not past a wrong guess.
     pub(crate) fn warm(&self, paths: &[&[u8]]) {
         let mut hashes = [0; WARM_MAX];
-        for (hash, path) in hashes.iter_mut().zip(paths) {
-            *hash = self.hash_bytes(path);
+        let hashes = filled(&mut hashes, paths.iter().map(|path| self.hash_bytes(path)));
+        black_box(hashes.iter().fold(0, |all, hash| all ^ self.index.touch(*hash)));
+        let (mut ids, mut records) = ([NodeId::ROOT; WARM_MAX], [&[][..]; WARM_MAX]);
+        let found = hashes.iter().filter_map(|hash| self.index.find(*hash, |_| true));
+        let mut level = filled(&mut ids, found);
+        // A path is compared name by name up to the root. Of those above only the first line or two count, and the highest are near.
+        for lines in [4, 2, 2] {
+            let places = level.iter().map(|id| self.chunks[id.chunk()].heap_from(id.slot()));
+            let records = filled(&mut records, places);
+            for at in (0..lines).map(|line| line * CACHE_LINE) {
+                black_box(records.iter().fold(0, |all, bytes| all ^ bytes.get(at).unwrap_or(&0)));
+            }
+            let parents = records.iter().map(|bytes| Record(bytes).links().parent);
+            level = filled(&mut ids, parents.filter(|id| *id != NodeId::ROOT));
+            if level.iter().all(|id| *id == level[0]) {
+                return;
+            }
         }
-        let mut found = [NodeId::ROOT; WARM_MAX];
-        for ((id, hash), _) in found.iter_mut().zip(hashes).zip(paths) {
-            *id = self.index.find(hash, |_| true).unwrap_or(NodeId::ROOT);
-        }
-        let touched = found.iter().zip(paths).map(|(id, _)| self.touch(*id));
-        core::hint::black_box(touched.fold(0, |all, byte| all ^ byte));
     }
 
     fn hash(&self, path: &str) -> u32 {
@@ -207,6 +223,15 @@ impl Store {
     /// The node at `path`; both `/` and the empty path name the root.
     pub(crate) fn find(&self, path: &str) -> Option<NodeId> {
         self.spot(path).node
+    }
+
+    /// The same for a node that gets or loses a child: mostly it is the one that did so last.
+    pub(crate) fn find_parent(&mut self, path: &str) -> Option<NodeId> {
+        if self.parent.0 != path {
+            self.parent.1 = self.find(path)?;
+            path.clone_into(&mut self.parent.0);
+        }
+        Some(self.parent.1)
     }
 
     /// Where `path` is, or would be.
@@ -233,7 +258,7 @@ impl Store {
     }
 
     /// The path of a node, by climbing to the root.
-    pub(crate) fn path(&self, id: NodeId) -> alloc::string::String {
+    pub(crate) fn path(&self, id: NodeId) -> String {
         let mut names = Vec::new();
         let mut at = id;
         while at != NodeId::ROOT {
@@ -244,7 +269,7 @@ impl Store {
         if names.is_empty() {
             return "/".into();
         }
-        names.iter().rev().fold(alloc::string::String::new(), |path, name| path + "/" + name)
+        names.iter().rev().fold(String::new(), |path, name| path + "/" + name)
     }
 
     /// Places a node below `parent`, at a spot that is free.
@@ -271,7 +296,7 @@ impl Store {
             NodeId(fresh.expect("fewer than 2^31 nodes"))
         });
         if id.chunk() == self.chunks.len() {
-            self.chunks.push(Chunk::new());
+            self.chunks.push(Chunk::roomy());
         }
         self.chunk_mut(id).insert(id.slot(), content, links);
         id
@@ -280,6 +305,9 @@ impl Store {
     /// Takes the childless node at `path` out.
     pub(crate) fn remove(&mut self, id: NodeId, path: &str) {
         self.index.remove(self.hash(path), id);
+        if self.parent.1 == id {
+            self.parent = (String::new(), NodeId::ROOT);
+        }
         let links = self.node(id).links();
         // The node itself had no children, and so no list.
         self.listings.forget(links.parent);
@@ -309,6 +337,12 @@ impl Store {
             Some(child)
         })
     }
+}
+
+/// The front of `room`, with as many of the items as it takes.
+pub(crate) fn filled<T>(room: &mut [T], items: impl Iterator<Item = T>) -> &[T] {
+    let len = room.iter_mut().zip(items).map(|(place, item)| *place = item).count();
+    &room[..len]
 }
 
 #[cfg(test)]
@@ -366,6 +400,16 @@ mod tests {
     }
 
     use std::vec;
+
+    #[test]
+    fn a_parent_that_is_gone_is_not_taken_for_who_has_its_slot() {
+        let mut store = Store::new(5, &node(""));
+        let a = store.insert(NodeId::ROOT, store.spot("/a"), &node("a"));
+        assert_eq!(store.find_parent("/a"), Some(a));
+        store.remove(a, "/a");
+        assert_eq!(store.insert(NodeId::ROOT, store.spot("/b"), &node("b")), a);
+        assert_eq!((store.find_parent("/a"), store.find_parent("/b")), (None, Some(a)));
+    }
 
     #[test]
     fn a_path_is_found_only_whole() {

@@ -13,7 +13,7 @@ use crate::digest::{self, NodeDigest};
 use crate::options::Options;
 use crate::owner::Owner;
 use crate::quota::{self, LimitedPaths};
-use crate::store::{NodeId, Spot, Store, WARM_MAX};
+use crate::store::{NodeId, Spot, Store, WARM_MAX, filled};
 
 /// The nodes that are always there and cannot be deleted.
 pub(crate) const PROTECTED: [&str; 4] = ["/", "/zookeeper", quota::ROOT, CONFIG];
@@ -177,10 +177,10 @@ impl Tree {
     /// They need not be there, nor be paths.
     pub fn warm<'p>(&self, paths: impl Iterator<Item = &'p [u8]>) {
         let mut batch = [&[][..]; WARM_MAX];
-        let taken = batch.iter_mut().zip(paths).map(|(slot, path)| *slot = path).count();
+        let batch = filled(&mut batch, paths);
         // One alone gains nothing.
-        if taken > 1 {
-            self.store.warm(&batch[..taken]);
+        if batch.len() > 1 {
+            self.store.warm(batch);
         }
     }
 

@@ -271,7 +271,7 @@ impl<'a, R: Record<'a>> Record<'a> for Option<Vec<R>> {
 
 /// Decodes as Java does: what is not UTF-8 becomes U+FFFD, one for a whole encoded surrogate.
 pub fn text(bytes: &[u8]) -> Text<'_> {
-    match core::str::from_utf8(bytes) {
+    match bstr::ByteSlice::to_str(bytes) {
         Ok(valid) => Cow::Borrowed(valid),
         Err(_) => Cow::Owned(lossy(bytes)),
     }

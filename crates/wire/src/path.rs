@@ -2,6 +2,8 @@
 
 use core::fmt;
 
+use bstr::ByteSlice;
+
 /// Why a path is not valid, in the words that ZooKeeper's users know (`PathUtils.validatePath`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PathError {
@@ -89,7 +91,8 @@ fn validate_slowly(path: &str) -> Result<(), PathError> {
 /// The parent's path and the last name; `None` for the root and for what has no slash.
 #[must_use]
 pub fn split(path: &str) -> Option<(&str, &str)> {
-    match path.rsplit_once('/')? {
+    let slash = path.as_bytes().rfind_byte(b'/')?;
+    match (&path[..slash], &path[slash + 1..]) {
         ("", "") => None,
         ("", name) => Some(("/", name)),
         parent_and_name => Some(parent_and_name),

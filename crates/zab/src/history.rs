@@ -198,12 +198,23 @@ impl<P: Clone> History<P> {
     /// Whether the transaction is there.
     #[must_use]
     pub fn holds(&self, zxid: Zxid) -> bool {
-        zxid <= self.base || self.kept.binary_search_by_key(&zxid, |(kept, _)| *kept).is_ok()
+        zxid <= self.base || self.common(zxid) == Some(zxid)
+    }
+
+    /// How many of those that are kept are not behind `zxid`.
+    fn kept_upto(&self, zxid: Zxid) -> usize {
+        // It is asked for each transaction, and mostly of the last epoch, whose zxids count places.
+        let behind = usize::try_from(self.last().0.saturating_sub(zxid.0)).unwrap_or(0);
+        let guess = self.kept.len().saturating_sub(behind);
+        if zxid >= self.last() || guess > 0 && self.kept[guess - 1].0 == zxid {
+            return guess;
+        }
+        self.kept.partition_point(|(kept, _)| *kept <= zxid)
     }
 
     /// What is kept behind `zxid`.
     pub fn after(&self, zxid: Zxid) -> impl Iterator<Item = &(Zxid, P)> {
-        self.kept.range(self.kept.partition_point(|(kept, _)| *kept <= zxid)..)
+        self.kept.range(self.kept_upto(zxid)..)
     }
 
     /// The log is cut behind `zxid`, and another from then on.
@@ -213,7 +224,7 @@ impl<P: Clone> History<P> {
     pub fn cut(&mut self, zxid: Zxid, generation: u64) {
         self.generation = generation;
         assert!(zxid >= self.committed, "{zxid} is before {}, which is committed", self.committed);
-        self.kept.truncate(self.kept.partition_point(|(kept, _)| *kept <= zxid));
+        self.kept.truncate(self.kept_upto(zxid));
         self.base = self.base.min(zxid);
         self.applied = self.applied.min(zxid);
         self.persisted = self.persisted.min(zxid);
@@ -248,7 +259,7 @@ impl<P: Clone> History<P> {
         if last < self.base {
             return None;
         }
-        let behind = self.kept.partition_point(|(kept, _)| *kept <= last);
+        let behind = self.kept_upto(last);
         Some(behind.checked_sub(1).map_or(self.base, |place| self.kept[place].0))
     }
 }

@@ -175,9 +175,8 @@ impl Brain {
         conn: ConnId,
         sink: &mut dyn Sink,
     ) {
-        let Some(connection) = self.connections.get_mut(&conn) else {
-            return;
-        };
+        let connection = self.connections.get_mut(&conn);
+        let Some(connection) = connection.filter(|it| it.lane.has_answerable()) else { return };
         let asker = Asker {
             verdicts: None,
             conn,
