@@ -9,6 +9,8 @@ pub mod fake;
 mod real;
 mod stream;
 mod untouched;
+#[cfg(target_os = "linux")]
+mod writeback;
 
 pub use real::RealDisk;
 pub(crate) use stream::{FileSink, FileSource};
@@ -104,6 +106,9 @@ pub trait DiskFile: fmt::Debug + Send {
     /// # Errors
     /// Whatever the system answers.
     fn set_len(&self, len: u64) -> io::Result<()>;
+
+    /// Lets the disk begin with what was written, and does not wait for it. It promises nothing: it leaves less for the next sync.
+    fn begin_writeback(&self) {}
 
     /// Makes content and length durable.
     ///

@@ -90,6 +90,11 @@ impl DiskFile for RealFile {
         self.0.set_len(len)
     }
 
+    #[cfg(target_os = "linux")]
+    fn begin_writeback(&self) {
+        super::writeback::begin(&self.0);
+    }
+
     fn sync_data(&self) -> io::Result<()> {
         self.0.sync_data()
     }

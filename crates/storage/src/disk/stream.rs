@@ -24,19 +24,24 @@ impl Read for FileSource {
     }
 }
 
+/// Within a piece the disk is set to work after so many bytes, so that it writes while the rest is made.
+const WRITEBACK_BYTES: u64 = 512 << 10;
+
 /// A file written from its front, and synced in pieces.
 pub(crate) struct FileSink<'p> {
     file: Box<dyn DiskFile>,
     position: u64,
     /// Where the piece ends that is being written.
     piece_end: u64,
+    /// Up to where the disk was set to work.
+    begun: u64,
     pace: &'p mut dyn Pace,
 }
 
 impl<'p> FileSink<'p> {
     pub(crate) fn new(file: Box<dyn DiskFile>, pace: &'p mut dyn Pace) -> FileSink<'p> {
         let piece_end = pace.next_piece(0);
-        FileSink { file, position: 0, piece_end, pace }
+        FileSink { file, position: 0, piece_end, begun: 0, pace }
     }
 
     /// How many bytes were written.
@@ -57,6 +62,10 @@ impl Write for FileSink<'_> {
         if self.position >= self.piece_end {
             self.sync()?;
             self.piece_end = self.position + self.pace.next_piece(self.position);
+            self.begun = self.position;
+        } else if self.position - self.begun >= WRITEBACK_BYTES {
+            self.file.begin_writeback();
+            self.begun = self.position;
         }
         Ok(bytes.len())
     }
