@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use anyhow::{Context, Result};
 use base::{SessionId, Zxid};
-use wire::OpCode;
+use wire::{Limits, OpCode, PacketKind, Packets};
 
 use crate::strace::{Call, Event};
 
@@ -28,10 +28,20 @@ const HEAD_LEN: usize = 4 + 16;
 /// Longer frames are no frames but the text of a four-letter word.
 const FRAME_LEN_MAX: usize = 0x0100_0000;
 
+/// Who relies on a server's disk.
+#[derive(Clone, Copy, Debug, Default)]
+pub enum Audience {
+    /// Its clients: it stands alone.
+    #[default]
+    Clients,
+    /// Its leader. Its clients rely on a quorum, which need not include it.
+    Leader,
+}
+
 /// What a trace showed.
 #[derive(Clone, Debug, Default)]
 pub struct Findings {
-    /// Replies, events and handshakes that left.
+    /// Replies, events and handshakes that left, or acknowledgements of proposals.
     pub frames: usize,
     /// Times that a log was synced.
     pub syncs: usize,
@@ -45,8 +55,8 @@ pub struct Findings {
 ///
 /// # Errors
 /// When the trace is not what such a server leaves.
-pub fn check(events: Vec<Event>) -> Result<Findings> {
-    let mut watcher = Watcher::default();
+pub fn check(events: Vec<Event>, audience: Audience) -> Result<Findings> {
+    let mut watcher = Watcher { audience, ..Watcher::default() };
     for event in events {
         match event {
             Event::Begun(thread, call) => watcher.begun(thread, call),
@@ -69,6 +79,7 @@ struct Underway {
 
 #[derive(Debug, Default)]
 struct Watcher {
+    audience: Audience,
     /// By the zxid in their names.
     logs: BTreeMap<i64, Log>,
     connections: HashMap<String, Connection>,
@@ -131,11 +142,16 @@ impl Watcher {
     fn sent(&mut self, socket: &str, bytes: &[u8], durable: Zxid) -> Result<()> {
         let connection = self.connections.entry(socket.to_owned()).or_default();
         connection.unread.extend_from_slice(bytes);
-        while let Some(head) = connection.next_head()? {
+        let next = match self.audience {
+            Audience::Clients => Connection::next_head,
+            Audience::Leader => Connection::next_ack,
+        };
+        while let Some(head) = next(connection)? {
             self.findings.frames += 1;
             let (what, zxid) = match head {
                 Head::Session(id) => (format!("{id:?}"), self.sessions.get(&id).copied()),
                 Head::Reply { xid, zxid } => (format!("reply {xid}"), Some(zxid)),
+                Head::Ack(zxid) => ("an ACK".to_owned(), Some(zxid)),
             };
             if zxid.is_none_or(|zxid| zxid > durable) {
                 let early = format!("{socket}: {what} as of {zxid:?} left, synced was {durable:?}");
@@ -185,7 +201,7 @@ impl Log {
     }
 }
 
-/// What was sent to a client.
+/// What was sent to a client, or to another server.
 #[derive(Debug, Default)]
 struct Connection {
     unread: Vec<u8>,
@@ -203,9 +219,25 @@ enum Head {
         xid: i32,
         zxid: Zxid,
     },
+    Ack(Zxid),
 }
 
 impl Connection {
+    /// Only the link to a leader has any, and that begins with FOLLOWERINFO.
+    fn next_ack(&mut self) -> Result<Option<Head>> {
+        self.is_open |= self.unread.starts_with(&(PacketKind::FollowerInfo as i32).to_be_bytes());
+        let (mut packets, mut ack) = (Packets::new(&self.unread, Limits::default()), None);
+        while self.is_open
+            && ack.is_none()
+            && let Some(packet) = packets.next_packet()?
+        {
+            let is_of_proposal = packet.kind == PacketKind::Ack as i32 && packet.zxid.counter() > 0;
+            ack = is_of_proposal.then_some(Head::Ack(packet.zxid));
+        }
+        self.unread.drain(..packets.consumed());
+        Ok(ack)
+    }
+
     fn next_head(&mut self) -> Result<Option<Head>> {
         let passed = self.pending.min(self.unread.len());
         self.unread.drain(..passed);

@@ -2,16 +2,18 @@
 //! And what a kill cannot show: that nothing is acknowledged before it is on disk.
 
 use std::fs;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use base::Prng;
-use compat::acknowledgement::{self, Findings};
+use compat::acknowledgement::{self, Audience, Findings};
 use compat::client::Session;
+use compat::ensemble::Ensemble;
 use compat::load::{self, End, Load, seen};
-use compat::{Kind, Server, strace};
+use compat::{Kind, Server, Settings, strace};
 use wire::CreateMode;
 use xtask::workspace;
 
@@ -114,25 +116,54 @@ fn without_syncs_every_reply_is_early() -> Result<()> {
     Ok(())
 }
 
-/// What the system calls show while writes come one at a time, and then many at once.
+#[test]
+fn a_follower_acknowledges_what_it_has_synced_and_nothing_else() -> Result<()> {
+    for force_sync in ["yes", "no"] {
+        let folder = tempfile::tempdir()?;
+        // Of two, nothing is decided without it.
+        let kinds = vec![Kind::rookeeper(); 2];
+        let mut both = Ensemble::start_with(&kinds, folder.path(), |it| traced(it, force_sync))?;
+        let leader = both.leader()?;
+        write(both.addr(leader), 20, 300)?;
+        let findings = findings(&mut both.servers[1 - leader], Audience::Leader)?;
+        assert!(findings.frames >= 320, "they have left on other ways: {findings:?}");
+        let early = if force_sync == "yes" { 0 } else { findings.frames };
+        assert_eq!(findings.early.len(), early, "forceSync={force_sync}: {findings:?}");
+    }
+    Ok(())
+}
+
+/// What the system calls of a server show that stands alone.
 fn trace(force_sync: &str, singly: usize, pipelined: usize) -> Result<Findings> {
     let folder = tempfile::tempdir()?;
-    let file = folder.path().join("trace");
+    let mut server = Server::start(Kind::rookeeper(), &traced(folder.path(), force_sync))?;
+    write(server.addr(), singly, pipelined)?;
+    findings(&mut server, Audience::Clients)
+}
+
+fn traced(folder: &Path, force_sync: &str) -> Settings {
     let mut args = strace::READABLE.to_vec();
-    let path = file.display().to_string();
+    let path = folder.join("trace").display().to_string();
     args.extend(["-e", acknowledgement::CALLS, "-o", &path]);
-    let settings = load::settings(folder.path()).line(format!("forceSync={force_sync}"));
-    let mut server = Server::start(Kind::rookeeper(), &strace::traced(settings, &args))?;
-    let mut session = Session::open(server.addr(), 30_000)?;
+    strace::traced(load::settings(folder).line(format!("forceSync={force_sync}")), &args)
+}
+
+/// Writes come one at a time, and then many at once.
+fn write(to: SocketAddr, singly: usize, pipelined: usize) -> Result<()> {
+    let mut session = Session::open(to, 30_000)?;
     for n in 0..singly {
         session.create(&format!("/n{n}"), b"x", CreateMode::Persistent)?;
     }
     session.close()?;
-    let mut load = Load::begin(server.addr(), 4, workspace::seed()?)?;
-    load.burst(server.addr(), pipelined, End::Answered, || Ok(()))?;
-    let pid = server.pid();
+    let mut load = Load::begin(to, 4, workspace::seed()?)?;
+    load.burst(to, pipelined, End::Answered, || Ok(())).map(drop)
+}
+
+/// Ends a traced server.
+fn findings(server: &mut Server, audience: Audience) -> Result<Findings> {
+    let (pid, file) = (server.pid(), server.log_path().with_file_name("trace"));
     server.terminate()?;
-    acknowledgement::check(strace::events(&whole_trace(&file, pid)?)?)
+    acknowledgement::check(strace::events(&whole_trace(&file, pid)?)?, audience)
 }
 
 /// strace writes on for a moment when the server has gone; the server's end is the last that it writes.

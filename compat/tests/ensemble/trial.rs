@@ -1,5 +1,6 @@
 //! Ensembles as people set them up to see what they do.
 
+use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::thread;
@@ -38,10 +39,18 @@ impl Drop for Terminal {
     }
 }
 
-fn begin(port: u16, folder: &std::path::Path) -> Result<(Terminal, BufReader<ChildStdout>)> {
+fn begin(
+    port: u16,
+    folder: &std::path::Path,
+    with_java: bool,
+) -> Result<(Terminal, BufReader<ChildStdout>)> {
     let mut command = Command::new(workspace::binary());
     command.args(["ensemble", "--observers", "1", "--port", &port.to_string(), "--dir"]);
-    let mut child = command.arg(folder).stdout(Stdio::piped()).spawn()?;
+    command.arg(folder);
+    if with_java {
+        command.arg("--java").arg(workspace::cache().join("java").join(Release::V3_9.line()));
+    }
+    let mut child = command.stdout(Stdio::piped()).spawn()?;
     let said = child.stdout.take().context("it says nothing")?;
     Ok((Terminal(child), BufReader::new(said)))
 }
@@ -51,7 +60,8 @@ fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let port = ports::free_with(4, &DISTANCES);
     for is_first in [true, false] {
-        let (mut terminal, mut said) = begin(port, folder.path())?;
+        // The second time one of Apache's goes on with the files of one of ours.
+        let (mut terminal, mut said) = begin(port, folder.path(), !is_first)?;
         let mut line = String::new();
         said.read_line(&mut line)?;
         let addresses =
@@ -74,6 +84,8 @@ fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
             roles.push(role);
         }
         ensure!(roles.pop().as_deref() == Some("observer"), "the last one has no vote");
+        let third = four_letter_word(addresses[2], "srvr")?;
+        ensure!(third.contains("rookeeper") == is_first, "{third}");
         roles.sort();
         ensure!(roles == ["follower", "follower", "leader"], "{roles:?}");
 
@@ -93,6 +105,51 @@ fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
         ensure!(rest.matches("has ended: exit status").count() == 4, "{rest}");
     }
     Ok(())
+}
+
+#[test]
+fn leader_and_follower_tell_dashboards_what_those_of_java_do() -> Result<()> {
+    /// C-043
+    const LEFT_OUT: [&str; 2] = ["_learner_handler_qp_", "_zookeeper_write_per_namespace"];
+    const EQUAL: [&str; 11] = [
+        "zk_server_state",
+        "zk_peer_state",
+        "zk_quorum_size",
+        "zk_learners",
+        "zk_synced_followers",
+        "zk_synced_observers",
+        "zk_synced_non_voting_followers",
+        "zk_pending_syncs",
+        "zk_last_proposal_size",
+        "zk_min_proposal_size",
+        "zk_max_proposal_size",
+    ];
+    let (ours, java) = (metrics(Kind::under_test())?, metrics(Kind::Java(Release::V3_9))?);
+    ensure!(EQUAL.iter().all(|name| java[0].contains_key(*name)), "{:?}", java[0]);
+    for (ours, java) in ours.iter().zip(&java) {
+        let told =
+            |rows: &BTreeMap<String, String>| EQUAL.map(|name| (name, rows.get(name).cloned()));
+        assert_eq!(told(ours), told(java));
+        let owed = java.keys().filter(|name| !LEFT_OUT.iter().any(|part| name.contains(part)));
+        let missing: Vec<_> = owed.filter(|name| !ours.contains_key(*name)).collect();
+        ensure!(missing.is_empty(), "{missing:?}");
+    }
+    Ok(())
+}
+
+/// The rows of `mntr` at a leader and at its follower, behind one write.
+fn metrics(kind: Kind) -> Result<[BTreeMap<String, String>; 2]> {
+    let folder = tempfile::tempdir()?;
+    let both = Ensemble::start(&[kind.clone(), kind], folder.path())?;
+    let leader = both.leader()?;
+    let mut session = Session::open(both.addr(1 - leader), 30_000)?;
+    session.create("/written", b"once", CreateMode::Persistent)?;
+    let rows = |member: usize| {
+        let text = both.servers[member].word("mntr")?;
+        let rows = text.lines().filter_map(|line| line.split_once('\t'));
+        anyhow::Ok(rows.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+    };
+    Ok([rows(leader)?, rows(1 - leader)?])
 }
 
 /// `leaderServes=no`, in the words that Java takes for it: anything else means that it does.

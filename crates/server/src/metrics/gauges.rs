@@ -31,7 +31,7 @@ pub struct QuorumGauges {
     pub leader: Option<LeaderGauges>,
 }
 
-/// What a leader knows of its learners.
+/// What a leader knows of its learners; not of each by itself (C-043).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LeaderGauges {
     /// Servers that learn from it.
