@@ -60,6 +60,7 @@ static SNAPSHOTS: Stage = Stage {
     name: "1M znodes, snapshots only when wanted",
     tree: flat(1_000_000, 100),
     lines: &["snapCount=1000000000"],
+    subjects: ALL,
     ..EMPTY
 };
 static START_EMPTY: Stage = Stage { name: "start of an empty server", ..EMPTY };
@@ -171,6 +172,18 @@ const fn back(goals: &'static [Goal]) -> Figure {
 
 /// Plain latencies, without goals.
 const PLAIN: &[Figure] = &[speed(&[]), p50(), p99(&[]), p99_9(&[])];
+
+/// What is asked of three servers, whatever their disks.
+const Q1: &[Figure] = &[speed(&[Times(4.0, 6.0)]), p50(), p99(&[]), p99_9(&[])];
+const Q2: &[Figure] = &[speed(&[Times(2.3, 3.0)]), p50(), p99(&[]), p99_9(&[])];
+const Q2_ALONE: &[Figure] = &[speed(&[Times(1.8, 2.5)]), p50(), p99(&[]), p99_9(&[])];
+const Q3: &[Figure] = &[speed(&[Times(6.0, 9.0)]), p50(), p99(&[]), p99_9(&[])];
+const F3: &[Figure] = &[
+    back(&[AtMost(0.8)]),
+    figure("alone_p99_us", "p99 at the leader before", Microseconds, &[]),
+    figure("p99_us", "p99 meanwhile", Microseconds, &[]),
+    figure("of_allowed", "of 1.25 times that and 2 ms", Share, &[AtMost(1.0)]),
+];
 
 const GROWN: &[Figure] = &[
     memory(&[]),
@@ -481,7 +494,8 @@ pub static ROWS: &[Row] = &[
             figure("threads_1", "CPU seconds per 1M with 1", Seconds, &[]),
             figure("threads_2", "with 2", Seconds, &[]),
             figure("threads_4", "with 4", Seconds, &[]),
-            figure("growth", "most of them to least", Share, &[AtMost(1.15)]),
+            figure("growth_2", "with 2, of that with 1", Share, &[AtMost(1.15)]),
+            figure("growth_4", "with 4, of that with 1", Share, &[AtMost(1.15)]),
         ],
     },
     Row {
@@ -507,40 +521,22 @@ pub static ROWS: &[Row] = &[
             ),
         ],
     },
-    load(
-        "Q1-leader",
-        "set 32x16 at the leader of three",
-        &THREE,
-        traffic("set=100", 32, 16),
-        &[speed(&[Times(4.0, 6.0)]), p50(), p99(&[]), p99_9(&[])],
-    ),
+    load("Q1-leader", "set 32x16 at the leader of three", &THREE, traffic("set=100", 32, 16), Q1),
     Row {
         id: "Q1-follower",
         title: "set 32x16 at a follower of three",
         stage: &THREE,
         work: Work::LoadOnFollower(traffic("set=100", 32, 16)),
-        figures: &[speed(&[Times(4.0, 6.0)]), p50(), p99(&[]), p99_9(&[])],
+        figures: Q1,
     },
-    load(
-        "Q2",
-        "set 32x1 at the leader of three",
-        &THREE,
-        traffic("set=100", 32, 1),
-        &[speed(&[Times(2.3, 3.0)]), p50(), p99(&[]), p99_9(&[])],
-    ),
-    load(
-        "Q2-1x1",
-        "set 1x1 at the leader of three",
-        &THREE,
-        traffic("set=100", 1, 1),
-        &[speed(&[Times(1.8, 2.5)]), p50(), p99(&[]), p99_9(&[])],
-    ),
+    load("Q2", "set 32x1 at the leader of three", &THREE, traffic("set=100", 32, 1), Q2),
+    load("Q2-1x1", "set 1x1 at the leader of three", &THREE, traffic("set=100", 1, 1), Q2_ALONE),
     load(
         "Q3",
         "90 % get, 10 % set, 32x16 at the leader of three",
         &THREE,
         traffic("get=90,set=10", 32, 16),
-        &[speed(&[Times(6.0, 9.0)]), p50(), p99(&[]), p99_9(&[])],
+        Q3,
     ),
     Row {
         id: "F1",
@@ -575,47 +571,42 @@ pub static ROWS: &[Row] = &[
         title: "a killed follower of 1M znodes comes back, and has missed 100k writes",
         stage: &THREE_WITH_MILLION,
         work: Work::Return(traffic("set=100", 32, 16), MISSED_WRITES),
-        figures: &[
-            back(&[AtMost(0.8)]),
-            figure("alone_p99_us", "p99 at the leader before", Microseconds, &[]),
-            figure("p99_us", "p99 meanwhile", Microseconds, &[]),
-            figure("of_allowed", "of 1.25 times that and 2 ms", Share, &[AtMost(1.0)]),
-        ],
+        figures: F3,
     },
     load(
         "Q1-2ms",
         "set 32x16 at the leader of three",
         &THREE_SLOW_DISKS,
         traffic("set=100", 32, 16),
-        PLAIN,
+        Q1,
     ),
     load(
         "Q2-2ms",
         "set 32x1 at the leader of three",
         &THREE_SLOW_DISKS,
         traffic("set=100", 32, 1),
-        PLAIN,
+        Q2,
     ),
     Row {
         id: "Q1-follower-2ms",
         title: "set 32x16 at a follower of three",
         stage: &THREE_SLOW_DISKS,
         work: Work::LoadOnFollower(traffic("set=100", 32, 16)),
-        figures: PLAIN,
+        figures: Q1,
     },
     load(
         "Q2-1x1-2ms",
         "set 1x1 at the leader of three",
         &THREE_SLOW_DISKS,
         traffic("set=100", 1, 1),
-        PLAIN,
+        Q2_ALONE,
     ),
     load(
         "Q3-2ms",
         "90 % get, 10 % set, 32x16 at the leader of three",
         &THREE_SLOW_DISKS,
         traffic("get=90,set=10", 32, 16),
-        PLAIN,
+        Q3,
     ),
     Row {
         id: "F1-2ms",
@@ -644,6 +635,13 @@ pub static ROWS: &[Row] = &[
         stage: &THREE_SLOW_WITH_MILLION,
         work: Work::Departure(Going::Killed),
         figures: &[pause(&[AtMost(0.3)]), back(&[AtMost(0.8)])],
+    },
+    Row {
+        id: "F3-2ms",
+        title: "a killed follower of 1M znodes comes back, and has missed 100k writes",
+        stage: &THREE_SLOW_WITH_MILLION,
+        work: Work::Return(traffic("set=100", 32, 16), MISSED_WRITES),
+        figures: F3,
     },
     Row {
         id: "N1-1k",

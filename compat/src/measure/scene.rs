@@ -219,9 +219,8 @@ impl<'a> Scene<'a> {
             let seconds = scene.cpu_s_per_million(traffic, operations)?;
             found.insert(format!("threads_{threads}"), seconds);
         }
-        let most = found.values().copied().fold(f64::MIN, f64::max);
-        let least = found.values().copied().fold(f64::MAX, f64::min);
-        found.insert("growth".into(), most / least);
+        found.insert("growth_2".into(), found["threads_2"] / found["threads_1"]);
+        found.insert("growth_4".into(), found["threads_4"] / found["threads_1"]);
         Ok(found)
     }
 
@@ -392,7 +391,10 @@ impl<'a> Scene<'a> {
         let extent =
             Extent::Time { measured: self.scale.measured * 2, warm_up: self.scale.warm_up };
         let quiet = load_figures(&self.tool().load(traffic, extent, self.path())?)?;
-        self.restart(&["snapCount=1000"])?;
+        // The null server takes none: it shows what the machine alone does to the figures.
+        if self.subject != Subject::Null {
+            self.restart(&["snapCount=1000"])?;
+        }
         let busy = load_figures(&self.tool().load(traffic, extent, self.path())?)?;
         let mut found = busy.clone();
         found.insert("loss".into(), 1.0 - busy["ops_per_s"] / quiet["ops_per_s"]);
@@ -439,6 +441,7 @@ impl<'a> Scene<'a> {
         let (_, filled) = self.filled.as_ref().context("the null server holds no tree")?;
         let mut found =
             figures([("fill_per_s", filled["ops_per_s"]), ("rss_bytes", filled["rss_bytes"])]);
+        self.come_to_rest()?;
         for (mix, name) in [("get=100", "get"), ("set=100", "set")] {
             let traffic = Traffic { mix, connections: 32, outstanding: 16, multi_size: 1 };
             let report = load_figures(&self.tool().load(&traffic, self.extent(), self.path())?)?;
@@ -454,6 +457,20 @@ impl<'a> Scene<'a> {
             found.insert("snapshot_of_disk".into(), bytes / seconds / rate);
         }
         Ok(found)
+    }
+
+    /// Waits until the server is done with what the filling has left it: snapshots, garbage. One that never is, is measured as it is.
+    fn come_to_rest(&self) -> Result<()> {
+        const LOOKS_MAX: u32 = 20;
+        let look = self.scale.warm_up;
+        for _ in 0..self.scale.count(LOOKS_MAX) {
+            let before = self.running.usage()?.cpu;
+            thread::sleep(look);
+            if self.running.usage()?.cpu.saturating_sub(before) < look / 50 {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Has a server that does nothing else take a snapshot: its bytes and the seconds that it took, as it says in its log.

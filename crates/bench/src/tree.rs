@@ -82,8 +82,7 @@ impl Tree {
 
     #[inline]
     pub(crate) fn append_path(&self, out: &mut Vec<u8>, key: u32) {
-        let holder = &self.layout.directories[self.layout.holder(key)];
-        out.extend_from_slice(holder.path.as_bytes());
+        out.extend_from_slice(self.layout.holder_path(key));
         append_key_name(out, self.keys.shape, key);
     }
 

@@ -64,6 +64,10 @@ pub(crate) struct Layout {
     pub(crate) directories: Vec<Directory>,
     /// Places in `directories`, in the order of the keys.
     holders: Vec<u32>,
+    /// Their paths once more, one behind the other, and where each is: among a million the load would wait for memory longer than the
+    /// server does.
+    paths: Vec<u8>,
+    ends: Vec<usize>,
     /// Keys of the first holder, and of each other.
     first_keys: u32,
     other_keys: u32,
@@ -76,7 +80,7 @@ impl Layout {
         layout.directories.push(Directory { path: format!("{root}/"), children: 0 });
         match shape {
             TreeShape::Flat => {
-                layout.holders.push(0);
+                layout.hold(0);
                 (layout.first_keys, layout.other_keys) = (keys, 1);
             }
             TreeShape::Deep => layout.deepen(keys),
@@ -92,11 +96,19 @@ impl Layout {
     /// The place of the directory that holds a key.
     #[inline]
     pub(crate) fn holder(&self, key: u32) -> usize {
-        let slot = match key.checked_sub(self.first_keys) {
-            None => 0,
-            Some(rest) => 1 + rest / self.other_keys,
-        };
-        index(self.holders[index(slot)])
+        index(self.holders[self.slot(key)])
+    }
+
+    /// Its path.
+    #[inline]
+    pub(crate) fn holder_path(&self, key: u32) -> &[u8] {
+        let slot = self.slot(key);
+        let begin = slot.checked_sub(1).map_or(0, |before| self.ends[before]);
+        &self.paths[begin..self.ends[slot]]
+    }
+
+    fn slot(&self, key: u32) -> usize {
+        index(key.checked_sub(self.first_keys).map_or(0, |rest| 1 + rest / self.other_keys))
     }
 
     fn deepen(&mut self, keys: u32) {
@@ -142,6 +154,8 @@ impl Layout {
 
     fn hold(&mut self, directory: usize) {
         self.holders.push(u32::try_from(directory).expect("fewer directories than keys"));
+        self.paths.extend_from_slice(self.directories[directory].path.as_bytes());
+        self.ends.push(self.paths.len());
     }
 }
 

@@ -47,7 +47,8 @@ pub(crate) fn check(
         return Err(BenchError::Value { key, fault: "was never written" });
     }
     let mut filling = Filling::of(key, write);
-    if rest.chunks(8).all(|chunk| filling.next()[..chunk.len()] == *chunk) {
+    let (words, end) = rest.as_chunks();
+    if words.iter().all(|word| filling.next() == *word) && filling.next().starts_with(end) {
         Ok(())
     } else {
         Err(BenchError::Value { key, fault: "is torn" })
