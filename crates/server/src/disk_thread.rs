@@ -13,8 +13,10 @@ use storage::{
 };
 
 use crate::ensemble::{Live, MemberDisk};
+use crate::gathering::Gathering;
 use crate::hub::Hub;
 use crate::log_queue::{Group, LogQueue, Work};
+use crate::lull::Lull;
 use crate::metrics::{Counter, Metrics, Summary};
 
 /// How much room for a group is kept for the next.
@@ -47,6 +49,7 @@ pub(crate) struct DiskThread {
     pub(crate) since_snapshot: (u64, u64),
     /// Bytes logged since the start, for a snapshot under way to see.
     pub(crate) logged: Arc<AtomicU64>,
+    pub(crate) lull: Lull,
     /// When it was made durable how much is durable, and how long that may rest.
     pub(crate) settled: Instant,
     pub(crate) rest: Duration,
@@ -62,7 +65,8 @@ impl DiskThread {
     /// The first failed write or fsync: nothing that was not durable has been acknowledged, and
     /// nothing may be from then on.
     pub(crate) fn run(mut self) -> Result<(), Error> {
-        let mut frames = Vec::new();
+        let (mut frames, mut gathering) = (Vec::new(), Gathering::default());
+        self.note_newest_snapshot();
         while let Some(work) = self.next_work()? {
             let groups = match work {
                 Work::Groups(groups) => groups,
@@ -71,17 +75,28 @@ impl DiskThread {
                     continue;
                 }
             };
+            let begun = Instant::now();
             self.write(&groups, &mut frames)?;
+            let patience = gathering.patience(frames.len(), begun.elapsed());
             self.hub.log.written();
             if let Some(last) = groups.back() {
                 self.hub.persisted(last.append.ticket);
             }
             self.see_to_files()?;
+            if let Some(patience) = patience {
+                let answered = groups.iter().map(|group| group.append.entries.len() as u64).sum();
+                gathering.note(self.hub.log.gather(answered, patience), answered);
+            }
         }
         self.log.roll()?;
         self.finish_snapshot();
         // It may have been catching up with a leader. A server without others has no such files.
         self.directory.renew_epochs(self.member.last)
+    }
+
+    /// Tells the policy of a snapshot that this thread has not had written. If that fails, the next comes early.
+    pub(crate) fn note_newest_snapshot(&mut self) {
+        self.policy.written(self.directory.snapshot_bytes().unwrap_or(0));
     }
 
     /// Waits for the snapshot under way.
@@ -113,11 +128,8 @@ impl DiskThread {
             self.rest = SETTLE_EVERY.min((self.settled - begun) * SETTLE_SHARE);
         }
         let mut work = None;
-        while work.is_none() && self.snapshot.is_some() && self.needs_snapshot() {
-            if self.hub.log.is_closed() {
-                break;
-            }
-            // The one under way is old already: whoever starts on it has much to replay, even if nothing is written any more.
+        while work.is_none() && self.awaits_snapshot() && !self.hub.log.is_closed() {
+            // Whoever starts on these files has much to replay, even if nothing is written any more.
             work = self.hub.log.take_within(SETTLE_EVERY);
             if work.is_none() {
                 self.see_to_files()?;
@@ -130,7 +142,16 @@ impl DiskThread {
 
     fn needs_snapshot(&self) -> bool {
         let (txns, bytes) = self.since_snapshot;
-        self.policy.is_due(txns, bytes)
+        match self.lull.is_on(self.hub.clock.mono_ms()) {
+            true => self.policy.is_due_in_lull(txns, bytes),
+            false => self.policy.is_due(txns, bytes),
+        }
+    }
+
+    /// Whether time alone will bring one. A server that has logged nothing yet writes none (C-008).
+    fn awaits_snapshot(&self) -> bool {
+        let (txns, bytes) = self.since_snapshot;
+        self.logged.load(Ordering::Relaxed) > 0 && self.policy.is_due_in_lull(txns, bytes)
     }
 
     fn write(&mut self, groups: &VecDeque<Group>, frames: &mut Vec<u8>) -> Result<(), Error> {
@@ -156,6 +177,7 @@ impl DiskThread {
         note_batch(&self.hub.metrics, groups, count, taken);
         self.since_snapshot.0 += count;
         self.since_snapshot.1 += frames.len() as u64;
+        self.lull.note(frames.len() as u64, self.hub.clock.mono_ms());
         self.logged.fetch_add(frames.len() as u64, Ordering::Relaxed);
         Ok(())
     }
@@ -189,15 +211,20 @@ impl DiskThread {
     }
 
     fn begin_snapshot(&mut self) -> Result<(), Error> {
+        self.log.roll()?;
+        let state = Live::now(&self.hub);
+        if self.hub.log.has_chores() {
+            // The tree may be a leader's already, whose place is not among these files: that is ordered before it is so.
+            return Ok(());
+        }
         self.since_snapshot = (0, 0);
         self.policy.draw(&mut self.prng);
-        self.log.roll()?;
         let (hub, directory) = (self.hub.clone(), self.directory.clone());
         let logged = self.logged.clone();
         let options = self.settings.snapshot;
         let work = move || {
             let begun = Instant::now();
-            let taken = take_snapshot(&hub, &directory, options, &logged);
+            let taken = take_snapshot(state, &hub.log, &directory, options, &logged);
             match &taken {
                 Ok(file) => {
                     let took_ms = whole_ms(begun.elapsed());
@@ -243,15 +270,15 @@ fn whole_ms(duration: Duration) -> u64 {
 }
 
 fn take_snapshot(
-    hub: &Arc<Hub>,
+    mut state: Live,
+    log: &LogQueue,
     directory: &DataDirectory,
     options: SnapshotOptions,
     logged: &AtomicU64,
 ) -> Result<SnapshotFile, Error> {
     let begun = logged.load(Ordering::Relaxed);
-    let mut pace =
-        BesideLog { shared: Shared::new(begun), logged, log: &hub.log, at: Instant::now() };
-    directory.write_snapshot(&mut Live::now(hub), options, &mut pace)
+    let mut pace = BesideLog { shared: Shared::new(begun), logged, log, at: Instant::now() };
+    directory.write_snapshot(&mut state, options, &mut pace)
 }
 
 /// The pace of a snapshot that is written beside the log.

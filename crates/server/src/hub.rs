@@ -34,6 +34,10 @@ const HEARING_MS: i64 = 2000;
 /// disk works while the rest is prepared.
 const LOGGED_TOGETHER: usize = 64;
 
+/// From so many requests in process on the log thread leaves the answers to an I/O thread: the first who is answered would have its next
+/// write wait for the last.
+const ANSWERED_BY_LOG: usize = 4;
+
 /// The watches, for readers under the shared lock to take turns at.
 pub(crate) struct WatchCell(Mutex<Watches>);
 
@@ -242,15 +246,17 @@ impl Hub {
         Look { hub: self, core: Some(self.core.lock()) }
     }
 
-    /// The log thread reports what is durable. It answers as well, but only while there is nothing to
-    /// be written; then an I/O thread goes on, unless somebody drives the brain already.
+    /// The log thread reports what is durable. It answers as well, but only while few wait and there is nothing to
+    /// be written; else an I/O thread goes on, unless somebody drives the brain already.
     pub(crate) fn persisted(&self, ticket: Ticket) {
         self.inbox.put([Message::Persisted(ticket)]);
-        self.drive_while(|| self.log.is_empty());
+        let are_few = || self.inbox.in_process().requests < ANSWERED_BY_LOG;
+        self.drive_while(|| self.log.is_empty() && are_few());
         // Who holds the core looks into the inbox once more after it has let go.
         if !self.inbox.is_empty() && self.core.try_lock().is_some() {
             self.bell.notify_one();
         }
+        while self.log.is_empty() && self.sending.send_some() {}
     }
 
     /// Whether nothing was left for the brain.
@@ -276,9 +282,12 @@ impl Hub {
     /// Sends what the turn has left in outboxes.
     fn send(&self, touched: &mut Vec<Arc<Client>>) {
         if Sending::is_for_all(touched) {
-            self.sending.share(touched.drain(..));
+            // The reply to whoever has made the change stands behind all events.
+            self.sending.share(touched.drain(..).rev());
+            // Not in one go by this thread: its own connections would not be heard meanwhile.
             self.bell.notify_waiters();
-            while self.sending.send_some() {}
+            // One ring is kept, for who has just found nothing and is about to wait.
+            self.bell.notify_one();
         } else {
             touched.drain(..).for_each(|client| client.flush());
         }

@@ -6,6 +6,7 @@ use node::{Append, Chore};
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
+use crate::gathering;
 use crate::memory::Part;
 
 /// So many bytes are written at once, and one group more: whoever waits for the first of a long backlog is not to wait for the last.
@@ -53,6 +54,8 @@ struct State {
     pushed: u64,
     taken: u64,
     written: u64,
+    /// Transactions that were pushed since the last were written.
+    came: u64,
 }
 
 impl LogQueue {
@@ -66,6 +69,7 @@ impl LogQueue {
         if let Chore::Append(append) = &chore {
             state.waiting += append.bytes.len();
             state.pushed += 1;
+            state.came += append.entries.len() as u64;
         }
         match chore {
             Chore::Append(append) if state.behind.is_empty() => {
@@ -79,6 +83,11 @@ impl LogQueue {
     /// Whether nothing waits to be written.
     pub(crate) fn is_empty(&self) -> bool {
         self.state.lock().has_no_work()
+    }
+
+    /// Whether anything but groups waits.
+    pub(crate) fn has_chores(&self) -> bool {
+        self.state.lock().behind.iter().any(|(chore, _)| !matches!(chore, Chore::Append(_)))
     }
 
     /// Whether the log thread has nothing to do.
@@ -132,6 +141,20 @@ impl LogQueue {
         state.taken()
     }
 
+    /// Waits until so many transactions have come since the last were written, though no longer than so, and not if there is something
+    /// else to do. Returns how many have.
+    pub(crate) fn gather(&self, wanted: u64, patience: Duration) -> u64 {
+        let mut state = self.state.lock();
+        let waits = |it: &mut State| {
+            it.came < wanted
+                && it.waiting <= gathering::BYTES_MAX
+                && it.behind.is_empty()
+                && !it.is_closed
+        };
+        self.changed.wait_while_for(&mut state, waits, patience);
+        state.came
+    }
+
     /// Waits until all that was pushed so far is durable, though no longer than so.
     pub(crate) fn wait_until_written(&self, patience: Duration) {
         let mut state = self.state.lock();
@@ -143,7 +166,7 @@ impl LogQueue {
     pub(crate) fn written(&self) {
         let mut state = self.state.lock();
         let was_behind = state.bytes() > Part::CROWDED.bytes();
-        state.under_way = 0;
+        (state.under_way, state.came) = (0, 0);
         state.written = state.taken;
         self.has_written.notify_all();
         if was_behind && state.bytes() <= Part::CROWDED.bytes() {
@@ -233,10 +256,27 @@ mod tests {
         assert_eq!(take(&queue), Some(vec![1, 2]));
         assert_eq!(take(&queue), Some(vec![3, 4]));
         assert_eq!(take(&queue), Some(vec![5]));
+        assert!(queue.has_chores());
         assert!(matches!(queue.take(), Some(Work::Chore(Chore::SaveCurrentEpoch(1)))));
+        assert!(!queue.has_chores());
         assert_eq!(take(&queue), Some(vec![6]));
         queue.written();
         assert_eq!(queue.bytes(), 0);
+    }
+
+    #[test]
+    fn only_who_comes_behind_a_sync_counts_as_come_back() {
+        let queue = LogQueue::default();
+        queue.push(append(1, 1));
+        assert_eq!(take(&queue), Some(vec![1]));
+        queue.push(append(2, 1));
+        queue.written();
+        assert_eq!(queue.gather(1, Duration::ZERO), 0);
+        queue.push(append(3, 1));
+        assert_eq!(queue.gather(1, Duration::MAX), 1);
+        queue.close();
+        assert_eq!(queue.gather(2, Duration::MAX), 1);
+        assert_eq!(take(&queue), Some(vec![2, 3]));
     }
 
     #[tokio::test]

@@ -1,3 +1,4 @@
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -14,7 +15,7 @@ const SHARED_MIN: usize = 4 * BATCH;
 /// Clients that have something to be sent, when one change has told very many of them: for all
 /// threads to help with.
 #[derive(Debug, Default)]
-pub(crate) struct Sending(Mutex<Vec<Arc<Client>>>);
+pub(crate) struct Sending(Mutex<VecDeque<Arc<Client>>>);
 
 impl Sending {
     /// Whether it is worth while to share them.
@@ -29,10 +30,10 @@ impl Sending {
 
     /// Sends to a few of them; whether there were any.
     pub(crate) fn send_some(&self) -> bool {
-        let batch = {
+        let batch: Vec<_> = {
             let mut clients = self.0.lock();
-            let rest = clients.len().saturating_sub(BATCH);
-            clients.split_off(rest)
+            let len = clients.len().min(BATCH);
+            clients.drain(..len).collect()
         };
         batch.iter().for_each(|client| client.flush());
         !batch.is_empty()

@@ -28,6 +28,7 @@ use crate::end_signal::EndSignal;
 use crate::ensemble::{MemberDisk, TakingOptions, Tasks, membership};
 use crate::hub::{Hub, WatchCell};
 use crate::listening::{listen_to_clients, listen_to_members};
+use crate::lull::Lull;
 use crate::metrics::Metrics;
 use crate::recovery::{recover, recovery_options};
 use crate::version::full_version;
@@ -396,6 +397,7 @@ fn disk_thread(
         settled: Instant::now(),
         rest: Duration::ZERO,
         logged: Arc::default(),
+        lull: Lull::default(),
         snapshot: None,
         member,
     }

@@ -3,12 +3,16 @@ use base::Prng;
 /// Transactions between snapshots where `snapCount` is not set.
 const SNAP_COUNT: u64 = 100_000;
 
+/// In a lull a snapshot is worth it for one part in so many of its length in log.
+const LULL_SHARE: u64 = 8;
+
 /// When to take a snapshot: after `snapCount` transactions or `snapSizeLimitInKb` of log. Half of
 /// each is drawn anew every time, so that the members of an ensemble do not all pause at once.
 ///
 /// Where `snapCount` is not set, a snapshot waits until as much was logged as the last one is long:
-/// then the disk writes no more for snapshots than for the log, however large the tree, and a start
-/// reads no more log than snapshot (C-028).
+/// then a busy disk writes no more for snapshots than for the log, however large the tree, and a start
+/// reads no more log than snapshot (C-028). A byte of log takes several times as long to replay as one of a
+/// snapshot, so [in a lull](SnapshotPolicy::is_due_in_lull) it does not wait as long.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotPolicy {
     snap_count: Option<u64>,
@@ -44,6 +48,12 @@ impl SnapshotPolicy {
         let is_worth_it = self.snap_count.is_some() || bytes >= self.last_bytes;
         (txns > self.txns_due && is_worth_it)
             || (self.size_limit_bytes.is_some() && bytes > self.bytes_due)
+    }
+
+    /// The same while the disk has little else to do.
+    #[must_use]
+    pub fn is_due_in_lull(&self, txns: u64, bytes: u64) -> bool {
+        self.is_due(txns, bytes) || txns > self.txns_due && bytes >= self.last_bytes / LULL_SHARE
     }
 
     /// A snapshot of so many bytes was written.
@@ -89,6 +99,14 @@ mod tests {
         assert!(!policy.is_due(100_000, 9999) && policy.is_due(100_000, 10_000));
         policy.written(2 * limit);
         assert!(policy.is_due(1, limit), "the limit on bytes holds all the same");
+    }
+
+    #[test]
+    fn in_a_lull_an_eighth_is_enough_but_never_fewer_transactions_than_in_java() {
+        let mut policy = SnapshotPolicy::new(None, None, &mut Prng::new(1));
+        policy.written(8000);
+        assert!(policy.is_due_in_lull(100_000, 1000) && !policy.is_due(100_000, 1000));
+        assert!(!policy.is_due_in_lull(100_000, 999) && !policy.is_due_in_lull(50_000, 8000));
     }
 
     #[test]

@@ -113,7 +113,7 @@ const CACHE: State =
 const WATCHES: State = Ignored("there is one watch manager, and it knows every kind of watch");
 const JVM: State = Ignored("there is no JVM that could pause");
 const GROUPS: State = Ignored(
-    "transactions are written in groups, as they come while the disk is busy; nothing waits for a timer",
+    "transactions are written in groups, as they come while the disk is busy; whether waiting for more pays the server finds out by itself",
 );
 const TESTS: State = Ignored("it belongs to ZooKeeper's own tests");
 

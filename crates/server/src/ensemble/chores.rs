@@ -95,6 +95,7 @@ impl DiskThread {
                 self.member.has_other_tree = false;
                 self.begin_log(Zxid::ZERO);
                 self.since_snapshot = (0, 0);
+                self.note_newest_snapshot();
                 self.member.old = Old::Removed;
                 self.report(Input::CurrentEpochSaved(epoch));
             }
