@@ -29,9 +29,35 @@ pub struct Client {
     late: Vec<u8>,
     /// Connections of the sessions before that were given up.
     distrusted: usize,
+    losses: Losses,
     /// The session as it goes on, and those before it.
     life: Life,
     past: Vec<Life>,
+}
+
+/// Connections that a session has lost.
+#[derive(Default)]
+struct Losses {
+    /// Whether a handshake is unanswered.
+    is_greeting: bool,
+    /// Whether one was given up since the last loss. It may still reach its server, which then has the session: the connection that was
+    /// made meanwhile ends with its first write, however late that comes (Java: `SessionMovedException`).
+    has_stray: bool,
+    /// When the last was lost without such a reason.
+    last_us: Option<u64>,
+}
+
+impl Losses {
+    fn note(&mut self, effect: &Effect, now_us: u64) {
+        match effect {
+            Effect::Connect(_) => self.is_greeting = true,
+            Effect::Changed(State::Connected(_)) => self.is_greeting = false,
+            Effect::Disconnect => self.has_stray |= self.is_greeting,
+            Effect::Changed(State::Suspended) if self.has_stray => self.has_stray = false,
+            Effect::Changed(State::Suspended) => self.last_us = Some(now_us),
+            Effect::Changed(_) | Effect::Probe(_) | Effect::Done(..) | Effect::Fired(_) => {}
+        }
+    }
 }
 
 impl Client {
@@ -49,6 +75,7 @@ impl Client {
             asked: 0,
             late: Vec::new(),
             distrusted: 0,
+            losses: Losses::default(),
             life: Life { is_friend, ..Life::default() },
             past: Vec::new(),
         }
@@ -71,11 +98,6 @@ impl Client {
         matches!(self.session.state(), State::Connected(_))
     }
 
-    fn was_suspended_since(&self, since_us: u64) -> bool {
-        let mut late = self.life.facts.iter().rev().take_while(|(at_us, _)| *at_us >= since_us);
-        late.any(|(_, fact)| matches!(fact, Fact::Changed(State::Suspended)))
-    }
-
     /// Whether a request of before then has no outcome.
     fn waits_since(&self, before_us: u64) -> bool {
         let mut waiting = BTreeSet::new();
@@ -94,6 +116,7 @@ impl User for Client {
     /// What the session tells becomes history.
     fn next_wish(&mut self, now_us: u64) -> Option<Wish> {
         while let Some(effect) = self.session.poll_effect() {
+            self.losses.note(&effect, now_us);
             let fact = match effect {
                 Effect::Connect(server) => return Some(Wish::Connect(server)),
                 Effect::Disconnect => match self.link.take() {
@@ -117,6 +140,7 @@ impl User for Client {
             let is_friend = self.life.is_friend;
             let next = Life { is_friend, ..Life::default() };
             self.past.push(std::mem::replace(&mut self.life, next));
+            self.losses = Losses::default();
             self.distrusted += self.session.distrusted();
             self.session = session(self.servers, is_friend, &mut self.prng, ms(now_us));
             return self.next_wish(now_us);
@@ -196,7 +220,7 @@ impl User for Client {
         if self.distrusted + self.session.distrusted() > 0 {
             return told("protocol", "was told what cannot be");
         }
-        if !self.is_connected() || self.was_suspended_since(quiet_us) {
+        if !self.is_connected() || self.losses.last_us >= Some(quiet_us) {
             return told("liveness", "is without a server in quiet times");
         }
         if self.waits_since(patience_us) {

@@ -38,7 +38,7 @@ impl Trace {
         }
     }
 
-    /// Adds the last things that clients heard, at their times.
+    /// Adds what became of sessions, and the last things that clients heard, at their times.
     pub(crate) fn tell_last(&mut self, lives: &[Life]) {
         if !self.is_kept {
             return;
@@ -57,7 +57,9 @@ impl Trace {
                     Fact::Fired(_) | Fact::Changed(_) => None,
                 };
                 let of_what = of_what.map_or_else(String::new, |ask| format!(" [{ask}]"));
-                told.push((*at_us, format!("  client {number}{session} {fact}{of_what}")));
+                let lines =
+                    if matches!(fact, Fact::Changed(_)) { &mut self.lines } else { &mut told };
+                lines.push((*at_us, format!("  client {number}{session} {fact}{of_what}")));
             }
         }
         told.sort_by_key(|(at_us, _)| *at_us);
