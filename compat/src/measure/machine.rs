@@ -46,6 +46,13 @@ impl Machine {
     }
 }
 
+/// Lets the machine get over the server before. A virtual one hands the memory and the blocks that were freed back to its host two
+/// seconds later, and its disk stands meanwhile; nothing tells when that is over.
+pub fn settle() {
+    rustix::fs::sync();
+    std::thread::sleep(Duration::from_secs(4));
+}
+
 /// The first line of `java -version`.
 fn java() -> Result<String> {
     let output = Command::new("java").arg("-version").output().context("java does not start")?;

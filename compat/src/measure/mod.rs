@@ -154,6 +154,7 @@ impl Bench {
         if rows.is_empty() {
             return Ok(());
         }
+        machine::settle();
         let folder = tempfile::tempdir_in(self.scratch.path())?;
         let mut scene = Scene::set(stage, subject, &Scale::FULL, folder.path())
             .with_context(|| format!("{} on {}", subject.title(), stage.name));
