@@ -25,13 +25,13 @@ pub struct Patience {
     pub settle_ms: i64,
     /// How long to wait for others before they are told again, at first: twice as long each time.
     pub resend_ms_min: i64,
-    /// The longest such wait.
+    /// The longest such wait, and so how long an observer may not know of a leader after an outage. Java's is a minute.
     pub resend_ms_max: i64,
 }
 
 impl Default for Patience {
     fn default() -> Patience {
-        Patience { settle_ms: 200, resend_ms_min: 200, resend_ms_max: 60_000 }
+        Patience { settle_ms: 200, resend_ms_min: 200, resend_ms_max: 10_000 }
     }
 }
 

@@ -35,9 +35,6 @@ const SHOWS_AFTER_MS_MIN: i64 = 2_000;
 /// Calls that wait for the task that talks to the caller.
 const CALLS_MAX: usize = 4;
 
-/// The longest pause before others are told again how this server votes, in milliseconds. Java's takes a minute.
-const RESEND_MS_MAX: i64 = 10_000;
-
 /// Where the members are, and how long it may take to reach one. Names are looked up anew at each call.
 #[derive(Clone)]
 pub(crate) struct Addresses {
@@ -182,8 +179,7 @@ pub(crate) fn membership(
             init_ms: ticks(ensemble.init_limit),
             sync_ms: ticks(ensemble.sync_limit),
             rest_ms_max: REST_MS_MAX,
-            // Who comes back after an outage is told soon.
-            election: Patience { resend_ms_max: RESEND_MS_MAX, ..Patience::default() },
+            election: Patience::default(),
             epoch_txns_max: ensemble.epoch_txns_max,
         },
         leader_serves: ensemble.leader_serves,
