@@ -125,7 +125,7 @@ const CAMPAIGNS: &[Campaign] = &[
         variable: "ROOKEEPER_ORDERS",
         slice: 1,
         total: 1,
-        unit: "two writes, two crashes and two losses of links among three, at every moment",
+        unit: "model checks of three servers, up to two writes, crashes and losses of votes or links",
     },
     Campaign {
         name: "damage",

@@ -23,7 +23,8 @@ const TIMING: Timing = Timing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Budget {
     crashes: u8,
-    cuts: u8,
+    /// Of a vote, or of links with all that is under way on them.
+    losses: u8,
     timeouts: u8,
     proposals: u8,
     /// How often something under way may get on before its turn; none is at any time.
@@ -33,14 +34,14 @@ struct Budget {
 impl Budget {
     /// Nothing goes wrong, in every order.
     const NOTHING: Budget =
-        Budget { crashes: 0, cuts: 0, timeouts: 0, proposals: 0, overtakings: None };
+        Budget { crashes: 0, losses: 0, timeouts: 0, proposals: 0, overtakings: None };
 
     /// What is left once this has happened; none if it may not.
     fn after(mut self, action: Action, is_its_turn: bool) -> Option<Budget> {
         let left = match action {
             _ if is_its_turn => return Some(self),
             Action::Crash(_) | Action::Damage(_) => &mut self.crashes,
-            Action::CutLinks(_) => &mut self.cuts,
+            Action::CutLinks(_) | Action::LoseVote(..) => &mut self.losses,
             Action::PassTime(_) => &mut self.timeouts,
             Action::Propose(_) => &mut self.proposals,
             Action::Start(_) | Action::Write(_) | Action::Deliver(..) | Action::Notify(..) => {
@@ -88,7 +89,7 @@ fn started(voters: i64) -> World {
 
 #[test]
 fn two_servers_keep_their_promises_in_every_order() {
-    let budget = Budget { crashes: 1, cuts: 1, timeouts: 1, proposals: 1, overtakings: None };
+    let budget = Budget { crashes: 1, losses: 1, timeouts: 1, proposals: 1, overtakings: None };
     let states = explore(started(2), budget);
     assert!(states > 10_000, "{states}");
 }
@@ -153,24 +154,26 @@ fn an_ensemble_lives_through_a_crash_in_every_order() {
 
 #[test]
 fn half_a_decision_is_made_whole_in_every_order() {
-    let states = explore(half_decided(), Budget { cuts: 1, ..Budget::NOTHING });
+    let states = explore(half_decided(), Budget { losses: 1, ..Budget::NOTHING });
     assert!(states > 5_000, "{states}");
 }
 
-/// From the first start on: a write, a crash and a loss of links, at every moment and at every server. All orders of the rest would be too
-/// many: what is under way keeps its turn but once (Emmi, Qadeer and Rakamaric, "Delay-Bounded Scheduling", POPL 2011). With
-/// `ROOKEEPER_ORDERS` there are two of each, and nothing overtakes.
+/// From the first start on: writes, crashes and losses, at every moment and at every server. All orders of the rest would be too
+/// many: what is under way keeps its turn but for a few times (Emmi, Qadeer and Rakamaric, "Delay-Bounded Scheduling", POPL 2011).
+/// `ROOKEEPER_ORDERS` widens the bound, in one direction after the other.
 #[test]
-fn writes_crashes_and_lost_links_come_at_every_moment() {
-    let each = if std::env::var("ROOKEEPER_ORDERS").is_ok() { 2 } else { 1 };
-    let budget = Budget {
-        crashes: each,
-        cuts: each,
-        proposals: each,
-        timeouts: 0,
-        overtakings: Some(2 - each),
-    };
-    let states = explore(started(3), budget);
-    std::println!("{budget:?}: {states} states");
-    assert!(states > 5_000, "{states}");
+fn writes_crashes_and_losses_come_at_every_moment() {
+    let one = Budget { crashes: 1, losses: 1, proposals: 1, timeouts: 0, overtakings: Some(1) };
+    let wider = [
+        Budget { crashes: 2, losses: 2, proposals: 2, timeouts: 0, overtakings: Some(0) },
+        Budget { timeouts: 1, ..one },
+        Budget { overtakings: Some(2), ..one },
+    ];
+    let budgets: &[Budget] =
+        if std::env::var("ROOKEEPER_ORDERS").is_ok() { &wider } else { &[one] };
+    for budget in budgets {
+        let states = explore(started(3), *budget);
+        std::println!("{budget:?}: {states} states");
+        assert!(states > 5_000, "{states}");
+    }
 }

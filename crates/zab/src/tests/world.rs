@@ -97,6 +97,8 @@ pub(super) enum Action {
     Deliver(ServerId, ServerId),
     /// A notification arrives.
     Notify(ServerId, ServerId),
+    /// A notification never arrives.
+    LoseVote(ServerId, ServerId),
     /// A server's time has come.
     PassTime(ServerId),
     /// Somebody wants something decided.
@@ -196,7 +198,8 @@ impl World {
 
     /// What may happen and need not.
     pub(super) fn mishaps(&self) -> Vec<Action> {
-        let mut all = Vec::new();
+        let mut all: Vec<Action> =
+            self.notified.keys().map(|(from, to)| Action::LoseVote(*from, *to)).collect();
         for (&id, server) in &self.servers {
             let Some(peer) = &server.peer else { continue };
             all.extend([Action::Crash(id), Action::PassTime(id)]);
@@ -225,6 +228,7 @@ impl World {
                     self.tell(to, Input::Notified(from, said));
                 }
             }
+            Action::LoseVote(from, to) => drop(self.notified.remove(&(from, to))),
             Action::PassTime(id) => self.tell(id, Input::TimePassed),
             Action::Propose(id) => self.propose(id),
         }
