@@ -1,16 +1,21 @@
 //! What clients notice when a leader goes.
 
+use std::collections::BTreeSet;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use super::row::Going;
+use crate::client::Session;
 use crate::ensemble::Ensemble;
 use crate::pulse::Pulse;
 
 /// How long there are writes before the leader goes, and at least once it has gone.
 const AROUND: Duration = Duration::from_millis(500);
+
+/// An epoch that is about to be used up is so within this time.
+const EPOCH_DEADLINE: Duration = Duration::from_secs(60);
 
 /// The longest time between two acknowledged writes of one client.
 ///
@@ -29,6 +34,7 @@ pub(super) fn longest_pause(
     match going {
         Going::Killed => server.kill9()?,
         Going::Asked => server.terminate().map(drop)?,
+        Going::UsedUp => await_another_epoch(ensemble)?,
         Going::InTurn => {
             for member in (leader..leader + count).map(|n| n % count) {
                 ensemble.servers[member].terminate()?;
@@ -38,4 +44,18 @@ pub(super) fn longest_pause(
         }
     }
     pulse.longest_pause(Instant::now() + AROUND)
+}
+
+fn await_another_epoch(ensemble: &Ensemble) -> Result<()> {
+    let epoch = || {
+        let mut session = Session::open(ensemble.addr(0), 10_000).ok()?;
+        session.exists("/", false).ok().map(|_| session.last_zxid.epoch())
+    };
+    let (end, mut seen) = (Instant::now() + EPOCH_DEADLINE, BTreeSet::new());
+    while seen.len() < 2 {
+        ensure!(Instant::now() < end, "the epoch does not end: {seen:?}");
+        seen.extend(epoch());
+        thread::sleep(AROUND);
+    }
+    Ok(())
 }

@@ -124,6 +124,8 @@ pub enum Going {
     Asked,
     /// The same, and the others after it, each once the one before is back.
     InTurn,
+    /// Its epoch has no more zxids.
+    UsedUp,
 }
 
 /// Where watches are.

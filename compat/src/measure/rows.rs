@@ -77,6 +77,14 @@ static THREE: Stage = Stage {
     members: 3,
     ..EMPTY
 };
+static THREE_SHORT_EPOCHS: Stage = Stage {
+    name: "three servers, whose epochs have 2,000 zxids",
+    lines: &["testingonly.initialZxid=4294965295"],
+    members: 3,
+    subjects: &[Rookeeper],
+    ..EMPTY
+};
+
 /// More than ours remember, and Java's: as many for the fast as for the slow.
 const MISSED_WRITES: u64 = 100_000;
 
@@ -557,6 +565,13 @@ pub static ROWS: &[Row] = &[
         title: "SIGTERM of all three, one after the other",
         stage: &THREE,
         work: Work::Departure(Going::InTurn),
+        figures: &[pause(&[AtMost(0.15)])],
+    },
+    Row {
+        id: "F4-epoch",
+        title: "the counter of zxids runs out",
+        stage: &THREE_SHORT_EPOCHS,
+        work: Work::Departure(Going::UsedUp),
         figures: &[pause(&[AtMost(0.15)])],
     },
     Row {
