@@ -6,7 +6,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 
 use crate::client::Session;
 use crate::kind::Kind;
@@ -182,6 +182,31 @@ impl Ensemble {
             thread::sleep(PAUSE);
         }
         bail!("nobody leads\n{}", self.logs())
+    }
+
+    /// All members, from the leader on.
+    ///
+    /// # Errors
+    /// When nobody leads in time.
+    pub fn leader_first(&self) -> Result<Vec<usize>> {
+        let (leader, count) = (self.leader()?, self.servers.len());
+        Ok((leader..leader + count).map(|member| member % count).collect())
+    }
+
+    /// Waits until these members have noticed that they have no leader.
+    ///
+    /// # Errors
+    /// When one goes on serving.
+    pub fn await_refusal(&self, members: &[usize]) -> Result<()> {
+        let end = Instant::now() + ELECTION_DEADLINE;
+        for member in members {
+            let says = || self.servers[*member].word("srvr");
+            while !says().is_ok_and(|it| it.contains("not currently serving")) {
+                ensure!(Instant::now() < end, "server {} goes on\n{}", member + 1, self.logs());
+                thread::sleep(PAUSE);
+            }
+        }
+        Ok(())
     }
 
     /// The member that all clients are connected to; waits until the last connections to others have ended.

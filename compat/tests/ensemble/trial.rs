@@ -108,10 +108,11 @@ fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
 }
 
 #[test]
-fn leader_and_follower_tell_dashboards_what_those_of_java_do() -> Result<()> {
+fn members_tell_dashboards_what_those_of_java_do() -> Result<()> {
     /// C-043
     const LEFT_OUT: [&str; 2] = ["_learner_handler_qp_", "_zookeeper_write_per_namespace"];
-    const EQUAL: [&str; 11] = [
+    const EQUAL: [&str; 12] = [
+        "zk_observer_master_id",
         "zk_server_state",
         "zk_peer_state",
         "zk_quorum_size",
@@ -125,7 +126,7 @@ fn leader_and_follower_tell_dashboards_what_those_of_java_do() -> Result<()> {
         "zk_max_proposal_size",
     ];
     let (ours, java) = (metrics(Kind::under_test())?, metrics(Kind::Java(Release::V3_9))?);
-    ensure!(EQUAL.iter().all(|name| java[0].contains_key(*name)), "{:?}", java[0]);
+    ensure!(EQUAL.iter().all(|name| java.iter().any(|it| it.contains_key(*name))), "{java:?}");
     for (ours, java) in ours.iter().zip(&java) {
         let told =
             |rows: &BTreeMap<String, String>| EQUAL.map(|name| (name, rows.get(name).cloned()));
@@ -137,19 +138,19 @@ fn leader_and_follower_tell_dashboards_what_those_of_java_do() -> Result<()> {
     Ok(())
 }
 
-/// The rows of `mntr` at a leader and at its follower, behind one write.
-fn metrics(kind: Kind) -> Result<[BTreeMap<String, String>; 2]> {
+/// The rows of `mntr` at a leader, at its follower and at an observer, behind one write.
+fn metrics(kind: Kind) -> Result<[BTreeMap<String, String>; 3]> {
     let folder = tempfile::tempdir()?;
-    let both = Ensemble::start(&[kind.clone(), kind], folder.path())?;
-    let leader = both.leader()?;
-    let mut session = Session::open(both.addr(1 - leader), 30_000)?;
+    let all = Ensemble::start_observed(&vec![kind; 3], folder.path(), load::settings, 1)?;
+    let leader = all.leader()?;
+    let mut session = Session::open(all.addr(1 - leader), 30_000)?;
     session.create("/written", b"once", CreateMode::Persistent)?;
     let rows = |member: usize| {
-        let text = both.servers[member].word("mntr")?;
+        let text = all.servers[member].word("mntr")?;
         let rows = text.lines().filter_map(|line| line.split_once('\t'));
         anyhow::Ok(rows.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
     };
-    Ok([rows(leader)?, rows(1 - leader)?])
+    Ok([rows(leader)?, rows(1 - leader)?, rows(2)?])
 }
 
 /// `leaderServes=no`, in the words that Java takes for it: anything else means that it does.
@@ -195,12 +196,11 @@ fn weights_decide_who_is_enough() -> Result<()> {
             ensure!(there, "server {} lacks what the first has decided", other + 1);
         }
         ensemble.servers[0].kill9()?;
-        for other in [1, 2] {
-            // Whoever followed it hangs up, and lets nobody in.
-            let end = Instant::now() + Duration::from_secs(30);
-            while Session::open(ensemble.addr(other), 30_000).is_ok() {
-                ensure!(Instant::now() < end, "the light ones go on alone");
-            }
+        ensemble.await_refusal(&[1, 2])?;
+        // For as long as five elections would take.
+        let end = Instant::now() + Duration::from_secs(1);
+        while Instant::now() < end {
+            ensure!(Session::open(ensemble.addr(2), 30_000).is_err(), "the light ones go on alone");
         }
     }
     Ok(())

@@ -94,7 +94,8 @@ impl WordsDesk {
             Word::Dirs => words::dirs(out, self.sizes()),
             Word::Mntr => {
                 let entries = hub.metrics.snapshot().entries(&self.gauges(hub));
-                words::mntr(out, full_version(), mode, &entries)
+                let leader = hub.look().brain.leader();
+                words::mntr(out, full_version(), mode, leader, &entries)
             }
             Word::Hash => {
                 let log: Vec<(Zxid, u64)> = hub.replica.read().tree.digest_log().collect();

@@ -36,6 +36,12 @@ impl Brain {
         self.member.as_ref()?.leadership()
     }
 
+    /// Whom this server follows or observes.
+    #[must_use]
+    pub fn leader(&self) -> Option<ServerId> {
+        self.member.as_ref()?.peer.follows()
+    }
+
     /// How many servers of its ensemble have a say; none if it is alone.
     #[must_use]
     pub fn voters(&self) -> Option<usize> {

@@ -1,7 +1,7 @@
 use std::fmt::{self, Display, Write};
 use std::path::PathBuf;
 
-use base::Zxid;
+use base::{ServerId, Zxid};
 
 use super::text::Text;
 use crate::metrics::{Entry, JavaDouble};
@@ -125,15 +125,24 @@ pub(super) fn write_state(out: &mut Text, server: &ServerView<'_>) -> fmt::Resul
     Ok(())
 }
 
-/// `mntr`: version, mode, and the entries of a [`crate::metrics::Snapshot`].
+/// `mntr`: version, mode, whom an observer learns from, and the entries of a [`crate::metrics::Snapshot`].
 ///
 /// # Errors
 /// The text is full.
-pub fn mntr(out: &mut Text, version: &str, mode: Mode, entries: &[Entry]) -> fmt::Result {
+pub fn mntr(
+    out: &mut Text,
+    version: &str,
+    mode: Mode,
+    leader: Option<ServerId>,
+    entries: &[Entry],
+) -> fmt::Result {
     writeln!(out, "zk_version\t{version}")?;
     writeln!(out, "zk_server_state\t{mode}")?;
     if let Some(state) = mode.peer_state() {
         writeln!(out, "zk_peer_state\t{state}")?;
+    }
+    if let (Mode::Observer, Some(ServerId(id))) = (mode, leader) {
+        writeln!(out, "zk_observer_master_id\t{id}")?;
     }
     entries.iter().try_for_each(|Entry { key, value }| writeln!(out, "zk_{key}\t{value}"))
 }
@@ -290,7 +299,7 @@ mod tests {
     #[test]
     fn mntr_has_every_key_of_a_standalone_zookeeper() {
         let entries = Metrics::new().snapshot().entries(&GaugeValues::default());
-        let text = answer(usize::MAX, |out| mntr(out, "3.9.5-x", Mode::Standalone, &entries));
+        let text = answer(usize::MAX, |out| mntr(out, "3.9.5-x", Mode::Standalone, None, &entries));
         let keys: Vec<_> = text.lines().map(|line| line.split_once('\t').unwrap().0).collect();
         let java = include_str!("../metrics/fixtures/standalone-mntr-keys.txt");
         assert_eq!(keys, java.lines().collect::<Vec<_>>());
