@@ -47,6 +47,7 @@ const SCENARIOS: &[(&str, Place, &str)] = &[
     ("CounterRunsOver", Unit, "fault_22_"),
     ("EndingSessionMoves", Suite("ensemble"), "fault_23_2355_a_session_that_has_ended"),
     ("SyncAsksNobody", Suite("ensemble"), "a_sync_waits_for_the_leader"),
+    ("SyncUnconfirmed", Suite("ensemble"), "a_sync_waits_until_a_majority"),
     ("SnapshotShowsLater", Suite("prepare_and_apply"), "a_view_shows_the_tree_as_it_was"),
     ("FreshEphemeralsStay", Script, "closing_a_session_takes_ephemerals_still_under_way"),
     ("ClosingSessionCreates", Script, "nothing_is_taken_from_a_session_that_is_closing"),

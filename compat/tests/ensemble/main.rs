@@ -107,6 +107,10 @@ fn survive(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<()> {
             format!("seed {seed}, kill {kill}: {victims:?} of leader {leader}\n{}", ensemble.logs())
         })?;
         victims.iter().try_for_each(|victim| ensemble.servers[*victim].begin_again())?;
+        if how == End::Answered {
+            // They come back under load.
+            load.burst(address, goal, how, || Ok(())).with_context(|| ensemble.logs())?;
+        }
         ensemble.wait_until_serving()?;
         ensemble
             .see_that_all_agree(&mut load)
@@ -137,20 +141,34 @@ fn survive(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<()> {
 /// Only the leader knows what was acknowledged elsewhere: a follower does not answer a sync by itself.
 #[test]
 fn a_sync_waits_for_the_leader() -> Result<()> {
+    a_sync_waits(1, &[0])
+}
+
+/// Others may have chosen another meanwhile, and written.
+#[test]
+fn a_sync_waits_until_a_majority_has_confirmed_the_leader() -> Result<()> {
+    a_sync_waits(0, &[1, 2])
+}
+
+/// Members are counted from the leader.
+fn a_sync_waits(at: usize, for_whom: &[usize]) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
     let leader = ensemble.leader()?;
-    let follower = ensemble.addr((leader + 1) % 3);
+    let address = ensemble.addr((leader + at) % 3);
     let (mut reader, mut other) =
-        (Session::open(follower, 30_000)?, Session::open(follower, 30_000)?);
-    ensemble.servers[leader].signal(Signal::STOP)?;
+        (Session::open(address, 30_000)?, Session::open(address, 30_000)?);
+    let mut signal = |signal| {
+        for_whom.iter().try_for_each(|it| ensemble.servers[(leader + it) % 3].signal(signal))
+    };
+    signal(Signal::STOP)?;
     reader.queue(OpCode::Sync, &encoded(&PathRequest { path: "/".into() }));
     reader.connection.flush()?;
     other.ping()?;
     reader.connection.set_patience(Duration::from_millis(100))?;
     let answer = reader.connection.next_frame();
-    ensure!(answer.is_err(), "{answer:?} while the leader stands still");
-    ensemble.servers[leader].signal(Signal::CONT)?;
+    ensure!(answer.is_err(), "{answer:?} while they stand still");
+    signal(Signal::CONT)?;
     reader.connection.set_patience(Duration::from_secs(30))?;
     reader.reply()?.into_body()?;
     Ok(())

@@ -78,6 +78,7 @@ mutants! {
     DamagedServerVotes "a server whose files are damaged counts for a quorum"
     MovedSessionWrites "a session's old server may go on writing for it"
     SyncAsksNobody "a sync is answered from the server's own state (1675, 3600)"
+    SyncUnconfirmed "a leader answers a sync without asking whether it still leads (1675)"
     MovedSessionUnsynced "a session goes on at a server that is behind its writes"
     LeaderCommitsAlone "what the leader has logged is committed"
     HalfIsEnough "half of the voters are a quorum"

@@ -4,6 +4,7 @@ use base::Prng;
 use storage::Lie;
 
 use crate::conduct::Milestone;
+use crate::shape::Shape;
 
 /// Something that goes wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,33 +89,10 @@ pub enum Fault {
         /// In milliseconds.
         by_ms: i64,
     },
-    /// A server neither hears others nor is heard by them for a while.
-    Alone {
-        /// In microseconds.
-        for_us: u64,
-    },
-    /// The others do not hear it, but it hears them.
-    Mute {
-        /// In microseconds.
-        for_us: u64,
-    },
-    /// It does not hear the others, but they hear it.
-    Deaf {
-        /// In microseconds.
-        for_us: u64,
-    },
-    /// It and one other do not hear each other; the rest hear both.
-    Apart {
-        /// In microseconds.
-        for_us: u64,
-    },
-    /// It and half of the others do not hear the rest.
-    Split {
-        /// In microseconds.
-        for_us: u64,
-    },
-    /// The same, but that one server hears both sides and is heard by them.
-    Bridge {
+    /// Some servers do not hear others for a while.
+    Partition {
+        /// Who does not hear whom.
+        shape: Shape,
         /// In microseconds.
         for_us: u64,
     },
@@ -125,10 +103,15 @@ pub enum Fault {
     },
     /// All its connections to other servers break.
     Reset,
+    /// The same at whoever leads, who hears nothing for a while, not even that: it goes on beside its successor.
+    UnnoticedReset {
+        /// In microseconds.
+        for_us: u64,
+    },
     /// Its process is told to end, and comes back.
     Stop,
-    /// All processes are killed, one after the other.
-    Rolling,
+    /// This happens to all servers, one after the other.
+    Rolling(&'static Fault),
     /// Power goes everywhere at once.
     Blackout,
     /// Something goes wrong at a chosen moment of the next synchronisation.
@@ -166,7 +149,7 @@ impl Ambush {
         Fault::Kill,
         Fault::PowerCut,
         Fault::Blackout,
-        Fault::Alone { for_us: 4_000_000 },
+        Fault::Partition { shape: Shape::Alone, for_us: 4_000_000 },
         Fault::DiskStands { for_us: 300_000 },
         Fault::Standstill { for_us: 4_000_000 },
     ];
@@ -220,20 +203,17 @@ impl Fault {
     /// One that happens between servers.
     pub(crate) fn draw_between(prng: &mut Prng) -> Fault {
         let for_us = 100_000 + prng.below(Fault::BETWEEN_US_MAX - 100_000);
-        match prng.below(19) {
-            16 => Fault::Reset,
-            12 => Fault::Apart { for_us },
-            13 => Fault::Bridge { for_us },
-            14 => Fault::SlowPeer { by_us: 1000 + prng.below(2_000_000) },
-            15 => Fault::Rolling,
-            10 | 11 => Fault::DiskStands { for_us },
-            6 | 7 => Fault::Standstill { for_us },
-            8 | 9 => Fault::Blackout,
-            0 | 1 => Fault::Alone { for_us },
-            2 => Fault::Mute { for_us },
-            3 => Fault::Deaf { for_us },
-            4 => Fault::Split { for_us },
-            5 => Fault::PowerCutBeforeEpoch,
+        match prng.pick(22) {
+            number @ 0..8 => Fault::Partition { shape: Shape::ALL[number], for_us },
+            9 => Fault::Reset,
+            10 => Fault::SlowPeer { by_us: 1000 + prng.below(2_000_000) },
+            11 => Fault::Rolling(&Fault::Kill),
+            12 => Fault::Rolling(&Fault::Stop),
+            13 | 14 => Fault::DiskStands { for_us },
+            15 | 16 => Fault::Standstill { for_us },
+            17 | 18 => Fault::Blackout,
+            19 => Fault::PowerCutBeforeEpoch,
+            8 | 20 => Fault::UnnoticedReset { for_us },
             _ => Fault::Stop,
         }
     }
@@ -273,21 +253,13 @@ impl fmt::Display for Fault {
                 write!(f, "client {client} loses its connection, and sleeps for {for_us} us")
             }
             Fault::Ambush(Ambush { at, blow, .. }) => write!(f, "at anybody's next {at:?}: {blow}"),
-            Fault::Alone { for_us } => write!(f, "nothing reaches or leaves it for {for_us} us"),
-            Fault::Mute { for_us } => write!(f, "no other server hears it for {for_us} us"),
-            Fault::Deaf { for_us } => write!(f, "it hears no other server for {for_us} us"),
-            Fault::Apart { for_us } => {
-                write!(f, "it and the next do not hear each other for {for_us} us")
-            }
-            Fault::Split { for_us } => {
-                write!(f, "it and half of the others do not hear the rest for {for_us} us")
-            }
-            Fault::Bridge { for_us } => {
-                write!(f, "two halves hear each other by way of one server only for {for_us} us")
-            }
+            Fault::Partition { shape, for_us } => write!(f, "{shape} for {for_us} us"),
             Fault::SlowPeer { by_us } => write!(f, "what others hear of it takes {by_us} us more"),
-            Fault::Rolling => write!(f, "all processes are killed, one after the other"),
+            Fault::Rolling(blow) => write!(f, "at all, one after the other: {blow}"),
             Fault::Reset => write!(f, "its connections to other servers break"),
+            Fault::UnnoticedReset { for_us } => {
+                write!(f, "all leave their leader, unnoticed for {for_us} us")
+            }
             Fault::Stop => write!(f, "it is told to end"),
             Fault::Blackout => write!(f, "power is cut everywhere"),
             Fault::DiskStands { for_us } => write!(f, "its disk does nothing for {for_us} us"),

@@ -62,16 +62,20 @@ impl Plan {
         let rate = (25 + prng.below(40)).div_ceil(clients as u64);
         // Every other world has an ensemble.
         let (voters, observers) = match seed % 2 {
-            0 => ([3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 7, 4, 6, 2, 2][prng.pick(16)], prng.pick(2)),
+            0 => match [3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 7, 4, 6, 2, 1][prng.pick(16)] {
+                1 => (1, 1),
+                voters => (voters, prng.pick(2)),
+            },
             _ => (1, 0),
         };
-        if voters == 2 {
-            // Neither can do without the other, and who has lost what it knew has no say.
+        let is_ensemble = voters + observers > 1;
+        if is_ensemble && voters <= 2 {
+            // They cannot do without any voter, and who has lost what it knew has no say.
             let damages = |fault: &&mut Fault| matches!(fault, Fault::BitRot | Fault::Lie(_));
             let all = faults.iter_mut().map(|(_, fault)| fault);
             all.filter(damages).for_each(|fault| *fault = Fault::PowerCut);
         }
-        if voters > 1 {
+        if is_ensemble {
             for _ in 0..2 + prng.below(5) {
                 let at_us = prng.below(upto_us - Fault::BETWEEN_US_MAX);
                 faults.push((at_us, kinds.first(|| Fault::draw_between(&mut prng))));

@@ -49,6 +49,7 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::DamagedServerVotes, 694),
     (Mutant::MovedSessionWrites, 226),
     (Mutant::SyncAsksNobody, 2),
+    (Mutant::SyncUnconfirmed, 2),
     (Mutant::MovedSessionUnsynced, 2),
     (Mutant::LeaderCommitsAlone, 2),
     (Mutant::HalfIsEnough, 2),

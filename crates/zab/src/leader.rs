@@ -575,6 +575,7 @@ impl Leader {
         };
         let is_met = |question: &Question| {
             orders.ensemble.quorum.is_met(|server| answered(server) >= *question)
+                || is_planted(Mutant::SyncUnconfirmed)
         };
         let questions = self.learners.values().map(|learner| learner.answered).chain([self.asked]);
         let confirmed = questions.filter(is_met).max().unwrap_or(0);

@@ -9,6 +9,7 @@ use crate::conduct::Milestone;
 use crate::fault::{Ambush, Fault};
 use crate::network::End;
 use crate::process::Process;
+use crate::shape::Shape;
 
 impl World {
     pub(super) fn meet(&mut self, server: usize, fault: Fault) {
@@ -83,25 +84,19 @@ impl World {
     /// What goes wrong between servers.
     fn meet_between(&mut self, server: usize, fault: Fault) {
         match fault {
-            Fault::Alone { for_us } => self.peers.part(server, None, self.now_us + for_us),
-            Fault::Mute { for_us } => self.peers.part(server, Some(true), self.now_us + for_us),
-            Fault::Deaf { for_us } => self.peers.part(server, Some(false), self.now_us + for_us),
-            Fault::Apart { for_us } => {
-                let next = (server + 1) % self.sites.len();
-                self.peers.part_two(server, next, self.now_us + for_us);
+            Fault::Partition { shape, for_us } => {
+                self.peers.part(server, shape, self.now_us + for_us)
             }
-            Fault::Split { for_us } => self.peers.part_halves(server, 0, self.now_us + for_us),
-            Fault::Bridge { for_us } => self.peers.part_halves(server, 1, self.now_us + for_us),
             Fault::SlowPeer { by_us } => {
                 let until_us = self.now_us + 3_000_000;
                 self.peers.slow_down(server, by_us, until_us);
                 self.witness.delays.push((by_us, until_us));
             }
-            Fault::Rolling => {
+            Fault::Rolling(blow) => {
                 let pause_us = Fault::BETWEEN_US_MAX / self.sites.len() as u64;
                 let mut at_us = self.now_us;
                 for server in 0..self.sites.len() {
-                    self.agenda.plan(at_us, Event::Fault(server, Fault::Kill));
+                    self.agenda.plan(at_us, Event::Fault(server, *blow));
                     at_us += pause_us;
                 }
             }
@@ -114,6 +109,16 @@ impl World {
                 self.ambushes.push((ambush, self.now_us + Ambush::PATIENCE_US))
             }
             Fault::Reset => self.reset_peers(server),
+            Fault::UnnoticedReset { for_us } => {
+                let leads = |site: &Site| site.process.is_some() && site.led.is_some();
+                let leader = self.sites.iter().position(leads).unwrap_or(server);
+                self.peers.part(leader, Shape::Deaf, self.now_us + for_us);
+                self.reset_peers(leader);
+                // Until there is a successor: else all would gather at the one server that serves.
+                for client in 0..self.clients.len() {
+                    self.meet(leader, Fault::Pause { client, for_us: 300_000 });
+                }
+            }
             Fault::Stop => self.end(server),
             Fault::Blackout => (0..self.sites.len()).for_each(|server| self.cut_power(server)),
             other => unreachable!("{other} happens to one server"),

@@ -13,6 +13,7 @@ use super::{Event, World};
 use crate::checkers::Violation;
 use crate::conduct::Milestone;
 use crate::process::{Deed, Process};
+use crate::shape::Shape;
 
 /// A connection between a learner and its leader.
 type PeerLink = u64;
@@ -86,37 +87,15 @@ impl Peers {
         }
     }
 
-    /// A server is not heard, or does not hear, or both.
-    pub(super) fn part(&mut self, server: usize, mute: Option<bool>, until_us: u64) {
-        for other in (0..self.servers).filter(|other| *other != server) {
-            if mute != Some(false) {
-                self.silence((server, other), until_us);
-            }
-            if mute != Some(true) {
-                self.silence((other, server), until_us);
-            }
-        }
-    }
-
-    /// Two servers do not hear each other.
-    pub(super) fn part_two(&mut self, one: usize, other: usize, until_us: u64) {
-        self.silence((one, other), until_us);
-        self.silence((other, one), until_us);
-    }
-
-    /// Half of the servers, this one and those behind it, do not hear the rest, except for so many who hear everybody.
-    pub(super) fn part_halves(&mut self, first: usize, bridges: usize, until_us: u64) {
-        let (servers, parted) = (self.servers, self.servers - bridges);
-        for one in 0..parted / 2 {
-            for other in parted / 2..parted {
-                self.part_two((first + one) % servers, (first + other) % servers, until_us);
+    pub(super) fn part(&mut self, struck: usize, shape: Shape, until_us: u64) {
+        let servers = self.servers;
+        for from in 0..servers {
+            for to in (0..servers).filter(|to| shape.bars(from, *to, servers)) {
+                let ends = ((struck + from) % servers, (struck + to) % servers);
+                let before_us = self.parted_us.entry(ends).or_default();
+                *before_us = until_us.max(*before_us);
             }
         }
-    }
-
-    fn silence(&mut self, ends: Ends, until_us: u64) {
-        let before_us = self.parted_us.entry(ends).or_default();
-        *before_us = until_us.max(*before_us);
     }
 
     pub(super) fn slow_down(&mut self, server: usize, by_us: u64, until_us: u64) {

@@ -78,18 +78,24 @@ impl Run {
             Action::Deliver(from, to) | Action::Notify(from, to) => *from == lost || *to == lost,
             _ => false,
         };
-        let (before, end_ms) = (self.world.leaders.len(), self.world.now_ms + 10 * TIMING.sync_ms);
+        let before = self.world.leaders.len();
         let leads = |run: &Run| run.world.servers[&lost].peer.as_ref().unwrap().leads().is_some();
-        while self.world.leaders.len() == before || leads(self) {
-            assert!(self.world.now_ms < end_ms, "it leads for ever: {:#?}", self.world);
+        self.go_on_without(concerns, |run| run.world.leaders.len() > before && !leads(run));
+        self.world.leaders.values().next_back().copied().unwrap()
+    }
+
+    /// Everything happens but what is held up.
+    fn go_on_without(&mut self, is_held: impl Fn(&Action) -> bool, until: impl Fn(&Run) -> bool) {
+        let end_ms = self.world.now_ms + 10 * TIMING.sync_ms;
+        while !until(self) {
+            assert!(self.world.now_ms < end_ms, "it never comes to that: {:#?}", self.world);
             let mut actions = self.world.under_way();
-            actions.retain(|action| !concerns(action));
+            actions.retain(|action| !is_held(action));
             match actions.get(self.prng.pick(actions.len().max(1))) {
                 Some(action) => self.world.act(*action),
                 None => self.pass_time(),
             }
         }
-        self.world.leaders.values().next_back().copied().unwrap()
     }
 
     /// All who live have what was decided, and nothing else.
@@ -295,18 +301,17 @@ fn fault_12_4712_what_waits_for_the_disk_does_not_come_behind_a_cut() {
         run.world.act(Action::Propose(leader));
         run.world.act(Action::Deliver(leader, slow));
         run.crash(leader);
-        // It waits in the queue while the two that are left agree.
-        for _ in 0..200 {
-            let mut actions = run.world.under_way();
-            actions.retain(|action| *action != Action::Write(slow));
-            match actions.first() {
-                Some(action) => run.world.act(*action),
-                None => break,
-            }
-        }
-        run.decide(2);
+        // It waits in the queue while the two that have never logged it agree.
         run.start(&[leader.0]);
+        let concerns = |action: &Action| match action {
+            Action::Deliver(from, to) | Action::Notify(from, to) => *from == slow || *to == slow,
+            _ => *action == Action::Write(slow),
+        };
+        run.go_on_without(concerns, |run| run.world.leaders.len() > 1);
+        assert!(run.world.under_way().contains(&Action::Write(slow)));
+        run.decide(2);
         run.see_that_all_are_equal();
+        assert_eq!((run.world.decided.len(), &run.world.logged(slow)), (3, &run.world.decided));
     });
 }
 
