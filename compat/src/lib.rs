@@ -22,6 +22,7 @@ pub mod ports;
 pub mod pulse;
 pub mod script;
 pub mod server;
+pub mod shapes;
 pub mod slow_disk;
 pub mod small_disk;
 pub mod strace;

@@ -18,7 +18,7 @@ const DEADLINE: Duration = Duration::from_secs(120);
 
 /// Whom a program talks to.
 pub trait Served {
-    /// Kills the server that the program is connected to, and starts it again.
+    /// Kills the server that the program is connected to. One that is alone is started again; of several the program has to take another.
     ///
     /// # Errors
     /// When it does not come back.
@@ -40,10 +40,14 @@ impl Served for Server {
 
 impl Served for Ensemble {
     fn restart(&mut self) -> Result<()> {
+        for server in &mut self.servers {
+            if !server.is_running() {
+                server.begin_again()?;
+            }
+        }
+        self.wait_until_serving()?;
         let member = self.only_one_with_clients()?;
-        self.servers[member].kill9()?;
-        self.servers[member].begin_again()?;
-        self.wait_until_serving()
+        self.servers[member].kill9()
     }
 
     fn told(&self) -> String {

@@ -10,6 +10,7 @@ use compat::ensemble::Ensemble;
 use compat::kind::Kind;
 use compat::load::{self, End, Load};
 use compat::network::Network;
+use compat::shapes::{OF_FIVE, OF_THREE, Shape};
 use compat::wires::Way;
 use xtask::workspace;
 
@@ -23,56 +24,6 @@ const ACKNOWLEDGED: usize = 500;
 
 /// Twice what it may take until writes are back: `syncLimit` to notice, and `initLimit` for an election and the way to a new leader.
 const PAUSE_MAX: Duration = Duration::from_millis(2 * (2500 + 5000));
-
-/// How a network comes apart. The leader is 0, the others follow; 2 is always among those who still make a majority.
-struct Shape {
-    what: &'static str,
-    /// The latter do not hear the former.
-    parts: [&'static [usize]; 2],
-    /// Nor the other way.
-    both_ways: bool,
-    /// Whether the leader goes on.
-    leader_stays: bool,
-}
-
-impl Shape {
-    const fn new(what: &'static str, parts: [&'static [usize]; 2], leader_stays: bool) -> Shape {
-        Shape { what, parts, both_ways: true, leader_stays }
-    }
-
-    const fn one_way(self) -> Shape {
-        Shape { both_ways: false, ..self }
-    }
-
-    /// Who is not heard by whom.
-    fn held(&self, members: &[usize]) -> Vec<Way> {
-        let [some, others] = self.parts;
-        let ways =
-            some.iter().flat_map(|from| others.iter().map(|to| (members[*from], members[*to])));
-        let back = |(from, to): Way| {
-            [(from, to), (to, from)].into_iter().take(1 + usize::from(self.both_ways))
-        };
-        ways.flat_map(back).collect()
-    }
-}
-
-const OF_THREE: &[Shape] = &[
-    Shape::new("the leader is alone", [&[0], &[1, 2]], false),
-    Shape::new("a follower is alone", [&[1], &[0, 2]], true),
-    Shape::new("nobody hears the leader", [&[0], &[1, 2]], false).one_way(),
-    Shape::new("the leader hears nobody", [&[1, 2], &[0]], false).one_way(),
-    Shape::new("nobody hears a follower", [&[1], &[0, 2]], true).one_way(),
-    Shape::new("a follower hears nobody", [&[0, 2], &[1]], true).one_way(),
-    Shape::new("the followers do not hear each other", [&[1], &[2]], true),
-    Shape::new("the leader and a follower have the third between them", [&[0], &[1]], true),
-];
-
-const OF_FIVE: &[Shape] = &[
-    Shape::new("the leader and another are by themselves", [&[0, 1], &[2, 3, 4]], false),
-    Shape::new("two followers are by themselves", [&[1, 3], &[0, 2, 4]], true),
-    Shape::new("two halves have one server between them", [&[0, 1], &[3, 4]], true),
-    Shape::new("three do not hear the leader and another", [&[0, 1], &[2, 3, 4]], false).one_way(),
-];
 
 fn settings(folder: &Path) -> Settings {
     // So that they soon notice: five ticks.
@@ -141,10 +92,8 @@ fn come_apart(
     shape: &Shape,
     bar: Bar<'_>,
 ) -> Result<Duration> {
-    let leader = ensemble.leader()?;
-    let count = ensemble.servers.len();
-    let members: Vec<usize> = (leader..leader + count).map(|member| member % count).collect();
-    let at_leader = ensemble.addr(leader);
+    let members = ensemble.leader_first()?;
+    let (leader, at_leader) = (members[0], ensemble.addr(members[0]));
     load.resume(at_leader).context("at the leader")?;
     let how = if shape.leader_stays { End::Answered } else { End::Cut };
     let mut parted = Instant::now();
@@ -159,8 +108,14 @@ fn come_apart(
     let majority = ensemble.addr(member);
     load.settle(&ensemble.read(member)?).context("before the network is whole")?;
     load.resume(majority).context("with the majority")?;
+    ensemble.await_refusal(&shape.left_out(&members))?;
     load.burst(majority, ACKNOWLEDGED, End::Answered, || Ok(()))?;
     bar(&[])?;
+    ensemble.wait_until_serving()?;
+    if shape.leader_stays {
+        // On the same connections: who looked for another leader, and who came back, has toppled nobody.
+        load.burst(majority, ACKNOWLEDGED, End::Answered, || Ok(()))?;
+    }
     ensemble.see_that_all_agree(load).context("once the network is whole")?;
     Ok(pause)
 }

@@ -64,6 +64,14 @@ const CAMPAIGNS: &[Campaign] = &[
         unit: "kills under load, judged by the simulator's checkers",
     },
     Campaign {
+        name: "members",
+        suite: &[REAL, "--test", "history", "members::"],
+        variable: "ROOKEEPER_ROUNDS",
+        slice: 1,
+        total: 13,
+        unit: "times 24 kills, 12 partitions and 2 standstills of three and five hosts, judged by the simulator's checkers",
+    },
+    Campaign {
         name: "kills",
         suite: &[REAL, "--test", "ensemble", "survives_whoever_is_killed"],
         variable: "ROOKEEPER_KILLS",

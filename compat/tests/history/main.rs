@@ -1,6 +1,7 @@
 //! Real servers killed, stopped and cut off under the simulator's clients, and judged by its checkers: every answer and every event is
 //! held against the log that the servers leave.
 
+mod members;
 mod visitor;
 
 use std::net::SocketAddr;
@@ -9,13 +10,11 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Result, anyhow, ensure};
 use base::{Prng, Zxid};
 use compat::client::Session;
-use compat::ensemble::Ensemble;
 use compat::load::{self, seen};
-use compat::{Kind, Server, Settings};
-use rustix::process::Signal;
+use compat::{Kind, Server};
 use sim::history::{History, Life};
 use storage::{FileName, LogReader, LogStep, RealDisk};
 use visitor::{Visit, Visitor};
@@ -57,65 +56,6 @@ fn all_is_true_that_a_server_says_between_its_kills() -> Result<()> {
     Ok(())
 }
 
-/// A leader that is stopped or cut off still has clients when it is none any more, and they ask it for syncs and reads.
-#[test]
-fn all_is_true_that_members_say_whatever_becomes_of_their_leader() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let kinds = [Kind::under_test(), Kind::under_test(), Kind::under_test()];
-    let mut ensemble = Ensemble::start_wired(&kinds, folder.path(), with_whole_logs, false)?;
-    let lives = visited(ensemble.servers.iter().map(Server::addr).collect(), |visit| {
-        for blow in [kill_leader, stop_leader, cut_leader_off, kill_all] {
-            let leader = ensemble.leader()?;
-            blow(&mut ensemble, leader)?;
-            ensemble.wait_until_serving()?;
-            await_answers(visit)?;
-        }
-        Ok(())
-    });
-    let lives = lives.with_context(|| ensemble.logs())?;
-    let history = History { lives, ..left_by(&ensemble.servers[ensemble.leader()?])? };
-    println!("three servers: {} answers are true", judge(&history)?);
-    Ok(())
-}
-
-/// Nobody gets a state in the place of its log.
-fn with_whole_logs(folder: &Path) -> Settings {
-    let settings = load::settings(folder).line("tickTime=400");
-    settings.line("snapCount=100000000").line("commitLogCount=100000000")
-}
-
-fn kill_leader(ensemble: &mut Ensemble, leader: usize) -> Result<()> {
-    ensemble.servers[leader].kill9()?;
-    await_successor(ensemble, leader)?;
-    ensemble.servers[leader].begin_again()
-}
-
-fn stop_leader(ensemble: &mut Ensemble, leader: usize) -> Result<()> {
-    ensemble.servers[leader].signal(Signal::STOP)?;
-    await_successor(ensemble, leader)?;
-    ensemble.servers[leader].signal(Signal::CONT)
-}
-
-fn cut_leader_off(ensemble: &mut Ensemble, leader: usize) -> Result<()> {
-    let wires = ensemble.wires.as_ref().context("it has wires")?;
-    let others = (0..3).filter(|other| *other != leader);
-    wires.hold(&others.flat_map(|other| [(leader, other), (other, leader)]).collect::<Vec<_>>());
-    await_successor(ensemble, leader)?;
-    wires.hold(&[]);
-    Ok(())
-}
-
-fn kill_all(ensemble: &mut Ensemble, _: usize) -> Result<()> {
-    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
-    ensemble.servers.iter_mut().try_for_each(Server::begin_again)
-}
-
-fn await_successor(ensemble: &Ensemble, leader: usize) -> Result<()> {
-    let leads =
-        |it: usize| ensemble.servers[it].word("srvr").is_ok_and(|it| it.contains("Mode: leader"));
-    await_that("another leads", || (0..3).any(|other| other != leader && leads(other)))
-}
-
 /// What clients have seen while something was done to their servers.
 fn visited(
     servers: Vec<SocketAddr>,
@@ -138,6 +78,11 @@ fn visited(
 fn await_answers(visit: &Visit) -> Result<()> {
     visit.served.store(0, Ordering::Relaxed);
     await_that("all are served", || visit.served.load(Ordering::Relaxed) == (1 << CLIENTS) - 1)?;
+    await_rush(visit)
+}
+
+/// Until enough is answered, to whoever it may be.
+fn await_rush(visit: &Visit) -> Result<()> {
     visit.answered.store(0, Ordering::Relaxed);
     await_that("requests are answered", || visit.answered.load(Ordering::Relaxed) >= ANSWERS)
 }

@@ -1,0 +1,69 @@
+//! How the network between the members of an ensemble comes apart.
+
+use crate::wires::Way;
+
+/// How a network comes apart. The leader is 0, the others follow; 2 is always among those who still make a majority.
+#[derive(Debug)]
+pub struct Shape {
+    /// In words.
+    pub what: &'static str,
+    /// The latter do not hear the former.
+    parts: [&'static [usize]; 2],
+    /// Nor the other way.
+    pub both_ways: bool,
+    /// Whether the leader goes on.
+    pub leader_stays: bool,
+}
+
+impl Shape {
+    const fn new(what: &'static str, parts: [&'static [usize]; 2], leader_stays: bool) -> Shape {
+        Shape { what, parts, both_ways: true, leader_stays }
+    }
+
+    const fn one_way(self) -> Shape {
+        Shape { both_ways: false, ..self }
+    }
+
+    /// Who is not heard by whom.
+    #[must_use]
+    pub fn held(&self, members: &[usize]) -> Vec<Way> {
+        let [some, others] = self.parts;
+        let ways =
+            some.iter().flat_map(|from| others.iter().map(|to| (members[*from], members[*to])));
+        let back = |(from, to): Way| {
+            [(from, to), (to, from)].into_iter().take(1 + usize::from(self.both_ways))
+        };
+        ways.flat_map(back).collect()
+    }
+
+    /// Who will give up serving, until the network is whole.
+    #[must_use]
+    pub fn left_out(&self, members: &[usize]) -> Vec<usize> {
+        let (leaders, other) = match self.parts {
+            [leaders @ [0, ..], other] | [other, leaders @ [0, ..]] => (leaders, other),
+            _ => return Vec::new(),
+        };
+        let places = if self.leader_stays { other } else { leaders };
+        places.iter().map(|place| members[*place]).collect()
+    }
+}
+
+/// Every way in which three come apart and keep a majority.
+pub const OF_THREE: &[Shape] = &[
+    Shape::new("the leader is alone", [&[0], &[1, 2]], false),
+    Shape::new("a follower is alone", [&[1], &[0, 2]], true),
+    Shape::new("nobody hears the leader", [&[0], &[1, 2]], false).one_way(),
+    Shape::new("the leader hears nobody", [&[1, 2], &[0]], false).one_way(),
+    Shape::new("nobody hears a follower", [&[1], &[0, 2]], true).one_way(),
+    Shape::new("a follower hears nobody", [&[0, 2], &[1]], true).one_way(),
+    Shape::new("the followers do not hear each other", [&[1], &[2]], true),
+    Shape::new("the leader and a follower have the third between them", [&[0], &[1]], true),
+];
+
+/// Some of five.
+pub const OF_FIVE: &[Shape] = &[
+    Shape::new("the leader and another are by themselves", [&[0, 1], &[2, 3, 4]], false),
+    Shape::new("two followers are by themselves", [&[1, 3], &[0, 2, 4]], true),
+    Shape::new("two halves have one server between them", [&[0, 1], &[3, 4]], true),
+    Shape::new("three do not hear the leader and another", [&[0, 1], &[2, 3, 4]], false).one_way(),
+];
