@@ -27,6 +27,10 @@ fn fault_28_3306_shared_lists_stay_as_long_as_they_are_used() {
         })
     };
     assert_eq!(write(&mut session, &create("/first", &shared, 0)), 0);
+    // Every snapshot has these, wherever it falls, and nothing in the log behind it brings their list back.
+    for path in ["/twin", "/untouched"] {
+        assert_eq!(write(&mut session, &create(path, &[Acl::world(Perms::READ)], 0)), 0);
+    }
     for round in 0..30 {
         let path = format!("/n{round}");
         assert_eq!(write(&mut session, &create(&path, &shared, 0)), 0);
@@ -40,6 +44,8 @@ fn fault_28_3306_shared_lists_stay_as_long_as_they_are_used() {
             session.auth_digest("user:secret").unwrap();
         }
     }
+    session.delete("/twin").unwrap();
+    assert_eq!(acl_of(&mut session, "/untouched").unwrap(), ["1 world:anyone"]);
     let expected = [format!("31 digest:{USER}"), "1 world:anyone".to_owned()];
     assert_eq!(acl_of(&mut session, "/first").unwrap(), expected);
     let mut stranger = open(&server);
