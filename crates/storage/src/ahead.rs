@@ -2,7 +2,7 @@
 
 use std::panic::resume_unwind;
 use std::path::Path;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
 
 use crate::error::Error;
@@ -11,9 +11,11 @@ use crate::error::Error;
 const AHEAD_MAX: usize = 4;
 
 /// Where a reading thread passes on what it read.
+///
+/// Parts are not used twice, on purpose: the tree grows into the memory of those that were taken, so it is the reading thread, which has
+/// the time, that waits for the system to find new pages.
 pub(crate) struct Ahead<P> {
     parts: SyncSender<P>,
-    spare: Receiver<P>,
 }
 
 /// Nobody takes parts any more.
@@ -25,11 +27,6 @@ impl<P> Ahead<P> {
     pub(crate) fn pass_on(&self, part: P) -> Result<(), Refused> {
         self.parts.send(part).map_err(|_| Refused)
     }
-
-    /// A part that was taken and may be overwritten.
-    pub(crate) fn spare(&self) -> Option<P> {
-        self.spare.try_recv().ok()
-    }
 }
 
 /// Runs `read`, which reads the file at `path`, in a thread of its own, and gives `take` what it passes on, in order.
@@ -40,15 +37,12 @@ pub(crate) fn read_ahead<P: Send, R: Send>(
     mut take: impl FnMut(&P) -> Result<(), Error>,
 ) -> Result<R, Error> {
     let (parts, taken) = sync_channel(AHEAD_MAX);
-    let (give_back, spare) = sync_channel(AHEAD_MAX);
     thread::scope(|scope| {
-        let reading = move || read(&Ahead { parts, spare });
+        let reading = move || read(&Ahead { parts });
         let reader = thread::Builder::new().name("reader".into()).spawn_scoped(scope, reading);
         let reader = reader.map_err(Error::io("start a thread to read", path))?;
         for part in taken {
             take(&part)?;
-            // The reader may have ended, or have enough of them.
-            let _ = give_back.try_send(part);
         }
         Ok(reader.join().unwrap_or_else(|panic| resume_unwind(panic)))
     })

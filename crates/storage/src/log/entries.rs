@@ -19,10 +19,8 @@ impl Entries {
     /// Enough that passing them on costs nothing beside reading them, in bytes.
     const BYTES_MAX: usize = 256 << 10;
 
-    /// Reads others; false if no whole one follows them.
-    fn refill(&mut self, reader: &mut LogReader) -> bool {
-        self.payloads.clear();
-        self.entries.clear();
+    /// Reads some; false if no whole one follows them.
+    fn fill(&mut self, reader: &mut LogReader) -> bool {
         while self.payloads.len() < Self::BYTES_MAX {
             let Ok(LogStep::Entry(entry)) = reader.step() else {
                 return false;
@@ -58,8 +56,8 @@ impl LogReader {
     fn pass_on_entries(&mut self, ahead: &Ahead<Entries>) {
         let mut has_more = true;
         while has_more {
-            let mut entries = ahead.spare().unwrap_or_default();
-            has_more = entries.refill(self);
+            let mut entries = Entries::default();
+            has_more = entries.fill(self);
             if ahead.pass_on(entries).is_err() {
                 return;
             }

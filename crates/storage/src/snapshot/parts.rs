@@ -23,17 +23,6 @@ pub(super) fn pass_on<R: Read>(
     sent.map_err(|Refused| Unreadable::Damaged("the content was refused".into()))
 }
 
-/// No nodes yet, where others were before.
-pub(super) fn spare_nodes(ahead: &Ahead<PartAt>) -> Nodes {
-    while let Some((_, part)) = ahead.spare() {
-        if let Part::Nodes(mut nodes) = part {
-            nodes.clear();
-            return nodes;
-        }
-    }
-    Nodes::default()
-}
-
 /// A part of the content.
 pub(super) enum Part {
     Session(SessionId, i32),
@@ -53,7 +42,6 @@ impl Part {
 }
 
 /// Some nodes: paths and data one behind the other, and what of them is whose.
-#[derive(Default)]
 pub(super) struct Nodes {
     paths: String,
     data: Vec<u8>,
@@ -75,10 +63,10 @@ impl Nodes {
     /// Placed together: each waits for memory, and together they wait once.
     const TOGETHER: usize = 32;
 
-    fn clear(&mut self) {
-        self.paths.clear();
-        self.data.clear();
-        self.nodes.clear();
+    pub(super) fn new() -> Nodes {
+        let (data, nodes) =
+            (Vec::with_capacity(Self::BYTES_MAX), Vec::with_capacity(Self::LEN_MAX));
+        Nodes { paths: String::new(), data, nodes }
     }
 
     pub(super) fn is_full(&self) -> bool {

@@ -6,7 +6,7 @@ use tree::{LoadError, Loader, Tree};
 use wire::{Acl, Id, Text};
 
 use super::packing::PackedSource;
-use super::parts::{Part, PartAt, pass_on, spare_nodes};
+use super::parts::{Nodes, Part, PartAt, pass_on};
 use super::source::{Source, Unreadable, damaged};
 use super::{DIGEST_VERSION, END, MAGIC, SIGNATURE, SnapshotFile, VERSION};
 use crate::ahead::{Ahead, read_ahead};
@@ -174,7 +174,7 @@ fn read_state<R: Read>(source: &mut Source<R>, ahead: &Ahead<PartAt>) -> Result<
     }
     let mut has_more = true;
     while has_more {
-        let mut nodes = spare_nodes(ahead);
+        let mut nodes = Nodes::new();
         while has_more && !nodes.is_full() {
             has_more = nodes.read(source)?;
         }
