@@ -116,7 +116,7 @@ const CAMPAIGNS: &[Campaign] = &[
         suite: &["--profile=campaign", "-p", "rookeeper-sim", "--test", "worlds", "an_ensemble"],
         variable: "ROOKEEPER_WORLDS",
         slice: 1000,
-        total: 100_000,
+        total: 200_000,
         unit: "simulated worlds of two to eight servers",
     },
     Campaign {

@@ -13,6 +13,8 @@ use base::{Mutant, Zxid, is_planted};
 pub struct History<P> {
     /// The transaction before the first one that is kept.
     base: Zxid,
+    /// The first base that it had. What is behind that has passed through here, and so the log on disk was given all of it.
+    origin: Zxid,
     kept: VecDeque<(Zxid, P)>,
     committed: Zxid,
     /// What the state was made of: all that is committed, and after a start all that was logged.
@@ -69,6 +71,7 @@ impl<P: Clone> History<P> {
         let last = kept.back().map_or(base, |(zxid, _)| *zxid);
         History {
             base,
+            origin: base,
             kept,
             committed,
             applied: last,
@@ -99,6 +102,7 @@ impl<P: Clone> History<P> {
         let Ticket { generation, zxid } = state;
         History {
             base: zxid,
+            origin: zxid,
             kept: VecDeque::new(),
             // The leader may have had to decide on the last of it still.
             committed: self.committed.min(zxid),
@@ -254,6 +258,16 @@ impl<P: Clone> History<P> {
         }
     }
 
+    /// Whether the log on disk is to be asked for what follows `last`, which is not kept any more, and so is decided if it is there.
+    ///
+    /// Within an epoch a hole shows. At the end of one it does not, and Java's learners leave one there when they take a whole state: only
+    /// those ends count that this server has seen. Before the first epoch each server has counted for itself.
+    #[must_use]
+    pub fn may_have_logged(&self, last: Zxid) -> bool {
+        let hides_no_hole = last >= self.origin || last.epoch() == self.applied.epoch();
+        last < self.base && last.epoch().0 > 0 && hides_no_hole
+    }
+
     /// The last transaction that a log which ends with `last` has in common with this one, as far as this is known.
     fn common(&self, last: Zxid) -> Option<Zxid> {
         if last < self.base {
@@ -305,6 +319,17 @@ mod tests {
             logs.push(log.clone());
         }
         (logs, committed.checked_sub(1).map_or(Zxid::ZERO, |last| log[last]))
+    }
+
+    #[test]
+    fn the_log_on_disk_is_trusted_across_those_ends_of_epochs_that_were_seen() {
+        let at = |epoch: i64, counter: i64| Zxid(epoch << 32 | counter);
+        let mut history = History::recovered(at(2, 5), [], Zxid::ZERO, Kept { count: 0, bytes: 0 });
+        assert!(history.may_have_logged(at(2, 1)) && !history.may_have_logged(at(1, 9)));
+        [at(2, 6), at(3, 1)].into_iter().for_each(|zxid| history.push(zxid, ()));
+        history.commit(at(3, 1));
+        history.let_go(at(3, 1), |()| 1);
+        assert!(history.may_have_logged(at(2, 5)) && !history.may_have_logged(at(2, 4)));
     }
 
     /// Whatever has happened, and whenever a learner has seen the last of it: the plan makes its log the leader's.

@@ -386,10 +386,7 @@ impl Leader {
             }
             Plan::Copy => {
                 let at = history.applied();
-                // What is not kept any more is decided. Only within an epoch a log can show that it has no hole; and before the first one each
-                // server has counted for itself.
-                let is_near = last < history.base() && last.epoch() == at.epoch();
-                let since = (last.epoch().0 > 0 && is_near).then_some(last);
+                let since = history.may_have_logged(last).then_some(last);
                 orders.effects.push_back(Effect::SendState { to: server, at, since });
                 if is_planted(Mutant::StateGetsNoRest) { history.last() } else { at }
             }

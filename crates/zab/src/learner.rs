@@ -6,10 +6,9 @@
 //! - It acknowledges the history before any proposal behind it (ZOOKEEPER-4685).
 //! - It never goes back to an older epoch than it has promised to keep to.
 
-use alloc::collections::VecDeque;
-
 use base::{Mutant, ServerId, Zxid, is_planted};
 
+use crate::duty::{Duty, Follower};
 use crate::history::{History, Ticket};
 use crate::packet::Packet;
 use crate::peer::{Effect, Orders};
@@ -73,8 +72,7 @@ pub(crate) struct Learner {
     epoch: i64,
     /// What the leader has committed, and is applied as soon as the epoch is established.
     committed: Zxid,
-    /// Proposals that the leader waits to have acknowledged, each by itself.
-    owed: VecDeque<Zxid>,
+    duty: Duty,
     /// The epoch in which nothing that it holds is of use.
     stranded: Option<i64>,
     heard_ms: i64,
@@ -94,7 +92,10 @@ impl Learner {
             phase: Phase::Greeting,
             epoch: 0,
             committed: Zxid::ZERO,
-            owed: VecDeque::new(),
+            duty: match orders.ensemble.quorum.is_voter(orders.me) {
+                true => Duty::Follower(Follower::default()),
+                false => Duty::Observer,
+            },
             stranded,
             heard_ms: orders.now_ms,
             patience_ms: orders.timing.init_ms,
@@ -203,9 +204,8 @@ impl Learner {
         orders: &mut Orders<'_, P>,
     ) -> Result<(), Departure> {
         let accepted = orders.epochs.accepted;
-        // An observer's promise counts for nobody's leadership, and binds it to nothing.
         let goes_back = is_planted(Mutant::OldEpochJoined);
-        if epoch < accepted && orders.ensemble.quorum.is_voter(orders.me) && !goes_back {
+        if epoch < accepted && self.duty != Duty::Observer && !goes_back {
             return Err(Departure::OldEpoch(epoch));
         }
         self.epoch = epoch;
@@ -263,7 +263,9 @@ impl Learner {
         history: &mut History<P>,
         orders: &mut Orders<'_, P>,
     ) -> Result<(), Departure> {
-        self.owed.push_back(zxid);
+        if let Duty::Follower(follower) = &mut self.duty {
+            follower.owe(zxid);
+        }
         if self.is_serving() && is_planted(Mutant::AckedBeforeLogged) {
             orders.send(self.leader, Packet::Ack(zxid));
         }
@@ -288,9 +290,9 @@ impl Learner {
             return Err(Departure::Nonsense);
         }
         self.committed = self.committed.max(zxid);
-        if self.phase == Phase::Catching {
+        if let (Phase::Catching, Duty::Follower(follower)) = (self.phase, &mut self.duty) {
             // Part of the history, which is acknowledged as a whole.
-            self.owed.retain(|owed| *owed > zxid);
+            while follower.settle(zxid).is_some() {}
         }
         if self.is_serving() || is_planted(Mutant::UndecidedShown) {
             self.apply(history, orders);
@@ -357,11 +359,9 @@ impl Learner {
 
     /// Tells the leader of each proposal that is durable by now.
     fn acknowledge<P: Clone>(&mut self, history: &History<P>, orders: &mut Orders<'_, P>) {
-        let votes = orders.ensemble.quorum.is_voter(orders.me);
-        while let Some(zxid) = self.owed.pop_front_if(|zxid| *zxid <= history.persisted()) {
-            if votes {
-                orders.send(self.leader, Packet::Ack(zxid));
-            }
+        let Duty::Follower(follower) = &mut self.duty else { return };
+        while let Some(zxid) = follower.settle(history.persisted()) {
+            orders.send(self.leader, Packet::Ack(zxid));
         }
     }
 

@@ -97,7 +97,7 @@ pub enum Effect<P> {
         to: ServerId,
         /// The last transaction that is part of it.
         at: Zxid,
-        /// The last that the learner has, if its log may be the begin of this server's: it is of the same epoch as `at`.
+        /// The last that the learner has, if its log may be the begin of this server's ([`History::may_have_logged`]).
         since: Option<Zxid>,
     },
     /// Ends a link.

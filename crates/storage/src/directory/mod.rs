@@ -134,8 +134,8 @@ impl DataDirectory {
         purge(&*self.disk, &self.layout, retain, &mut |_| {})
     }
 
-    /// What was logged behind `since` up to `upto` of the same epoch, for somebody whose log ends with `since`; none if the log here does
-    /// not go back as far, or if that is more than `bytes_max`. Any thread may ask.
+    /// What was logged behind `since` up to `upto`, for somebody whose log ends with `since`; none if the log here does
+    /// not go back as far, or if that is more than `bytes_max`. Any thread may ask. What Java has left out at the end of an epoch does not show.
     ///
     /// # Errors
     /// When the log cannot be read.

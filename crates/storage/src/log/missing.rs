@@ -13,7 +13,7 @@ pub type Logged = Vec<(Zxid, Vec<u8>)>;
 /// What was logged behind `since` up to `upto`, both of which are there; none if the log does not go back as far, has a hole, or if it is
 /// more than `bytes_max`. The writer may go on meanwhile.
 ///
-/// Both are of one epoch: how an earlier one ended no log tells, and Java's learners leave a hole there when they take a whole state.
+/// Where an epoch ends within a file the caller must know that nothing was left out; where it ends with one, the next has to say so.
 pub(crate) fn missing(
     disk: &dyn Disk,
     dir: &Path,
@@ -26,6 +26,9 @@ pub(crate) fn missing(
     let (mut last, mut bytes, mut found) = (None, 0, Logged::new());
     for name in names[first..].iter().take_while(|name| **name <= upto) {
         let mut reader = LogReader::open(disk, &dir.join(FileName::Log(*name).to_string()))?;
+        if last.is_some_and(|last: Zxid| *name != last.next() && reader.before() != last) {
+            return Ok(None);
+        }
         while last < Some(upto)
             && let LogStep::Entry(entry) = reader.step()?
         {
@@ -38,7 +41,7 @@ pub(crate) fn missing(
                 continue;
             };
             bytes += entry.payload.len() as u64;
-            if zxid != before.next() || bytes > bytes_max {
+            if !zxid.follows(before) || bytes > bytes_max {
                 return Ok(None);
             }
             found.push((zxid, entry.payload.to_vec()));

@@ -173,11 +173,27 @@ fn what_was_logged_since_is_there_as_long_as_there_is_no_hole() {
     assert_eq!(since(6, 8, u64::MAX), Some(vec![7, 8]));
     let one = create(5).len() as u64;
     assert_eq!(since(4, 5, one), Some(vec![5]));
-    // Too much; before the log begins; never logged, here or yet; in another epoch.
+    assert_eq!(since(7, next + 1, u64::MAX), Some(vec![8, next + 1]));
+    // Too much; before the log begins; never logged, here or yet.
     let none = [(4, 6, one), (2, 6, u64::MAX), (9, 10, u64::MAX), (6, 9, u64::MAX)];
-    for (last, upto, bytes) in none.into_iter().chain([(6, next + 1, u64::MAX)]) {
+    for (last, upto, bytes) in none.into_iter().chain([(9, next + 1, u64::MAX)]) {
         assert_eq!(since(last, upto, bytes), None, "{last} {upto}");
     }
     disk.remove(&at("log.5")).unwrap();
     assert_eq!(since(3, 7, u64::MAX), None);
+}
+
+#[test]
+fn the_lost_end_of_an_epoch_is_a_hole() {
+    let disk = FakeDisk::new();
+    let mut log = writer(&disk, 65_536);
+    let next = 1 << 32 | 1;
+    for zxid in [3, 4, next] {
+        log.append(only(zxid), &create(zxid)).unwrap();
+        log.roll().unwrap();
+    }
+    let found = || missing(&disk, Path::new(DIR), Zxid(3), Zxid(next), u64::MAX).unwrap();
+    assert_eq!(found().map(|found| found.len()), Some(2));
+    disk.remove(&at("log.4")).unwrap();
+    assert_eq!(found(), None);
 }
