@@ -105,6 +105,14 @@ impl Ensemble {
         )
     }
 
+    /// Starts servers with these settings and no others that would make a difference to a measurement.
+    ///
+    /// # Errors
+    /// When one does not serve.
+    pub fn start_plainly(kinds: &[Kind], all: Vec<Settings>) -> Result<Ensemble> {
+        Ensemble::start_at(ports::free(3 * u16::try_from(kinds.len())?), kinds, all, 0, None)
+    }
+
     fn start_at(
         first: u16,
         kinds: &[Kind],
@@ -125,8 +133,6 @@ impl Ensemble {
         for (n, kind) in (0..count).zip(kinds) {
             let mut settings = all[usize::from(n)].clone();
             settings.port = Some(first + 3 * n);
-            // A later line wins.
-            settings.lines.insert(0, "commitLogCount=500".into());
             settings.lines.extend(["initLimit=10", "syncLimit=5"].map(String::from));
             settings.lines.extend((0..count).map(|other| line(n, other)));
             settings.lines.extend(observes(n).then(|| "peerType=observer".to_owned()));
@@ -280,7 +286,13 @@ impl Ensemble {
 
 /// The settings of each member, in a folder of its own.
 fn each(kinds: &[Kind], folder: &Path, settings: impl Fn(&Path) -> Settings) -> Vec<Settings> {
-    (1..=kinds.len()).map(|id| settings(&folder.join(id.to_string()))).collect()
+    let of_member = |id: usize| {
+        let mut settings = settings(&folder.join(id.to_string()));
+        // Java's default, so that ours soon need their log or their state as well. A later line wins.
+        settings.lines.insert(0, "commitLogCount=500".into());
+        settings
+    };
+    (1..=kinds.len()).map(of_member).collect()
 }
 
 /// Where a member listens to the others: the ports for the quorum and for elections.

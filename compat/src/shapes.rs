@@ -1,6 +1,11 @@
 //! How the network between the members of an ensemble comes apart.
 
+use std::time::Duration;
+
 use crate::wires::Way;
+
+/// Twice what it may take until writes are back, with ticks of 500 ms: `syncLimit` to notice, and `initLimit` for an election and the way to a new leader.
+pub const PAUSE_MAX: Duration = Duration::from_millis(2 * (2500 + 5000));
 
 /// How a network comes apart. The leader is 0, the others follow; 2 is always among those who still make a majority.
 #[derive(Debug)]

@@ -10,7 +10,7 @@ use compat::ensemble::Ensemble;
 use compat::kind::Kind;
 use compat::load::{self, End, Load};
 use compat::network::Network;
-use compat::shapes::{OF_FIVE, OF_THREE, Shape};
+use compat::shapes::{OF_FIVE, OF_THREE, PAUSE_MAX, Shape};
 use compat::wires::Way;
 use xtask::workspace;
 
@@ -21,9 +21,6 @@ const WORKERS: u64 = 4;
 
 /// Writes that are acknowledged before the network comes apart, and again before it is whole.
 const ACKNOWLEDGED: usize = 500;
-
-/// Twice what it may take until writes are back: `syncLimit` to notice, and `initLimit` for an election and the way to a new leader.
-const PAUSE_MAX: Duration = Duration::from_millis(2 * (2500 + 5000));
 
 fn settings(folder: &Path) -> Settings {
     // So that they soon notice: five ticks.

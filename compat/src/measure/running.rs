@@ -55,8 +55,9 @@ impl Running {
         match subject.kind() {
             Some(kind) if stage.members > 1 => {
                 let kinds = vec![kind; stage.members];
-                let ensemble =
-                    Ensemble::start_with(&kinds, folder, |folder| settings(stage, folder))?;
+                let all =
+                    (1..=stage.members).map(|id| settings(stage, &folder.join(id.to_string())));
+                let ensemble = Ensemble::start_plainly(&kinds, all.collect())?;
                 let leader = ensemble.leader()?;
                 Ok(Self::Several(ensemble, leader))
             }

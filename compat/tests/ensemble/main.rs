@@ -1,15 +1,16 @@
 //! Servers that are killed under load, the leader, followers, or all at once: nothing that was acknowledged is lost, and all hold the
 //! same in the end.
 
+mod healing;
 mod outages;
+mod peers;
 mod reading;
 mod sessions;
 mod trial;
 
 use std::fs;
-use std::io::{Read, Write};
 use std::iter;
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -20,13 +21,11 @@ use compat::client::{Connection, Session, encoded};
 use compat::ensemble::Ensemble;
 use compat::load::{self, End, Load};
 use compat::network::Network;
-use compat::strangers::intrude;
 use compat::{Kind, Release, Server};
 use rustix::process::Signal;
-use tempfile::TempDir;
 use wire::{
-    ConnectRequest, ConnectResponse, CreateMode, DeleteRequest, ErrorCode, LearnerInfo, OpCode,
-    PacketKind, PathRequest, QuorumPacket, session_password,
+    ConnectRequest, ConnectResponse, CreateMode, DeleteRequest, ErrorCode, OpCode, PathRequest,
+    session_password,
 };
 use xtask::workspace;
 
@@ -229,6 +228,15 @@ fn await_word(server: &Server, word: &str, answer: &str) -> Result<()> {
     Ok(())
 }
 
+fn await_said(server: &Server, words: &str) -> Result<()> {
+    let end = Instant::now() + Duration::from_secs(60);
+    while !server.log().contains(words) {
+        ensure!(Instant::now() < end, "it does not say: {words}\n{}", server.log_tail());
+        thread::sleep(Duration::from_millis(10));
+    }
+    Ok(())
+}
+
 /// Whoever leads next goes on with the tree that it has, however large that is: nothing is written down first.
 #[test]
 fn an_election_takes_no_snapshot() -> Result<()> {
@@ -248,90 +256,6 @@ fn an_election_takes_no_snapshot() -> Result<()> {
     Ok(())
 }
 
-/// Garbage, silence and other protocols at both ports for members, somebody who is none, and a server that is too old.
-#[test]
-fn strangers_at_the_ports_of_members_change_nothing() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start(&ours(3), folder.path())?;
-    let leader = ensemble.leader()?;
-    let looks = || ensemble.servers[leader].log().matches("looking for a leader").count();
-    let before = looks();
-    let mut load = Load::begin(ensemble.addr(leader), WORKERS, workspace::seed()?)?;
-    let mut strangers = Vec::new();
-    load.burst(ensemble.addr(leader), ACKNOWLEDGED, End::Answered, || {
-        for address in (0..3).flat_map(|member| ensemble.peer_addrs(member)) {
-            strangers.extend((0..200).map(|n| intrude(address, n)).collect::<Result<Vec<_>, _>>()?);
-        }
-        let [quorum_port, _] = ensemble.peer_addrs(leader);
-        let stranger =
-            [9_i64.to_be_bytes().as_slice(), &LearnerInfo::PROTOCOL.to_be_bytes()].concat();
-        for (info, refused) in [
-            (stranger.as_slice(), "there is no line server.9 here"),
-            (&1_i64.to_be_bytes(), "it is a ZooKeeper before 3.4"),
-        ] {
-            let kind = PacketKind::FollowerInfo as i32;
-            let packet = QuorumPacket { kind, zxid: Zxid(0), data: Some(info), identities: None };
-            let mut socket = TcpStream::connect(quorum_port)?;
-            socket.write_all(&encoded(&packet))?;
-            ensure!(socket.read(&mut [0])? == 0, "it is let in");
-            let said = ensemble.servers[leader].log();
-            ensure!(said.contains(refused), "{said}");
-        }
-        Ok(())
-    })?;
-    load.burst(ensemble.addr(leader), ACKNOWLEDGED, End::Answered, || Ok(()))?;
-    ensure!(ensemble.leader()? == leader, "another leads");
-    ensure!(looks() == before, "it has given way");
-    Ok(())
-}
-
-/// A new disk, say.
-#[test]
-fn a_server_without_its_data_gets_everything_from_the_leader() -> Result<()> {
-    heals(|files| Ok(fs::remove_dir_all(files)?)).map(drop)
-}
-
-/// It says so, has no say before it is whole again, and keeps what was damaged.
-#[test]
-fn a_server_whose_log_is_damaged_gets_everything_from_the_leader() -> Result<()> {
-    let folder = heals(|files| {
-        let logs = names(files, "log.")?;
-        let newest = files.join(logs.last().context("there is no log")?);
-        let mut bytes = fs::read(&newest)?;
-        // In the first entry, behind the file's header.
-        bytes[60] ^= 1;
-        Ok(fs::write(newest, bytes)?)
-    })?;
-    let kept =
-        (1..=3).map(|n| names(&folder.path().join(format!("{n}/data/version-2")), "replaced.log."));
-    let kept = kept.collect::<Result<Vec<_>>>()?.concat();
-    ensure!(kept.len() == 1, "{kept:?}");
-    Ok(())
-}
-
-/// A server that has run alone comes to an ensemble that has begun without it, as with Java: but what it had is still there.
-#[test]
-fn a_server_that_was_alone_keeps_what_it_had() -> Result<()> {
-    let alone = tempfile::tempdir()?;
-    let server = Server::start(Kind::under_test(), &load::settings(alone.path()))?;
-    Session::open(server.addr(), 30_000)?.create("/mine", b"1", CreateMode::Persistent)?;
-    let written = server.data_dir().join("version-2");
-    drop(server);
-    let log = names(&written, "log.")?.pop().context("it has logged nothing")?;
-    let folder = heals(|files| {
-        fs::remove_dir_all(files)?;
-        fs::create_dir(files)?;
-        for name in names(&written, "log.")?.into_iter().chain(names(&written, "snapshot.")?) {
-            fs::copy(written.join(&name), files.join(&name))?;
-        }
-        Ok(())
-    })?;
-    let kept = |n| folder.path().join(format!("{n}/data/version-2/replaced.{log}"));
-    let kept = (1..=3).map(kept).find(|path| path.exists()).context("its log is gone")?;
-    ensure!(fs::read(kept)?.windows(5).any(|bytes| bytes == b"/mine"));
-    Ok(())
-}
-
 /// The files whose names begin so, in the order of their zxids.
 fn names(files: &Path, prefix: &str) -> Result<Vec<String>> {
     let mut names = Vec::new();
@@ -341,30 +265,4 @@ fn names(files: &Path, prefix: &str) -> Result<Vec<String>> {
     }
     names.sort_by_key(|name| (name.len(), name.clone()));
     Ok(names)
-}
-
-/// Something happens to the files of a server that is down, and it comes back. Returns the folder with all that is there then.
-fn heals(harm: impl Fn(&Path) -> Result<()>) -> Result<TempDir> {
-    let seed = workspace::seed()?;
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
-    let leader = ensemble.leader()?;
-    let mut load = Load::begin(ensemble.addr(leader), WORKERS, seed)?;
-    let lost = (leader + 1) % 3;
-    // It has heard of what was written, so there is a log.
-    ensemble.read(lost)?;
-    ensemble.servers[lost].kill9()?;
-    load.burst(ensemble.addr(leader), 3000, End::Answered, || Ok(()))?;
-    harm(&ensemble.servers[lost].data_dir().join("version-2"))?;
-    ensemble.servers[lost].begin_again()?;
-    ensemble.wait_until_serving()?;
-    ensemble.see_that_all_agree(&mut load)?;
-    let said = ensemble.servers[lost].log();
-    ensure!(said.contains("whole state was taken"), "{said}");
-    // It holds all that durably, and does without others' help the next time.
-    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
-    ensemble.servers.iter_mut().try_for_each(Server::begin_again)?;
-    ensemble.wait_until_serving()?;
-    ensemble.see_that_all_agree(&mut load)?;
-    Ok(folder)
 }

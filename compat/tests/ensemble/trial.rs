@@ -97,6 +97,9 @@ fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
         let sync = encoded(&PathRequest { path: "/".into() });
         last.call(OpCode::Sync, &sync)?.into_body()?;
         ensure!(last.exists("/kept", false)?.is_some(), "what is in the folder is used again");
+        let written =
+            last.create("/through-the-observer", b"", CreateMode::PersistentSequential)?;
+        first.set_data(&written, b"all have it")?;
 
         terminal.press_ctrl_c()?;
         let mut rest = String::new();

@@ -8,16 +8,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use compat::ensemble::Ensemble;
 use compat::network::Network;
-use compat::shapes::{OF_FIVE, OF_THREE, Shape};
+use compat::shapes::{OF_FIVE, OF_THREE, PAUSE_MAX, Shape};
 use compat::{Kind, Server, Settings, load};
 use rustix::process::Signal;
 use sim::history::History;
 
 use crate::visitor::Visit;
 use crate::{await_answers, await_rush, judge, left_by, visited};
-
-/// Twice what it may take until writes are back: `syncLimit` to notice, and `initLimit` for an election and the way to a new leader.
-const PAUSE_MAX: Duration = Duration::from_millis(2 * (2500 + 5000));
 
 /// What is done to an ensemble. Members are counted from the leader.
 #[derive(Clone, Debug)]

@@ -8,8 +8,8 @@ use alloc::vec::Vec;
 use base::{Now, ServerId, Zxid};
 use tree::{Tree, View};
 use zab::{
-    Effect, Ending, Ensemble, Epochs, History, Input, Notification, Packet, Peer, Question, Ticket,
-    Timing,
+    Effect, Ending, Ensemble, Epochs, History, Input, Notification, Offence, Packet, Peer,
+    Question, Ticket, Timing,
 };
 
 use crate::flight::Append;
@@ -105,8 +105,8 @@ pub enum Order {
     Notify(ServerId, Notification),
     /// Opens a link to a leader.
     Connect(ServerId),
-    /// Ends a link.
-    HangUp(ServerId),
+    /// Ends a link, because of this if the other side is to blame.
+    HangUp(ServerId, Option<Offence>),
     /// Says something on a link.
     Tell(ServerId, Said),
     /// Brings a learner up to what is in view: with the whole state, or with what it lacks since a transaction, if the log still has that.
@@ -295,7 +295,7 @@ impl Member {
             wards.forget_learner(server);
         }
         self.steps.retain(|step| {
-            !matches!(step, Step::SendState(to, _) | Step::Other(Effect::Send(to, _) | Effect::HangUp(to)) if *to == server)
+            !matches!(step, Step::SendState(to, _) | Step::Other(Effect::Send(to, _) | Effect::HangUp(to, _)) if *to == server)
         });
     }
 
@@ -361,7 +361,7 @@ impl Member {
                 other @ (Effect::Notify(..)
                 | Effect::Connect(_)
                 | Effect::Send(..)
-                | Effect::HangUp(_)
+                | Effect::HangUp(..)
                 | Effect::Append(..)
                 | Effect::TakeState(_)
                 | Effect::SaveAcceptedEpoch(_)) => Step::Other(other),
@@ -419,7 +419,7 @@ impl Member {
                 }
                 Order::Tell(to, Said::Zab(packet))
             }
-            Effect::HangUp(on) => Order::HangUp(on),
+            Effect::HangUp(on, why) => Order::HangUp(on, why),
             Effect::Append(ticket, entry) => return self.log(ticket, &entry),
             Effect::TakeState(ticket) => Order::TakeState(ticket),
             Effect::SaveAcceptedEpoch(epoch) => {

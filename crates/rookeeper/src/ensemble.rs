@@ -83,7 +83,11 @@ fn serve(arguments: &Arguments) -> io::Result<()> {
         }
     };
     ctrlc::set_handler(end).map_err(io::Error::other)?;
-    members.into_iter().try_for_each(Member::wait)?;
+    thread::scope(|scope| {
+        for member in members {
+            scope.spawn(|| member.wait());
+        }
+    });
     match is_asked.load(Ordering::Relaxed) {
         true => Ok(()),
         false => Err(io::Error::other("all servers have ended; what each said last is above")),
@@ -146,6 +150,7 @@ impl Member {
     fn start(id: u16, command: &mut Command) -> io::Result<Member> {
         let mut child =
             command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        tell!("server {id} is process {}", child.id());
         if let Some(output) = child.stdout.take() {
             show(id, output);
         }
@@ -155,10 +160,11 @@ impl Member {
         Ok(Member { id, child })
     }
 
-    fn wait(mut self) -> io::Result<()> {
-        let status = self.child.wait()?;
-        tell!("server {} has ended: {status}", self.id);
-        Ok(())
+    fn wait(mut self) {
+        match self.child.wait() {
+            Ok(status) => tell!("server {} has ended: {status}", self.id),
+            Err(error) => tell!("server {} cannot be waited for: {error}", self.id),
+        }
     }
 }
 

@@ -69,7 +69,7 @@ pub(crate) fn recover(
     recovered.notes().for_each(|finding| tracing::warn!("{finding}"));
     if recovered.origin == Origin::Unformatted && config.ensemble.is_some() {
         tracing::warn!(
-            "this server has no database, and no say among the others before it has got theirs; damaged files are kept as `replaced.*`"
+            "this server has no database, and no say among the others before it has got theirs, which it does by itself; damaged files are kept as `replaced.*`"
         );
         return Ok(recovered);
     }
@@ -110,6 +110,7 @@ pub(crate) fn recovery_options(config: &ServerConfig) -> RecoveryOptions {
         db_autocreate: config.snapshots.db_autocreate,
         kept_bytes_max: Part::HISTORY.bytes(),
         entries_kept: config.ensemble.as_ref().map_or(0, |e| e.transactions_kept as usize),
+        is_member: config.ensemble.is_some(),
         is_running: false,
     }
 }

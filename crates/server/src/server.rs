@@ -159,7 +159,7 @@ impl Server {
         })?);
         let mut recovered = recover(config, &directory, &metrics)?;
         let seed = recovered.tree.options().hash_seed;
-        let brain = brain(config, &mut recovered, clock.now())?;
+        let brain = brain(config, &mut recovered, clock.now());
         let watches = WatchCell::new(Watches::new(seed));
         let since_snapshot = (recovered.replayed_txns, recovered.replayed_bytes);
         let last = recovered.tree.last_zxid();
@@ -268,17 +268,13 @@ pub(crate) fn single_threaded() -> std::io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
 }
 
-fn brain(
-    config: &ServerConfig,
-    recovered: &mut Recovered,
-    now: Now,
-) -> Result<Brain, storage::Error> {
+fn brain(config: &ServerConfig, recovered: &mut Recovered, now: Now) -> Brain {
     let settings = settings(config);
     let Some(ensemble) = &config.ensemble else {
-        return Ok(Brain::new(settings, &recovered.tree, now));
+        return Brain::new(settings, &recovered.tree, now);
     };
-    let membership = membership(ensemble, config, recovered)?;
-    Ok(Brain::member(settings, &mut recovered.tree, now, membership))
+    let membership = membership(ensemble, config, recovered);
+    Brain::member(settings, &mut recovered.tree, now, membership)
 }
 
 fn taking_options(config: &ServerConfig, directory: &Arc<DataDirectory>) -> TakingOptions {

@@ -121,8 +121,10 @@ impl Process {
         let hash_seed = prng.bits();
         let types = ExtendedTypes { enabled: true, ..ExtendedTypes::default() };
         let tree = tree::Options { hash_seed, types, ..tree::Options::default() };
-        let entries_kept = if place.is_some() { ENTRIES_KEPT } else { 0 };
-        let options = RecoveryOptions { tree, entries_kept, ..RecoveryOptions::default() };
+        let is_member = place.is_some();
+        let entries_kept = if is_member { ENTRIES_KEPT } else { 0 };
+        let options =
+            RecoveryOptions { tree, is_member, entries_kept, ..RecoveryOptions::default() };
         let mut recovered = match directory.recover(&options, &mut |_| {}) {
             Err(Error::Refused(finding)) if place.is_some() && finding.case.is_loss() => {
                 directory.begin_without(options.tree)?

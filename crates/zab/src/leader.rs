@@ -16,7 +16,7 @@ use base::{Mutant, ServerId, Zxid, is_planted};
 
 use crate::history::{History, Plan};
 use crate::packet::{Packet, Question};
-use crate::peer::{Effect, Epochs, Orders};
+use crate::peer::{Effect, Epochs, Offence, Orders};
 
 /// Epochs are the upper half of a signed number.
 const EPOCH_MAX: i64 = i32::MAX as i64;
@@ -203,7 +203,7 @@ impl Leader {
             | Packet::Inform(..)
             | Packet::NewLeader(_)
             | Packet::UpToDate
-            | Packet::Ping(_) => self.drop_learner(from, orders),
+            | Packet::Ping(_) => self.drop_learner(from, Offence::OutOfTurn, orders),
         }
         Ok(())
     }
@@ -234,9 +234,12 @@ impl Leader {
         accepted: i64,
         orders: &mut Orders<'_, P>,
     ) -> Result<(), Abdication> {
-        let is_likely = accepted < (self.epoch + EPOCHS_AHEAD_MAX).min(EPOCH_MAX);
-        if !orders.ensemble.has(from) || accepted < 0 || !is_likely {
-            self.drop_learner(from, orders);
+        if from == self.me || !orders.ensemble.has(from) {
+            self.drop_learner(from, Offence::Stranger, orders);
+            return Ok(());
+        }
+        if !(0..(self.epoch + EPOCHS_AHEAD_MAX).min(EPOCH_MAX)).contains(&accepted) {
+            self.drop_learner(from, Offence::UnlikelyEpoch, orders);
             return Ok(());
         }
         let learner = Learner {
@@ -324,7 +327,9 @@ impl Leader {
             }
         }
         match self.phase {
-            Phase::Gathering | Phase::Promising => self.drop_learner(from, orders),
+            Phase::Gathering | Phase::Promising => {
+                self.drop_learner(from, Offence::OutOfTurn, orders)
+            }
             Phase::Promised => self.count_promises(orders),
             Phase::Adopting => {}
             Phase::Synchronising | Phase::Leading => self.feed(from, history, orders),
@@ -414,7 +419,7 @@ impl Leader {
         let (begin, is_leading) = (self.begin(), self.is_leading());
         let Some(learner) = self.learners.get_mut(&from).filter(|learner| learner.fed.is_some())
         else {
-            return self.drop_learner(from, orders);
+            return self.drop_learner(from, Offence::OutOfTurn, orders);
         };
         let is_first = learner.acked.is_none();
         if is_first && zxid != begin {
@@ -588,8 +593,8 @@ impl Leader {
         self.learners.remove(&server);
     }
 
-    fn drop_learner<P>(&mut self, server: ServerId, orders: &mut Orders<'_, P>) {
-        orders.hang_up(server);
+    fn drop_learner<P>(&mut self, server: ServerId, why: Offence, orders: &mut Orders<'_, P>) {
+        orders.hang_up(server, Some(why));
         self.lose(server);
     }
 
@@ -643,10 +648,12 @@ impl Leader {
             learner.owes = learner.acked.and_then(|acked| owed(learner.owes, acked, last, now_ms));
             let is_stuck =
                 is_overdue(learner.owes, orders) && orders.ensemble.quorum.is_voter(*server);
-            if is_stuck || now_ms - learner.heard_ms > patience_ms {
-                stuck.push(*server);
+            if now_ms - learner.heard_ms > patience_ms {
+                stuck.push((*server, Offence::Silence));
+            } else if is_stuck {
+                stuck.push((*server, Offence::Stuck));
             }
         }
-        stuck.into_iter().for_each(|server| self.drop_learner(server, orders));
+        stuck.into_iter().for_each(|(server, why)| self.drop_learner(server, why, orders));
     }
 }

@@ -33,6 +33,6 @@ pub use history::{History, Kept, Ticket};
 pub use leader::Abdication;
 pub use learner::Departure;
 pub use packet::{Packet, Question};
-pub use peer::{Effect, Ending, Epochs, Input, Peer, Timing};
+pub use peer::{Effect, Ending, Epochs, Input, Offence, Peer, Timing};
 pub use quorum::{Member, Quorum};
 pub use vote::{Notification, State, Vote};

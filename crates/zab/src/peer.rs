@@ -100,8 +100,8 @@ pub enum Effect<P> {
         /// The last that the learner has, if its log may be the begin of this server's ([`History::may_have_logged`]).
         since: Option<Zxid>,
     },
-    /// Ends a link.
-    HangUp(ServerId),
+    /// Ends a link, because of this if the other side is to blame.
+    HangUp(ServerId, Option<Offence>),
     /// Adds a transaction to the log, and reports once it is durable.
     Append(Ticket, P),
     /// Cuts the log behind a transaction, and reports that once it is durable; of the state, what came behind it goes too.
@@ -122,6 +122,23 @@ pub enum Effect<P> {
     Established(i64),
     /// It looks for a leader, for this reason if it had one: all links are over, and a state that lies aside is dropped.
     Looking(Option<Ending>),
+}
+
+/// Why a server hangs up on another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Offence {
+    /// It is none of the other members.
+    Stranger,
+    /// It claims to have promised to keep to an epoch that there cannot be.
+    UnlikelyEpoch,
+    /// It says what is not for it to say, or not yet.
+    OutOfTurn,
+    /// It proposes what is no transaction.
+    NoTransaction,
+    /// Nothing was heard of it in time.
+    Silence,
+    /// It is heard, and acknowledges nothing.
+    Stuck,
 }
 
 /// Why a server has no leader any more.
@@ -150,8 +167,8 @@ impl<P> Orders<'_, P> {
         self.effects.push_back(Effect::Send(to, packet));
     }
 
-    pub(crate) fn hang_up(&mut self, on: ServerId) {
-        self.effects.push_back(Effect::HangUp(on));
+    pub(crate) fn hang_up(&mut self, on: ServerId, why: Option<Offence>) {
+        self.effects.push_back(Effect::HangUp(on, why));
     }
 
     /// For a log that is another than before.
@@ -457,7 +474,7 @@ impl<P: Clone> Peer<P> {
             return self.begin_to_lead(now_ms);
         }
         let early = core::mem::take(&mut self.early).into_keys();
-        self.effects.extend(early.map(Effect::HangUp));
+        self.effects.extend(early.map(|server| Effect::HangUp(server, None)));
         self.connect(now_ms, leader);
     }
 
@@ -515,7 +532,7 @@ impl<P: Clone> Peer<P> {
             Role::Learning(learner) if why == Ending::Learned(Departure::NothingLeft) => {
                 let leader = learner.leader();
                 self.stranded = Some(learner.epoch());
-                self.effects.push_back(Effect::HangUp(leader));
+                self.effects.push_back(Effect::HangUp(leader, None));
                 self.connect(now_ms, leader);
             }
             Role::Looking
@@ -583,7 +600,7 @@ impl<P: Clone> Peer<P> {
             }
             // Whoever wants to learn here has heard of an election that is over.
             Role::Looking | Role::Resting(..) | Role::Connecting(..) | Role::Learning(_) => {
-                orders.hang_up(from);
+                orders.hang_up(from, None);
                 Ok(())
             }
         });

@@ -8,7 +8,7 @@ use core::mem;
 use base::{Mutant, Now, ServerId, Zxid, is_planted};
 use tree::{ConnId, Overlay, SessionTracker, Tree};
 use wire::{LogEntry, OpCode, Txn, TxnHeader};
-use zab::{Ensemble, Input, Packet};
+use zab::{Ensemble, Input, Offence, Packet};
 
 use super::{Brain, sessions_of};
 use crate::flight::Flight;
@@ -142,7 +142,7 @@ impl Brain {
                 match judge(&replica.tree, member.peer.ensemble(), &packet) {
                     Verdict::Sound => member.tell_peer(now, Input::Received(from, packet)),
                     Verdict::Nonsense => {
-                        member.order(Order::HangUp(from));
+                        member.order(Order::HangUp(from, Some(Offence::NoTransaction)));
                         member.tell_peer(now, Input::Disconnected(from));
                     }
                     Verdict::OtherMembers => member.do_chore(Chore::Halt),
@@ -154,6 +154,7 @@ impl Brain {
                     member.tell_peer(now, Input::Received(from, Packet::Pong(question)));
                 }
             }
+            Said::Request(_) | Said::Revalidate(_) if !self.is_followed_by(from) => {}
             Said::Request(errand) => self.run_errand(&replica.tree, now, from, &errand),
             Said::Revalidate(wanted) => self.revalidate(replica, now, from, wanted, sink),
             Said::Revalidated(session, is_valid) => {
@@ -167,6 +168,13 @@ impl Brain {
                 }
             }
         }
+    }
+
+    /// Whether the server holds this one's history: nobody else has clients to speak for.
+    fn is_followed_by(&self, server: ServerId) -> bool {
+        self.member
+            .as_ref()
+            .is_some_and(|member| member.peer.learners().any(|it| it == (server, true)))
     }
 
     /// The newest state that clients can have seen of this ensemble.

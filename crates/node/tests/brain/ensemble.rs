@@ -236,7 +236,7 @@ impl World {
                 self.links.insert((leader, id), VecDeque::new());
                 self.tell(id, News::Agreement(Fact::Connected(leader)));
             }
-            Order::HangUp(on) => self.hang_up(id, on),
+            Order::HangUp(on, _) => self.hang_up(id, on),
             Order::Tell(to, said) => {
                 let mut bytes = Vec::new();
                 said.write(Introduction { server: id, votes: id.0 <= self.voters }, &mut bytes);

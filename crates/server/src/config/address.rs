@@ -127,6 +127,13 @@ fn by_server_lines(
         );
     }
     let mine = members.into_iter().find(|member| Some(member.id) == my_id);
+    if let Some((given, member)) = settings.in_file("peerType").zip(mine.as_ref())
+        && given.value.eq_ignore_ascii_case("observer") == member.votes
+    {
+        notices.push(
+            given.warning(format!("the line server.{} says otherwise, and counts", member.id)),
+        );
+    }
     let address = mine.and_then(|member| client_address(member, on).transpose()).transpose()?;
     Ok(OfLines { address, ensemble })
 }

@@ -23,7 +23,7 @@ use wire::{
 };
 
 use super::setup::Addresses;
-use super::strangers::Strangers;
+use super::strangers::{Strangers, has_left};
 use crate::foreign::Foreign;
 use crate::hub::Hub;
 use crate::inbox::Message;
@@ -80,8 +80,10 @@ pub(crate) async fn accept_calls(
                         let _ = task.try_send(call);
                         return;
                     }
+                    None if caller == me => format!("its myid is {}, like this server's", me.0),
                     None => format!("there is no line server.{} here", caller.0),
                 },
+                Ok(Err(error)) if has_left(&error) => return,
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => "it says nothing".to_owned(),
             };

@@ -203,3 +203,22 @@ impl Drop for StateWriter {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn what_a_member_does_not_take_does_not_pile_up() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let socket = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (link, packet) = (Link::new(ServerId(1), socket), vec![0; 1 << 20]);
+        for _ in 0..Part::LINK.bytes() / packet.len() + 2 {
+            assert!(!link.is_closed());
+            link.append(|out| out.extend_from_slice(&packet));
+        }
+        assert!(link.is_closed() && link.outbox.lock().unsent.len() == 0);
+    }
+}

@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::{ServerId, Zxid};
-use node::zab::{Ending, Input, Notification};
+use node::zab::{Ending, Input, Notification, Offence};
 use node::{Introduction, News, Order, Said, Standing, Ticket};
 use parking_lot::Mutex;
 use storage::Asides;
@@ -77,8 +77,15 @@ impl Links {
                 current.attempt += 1;
                 self.run(Errand::Connect(leader, current.attempt));
             }
-            Order::HangUp(on) => {
+            Order::HangUp(on, why) => {
                 if let Some(link) = self.current.lock().links.remove(&on) {
+                    if let Some(why) = why {
+                        tracing::warn!(
+                            server = on.0,
+                            "hung up on another member: {}",
+                            in_words(why)
+                        );
+                    }
                     link.close();
                 }
             }
@@ -227,6 +234,17 @@ impl Current {
     fn listens_to(&self, link: &Arc<Link>) -> bool {
         let known = [&self.links, &self.arriving].map(|links| links.get(&link.peer));
         known.into_iter().flatten().next_back().is_some_and(|known| Arc::ptr_eq(known, link))
+    }
+}
+
+fn in_words(offence: Offence) -> &'static str {
+    match offence {
+        Offence::Stranger => "its id is that of no other member",
+        Offence::UnlikelyEpoch => "its acceptedEpoch cannot be of this ensemble",
+        Offence::OutOfTurn => "it speaks out of turn",
+        Offence::NoTransaction => "what it proposes is no transaction",
+        Offence::Silence => "it was silent for syncLimit, or for initLimit on its way in",
+        Offence::Stuck => "it has acknowledged nothing for syncLimit; does its disk stand still?",
     }
 }
 

@@ -18,7 +18,7 @@ use super::link::Link;
 use super::links::{Attempt, Errand};
 use super::setup::Addresses;
 use super::state::{Live, Taking};
-use super::strangers::Strangers;
+use super::strangers::{Strangers, has_left};
 use super::supply::Source;
 use crate::foreign::Foreign;
 use crate::hub::Hub;
@@ -53,12 +53,30 @@ impl Other {
 /// What the tasks of all links share.
 pub(crate) struct Quorum {
     pub(crate) hub: Arc<Hub>,
+    pub(crate) me: ServerId,
     pub(crate) ensemble: Ensemble,
     pub(crate) addresses: Addresses,
     pub(crate) limits: Limits,
     pub(crate) taking: Arc<Taking>,
     /// See [`Source`].
     pub(crate) log_share: Option<u32>,
+}
+
+impl Quorum {
+    /// Whether a caller can be who it says.
+    fn check(&self, caller: ServerId, observes: bool) -> Result<(), String> {
+        let id = caller.0;
+        if caller == self.me {
+            Err(format!("its myid is {id}, like this server's"))
+        } else if !self.ensemble.has(caller) {
+            Err(format!("there is no line server.{id} here"))
+        } else if observes && self.ensemble.quorum.is_voter(caller) {
+            // Its promises would be counted, and it does not keep them.
+            Err(format!("it observes, and the line server.{id} here says that it votes"))
+        } else {
+            Ok(())
+        }
+    }
 }
 
 /// Lets learners in until the server ends.
@@ -85,6 +103,7 @@ pub(crate) async fn accept_learners(
                 Ok(Ok(greeting)) => {
                     tokio::task::spawn_local(teach(quorum, socket, greeting));
                 }
+                Ok(Err(error)) if has_left(&error) => {}
                 Ok(Err(error)) => tracing::warn!(%from, %error, "refused on the quorum port"),
                 Err(_) => tracing::warn!(%from, "refused on the quorum port: it says nothing"),
             }
@@ -128,10 +147,9 @@ async fn greet(quorum: &Quorum, socket: &TcpStream) -> io::Result<Greeting> {
             if protocol < LearnerInfo::PROTOCOL {
                 return Err(io::Error::other("it is a ZooKeeper before 3.4, too old to join"));
             }
-            if !quorum.ensemble.has(learner) {
-                let who = learner.0;
-                return Err(io::Error::other(format!("there is no line server.{who} here")));
-            }
+            quorum
+                .check(learner, kind == Some(PacketKind::ObserverInfo))
+                .map_err(io::Error::other)?;
             let said = Said::of_learner(&packet).map_err(io::Error::other)?;
             let behind = BytesMut::from(&run[packets.consumed()..]);
             return Ok(Greeting { learner, said, behind });

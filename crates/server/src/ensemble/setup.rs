@@ -11,7 +11,7 @@ use base::{ServerId, Zxid};
 use bytes::Bytes;
 use node::zab::{self, History, Kept, Notification, Patience, Quorum as Voters, Timing};
 use node::{Introduction, Membership};
-use storage::{Case, DataDirectory, Finding, Origin, Recovered, SnapshotOptions};
+use storage::{DataDirectory, Origin, Recovered, SnapshotOptions};
 use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
@@ -151,27 +151,19 @@ pub(crate) fn is_spare(ensemble: &Ensemble) -> bool {
 }
 
 /// What the brain of a member is told at its birth.
-///
-/// # Errors
-/// When the epoch files are in doubt: what this server has promised decides who may lead.
 pub(crate) fn membership(
     ensemble: &Ensemble,
     config: &ServerConfig,
     recovered: &mut Recovered,
-) -> Result<Membership, storage::Error> {
+) -> Membership {
     let tick_ms = i64::from(config.sessions.tick_time_ms);
     let epochs = recovered.epochs;
-    // What one of them lacks the other says, or the log.
-    let unreadable = |finding: &&Finding| finding.case == Case::EpochUnreadable;
-    if let Some(finding) = recovered.findings.iter().find(unreadable) {
-        return Err(finding.clone().into());
-    }
     let kept = std::mem::take(&mut recovered.kept);
     let entries = kept.entries.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
     let kept_most =
         Kept { count: ensemble.transactions_kept as usize, bytes: Part::HISTORY.bytes() };
     let ticks = |count: u32| tick_ms * i64::from(count);
-    Ok(Membership {
+    Membership {
         me: ServerId(ensemble.my_id),
         ensemble: members(ensemble),
         timing: Timing {
@@ -196,7 +188,7 @@ pub(crate) fn membership(
                 History::recovered(kept.base, entries, Zxid::ZERO, kept_most)
             }
         },
-    })
+    }
 }
 
 /// The ends of all that connects the hub with the tasks of the ensemble.
@@ -258,6 +250,7 @@ impl Tasks {
         let taking = Taking { hub: hub.clone(), directory, snapshot, tree, turn: Arc::default() };
         let quorum = Rc::new(Quorum {
             hub: hub.clone(),
+            me,
             ensemble: members(&self.ensemble),
             addresses,
             limits,

@@ -1,4 +1,5 @@
 use std::collections::VecDeque;
+use std::io;
 
 use tokio::task::{AbortHandle, JoinHandle};
 
@@ -21,4 +22,9 @@ impl Strangers {
             oldest.abort();
         }
     }
+}
+
+/// Whether a greeting has failed because the caller has hung up, as probes do all day long: that is not worth a line.
+pub(super) fn has_left(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset)
 }

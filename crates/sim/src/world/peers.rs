@@ -193,7 +193,7 @@ impl World {
                 }
             }
             Order::Connect(leader) => self.connect(server, number(leader)),
-            Order::HangUp(on) => self.hang_up(server, number(on)),
+            Order::HangUp(on, _) => self.hang_up(server, number(on)),
             Order::Tell(to, said) => {
                 let to = number(to);
                 if let Some(link) = self.peers.links.get(&(server, to)).copied() {

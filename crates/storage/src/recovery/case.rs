@@ -75,6 +75,9 @@ cases! {
     Unformatted "unformatted" Say
         "neither snapshot nor log, and db.autocreate is off: the data may be missing";
         "restore it, or make the file `initialize` in dataDir to begin a new database"
+    OnlyEpochs "only-epochs" Refuse
+        "this member has taken part in an epoch, and neither snapshot nor log is left";
+        "it needs its leader's data; for the whole ensemble to begin anew, make the file `initialize` in every dataDir"
 
     // The snapshot to begin with.
     SnapshotOnly "snapshot-only" Start
@@ -124,12 +127,12 @@ cases! {
     SyncedLost "synced-lost" Refuse
         "transactions are missing that were durable";
         "restore the log from a backup, or the data from another server; if they were taken away on \
-         purpose, remove the file `rookeeper.synced` beside the log"
+         purpose, and no other server is to keep them, remove the file `rookeeper.synced` beside the log"
 
     LogAbsent "log-absent" Refuse
         "the log that this server began last is not there, nor a newer one";
-        "mount the disk of dataLogDir, or restore the log; if it was taken away on purpose, remove the file \
-         `rookeeper.synced` beside the snapshots"
+        "mount the disk of dataLogDir, or restore the log; if it was taken away on purpose, and no other server is to keep \
+         what it held, remove the file `rookeeper.synced` beside the snapshots"
 
     // What stands in it (C-016).
     LogChecksum "log-checksum" Refuse
@@ -176,8 +179,10 @@ cases! {
         "this file was damaged, or held what the ensemble did not know; what its leader sent has taken its place";
         "remove it when nobody wants to look at it any more"
     EpochUnreadable "epoch-unreadable" Say
-        "an epoch file holds no number; a standalone server does not use it";
-        "repair it before this server joins an ensemble"
+        "an epoch file holds no number"; "it is not needed as long as this server does not vote"
+    EpochLost "epoch-lost" Refuse
+        "an epoch file of this member holds no number";
+        "currentEpoch comes with a leader's data; into acceptedEpoch write the greatest number that it has on the other servers"
     EpochOrder "epoch-order" Say
         "currentEpoch is above acceptedEpoch, or below the epoch of the last transaction";
         "a member of an ensemble goes by the greatest of them"

@@ -45,6 +45,8 @@ pub struct RecoveryOptions {
     pub trust_empty: bool,
     /// Whether an empty directory is a new database (`db.autocreate`).
     pub db_autocreate: bool,
+    /// Whether the server is a member of an ensemble, which votes by what its epoch files say.
+    pub is_member: bool,
     /// How many of the last log entries are wanted, for the other members of an ensemble.
     pub entries_kept: usize,
     /// How many bytes of them at most.
@@ -60,6 +62,7 @@ impl Default for RecoveryOptions {
             snapshot: SnapshotOptions::default(),
             trust_empty: false,
             db_autocreate: true,
+            is_member: false,
             entries_kept: 0,
             kept_bytes_max: usize::MAX,
             is_running: false,
@@ -357,6 +360,9 @@ impl Recovery<'_> {
             return Err(self.failed.take().unwrap_or_else(|| finding.clone().into()));
         }
         let (epochs, found) = survey::epochs(self.disk, self.layout, replay.last())?;
+        if self.options.is_member {
+            self.trust_epochs(survey, origin, epochs, &found)?;
+        }
         self.findings.extend(found);
         if let Origin::Snapshot(_) = origin {
             let case = match replay.txns {
@@ -395,6 +401,23 @@ impl Recovery<'_> {
             self.disk.remove(marker).map_err(Error::io("remove", marker))?;
         }
         Ok(recovered)
+    }
+
+    /// A vote goes by the epoch first. With one whose history is gone a member would win against all who have theirs, and empty them (C-044).
+    fn trust_epochs(
+        &mut self,
+        survey: &Survey,
+        origin: Origin,
+        epochs: Epochs,
+        found: &[Finding],
+    ) -> Result<(), Error> {
+        if let Some(finding) = found.iter().find(|finding| finding.case == Case::EpochUnreadable) {
+            return Err(Finding { case: Case::EpochLost, ..finding.clone() }.into());
+        }
+        if origin == Origin::FirstStart && epochs.current > Some(0) && survey.markers.is_empty() {
+            return self.meet(Case::OnlyEpochs, survey);
+        }
+        Ok(())
     }
 
     /// What is logged next stands on what was read, so that must last. It need not have been durable:

@@ -132,6 +132,8 @@ fn fixture(case: Case) -> Fixture {
         Case::ForeignName => two_logs(2, whole(), ("log.1.bak", log([create(9)]))),
         Case::Unfinished => two_logs(2, whole(), ("unfinished.snapshot.2", snapshot(2))),
         Case::Replaced => two_logs(2, whole(), ("replaced.log.1", b"?".into())),
+        Case::OnlyEpochs => files(0, [("currentEpoch", b"2".into())]).with(|o| o.is_member = true),
+        Case::EpochLost => fixture(Case::EpochUnreadable).with(|o| o.is_member = true),
         Case::EpochUnreadable => two_logs(2, whole(), ("acceptedEpoch", b"one".into())),
         Case::EpochOrder => two_logs(2, whole(), ("currentEpoch", b"-1\n".into())),
     }

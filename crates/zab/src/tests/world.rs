@@ -334,7 +334,7 @@ impl World {
                     cut(&mut state, at);
                     supply(state, at, since).into_iter().for_each(|sent| self.send(id, to, sent));
                 }
-                Effect::HangUp(on) => {
+                Effect::HangUp(on, _) => {
                     self.cut_link(id, on, Some(id));
                     self.cut_link(on, id, Some(id));
                 }

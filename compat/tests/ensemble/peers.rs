@@ -1,0 +1,150 @@
+//! Whom members call, and whom they let in.
+
+use std::fs;
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use base::{ServerId, Zxid};
+use compat::client::{Session, encoded};
+use compat::ensemble::Ensemble;
+use compat::load::{self, End, Load};
+use compat::network::Network;
+use compat::strangers::intrude;
+use compat::{Kind, Server, ports};
+use wire::{CreateMode, ElectionGreeting, LearnerInfo, OpCode, PacketKind, QuorumPacket};
+use xtask::workspace;
+
+use crate::{ACKNOWLEDGED, WORKERS, await_said, ours};
+
+/// Garbage, silence and other protocols at both ports for members.
+#[test]
+fn strangers_at_the_ports_of_members_change_nothing() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ensemble = Ensemble::start(&ours(3), folder.path())?;
+    let leader = ensemble.leader()?;
+    let looks = || ensemble.servers[leader].log().matches("looking for a leader").count();
+    let before = looks();
+    let mut load = Load::begin(ensemble.addr(leader), WORKERS, workspace::seed()?)?;
+    let mut strangers = Vec::new();
+    load.burst(ensemble.addr(leader), ACKNOWLEDGED, End::Answered, || {
+        for address in (0..3).flat_map(|member| ensemble.peer_addrs(member)) {
+            strangers.extend((0..200).map(|n| intrude(address, n)).collect::<Result<Vec<_>, _>>()?);
+        }
+        Ok(())
+    })?;
+    load.burst(ensemble.addr(leader), ACKNOWLEDGED, End::Answered, || Ok(()))?;
+    ensure!(ensemble.leader()? == leader, "another leads");
+    ensure!(looks() == before, "it has given way");
+    Ok(())
+}
+
+fn packet(kind: PacketKind, epoch: i64, data: &[u8]) -> Vec<u8> {
+    let zxid = Zxid(epoch << 32);
+    encoded(&QuorumPacket { kind: kind as i32, zxid, data: Some(data), identities: None })
+}
+
+fn info(kind: PacketKind, id: i64, epoch: i64) -> Vec<u8> {
+    let info =
+        LearnerInfo { server: ServerId(id), protocol: LearnerInfo::PROTOCOL, config_version: 0 };
+    packet(kind, epoch, &encoded(&info))
+}
+
+fn greeting(id: i64) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    ElectionGreeting { server: ServerId(id), addresses: vec!["127.0.0.1:1".into()] }
+        .write(&mut bytes);
+    bytes
+}
+
+fn say_until_hung_up_on(address: SocketAddr, said: &[u8]) -> Result<()> {
+    let mut socket = TcpStream::connect(address)?;
+    socket.set_read_timeout(Some(Duration::from_secs(30)))?;
+    socket.write_all(said)?;
+    socket.read_to_end(&mut Vec::new()).map(drop).context("it is not hung up on")
+}
+
+/// One of three is down: whatever kept the leader from counting itself would show.
+#[test]
+fn who_cannot_be_a_member_is_refused_with_a_reason() -> Result<()> {
+    use PacketKind::{Ack, FollowerInfo, ObserverInfo, Request};
+    let folder = tempfile::tempdir()?;
+    let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
+    ensemble.servers[2].kill9()?;
+    let leader = ensemble.leader()?;
+    let mut session = Session::open(ensemble.addr(leader), 40_000)?;
+    let ([quorum, election], own) = (ensemble.peer_addrs(leader), i64::try_from(leader)? + 1);
+    let close = [encoded(&session.id), encoded(&0), encoded(&OpCode::CloseSession.code())].concat();
+    let hasty = [info(FollowerInfo, 3, 0), packet(Request, 0, &close), packet(Ack, 0, &[])];
+    for (port, said, reason) in [
+        (quorum, info(FollowerInfo, 9, 0), "there is no line server.9 here"),
+        (quorum, info(FollowerInfo, own, 0), "like this server's"),
+        (quorum, info(ObserverInfo, 3, 0), "says that it votes"),
+        (quorum, info(FollowerInfo, 3, 1 << 30), "its acceptedEpoch cannot be"),
+        (quorum, packet(FollowerInfo, 0, &encoded(&3_i64)), "a ZooKeeper before 3.4"),
+        (quorum, hasty.concat(), "out of turn"),
+        (quorum, Vec::new(), "quorum port: it says nothing"),
+        (election, greeting(9), "election port: there is no line server.9 here"),
+        (election, greeting(own), "election port: its myid"),
+        (election, [greeting(3), encoded(&i32::MAX)].concat(), "about elections cannot be read"),
+        (election, Vec::new(), "election port: it says nothing"),
+    ] {
+        say_until_hung_up_on(port, &said).context(reason)?;
+        await_said(&ensemble.servers[leader], reason)?;
+        session.create("/n", b"", CreateMode::PersistentSequential).context(reason)?;
+    }
+    Ok(())
+}
+
+/// As a pod does. Of two members the one with the greater id has to call, and that one keeps running.
+#[test]
+fn a_member_comes_back_under_its_name_with_another_address() -> Result<()> {
+    let (folder, first) = (tempfile::tempdir()?, ports::free(6));
+    let hosts = folder.path().join("hosts");
+    let begin = |id: u16| {
+        let mut settings = load::settings(&folder.path().join(id.to_string()));
+        let script = format!("mount --bind {} /etc/hosts && exec \"$@\"", hosts.display());
+        let wrapper = ["unshare", "--mount", "--map-root-user", "sh", "-c", &script, "sh"];
+        (settings.wrapper, settings.port) =
+            (wrapper.map(String::from).into(), Some(first + id - 1));
+        let line = |id| format!("server.{id}=zoo{id}:{}:{}", first + 1 + id, first + 3 + id);
+        settings.lines.extend([line(1), line(2), "initLimit=10".into(), "syncLimit=5".into()]);
+        fs::create_dir_all(&settings.data_dir)?;
+        fs::write(settings.data_dir.join("myid"), id.to_string())?;
+        Server::begin(Kind::under_test(), &settings)
+    };
+    fs::write(&hosts, "127.0.0.11 zoo1\n127.0.0.12 zoo2\n")?;
+    let mut ensemble = Ensemble { servers: vec![begin(1)?, begin(2)?], wires: None };
+    ensemble.await_write(0)?;
+    fs::write(&hosts, "127.0.0.13 zoo1\n127.0.0.12 zoo2\n")?;
+    ensemble.servers[0].begin_again()?;
+    ensemble.await_write(0)
+}
+
+/// Two call one whose machine is gone. With the usual five seconds the first would have given up by the time that the second does.
+#[test]
+fn a_call_is_given_up_after_cnx_timeout() -> Result<()> {
+    const GIVEN_UP: &str = "nothing answers in time";
+    Network::around("peers::a_call_is_given_up_after_cnx_timeout", 3, |network| {
+        let folder = tempfile::tempdir()?;
+        let mut ensemble = Ensemble::start_on(network, &ours(3), folder.path(), |folder| {
+            let timeout_ms = if folder.ends_with("1") { 3_600_000 } else { 6000 };
+            load::settings(folder).line(format!("cnxTimeout={timeout_ms}"))
+        })?;
+        network.drop_packets(&[(0, 2), (1, 2)])?;
+        ensemble.servers[..2].iter_mut().try_for_each(Server::begin_again)?;
+        await_said(&ensemble.servers[1], GIVEN_UP)?;
+        ensure!(!ensemble.servers[0].log().contains(GIVEN_UP), "{}", ensemble.logs());
+        ensemble.await_write(0)
+    })
+}
+
+#[test]
+fn a_peer_type_that_the_server_line_contradicts_is_warned_of() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ensemble = Ensemble::start_with(&ours(2), folder.path(), |folder| {
+        load::settings(folder).line("peerType=observer")
+    })?;
+    await_said(&ensemble.servers[0], "the line server.1 says otherwise, and counts")
+}
