@@ -582,6 +582,13 @@ pub static ROWS: &[Row] = &[
         figures: &[pause(&[AtMost(0.3)]), back(&[AtMost(0.8)])],
     },
     Row {
+        id: "F3-1k",
+        title: "a killed follower of 1M znodes comes back, and has missed 1k writes",
+        stage: &THREE_WITH_MILLION,
+        work: Work::Return(traffic("set=100", 32, 16), 1000),
+        figures: F3,
+    },
+    Row {
         id: "F3",
         title: "a killed follower of 1M znodes comes back, and has missed 100k writes",
         stage: &THREE_WITH_MILLION,
