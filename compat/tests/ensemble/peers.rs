@@ -3,7 +3,8 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use base::{ServerId, Zxid};
@@ -11,6 +12,7 @@ use compat::client::{Session, encoded};
 use compat::ensemble::Ensemble;
 use compat::load::{self, End, Load};
 use compat::network::Network;
+use compat::slow_disk::delaying_syncs;
 use compat::strangers::intrude;
 use compat::{Kind, Server, ports};
 use wire::{CreateMode, ElectionGreeting, LearnerInfo, OpCode, PacketKind, QuorumPacket};
@@ -147,4 +149,26 @@ fn a_peer_type_that_the_server_line_contradicts_is_warned_of() -> Result<()> {
         load::settings(folder).line("peerType=observer")
     })?;
     await_said(&ensemble.servers[0], "the line server.1 says otherwise, and counts")
+}
+
+#[test]
+fn nobody_waits_for_a_member_that_loads() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut ensemble = Ensemble::start(&ours(2), folder.path())?;
+    ensemble.servers[0].kill9()?;
+    let files = ensemble.servers[0].data_dir().join("version-2");
+    fs::remove_dir_all(&files)?;
+    // It does not get past its first sync.
+    let settings = delaying_syncs(ensemble.servers[0].settings().clone(), 100_000_000);
+    let mut loading = Server::begin(Kind::under_test(), &settings)?;
+    let end = Instant::now() + Duration::from_secs(60);
+    while !files.exists() {
+        ensure!(Instant::now() < end, "{}", loading.log_tail());
+        thread::sleep(Duration::from_millis(10));
+    }
+    for address in ensemble.peer_addrs(0).into_iter().chain([loading.addr()]) {
+        ensure!(TcpStream::connect(address).is_err(), "{address} takes calls");
+    }
+    ensure!(loading.is_running(), "{}", loading.log_tail());
+    Ok(())
 }

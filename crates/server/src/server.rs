@@ -149,8 +149,9 @@ impl Server {
         // directory is touched; nobody is listened to until the server serves.
         let runtime = single_threaded()?;
         let listener = runtime.block_on(listen_to_clients(config))?;
-        let address = listener.local_addr()?;
-        let ports = runtime.block_on(listen_to_members(config))?;
+        // A member closes its ports again while it loads: voters and clients would wait for it, and have others to turn to (C-045).
+        let is_alone = runtime.block_on(listen_to_members(config))?.is_none();
+        let listener = is_alone.then_some(listener);
 
         let directory = Arc::new(DataDirectory::open(&DirectoryOptions {
             data_dir: config.dirs.data_dir.clone(),
@@ -158,6 +159,9 @@ impl Server {
             autocreate: config.dirs.autocreate,
         })?);
         let mut recovered = recover(config, &directory, &metrics)?;
+        let listener = listener.map_or_else(|| runtime.block_on(listen_to_clients(config)), Ok)?;
+        let (address, ports) =
+            (listener.local_addr()?, runtime.block_on(listen_to_members(config))?);
         let seed = recovered.tree.options().hash_seed;
         let brain = brain(config, &mut recovered, clock.now());
         let watches = WatchCell::new(Watches::new(seed));
