@@ -126,14 +126,15 @@ fn who_has_only_its_epochs_left_has_no_say_until_it_has_the_rest() -> Result<()>
 
 /// It has missed an election, and more than its leader remembers.
 #[test]
-fn a_killed_leader_gets_what_it_lacks_from_the_log_of_the_next() -> Result<()> {
+fn a_former_leader_gets_what_it_lacks_from_the_log_of_the_next() -> Result<()> {
     for kind in [Kind::under_test(), Kind::Java(Release::V3_9)] {
         let folder = tempfile::tempdir()?;
         let settings = |folder: &Path| load::settings(folder).line("snapshotSizeFactor=0");
         let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
         let old = ensemble.leader()?;
         ensemble.await_write(old)?;
-        ensemble.servers[old].kill9()?;
+        // Killed, it might not have logged anything yet: the others decide without it.
+        ensemble.servers[old].terminate()?;
         let new = ensemble.leader()?;
         let mut session = Session::open(ensemble.addr(new), 30_000)?;
         session.create("/n", b"", CreateMode::Persistent)?;

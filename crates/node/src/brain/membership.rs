@@ -149,7 +149,9 @@ impl Brain {
                 }
             }
             Said::Pong(question, touched) => {
-                self.touch(now, &touched);
+                if self.is_followed_by(from) {
+                    self.touch(now, &touched);
+                }
                 if let Some(member) = &mut self.member {
                     member.tell_peer(now, Input::Received(from, Packet::Pong(question)));
                 }

@@ -77,7 +77,8 @@ cases! {
         "restore it, or make the file `initialize` in dataDir to begin a new database"
     OnlyEpochs "only-epochs" Refuse
         "this member has taken part in an epoch, and neither snapshot nor log is left";
-        "it needs its leader's data; for the whole ensemble to begin anew, make the file `initialize` in every dataDir"
+        "if the others are no quorum without it, copy `version-2` from one that has everything; \
+         for the whole ensemble to begin anew, make the file `initialize` in every dataDir"
 
     // The snapshot to begin with.
     SnapshotOnly "snapshot-only" Start
@@ -182,7 +183,8 @@ cases! {
         "an epoch file holds no number"; "it is not needed as long as this server does not vote"
     EpochLost "epoch-lost" Refuse
         "an epoch file of this member holds no number";
-        "currentEpoch comes with a leader's data; into acceptedEpoch write the greatest number that it has on the other servers"
+        "into acceptedEpoch write the greatest number that it has on the other servers; currentEpoch comes from a leader, \
+         and if the others are no quorum without this one, copy `version-2` from one that has everything"
     EpochOrder "epoch-order" Say
         "currentEpoch is above acceptedEpoch, or below the epoch of the last transaction";
         "a member of an ensemble goes by the greatest of them"

@@ -23,6 +23,7 @@ use wire::{OpCode, Txn, TxnHeader};
 use crate::aside::{finish_adoption, lies_aside};
 use crate::directory::Layout;
 use crate::disk::{Access, Disk, DiskFile};
+use crate::epochs::EpochFile;
 use crate::error::Error;
 use crate::log::{Synced, UNSYNCED_BYTES_MAX, opening_of};
 use crate::snapshot::{AtRest, FullSpeed, SnapshotOptions, load_snapshot, write_snapshot};
@@ -359,9 +360,9 @@ impl Recovery<'_> {
         {
             return Err(self.failed.take().unwrap_or_else(|| finding.clone().into()));
         }
-        let (epochs, found) = survey::epochs(self.disk, self.layout, replay.last())?;
+        let (mut epochs, found) = survey::epochs(self.disk, self.layout, replay.last())?;
         if self.options.is_member {
-            self.trust_epochs(survey, origin, epochs, &found)?;
+            self.trust_epochs(survey, origin, &mut epochs, &found)?;
         }
         self.findings.extend(found);
         if let Origin::Snapshot(_) = origin {
@@ -408,14 +409,19 @@ impl Recovery<'_> {
         &mut self,
         survey: &Survey,
         origin: Origin,
-        epochs: Epochs,
+        epochs: &mut Epochs,
         found: &[Finding],
     ) -> Result<(), Error> {
         if let Some(finding) = found.iter().find(|finding| finding.case == Case::EpochUnreadable) {
             return Err(Finding { case: Case::EpochLost, ..finding.clone() }.into());
         }
-        if origin == Origin::FirstStart && epochs.current > Some(0) && survey.markers.is_empty() {
-            return self.meet(Case::OnlyEpochs, survey);
+        if origin == Origin::FirstStart && epochs.current > Some(0) {
+            if survey.markers.is_empty() {
+                return self.meet(Case::OnlyEpochs, survey);
+            }
+            // It is to begin anew, which the others may not: it is a newcomer that keeps its promises.
+            EpochFile::Current.write(self.disk, self.layout, 0)?;
+            epochs.current = Some(0);
         }
         Ok(())
     }

@@ -246,6 +246,19 @@ fn what_starts_once_starts_again_with_the_same_tree() {
 }
 
 #[test]
+fn a_member_that_is_told_to_begin_anew_keeps_its_promise_and_not_its_epoch() {
+    let fixture = fixture(Case::OnlyEpochs)
+        .and("acceptedEpoch", b"3".into())
+        .and("/data/initialize", Vec::new());
+    let disk = fixture.disk();
+    for _ in 0..2 {
+        let epochs = fixture.start(&disk).unwrap().epochs;
+        assert_eq!((epochs.accepted, epochs.current), (Some(3), Some(0)));
+        disk.power_cut(None);
+    }
+}
+
+#[test]
 fn labels_are_unique_and_refusals_name_file_and_remedy() {
     let mut labels: Vec<&str> = Case::ALL.iter().map(|case| case.label()).collect();
     labels.sort_unstable();
