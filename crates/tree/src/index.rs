@@ -36,6 +36,19 @@ impl Entry {
 /// Where nodes are. Hashes may be equal, and nodes with equal ones are told apart by the caller.
 pub(crate) struct Index(Vec<Shard>);
 
+/// Nodes that are not in the index yet. Many are taken in faster shard by shard, each in the processor's cache, than each at its time.
+pub(crate) struct Pile(Vec<Vec<Entry>>);
+
+impl Pile {
+    pub(crate) fn new() -> Pile {
+        Pile((0..SHARDS).map(|_| Vec::new()).collect())
+    }
+
+    pub(crate) fn add(&mut self, hash: u32, id: NodeId) {
+        self.0[shard(hash)].push(Entry { hash, id });
+    }
+}
+
 impl Index {
     pub(crate) fn new() -> Index {
         Index((0..SHARDS).map(|_| Shard::default()).collect())
@@ -58,6 +71,24 @@ impl Index {
 
     pub(crate) fn insert(&mut self, hash: u32, id: NodeId) {
         self.0[shard(hash)].insert(Entry { hash, id });
+    }
+
+    /// Empties the pile, or stops at the first node that `is_twin` of one with the same hash.
+    pub(crate) fn take_in(
+        &mut self,
+        pile: &mut Pile,
+        is_twin: impl Fn(NodeId, NodeId) -> bool,
+    ) -> Result<(), NodeId> {
+        for (shard, piled) in self.0.iter_mut().zip(&mut pile.0) {
+            shard.reserve(piled.len());
+            for entry in core::mem::take(piled) {
+                if shard.position(entry.hash, |other| is_twin(other, entry.id)).is_some() {
+                    return Err(entry.id);
+                }
+                shard.insert(entry);
+            }
+        }
+        Ok(())
     }
 
     /// Takes a node out that was inserted with this hash.
@@ -93,11 +124,16 @@ impl Shard {
         found.map(|(steps, _)| home + steps)
     }
 
-    fn insert(&mut self, entry: Entry) {
-        // At most four fifths are taken: beyond that, searches become long.
-        if (self.taken + 1) * 5 > self.places * 4 {
-            self.grow();
+    /// At most four fifths are taken: beyond that, searches become long.
+    fn reserve(&mut self, more: usize) {
+        let needed = self.taken + more;
+        if needed * 5 > self.places * 4 {
+            self.grow((needed.max(self.places) * 3 / 2).max(4));
         }
+    }
+
+    fn insert(&mut self, entry: Entry) {
+        self.reserve(1);
         self.taken += 1;
         let home = self.home(entry.hash);
         let behind = |at: &Entry| at.is_free() || at.hash > entry.hash;
@@ -111,8 +147,7 @@ impl Shard {
         self.entries[place] = entry;
     }
 
-    fn grow(&mut self) {
-        let places = (self.places + self.places / 2).max(4);
+    fn grow(&mut self, places: usize) {
         let mut grown = Shard { entries: Vec::new(), places, taken: self.taken };
         // Some that hashes do not name: a run of entries rarely ends later.
         grown.entries.reserve_exact(places + places / 32 + 4);

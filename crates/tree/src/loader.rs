@@ -8,6 +8,7 @@ use wire::{Acl, StatPersisted};
 
 use crate::acl_table::AclId;
 use crate::digest::NodeDigest;
+use crate::index::Pile;
 use crate::options::Options;
 use crate::quota;
 use crate::store::NodeId;
@@ -37,9 +38,40 @@ pub fn closed_acl() -> [Acl<'static>; 1] {
     [Acl::world(0)]
 }
 
+/// The last node that was loaded, and those above it. Snapshots are written depth first, so the next one's parent is among them.
+#[derive(Default)]
+struct Lineage {
+    path: String,
+    /// From the top down, each with the length of its path.
+    nodes: Vec<(usize, NodeId)>,
+}
+
+impl Lineage {
+    /// Goes up to the node at `path`, or forgets all if that is none of them.
+    fn climb_to(&mut self, path: &str) -> Option<NodeId> {
+        while self.nodes.pop_if(|(len, _)| *len > path.len()).is_some() {}
+        let top = self.nodes.last().filter(|(len, _)| self.path.get(..*len) == Some(path));
+        let found = top.map(|(_, id)| *id);
+        if found.is_none() {
+            self.nodes.clear();
+        }
+        found
+    }
+
+    /// Goes down to a child of the node that was climbed to.
+    fn descend_to(&mut self, path: &str, id: NodeId) {
+        self.path.clear();
+        self.path.push_str(path);
+        self.nodes.push((path.len(), id));
+    }
+}
+
 /// Builds a tree from a snapshot.
 pub struct Loader {
     tree: Tree,
+    lineage: Lineage,
+    /// Nodes that are not found by their paths yet.
+    pile: Pile,
     /// Lists by the snapshot's number: each is used once by this.
     acls: HashMap<i64, AclId, FixedState>,
     closed: Vec<String>,
@@ -50,7 +82,13 @@ impl Loader {
     #[must_use]
     pub fn new(options: Options) -> Loader {
         let hasher = FixedState::with_seed(options.hash_seed);
-        Loader { tree: Tree::bare(options), acls: HashMap::with_hasher(hasher), closed: Vec::new() }
+        Loader {
+            tree: Tree::bare(options),
+            lineage: Lineage::default(),
+            pile: Pile::new(),
+            acls: HashMap::with_hasher(hasher),
+            closed: Vec::new(),
+        }
     }
 
     /// Adds a session with its timeout in milliseconds.
@@ -64,11 +102,6 @@ impl Loader {
         if let Some(before) = self.acls.insert(id, list) {
             self.tree.acls.release(before);
         }
-    }
-
-    /// Prepares the places of nodes that are added next, parents and paths alike.
-    pub fn warm<'p>(&self, paths: impl Iterator<Item = &'p [u8]>) {
-        self.tree.warm(paths);
     }
 
     /// Adds a node, whose digest is [`NodeDigest::of`] it. The root has the empty path; every other comes after its
@@ -95,21 +128,31 @@ impl Loader {
             tree.redata(NodeId::ROOT, "", data, |root| *root = stat);
             return Ok(());
         }
-        let spot = self.tree.store.spot(path);
-        if spot.node.is_some() {
-            return Err(LoadError::Twice { path: path.into() });
-        }
         let no_parent = || LoadError::NoParent { path: path.into() };
         let (parent, name) = wire::path::split(path).ok_or_else(no_parent)?;
-        let parent = self.tree.store.find_parent(parent).ok_or_else(no_parent)?;
+        let parent = self.find_parent(parent)?.ok_or_else(no_parent)?;
         let acl = self.acl_of(path, acl_id);
         let digest = match self.tree.options.digest_disabled {
             true => NodeDigest::default(),
             false => digest,
         };
         let newcomer = Newcomer { path, name, data, acl, stat, digest };
-        self.tree.place(parent, spot, &newcomer);
+        let id = self.tree.place_unindexed(parent, &newcomer);
+        self.tree.store.pile(id, path, &mut self.pile);
+        self.lineage.descend_to(path, id);
         Ok(())
+    }
+
+    fn find_parent(&mut self, path: &str) -> Result<Option<NodeId>, LoadError> {
+        match self.lineage.climb_to(path) {
+            Some(parent) => Ok(Some(parent)),
+            None if path == "/" => Ok(Some(NodeId::ROOT)),
+            None => self.index().map(|()| self.tree.store.find_parent(path)),
+        }
+    }
+
+    fn index(&mut self) -> Result<(), LoadError> {
+        self.tree.store.index_pile(&mut self.pile).map_err(|path| LoadError::Twice { path })
     }
 
     /// Takes a use of the list with a snapshot's number.
@@ -133,8 +176,11 @@ impl Loader {
     }
 
     /// The tree, as of the transaction `last_zxid`; quotas are counted anew.
-    #[must_use]
-    pub fn finish(mut self, last_zxid: Zxid) -> Tree {
+    ///
+    /// # Errors
+    /// When a node is there twice.
+    pub fn finish(mut self, last_zxid: Zxid) -> Result<Tree, LoadError> {
+        self.index()?;
         self.tree.last_zxid = last_zxid;
         self.acls.drain().for_each(|(_, list)| self.tree.acls.release(list));
         for (subject, name) in self.quota_nodes() {
@@ -143,7 +189,7 @@ impl Loader {
                 _ => self.tree.recount(&subject),
             }
         }
-        self.tree
+        Ok(self.tree)
     }
 
     /// Paths that have limits or stats, with which of the two.
@@ -165,5 +211,41 @@ impl Loader {
             at = store.after(id, top);
         }
         found
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn load(paths: &[&str]) -> Result<Tree, LoadError> {
+        let mut loader = Loader::new(Options::default());
+        for path in paths {
+            let (data, stat) = (Some(path.as_bytes()), StatPersisted::default());
+            loader.node(path, data, -1, stat, NodeDigest::of(path, data, &stat))?;
+        }
+        loader.finish(Zxid::ZERO)
+    }
+
+    #[test]
+    fn any_order_will_do_in_which_parents_come_first() {
+        let depth_first = ["/a", "/a/x", "/a/x/1", "/a/y", "/ab", "/ab/x", "/b", "/b/x", "/b/x/1"];
+        let breadth_first =
+            ["/a", "/ab", "/b", "/a/x", "/b/x", "/a/y", "/ab/x", "/a/x/1", "/b/x/1"];
+        for order in [depth_first, breadth_first] {
+            let tree = load(&order).unwrap();
+            for path in order {
+                assert_eq!(tree.node(path).unwrap().data(), Some(path.as_bytes()));
+            }
+        }
+    }
+
+    #[test]
+    fn orphans_and_twins_are_no_tree() {
+        let refused = |paths: &[&str]| load(paths).err();
+        assert_eq!(refused(&["/a", "/b/x"]), Some(LoadError::NoParent { path: "/b/x".into() }));
+        let twice = Some(LoadError::Twice { path: "/a/x".into() });
+        assert_eq!(refused(&["/a", "/a/x", "/a/x"]), twice);
+        assert_eq!(refused(&["/a", "/a/x", "/b", "/a/x", "/a/x/1"]), twice);
     }
 }

@@ -3,7 +3,7 @@
 //! # Invariants
 //! - A node's slot never moves while it lives.
 //! - `parent`, `next`, `prev`, `first_child` always name live nodes or [`NodeId::NONE`].
-//! - Every live node but the root is in the index.
+//! - Every live node but the root is in the index, or while a tree is loaded on a [`Pile`].
 //! - The parent that is remembered lives, at the path that is remembered with it.
 //! - Nothing of a node changes but by [`Store::chunk_mut`], which first keeps it for the views.
 
@@ -20,7 +20,7 @@ use core::hint::black_box;
 
 use crate::acl_table::AclId;
 use crate::chunk::{CACHE_LINE, CHUNK, Chunk, Content, Node};
-use crate::index::Index;
+use crate::index::{Index, Pile};
 use crate::kept::{Kept, ViewId};
 use crate::listings::Listings;
 use crate::paged::Paged;
@@ -272,9 +272,8 @@ impl Store {
         names.iter().rev().fold(String::new(), |path, name| path + "/" + name)
     }
 
-    /// Places a node below `parent`, at a spot that is free.
-    pub(crate) fn insert(&mut self, parent: NodeId, spot: Spot, content: &Content<'_>) -> NodeId {
-        debug_assert_eq!(spot.node, None, "the spot is free");
+    /// Places a node below `parent`. It has to be [indexed](Store::index) or [piled](Store::pile) next.
+    pub(crate) fn insert(&mut self, parent: NodeId, content: &Content<'_>) -> NodeId {
         self.listings.forget(parent);
         let sibling = self.node(parent).links().first_child;
         let id = self.place(content, Links { parent, next: sibling, ..Links::NONE });
@@ -285,8 +284,28 @@ impl Store {
             above.first_child = id;
             above.children += 1;
         });
-        self.index.insert(spot.hash, id);
         id
+    }
+
+    /// The node is found at a spot that was free.
+    pub(crate) fn index(&mut self, id: NodeId, spot: Spot) {
+        debug_assert_eq!(spot.node, None, "the spot is free");
+        self.index.insert(spot.hash, id);
+    }
+
+    /// The node will be found at `path` once the pile is [taken in](Store::index_pile).
+    pub(crate) fn pile(&self, id: NodeId, path: &str, pile: &mut Pile) {
+        pile.add(self.hash(path), id);
+    }
+
+    /// Indexes all of a pile; the error is a path that two nodes have.
+    pub(crate) fn index_pile(&mut self, pile: &mut Pile) -> Result<(), String> {
+        let name = |id: NodeId| {
+            let node = self.chunks[id.chunk()].node(id.slot());
+            (node.links().parent, node.name_bytes())
+        };
+        let taken = self.index.take_in(pile, |one, other| name(one) == name(other));
+        taken.map_err(|twin| self.path(twin))
     }
 
     fn place(&mut self, content: &Content<'_>, links: Links) -> NodeId {
@@ -356,6 +375,13 @@ mod tests {
         Content { name, data: None, stat, acl: AclId::OPEN, digest_prefix: 0 }
     }
 
+    fn add(store: &mut Store, parent: NodeId, path: &str) -> NodeId {
+        let spot = store.spot(path);
+        let id = store.insert(parent, &node(path.rsplit('/').next().expect("a name")));
+        store.index(id, spot);
+        id
+    }
+
     fn names(store: &Store, path: &str) -> Vec<String> {
         let id = store.find(path).expect("there");
         let mut names: Vec<String> =
@@ -383,7 +409,7 @@ mod tests {
             } else {
                 let name = std::format!("n{round}");
                 let child = std::format!("{path}/{name}");
-                store.insert(id, store.spot(&child), &node(&name));
+                add(&mut store, id, &child);
                 model.get_mut(&path).expect("parent").push(name);
                 model.insert(child, vec![]);
             }
@@ -404,18 +430,18 @@ mod tests {
     #[test]
     fn a_parent_that_is_gone_is_not_taken_for_who_has_its_slot() {
         let mut store = Store::new(5, &node(""));
-        let a = store.insert(NodeId::ROOT, store.spot("/a"), &node("a"));
+        let a = add(&mut store, NodeId::ROOT, "/a");
         assert_eq!(store.find_parent("/a"), Some(a));
         store.remove(a, "/a");
-        assert_eq!(store.insert(NodeId::ROOT, store.spot("/b"), &node("b")), a);
+        assert_eq!(add(&mut store, NodeId::ROOT, "/b"), a);
         assert_eq!((store.find_parent("/a"), store.find_parent("/b")), (None, Some(a)));
     }
 
     #[test]
     fn a_path_is_found_only_whole() {
         let mut store = Store::new(5, &node(""));
-        let a = store.insert(NodeId::ROOT, store.spot("/ab"), &node("ab"));
-        store.insert(a, store.spot("/ab/c"), &node("c"));
+        let a = add(&mut store, NodeId::ROOT, "/ab");
+        add(&mut store, a, "/ab/c");
         assert!(store.find("/ab/c").is_some() && store.find("/").is_some());
         for absent in ["/b", "ab", "/ab/", "/ab//c", "c", "/c", "//", "/ab/c/"] {
             assert_eq!(store.find(absent), None, "{absent}");

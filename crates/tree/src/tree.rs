@@ -251,10 +251,17 @@ impl Tree {
 
     /// Adds a node below `parent`, without touching the parent's stat.
     pub(crate) fn place(&mut self, parent: NodeId, spot: Spot, newcomer: &Newcomer<'_>) -> NodeId {
+        let id = self.place_unindexed(parent, newcomer);
+        self.store.index(id, spot);
+        id
+    }
+
+    /// The same, and it is not found by its path yet.
+    pub(crate) fn place_unindexed(&mut self, parent: NodeId, newcomer: &Newcomer<'_>) -> NodeId {
         let Newcomer { path, name, data, acl, stat, digest } = *newcomer;
         self.digest = self.digest.wrapping_add(digest.contribution);
         let content = Content { name, data, stat, acl, digest_prefix: digest.prefix };
-        let id = self.store.insert(parent, spot, &content);
+        let id = self.store.insert(parent, &content);
         self.path_bytes += path.len();
         self.data_bytes += data.map_or(0, <[u8]>::len);
         match Owner::read(stat.ephemeral_owner, self.options.types) {

@@ -394,7 +394,7 @@ fn what_a_view_shows_makes_the_same_tree() {
         loader.node(node.path, node.data, node.acl_id, node.stat, digest).unwrap();
         true
     });
-    let loaded = loader.finish(view.last_zxid());
+    let loaded = loader.finish(view.last_zxid()).unwrap();
     assert_eq!(loaded.digest(), server.tree.digest());
     assert_eq!(loaded.node_count(), server.tree.node_count());
 }

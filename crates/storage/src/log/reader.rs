@@ -253,7 +253,6 @@ impl LogReader {
             return Ok(());
         }
         let wanted = bytes.max(WINDOW).min(self.len - offset);
-        self.window.clear();
         self.window.resize(bytes_len(wanted), 0);
         self.window_at = offset;
         let mut filled = 0;

@@ -60,13 +60,13 @@ impl Nodes {
     /// Enough that passing them on costs nothing beside reading them.
     const LEN_MAX: usize = 2048;
     const BYTES_MAX: usize = 256 << 10;
-    /// Placed together: each waits for memory, and together they wait once.
-    const TOGETHER: usize = 32;
+    /// What their paths usually take.
+    const PATHS_BYTES: usize = 64 << 10;
 
     pub(super) fn new() -> Nodes {
         let (data, nodes) =
             (Vec::with_capacity(Self::BYTES_MAX), Vec::with_capacity(Self::LEN_MAX));
-        Nodes { paths: String::new(), data, nodes }
+        Nodes { paths: String::with_capacity(Self::PATHS_BYTES), data, nodes }
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -93,27 +93,14 @@ impl Nodes {
     }
 
     fn load(&self, loader: &mut Loader) -> Result<(), LoadError> {
-        let (mut paths, mut ahead) = (self.paths(), self.paths());
-        let mut data = self.data.as_slice();
-        for nodes in self.nodes.chunks(Self::TOGETHER) {
-            loader.warm(ahead.by_ref().take(nodes.len()).map(str::as_bytes));
-            for (node, path) in nodes.iter().zip(&mut paths) {
-                let (own, rest) = data.split_at(node.data_len.unwrap_or(0));
-                data = rest;
-                let data = node.data_len.map(|_| own);
-                loader.node(path, data, node.acl_id, node.stat, node.digest)?;
-            }
+        let (mut paths, mut data) = (self.paths.as_str(), self.data.as_slice());
+        for node in &self.nodes {
+            let (path, own);
+            (path, paths) = paths.split_at(node.path_len);
+            (own, data) = data.split_at(node.data_len.unwrap_or(0));
+            loader.node(path, node.data_len.map(|_| own), node.acl_id, node.stat, node.digest)?;
         }
         Ok(())
-    }
-
-    fn paths(&self) -> impl Iterator<Item = &str> {
-        let mut rest = self.paths.as_str();
-        self.nodes.iter().map(move |node| {
-            let (path, behind) = rest.split_at(node.path_len);
-            rest = behind;
-            path
-        })
     }
 }
 

@@ -42,10 +42,10 @@ pub fn load_snapshot(
     progress: &mut dyn FnMut(u64),
 ) -> Result<SnapshotContent, Error> {
     let mut loader = Loader::new(options);
-    let trailer = read_file(disk, snapshot, progress, |part| part.load(&mut loader))?;
+    let (trailer, end) = read_file(disk, snapshot, progress, |part| part.load(&mut loader))?;
     Ok(SnapshotContent {
         closed: loader.closed().to_vec(),
-        tree: loader.finish(snapshot.zxid),
+        tree: loader.finish(snapshot.zxid).map_err(no_tree(snapshot, end))?,
         digest: trailer.digest,
         last_zxid: trailer.last_zxid,
     })
@@ -74,13 +74,12 @@ pub fn receive_state(
             _ => damaged("its signature is missing"),
         });
         read.map_err(|why| unreadable(why, &origin, source.offset()))?;
-        Ok::<Vec<u8>, Error>(source.into_rest())
+        Ok::<(u64, Vec<u8>), Error>((source.offset(), source.into_rest()))
     };
-    let rest = read_ahead(&origin.path, reading, |(offset, part)| {
-        let refused = |why: LoadError| Unreadable::Damaged(why.to_string());
-        part.load(&mut loader).map_err(|why| unreadable(refused(why), &origin, *offset))
+    let (end, rest) = read_ahead(&origin.path, reading, |(offset, part)| {
+        part.load(&mut loader).map_err(no_tree(&origin, *offset))
     })??;
-    Ok((loader.finish(zxid), rest))
+    Ok((loader.finish(zxid).map_err(no_tree(&origin, end))?, rest))
 }
 
 /// Reads a snapshot to its end and verifies its checksums, without building the tree.
@@ -91,13 +90,13 @@ pub(crate) fn verify_snapshot(disk: &dyn Disk, snapshot: &SnapshotFile) -> Resul
     read_file(disk, snapshot, &mut |_| {}, |_| Ok(())).map(|_| ())
 }
 
-/// Reads a snapshot. `take` gets the parts in order.
+/// Reads a snapshot. `take` gets the parts in order. Returns the length of its content, too.
 fn read_file(
     disk: &dyn Disk,
     snapshot: &SnapshotFile,
     progress: &mut dyn FnMut(u64),
     mut take: impl FnMut(&Part) -> Result<(), LoadError>,
-) -> Result<Trailer, Error> {
+) -> Result<(Trailer, u64), Error> {
     let path = &snapshot.path;
     let file = disk.open(path, Access::Read).map_err(Error::io("open", path))?;
     let file_bytes = AtomicU64::new(0);
@@ -105,8 +104,7 @@ fn read_file(
     let reading = |ahead: &Ahead<PartAt>| read_parts(counted, snapshot, ahead);
     read_ahead(path, reading, |(offset, part)| {
         progress(file_bytes.load(Ordering::Relaxed));
-        let refused = |why: LoadError| Unreadable::Damaged(why.to_string());
-        take(part).map_err(|why| unreadable(refused(why), snapshot, *offset))
+        take(part).map_err(no_tree(snapshot, *offset))
     })?
 }
 
@@ -115,14 +113,19 @@ fn read_parts(
     file: Counted<'_>,
     snapshot: &SnapshotFile,
     ahead: &Ahead<PartAt>,
-) -> Result<Trailer, Error> {
+) -> Result<(Trailer, u64), Error> {
     let unpacked = match PackedSource::new(file, snapshot.compression) {
         Ok(unpacked) => unpacked,
         Err(e) => return Err(unreadable(e.into(), snapshot, 0)),
     };
     let mut source = Source::new(unpacked);
     let content = read_content(&mut source, ahead);
-    content.map_err(|why| unreadable(why, snapshot, source.offset()))
+    let end = source.offset();
+    content.map(|trailer| (trailer, end)).map_err(|why| unreadable(why, snapshot, end))
+}
+
+fn no_tree(snapshot: &SnapshotFile, offset: u64) -> impl Fn(LoadError) -> Error {
+    move |why| unreadable(Unreadable::Damaged(why.to_string()), snapshot, offset)
 }
 
 fn unreadable(why: Unreadable, snapshot: &SnapshotFile, offset: u64) -> Error {

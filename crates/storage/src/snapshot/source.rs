@@ -11,7 +11,9 @@ const BUFFER: usize = 256 << 10;
 pub(crate) struct Source<R> {
     input: R,
     buffer: Vec<u8>,
-    /// What of the buffer has been read.
+    /// What of the buffer holds bytes of the stream.
+    filled: usize,
+    /// What of that has been read.
     read: usize,
     /// What of it is in the sum.
     summed: usize,
@@ -43,7 +45,8 @@ impl<R: Read> Source<R> {
     pub(crate) fn new(input: R) -> Source<R> {
         Source {
             input,
-            buffer: Vec::with_capacity(BUFFER),
+            buffer: Vec::new(),
+            filled: 0,
             read: 0,
             summed: 0,
             sum: Adler32::new(),
@@ -72,7 +75,7 @@ impl<R: Read> Source<R> {
     }
 
     pub(crate) fn array<const N: usize>(&mut self) -> Result<[u8; N], Unreadable> {
-        while self.buffer.len() - self.read < N {
+        while self.filled - self.read < N {
             if !self.fill()? {
                 return Err(cut_short());
             }
@@ -98,7 +101,7 @@ impl<R: Read> Source<R> {
             let claim = format!("a field claims a length of {length}");
             return Err(Unreadable::Damaged(claim));
         };
-        while self.buffer.len() - self.read < length {
+        while self.filled - self.read < length {
             if !self.fill()? {
                 return Err(cut_short());
             }
@@ -110,12 +113,13 @@ impl<R: Read> Source<R> {
 
     /// Bytes left in the stream, counted up to `most` and a buffer's length.
     pub(crate) fn rest(&mut self, most: usize) -> Result<usize, Unreadable> {
-        while self.buffer.len() - self.read < most && self.fill()? {}
-        Ok(self.buffer.len() - self.read)
+        while self.filled - self.read < most && self.fill()? {}
+        Ok(self.filled - self.read)
     }
 
     /// What was read of the stream and is still unread.
     pub(crate) fn into_rest(mut self) -> Vec<u8> {
+        self.buffer.truncate(self.filled);
         self.buffer.drain(..self.read);
         self.buffer
     }
@@ -123,14 +127,15 @@ impl<R: Read> Source<R> {
     /// Reads on, behind what is still unread; false at the end of the stream.
     fn fill(&mut self) -> Result<bool, Unreadable> {
         self.checksum();
-        self.buffer.drain(..self.read);
+        self.buffer.copy_within(self.read..self.filled, 0);
         self.buffer_at += self.read as u64;
-        (self.read, self.summed) = (0, 0);
-        let kept = self.buffer.len();
-        self.buffer.resize(kept + BUFFER, 0);
-        let taken = self.input.read(&mut self.buffer[kept..]);
-        self.buffer.truncate(kept + *taken.as_ref().unwrap_or(&0));
-        Ok(taken? > 0)
+        (self.filled, self.read, self.summed) = (self.filled - self.read, 0, 0);
+        let room = self.filled..self.filled + BUFFER;
+        // Zeros are written only where it grows.
+        self.buffer.resize(room.end.max(self.buffer.len()), 0);
+        let taken = self.input.read(&mut self.buffer[room])?;
+        self.filled += taken;
+        Ok(taken > 0)
     }
 }
 
