@@ -9,7 +9,8 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use base::{Now, Prng, Zxid};
-use node::{Brain, Replica, SessionLimits, Settings};
+use node::zab::Input;
+use node::{Brain, News, Replica, SessionLimits, Settings};
 use storage::{
     DataDirectory, DirectoryOptions, LogOptions, Old, Origin, Recovered, RecoveryOptions,
     SnapshotOptions,
@@ -27,6 +28,7 @@ use crate::disk_thread::{DiskSettings, DiskThread};
 use crate::end_signal::EndSignal;
 use crate::ensemble::{MemberDisk, TakingOptions, Tasks, membership};
 use crate::hub::{Hub, WatchCell};
+use crate::inbox::Message;
 use crate::listening::{listen_to_clients, listen_to_members};
 use crate::lull::Lull;
 use crate::metrics::Metrics;
@@ -52,6 +54,9 @@ const OVERSLEPT_MAX: usize = 3;
 
 /// How long a server that ends looks after those who go on asking.
 const SETTLE_MAX: Duration = Duration::from_secs(2);
+
+/// How long a member that ends waits for its brain to leave the ensemble, which hands over sooner unless it is busy with its files.
+const LEAVING_MAX: Duration = Duration::from_millis(500);
 
 /// Why a server does not start, or cannot go on.
 #[derive(Debug, thiserror::Error)]
@@ -230,14 +235,14 @@ impl Server {
 
     /// Takes no more clients, makes durable and answers what is under way, then ends.
     pub fn stop(self) {
-        self.stages.send_replace(Stage::Closing);
         let voters = self.hub.look().brain.voters();
         if let Some(links) = self.hub.links.as_ref().filter(|_| voters > Some(1)) {
-            // The others look for a leader at once, if it was this one, and clients for another server: nothing more can be
-            // decided here.
-            links.leave();
+            // A leader hands over. Then the others elect at once, and clients look for another server.
+            self.hub.tell([Message::News(News::Agreement(Input::Dismissed))]);
+            links.await_leaving(LEAVING_MAX);
             dismiss(&self.hub);
         }
+        self.stages.send_replace(Stage::Closing);
         self.hub.log.close();
         join(self.disk);
         // What became durable last may still wait for somebody to answer it; clients may go on asking.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base::{SessionId, Zxid};
 use node::{Answered, ReadGate, Sink, WatchLock};
 use tree::{ConnId, Watches};
-use wire::Id;
+use wire::{Id, TxnHeader};
 
 use crate::network::LinkId;
 
@@ -75,6 +75,8 @@ pub(crate) struct Connections {
     all: BTreeMap<ConnId, Connection>,
     /// The last transaction that made another tree here than where it was prepared.
     pub(crate) differs: Option<Zxid>,
+    /// What was applied since this was looked at last, each with what the tree ended with before, if that is known.
+    pub(crate) delivered: Vec<(Option<Zxid>, Zxid)>,
 }
 
 impl Connections {
@@ -114,6 +116,11 @@ impl Sink for Connections {
         if let Some(connection) = self.alive(conn) {
             (connection.session, connection.stage) = (session, Stage::Serving);
         }
+    }
+
+    fn committed(&mut self, header: &TxnHeader) {
+        let before = self.delivered.last().map(|(_, zxid)| *zxid);
+        self.delivered.push((before, header.zxid));
     }
 
     fn differs(&mut self, zxid: Zxid) {

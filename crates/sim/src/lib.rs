@@ -11,6 +11,7 @@ pub mod checkers;
 mod client;
 mod conduct;
 mod connections;
+mod deliveries;
 mod fault;
 pub mod history;
 mod hunt;

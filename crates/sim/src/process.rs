@@ -384,7 +384,13 @@ impl Process {
     /// What is committed is applied and answered.
     pub(crate) fn apply(&mut self, now: Now) {
         while self.brain.has_committed() {
+            let (seed, last) = (self.replica.tree.options().hash_seed, self.last_zxid());
+            let first = self.connections.delivered.len();
             self.brain.apply_committed(&mut self.replica, now, &mut self.connections);
+            if let Some((before, _)) = self.connections.delivered.get_mut(first) {
+                // Another tree may have taken its place.
+                *before = (seed == self.replica.tree.options().hash_seed).then_some(last);
+            }
             self.take_orders(now);
         }
     }

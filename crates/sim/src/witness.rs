@@ -12,6 +12,7 @@ use wire::{Limits, OpCode, Reader, TxnHeader};
 use crate::checkers::Violation;
 use crate::client::{TIMEOUT_MS, ms};
 use crate::conduct::Conduct;
+use crate::deliveries::Deliveries;
 use crate::plan::CLOCKS_DRIFT_MAX;
 use crate::process::REAP_INTERVAL_MS;
 
@@ -61,8 +62,7 @@ pub(crate) struct Witness {
     is_alone: bool,
     /// The payload of each transaction that was logged anywhere; of one server, what it lost is replaced.
     log: BTreeMap<Zxid, Vec<u8>>,
-    /// Who led each epoch, and with which transaction its history began.
-    leaders: BTreeMap<i64, (usize, Zxid)>,
+    pub(crate) deliveries: Deliveries,
     /// When servers have heard each session.
     pub(crate) heard: BTreeMap<SessionId, Heard>,
     /// When the present server started, or began to lead: it gives each session all of its time again.
@@ -78,7 +78,7 @@ impl Witness {
         Witness {
             is_alone: servers == 1,
             log: BTreeMap::new(),
-            leaders: BTreeMap::new(),
+            deliveries: Deliveries::default(),
             heard: BTreeMap::new(),
             started_us: 0,
             delays: Vec::new(),
@@ -112,16 +112,24 @@ impl Witness {
         self.log.split_off(&last.next());
     }
 
-    /// An epoch has one leader.
+    /// A server begins to lead an epoch, with everything up to `initial`.
     pub(crate) fn see_leader(&mut self, server: usize, epoch: i64, initial: Zxid, now_us: u64) {
         self.started_us = now_us;
-        if let Some((other, _)) = self.leaders.insert(epoch, (server, initial)) {
-            self.accuse("agreement", format!("servers {other} and {server} lead epoch {epoch}"));
+        let judged = self.deliveries.see_leader(server, epoch, initial);
+        self.blame(server, judged);
+    }
+
+    /// A member has applied a transaction behind another.
+    pub(crate) fn see_delivery(&mut self, server: usize, before: Option<Zxid>, zxid: Zxid) {
+        if !self.is_alone {
+            let judged = self.deliveries.see_delivery(before, zxid);
+            self.blame(server, judged);
         }
     }
 
-    /// Takes down what is on its way to the log.
-    pub(crate) fn see_writes(&mut self, append: &Append, now_us: u64) {
+    /// Takes down what is on its way to a server's log.
+    pub(crate) fn see_writes(&mut self, server: usize, append: &Append, now_us: u64) {
+        self.deliveries.see_logged(server, append.ticket.zxid);
         for ((zxid, _), payload) in append.entries.iter().zip(append.payloads()) {
             match self.log.get(zxid) {
                 Some(known) if known == payload => {}
@@ -145,7 +153,7 @@ impl Witness {
             return;
         }
         let epoch = i64::from(header.zxid.epoch().0);
-        if self.leaders.last_key_value().is_some_and(|(newest, _)| *newest > epoch) {
+        if self.deliveries.newest() > Some(epoch) {
             // Nothing comes of what a leader does whom nobody follows any more.
             return;
         }
@@ -195,7 +203,7 @@ impl Witness {
             let epoch = i64::from(last.epoch().0);
             let of_epoch = self.log.range(Zxid(epoch << 32)..=last).rev();
             history.extend(of_epoch.map(|(_, payload)| payload.clone()));
-            last = self.leaders.get(&epoch).map_or(Zxid::ZERO, |(_, initial)| *initial);
+            last = self.deliveries.before_epoch_of(last);
         }
         history.reverse();
         history

@@ -105,6 +105,8 @@ enum Step {
     Sync,
     Settle,
     Snapshot,
+    /// The process ends, now that its ensemble does without it.
+    End,
     Tick,
 }
 
@@ -423,6 +425,7 @@ impl World {
                 process.think(now);
             }
             Step::Apply => process.apply(now),
+            Step::End => return self.end(server),
             Step::Tick => has_ticked = process.tick(now),
             Step::Write if site.cuts_before_epoch && process.enters_epoch() => {
                 site.cuts_before_epoch = false;

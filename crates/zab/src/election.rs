@@ -56,7 +56,7 @@ pub struct Election {
     /// The number of the election, which all who vote in it share.
     round: i64,
     stage: Stage,
-    /// Servers that cannot be reached: nobody waits for their votes.
+    /// Servers that cannot be reached, or have no say: nobody waits for their votes.
     lost: BTreeSet<ServerId>,
     effects: VecDeque<Effect>,
 }
@@ -128,7 +128,10 @@ impl Election {
 
     /// A server has said something.
     pub fn receive(&mut self, now_ms: i64, from: ServerId, said: Notification) {
-        self.lost.remove(&from);
+        match said.state == State::Looking && has_no_database(said.vote) {
+            true => self.lost.insert(from),
+            false => self.lost.remove(&from),
+        };
         let Some(search) = self.take_search() else { return self.hear_later(from, said) };
         let quorum = &self.ensemble.quorum;
         // Two who have no vote, or one and a voter, could answer each other for ever.
@@ -380,7 +383,7 @@ impl Election {
     }
 }
 
-/// Such a server waits for a leader to give it one, and has no say in who that is.
+/// Such a server waits for a leader to give it one, and has no say in who that is. One that is about to end says the same of itself.
 fn has_no_database(vote: Vote) -> bool {
     vote.zxid == Zxid::NONE
 }

@@ -4,6 +4,8 @@
 //! 2. *Promising*: a quorum promises to follow no older epoch, and none of it holds more than this server.
 //! 3. *Synchronising*: a quorum holds the history with which the epoch begins. Then that is committed, all of it.
 //! 4. *Leading*: what a quorum has logged is committed, in order.
+//! 5. *Handing over*, when its end is planned: it proposes nothing more, and goes once all that it has proposed is decided. So its successor
+//!    has all of its log, and whoever had a write under way has the answer.
 //!
 //! # Invariants
 //! - Nobody is told of an epoch before the promise to keep to it is durable here.
@@ -16,7 +18,7 @@ use base::{Mutant, ServerId, Zxid, is_planted};
 
 use crate::history::{History, Plan};
 use crate::packet::{Packet, Question};
-use crate::peer::{Effect, Epochs, Offence, Orders};
+use crate::peer::{Effect, Ending, Epochs, Offence, Orders, Timing};
 
 /// Epochs are the upper half of a signed number.
 const EPOCH_MAX: i64 = i32::MAX as i64;
@@ -24,6 +26,9 @@ const EPOCH_MAX: i64 = i32::MAX as i64;
 /// Nobody can be so far ahead: each epoch that somebody promises to keep to has had a quorum. Whoever says so could use up all there
 /// are.
 const EPOCHS_AHEAD_MAX: i64 = 1 << 16;
+
+/// The longest that a hand-over keeps new writes waiting, in milliseconds, or a tick. A quorum that takes longer is in trouble.
+const HAND_OVER_MS: i64 = 50;
 
 /// How far it has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -84,7 +89,9 @@ pub(crate) struct Leader {
     confirmed: Question,
     /// What its own log owes.
     owes: Debt,
-    /// When the present phase has taken too long; nothing while it leads.
+    /// Why it hands over, if it does.
+    handing_over: Option<Ending>,
+    /// When the present phase has taken too long; while it leads, the hand-over.
     ends_ms: i64,
     /// When it has something to do next.
     due_ms: i64,
@@ -138,6 +145,7 @@ impl Leader {
             asked: 0,
             confirmed: 0,
             owes: None,
+            handing_over: None,
             ends_ms: due_ms,
             due_ms,
         }
@@ -157,7 +165,7 @@ impl Leader {
     }
 
     pub(crate) fn due_ms(&self) -> i64 {
-        self.due_ms
+        self.handing_over.map_or(self.due_ms, |_| self.due_ms.min(self.ends_ms))
     }
 
     /// The begin of the epoch: what acknowledges the history.
@@ -519,20 +527,26 @@ impl Leader {
         }
     }
 
-    /// Proposes a transaction; its zxid.
+    /// Proposes a transaction, unless it hands over; its zxid.
     pub(crate) fn propose<P: Clone>(
         &mut self,
         txn: P,
         history: &mut History<P>,
         orders: &mut Orders<'_, P>,
-    ) -> Result<Zxid, Abdication> {
+    ) -> Option<Zxid> {
         let last = history.last().max(self.begin());
-        let is_over = last.counter() >= orders.timing.epoch_txns_max;
-        let zxid = match is_over {
-            true if is_planted(Mutant::CounterRunsOver) => Zxid((self.epoch + 1) << 32 | 1),
-            true => return Err(Abdication::Exhausted),
-            false => last.next(),
-        };
+        let mut zxid = last.next();
+        if last.counter() >= orders.timing.epoch_txns_max {
+            match is_planted(Mutant::CounterRunsOver) {
+                true => zxid = Zxid((self.epoch + 1) << 32 | 1),
+                false => {
+                    self.hand_over(Ending::Led(Abdication::Exhausted), orders.now_ms, orders.timing)
+                }
+            }
+        }
+        if self.handing_over.is_some() {
+            return None;
+        }
         history.push(zxid, txn.clone());
         orders.effects.push_back(Effect::Append(history.ticket(zxid), txn.clone()));
         for (server, _) in self.learners.iter().filter(|(_, learner)| learner.fed.is_some()) {
@@ -540,7 +554,25 @@ impl Leader {
                 orders.send(*server, Packet::Proposal(zxid, txn.clone()));
             }
         }
-        Ok(zxid)
+        Some(zxid)
+    }
+
+    /// Begins to hand over, unless it does so already.
+    pub(crate) fn hand_over(&mut self, why: Ending, now_ms: i64, timing: &Timing) {
+        if self.handing_over.is_none() {
+            self.handing_over = Some(why);
+            self.ends_ms = now_ms + HAND_OVER_MS.min(timing.tick_ms);
+        }
+    }
+
+    /// Why it goes, once nothing is undecided any more, or that has taken too long.
+    pub(crate) fn has_handed_over<P: Clone>(
+        &self,
+        history: &History<P>,
+        now_ms: i64,
+    ) -> Option<Ending> {
+        self.handing_over
+            .filter(|_| history.committed() >= history.last() || now_ms >= self.ends_ms)
     }
 
     // --- whether it still leads

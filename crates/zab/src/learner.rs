@@ -1,4 +1,4 @@
-//! A server that learns from a leader: a follower, which votes, or an observer, which does not.
+//! A server on its way to a leader's history: discovery and synchronisation. Then it is a [`Follower`], or an [`Observer`].
 //!
 //! # Invariants
 //! - What it says it holds is durable: the history before the epoch's number, and both before the acknowledgement
@@ -8,10 +8,13 @@
 
 use base::{Mutant, ServerId, Zxid, is_planted};
 
-use crate::duty::{Duty, Follower};
+use crate::follower::Follower;
 use crate::history::{History, Ticket};
+use crate::observer::Observer;
 use crate::packet::Packet;
 use crate::peer::{Effect, Orders};
+use crate::role::Role;
+use crate::tie::{Departure, Owed, Tie, deliver, log};
 
 /// How far it has come with its leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -32,7 +35,6 @@ enum Phase {
     Adopting,
     /// It waits until a quorum has come as far.
     Ready,
-    Serving,
 }
 
 impl Phase {
@@ -40,43 +42,21 @@ impl Phase {
     const fn hears_transactions(self) -> bool {
         match self {
             Phase::Greeting | Phase::Promising | Phase::Promised | Phase::Copying(_) => false,
-            Phase::Catching
-            | Phase::Logging(_)
-            | Phase::Adopting
-            | Phase::Ready
-            | Phase::Serving => true,
+            Phase::Catching | Phase::Logging(_) | Phase::Adopting | Phase::Ready => true,
         }
     }
 }
 
-/// Why a server does not learn from its leader any more.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Departure {
-    /// Nothing was heard in time.
-    Silence,
-    /// The connection ended, or never came about.
-    Lost,
-    /// It wants to lead an epoch that is over.
-    OldEpoch(i64),
-    /// It takes back so much that nothing is left to go on from: this server turns to it once more, and asks for everything.
-    NothingLeft,
-    /// It said what no leader says now.
-    Nonsense,
-}
-
-/// A learner's side of its link to a leader.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Learner {
-    leader: ServerId,
+    pub(crate) tie: Tie,
     phase: Phase,
-    epoch: i64,
     /// What the leader has committed, and is applied as soon as the epoch is established.
     committed: Zxid,
-    duty: Duty,
+    /// What it will have to acknowledge then, if it votes.
+    owed: Owed,
     /// The epoch in which nothing that it holds is of use.
     stranded: Option<i64>,
-    heard_ms: i64,
-    patience_ms: i64,
 }
 
 impl Learner {
@@ -88,56 +68,33 @@ impl Learner {
     ) -> Learner {
         orders.send(leader, Packet::Info { accepted: orders.epochs.accepted });
         Learner {
-            leader,
+            tie: Tie { leader, epoch: 0, due_ms: orders.now_ms + orders.timing.init_ms },
             phase: Phase::Greeting,
-            epoch: 0,
             committed: Zxid::ZERO,
-            duty: match orders.ensemble.quorum.is_voter(orders.me) {
-                true => Duty::Follower(Follower::default()),
-                false => Duty::Observer,
-            },
+            owed: Owed::default(),
             stranded,
-            heard_ms: orders.now_ms,
-            patience_ms: orders.timing.init_ms,
         }
     }
 
-    pub(crate) fn leader(&self) -> ServerId {
-        self.leader
-    }
-
-    pub(crate) fn epoch(&self) -> i64 {
-        self.epoch
-    }
-
-    pub(crate) fn is_serving(&self) -> bool {
-        self.phase == Phase::Serving
-    }
-
-    pub(crate) fn due_ms(&self) -> i64 {
-        self.heard_ms + self.patience_ms
-    }
-
     fn begin(&self) -> Zxid {
-        Zxid(self.epoch << 32)
+        Zxid(self.tie.epoch << 32)
     }
 
+    /// Returns what it has become, once the epoch is established.
     pub(crate) fn receive<P: Clone>(
         &mut self,
         packet: Packet<P>,
         history: &mut History<P>,
         orders: &mut Orders<'_, P>,
-    ) -> Result<(), Departure> {
-        self.heard_ms = orders.now_ms;
+    ) -> Result<Option<Role>, Departure> {
+        self.hear(orders);
         match (self.phase, packet) {
             (_, Packet::Ping(question)) => {
                 // Before it has acknowledged the history, an answer would be taken for that.
-                if matches!(self.phase, Phase::Ready | Phase::Serving) {
-                    orders.send(self.leader, Packet::Pong(question));
+                if self.phase == Phase::Ready {
+                    orders.send(self.tie.leader, Packet::Pong(question));
                 }
             }
-            // It follows this server in turn: they have heard of different elections.
-            (_, Packet::Info { .. }) => return Err(Departure::Lost),
             (Phase::Greeting, Packet::NewEpoch(epoch)) => self.promise(epoch, history, orders)?,
             (Phase::Promised, Packet::Diff(_) | Packet::Trunc(_))
                 if self.last(history) == Zxid::NONE =>
@@ -147,7 +104,7 @@ impl Learner {
             (Phase::Promised, Packet::Diff(decided)) => {
                 self.phase = Phase::Catching;
                 if is_planted(Mutant::EpochBeforeHistory) {
-                    orders.adopt(self.epoch);
+                    orders.adopt(self.tie.epoch);
                 }
                 // Java's leaders name the begin of their epoch if nothing has been decided in it. What is missing has a word of its
                 // own.
@@ -173,28 +130,29 @@ impl Learner {
                 orders.effects.push_back(Effect::TakeState(ticket));
             }
             (Phase::Catching, Packet::NewLeader(epoch))
-                if epoch == self.epoch && self.committed <= history.last() =>
+                if epoch == self.tie.epoch && self.committed <= history.last() =>
             {
                 self.phase = Phase::Logging(history.last());
                 if is_planted(Mutant::HistoryAckedEarly) {
-                    orders.send(self.leader, Packet::Ack(self.begin()));
+                    orders.send(self.tie.leader, Packet::Ack(self.begin()));
                 }
-                self.settle(history, orders);
+                self.persisted(history, orders);
             }
-            (Phase::Ready, Packet::UpToDate) => self.serve(history, orders),
+            (Phase::Ready, Packet::UpToDate) => return self.serve(history, orders).map(Some),
             (phase, Packet::Proposal(zxid, txn)) if phase.hears_transactions() => {
-                self.log(zxid, txn, history, orders)?;
+                self.owed.add(zxid);
+                log(zxid, txn, history, orders)?;
             }
             (phase, Packet::Commit(zxid)) if phase.hears_transactions() => {
                 self.commit(zxid, history, orders)?;
             }
             (phase, Packet::Inform(zxid, txn)) if phase.hears_transactions() => {
-                self.log(zxid, txn, history, orders)?;
+                log(zxid, txn, history, orders)?;
                 self.commit(zxid, history, orders)?;
             }
             _ => return Err(Departure::Nonsense),
         }
-        Ok(())
+        Ok(None)
     }
 
     fn promise<P: Clone>(
@@ -205,17 +163,19 @@ impl Learner {
     ) -> Result<(), Departure> {
         let accepted = orders.epochs.accepted;
         let goes_back = is_planted(Mutant::OldEpochJoined);
-        if epoch < accepted && self.duty != Duty::Observer && !goes_back {
+        // An observer's promise counts for nobody's leadership, and binds it to nothing.
+        if epoch < accepted && orders.votes() && !goes_back {
             return Err(Departure::OldEpoch(epoch));
         }
-        self.epoch = epoch;
+        self.tie.epoch = epoch;
         if epoch > accepted || goes_back || is_planted(Mutant::EpochUsedAgain) {
             self.phase = Phase::Promising;
             orders.save_accepted(epoch);
         } else {
             // Given before, perhaps to another: it says nothing of this leader.
             self.phase = Phase::Promised;
-            orders.send(self.leader, Packet::Promise { current: None, last: self.last(history) });
+            orders
+                .send(self.tie.leader, Packet::Promise { current: None, last: self.last(history) });
         }
         Ok(())
     }
@@ -226,18 +186,18 @@ impl Learner {
         history: &History<P>,
         orders: &mut Orders<'_, P>,
     ) {
-        if self.phase == Phase::Promising && epoch == self.epoch {
+        if self.phase == Phase::Promising && epoch == self.tie.epoch {
             self.phase = Phase::Promised;
             let last = self.last(history);
             // Java's leaders give way to whoever took part in a later epoch, even if it has nothing left of that.
             let current = if last == Zxid::NONE { 0 } else { orders.epochs.current };
-            orders.send(self.leader, Packet::Promise { current: Some(current), last });
+            orders.send(self.tie.leader, Packet::Promise { current: Some(current), last });
         }
     }
 
     /// What it says that it holds. In a new epoch that is the truth, whatever was before: it counts for who may lead.
     fn last<P: Clone>(&self, history: &History<P>) -> Zxid {
-        if self.stranded == Some(self.epoch) { Zxid::NONE } else { history.last() }
+        if self.stranded == Some(self.tie.epoch) { Zxid::NONE } else { history.last() }
     }
 
     /// Whether this is the state that is on its way.
@@ -245,39 +205,15 @@ impl Learner {
         self.phase == Phase::Copying(state)
     }
 
-    /// More of that state has come.
-    pub(crate) fn state_grows(&mut self, now_ms: i64) {
-        self.heard_ms = now_ms;
+    /// The leader has said something, or more of that state has come.
+    pub(crate) fn hear<P>(&mut self, orders: &Orders<'_, P>) {
+        self.tie.due_ms = orders.now_ms + orders.timing.init_ms;
     }
 
     /// The whole state has come.
     pub(crate) fn state_taken(&mut self, state: Ticket) {
         self.phase = Phase::Catching;
         self.committed = state.zxid;
-    }
-
-    fn log<P: Clone>(
-        &mut self,
-        zxid: Zxid,
-        txn: P,
-        history: &mut History<P>,
-        orders: &mut Orders<'_, P>,
-    ) -> Result<(), Departure> {
-        if let Duty::Follower(follower) = &mut self.duty {
-            follower.owe(zxid);
-        }
-        if self.is_serving() && is_planted(Mutant::AckedBeforeLogged) {
-            orders.send(self.leader, Packet::Ack(zxid));
-        }
-        if history.holds(zxid) {
-            return Ok(());
-        }
-        if !history.continues_with(zxid) {
-            return Err(Departure::Nonsense);
-        }
-        history.push(zxid, txn.clone());
-        orders.effects.push_back(Effect::Append(history.ticket(zxid), txn));
-        Ok(())
     }
 
     fn commit<P: Clone>(
@@ -290,82 +226,47 @@ impl Learner {
             return Err(Departure::Nonsense);
         }
         self.committed = self.committed.max(zxid);
-        if let (Phase::Catching, Duty::Follower(follower)) = (self.phase, &mut self.duty) {
-            // Part of the history, which is acknowledged as a whole.
-            while follower.settle(zxid).is_some() {}
+        if self.phase == Phase::Catching {
+            self.owed.waive(zxid);
         }
-        if self.is_serving() || is_planted(Mutant::UndecidedShown) {
-            self.apply(history, orders);
+        if is_planted(Mutant::UndecidedShown) {
+            deliver(self.committed, history, orders)?;
         }
         Ok(())
     }
 
-    fn apply<P: Clone>(&mut self, history: &mut History<P>, orders: &mut Orders<'_, P>) {
-        if self.committed > history.committed() {
-            history.commit(self.committed);
-            orders.effects.push_back(Effect::Commit(self.committed));
+    /// Once the history is whole and durable, so may be the epoch's number.
+    pub(crate) fn persisted<P: Clone>(&mut self, history: &History<P>, orders: &mut Orders<'_, P>) {
+        let Phase::Logging(end) = self.phase else { return };
+        if is_planted(Mutant::ProposalsAckedFirst) && orders.votes() {
+            self.owed.settle(history.persisted(), self.tie.leader, orders);
         }
-    }
-
-    /// More of the log is durable.
-    pub(crate) fn persisted<P: Clone>(
-        &mut self,
-        history: &mut History<P>,
-        orders: &mut Orders<'_, P>,
-    ) {
-        match self.phase {
-            Phase::Logging(_) => {
-                if is_planted(Mutant::ProposalsAckedFirst) {
-                    self.acknowledge(history, orders);
-                }
-                self.settle(history, orders);
-            }
-            Phase::Serving => self.acknowledge(history, orders),
-            Phase::Greeting
-            | Phase::Promising
-            | Phase::Promised
-            | Phase::Copying(_)
-            | Phase::Catching
-            | Phase::Adopting
-            | Phase::Ready => {}
-        }
-    }
-
-    /// The history is whole. Once it is durable, so may be the epoch's number.
-    fn settle<P: Clone>(&mut self, history: &History<P>, orders: &mut Orders<'_, P>) {
-        if let Phase::Logging(end) = self.phase
-            && history.persisted() >= end
-        {
+        if history.persisted() >= end {
             self.phase = Phase::Adopting;
-            orders.adopt(self.epoch);
+            orders.adopt(self.tie.epoch);
         }
     }
 
     pub(crate) fn current_saved<P>(&mut self, epoch: i64, orders: &mut Orders<'_, P>) {
-        if self.phase == Phase::Adopting && epoch == self.epoch {
+        if self.phase == Phase::Adopting && epoch == self.tie.epoch {
             self.phase = Phase::Ready;
-            orders.send(self.leader, Packet::Ack(self.begin()));
+            orders.send(self.tie.leader, Packet::Ack(self.begin()));
         }
     }
 
     /// A quorum holds the epoch's history, which is committed with that.
-    fn serve<P: Clone>(&mut self, history: &mut History<P>, orders: &mut Orders<'_, P>) {
-        self.phase = Phase::Serving;
-        self.patience_ms = orders.timing.sync_ms;
-        self.apply(history, orders);
-        orders.effects.push_back(Effect::Established(self.epoch));
-        self.acknowledge(history, orders);
-    }
-
-    /// Tells the leader of each proposal that is durable by now.
-    fn acknowledge<P: Clone>(&mut self, history: &History<P>, orders: &mut Orders<'_, P>) {
-        let Duty::Follower(follower) = &mut self.duty else { return };
-        while let Some(zxid) = follower.settle(history.persisted()) {
-            orders.send(self.leader, Packet::Ack(zxid));
-        }
-    }
-
-    pub(crate) fn tick(&self, now_ms: i64) -> Result<(), Departure> {
-        if now_ms < self.due_ms() { Ok(()) } else { Err(Departure::Silence) }
+    fn serve<P: Clone>(
+        &mut self,
+        history: &mut History<P>,
+        orders: &mut Orders<'_, P>,
+    ) -> Result<Role, Departure> {
+        deliver(self.committed, history, orders)?;
+        orders.effects.push_back(Effect::Established(self.tie.epoch));
+        let tie = Tie { due_ms: orders.now_ms + orders.timing.sync_ms, ..self.tie };
+        let owed = core::mem::take(&mut self.owed);
+        Ok(match orders.votes() {
+            true => Role::Following(Follower::new(tie, owed, history, orders)),
+            false => Role::Observing(Observer { tie }),
+        })
     }
 }

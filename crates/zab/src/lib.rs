@@ -14,25 +14,28 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-mod duty;
 mod election;
 mod ensemble;
+mod follower;
 mod history;
 mod leader;
 mod learner;
+mod observer;
 mod packet;
 mod peer;
 mod quorum;
+mod role;
 #[cfg(test)]
 mod tests;
+mod tie;
 mod vote;
 
 pub use election::Patience;
 pub use ensemble::Ensemble;
 pub use history::{History, Kept, Ticket};
 pub use leader::Abdication;
-pub use learner::Departure;
 pub use packet::{Packet, Question};
 pub use peer::{Effect, Ending, Epochs, Input, Offence, Peer, Timing};
 pub use quorum::{Member, Quorum};
+pub use tie::Departure;
 pub use vote::{Notification, State, Vote};

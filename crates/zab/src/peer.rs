@@ -14,8 +14,10 @@ use crate::election::{self, Election, Patience};
 use crate::ensemble::Ensemble;
 use crate::history::{History, Ticket};
 use crate::leader::{Abdication, Leader};
-use crate::learner::{Departure, Learner};
+use crate::learner::Learner;
 use crate::packet::{Packet, Question};
+use crate::role::Role;
+use crate::tie::{Departure, Tie};
 use crate::vote::{Notification, Vote};
 
 /// The epochs that a server keeps durably.
@@ -76,6 +78,8 @@ pub enum Input<P> {
     StateMoves(ServerId),
     /// All of it has come, and lies durably beside log and state.
     StateTaken(Ticket),
+    /// The server was told to end. A leader hands over first; [`Ending::Left`] tells that the others can do without it.
+    Dismissed,
     /// The time of [`Peer::poll_timeout`] has come.
     TimePassed,
 }
@@ -148,6 +152,8 @@ pub enum Ending {
     Led(Abdication),
     /// It learned.
     Learned(Departure),
+    /// It was [dismissed](Input::Dismissed), and tells the others not to wait for its vote.
+    Left,
 }
 
 /// What the parts of a peer decide with, and whom they tell.
@@ -163,6 +169,10 @@ pub(crate) struct Orders<'a, P> {
 }
 
 impl<P> Orders<'_, P> {
+    pub(crate) fn votes(&self) -> bool {
+        self.ensemble.quorum.is_voter(self.me)
+    }
+
     pub(crate) fn send(&mut self, to: ServerId, packet: Packet<P>) {
         self.effects.push_back(Effect::Send(to, packet));
     }
@@ -189,17 +199,6 @@ impl<P> Orders<'_, P> {
         *self.replaced = None;
         self.effects.push_back(Effect::SaveCurrentEpoch(epoch));
     }
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Role {
-    Looking,
-    /// It has tried in vain to lead or to learn, and tries again then.
-    Resting(ServerId, i64),
-    /// The link to the leader is being opened, until then.
-    Connecting(ServerId, i64),
-    Leading(Leader),
-    Learning(Learner),
 }
 
 /// How a server's disk keeps up.
@@ -235,6 +234,7 @@ pub struct Peer<P> {
     /// The epoch whose history it cannot go back to from what it holds: there it asks for everything.
     stranded: Option<i64>,
     disk: Disk,
+    is_dismissed: bool,
     effects: VecDeque<Effect<P>>,
 }
 
@@ -267,6 +267,7 @@ impl<P: Clone> Peer<P> {
             failures: 0,
             stranded: None,
             disk: Disk::Works,
+            is_dismissed: false,
             effects: VecDeque::new(),
         };
         peer.look(now_ms, None);
@@ -282,27 +283,13 @@ impl<P: Clone> Peer<P> {
     /// The epoch that it leads, if it does.
     #[must_use]
     pub fn leads(&self) -> Option<i64> {
-        match &self.role {
-            Role::Leading(leader) if leader.is_leading() => Some(leader.epoch()),
-            Role::Looking
-            | Role::Resting(..)
-            | Role::Connecting(..)
-            | Role::Leading(_)
-            | Role::Learning(_) => None,
-        }
+        self.role.leader().map(Leader::epoch)
     }
 
     /// Whom it follows, if it is served.
     #[must_use]
     pub fn follows(&self) -> Option<ServerId> {
-        match &self.role {
-            Role::Learning(learner) if learner.is_serving() => Some(learner.leader()),
-            Role::Looking
-            | Role::Resting(..)
-            | Role::Connecting(..)
-            | Role::Leading(_)
-            | Role::Learning(_) => None,
-        }
+        self.role.served_tie().map(|tie| tie.leader)
     }
 
     /// Whether it knows of no leader to be.
@@ -319,10 +306,7 @@ impl<P: Clone> Peer<P> {
 
     /// Who learns from it, and whether each holds the history.
     pub fn learners(&self) -> impl Iterator<Item = (ServerId, bool)> {
-        let leader = match &self.role {
-            Role::Leading(leader) => Some(leader),
-            Role::Looking | Role::Resting(..) | Role::Connecting(..) | Role::Learning(_) => None,
-        };
+        let leader = if let Role::Leading(leader) = &self.role { Some(leader) } else { None };
         leader.into_iter().flat_map(Leader::learners)
     }
 
@@ -335,33 +319,15 @@ impl<P: Clone> Peer<P> {
     /// When [`Input::TimePassed`] has something to do next, in milliseconds of the monotonic clock.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<i64> {
-        match &self.role {
-            Role::Looking => self.election.poll_timeout(),
-            Role::Resting(_, due_ms) | Role::Connecting(_, due_ms) => Some(*due_ms),
-            Role::Leading(leader) => Some(leader.due_ms()),
-            Role::Learning(learner) => Some(learner.due_ms()),
-        }
+        if self.role == Role::Looking { self.election.poll_timeout() } else { self.role.due_ms() }
     }
 
-    /// Proposes a transaction, if this server leads; its zxid.
+    /// Proposes a transaction, if this server leads and does not hand over; its zxid.
     pub fn propose(&mut self, now_ms: i64, txn: P) -> Option<Zxid> {
-        let proposed = self.act(now_ms, |role, history, orders| match role {
-            Role::Leading(leader) if leader.is_leading() => {
-                Some(leader.propose(txn, history, orders))
-            }
-            Role::Looking
-            | Role::Resting(..)
-            | Role::Connecting(..)
-            | Role::Leading(_)
-            | Role::Learning(_) => None,
-        });
-        match proposed? {
-            Ok(zxid) => Some(zxid),
-            Err(why) => {
-                self.look(now_ms, Some(Ending::Led(why)));
-                None
-            }
-        }
+        let proposed = self
+            .act(now_ms, |role, history, orders| role.leader_mut()?.propose(txn, history, orders));
+        self.end_hand_over(now_ms);
+        proposed
     }
 
     /// The state holds everything up to there, of what [`Effect::Commit`] asked for.
@@ -379,14 +345,7 @@ impl<P: Clone> Peer<P> {
     /// Asks whether this server still leads: another may have been elected and not be heard of here. What a quorum
     /// answers is told by [`Effect::Confirmed`].
     pub fn confirm(&mut self, now_ms: i64) -> Option<Question> {
-        self.act(now_ms, |role, _, orders| match role {
-            Role::Leading(leader) if leader.is_leading() => Some(leader.ask(orders)),
-            Role::Looking
-            | Role::Resting(..)
-            | Role::Connecting(..)
-            | Role::Leading(_)
-            | Role::Learning(_) => None,
-        })
+        self.act(now_ms, |role, _, orders| Some(role.leader_mut()?.ask(orders)))
     }
 
     /// Takes in what has happened.
@@ -407,16 +366,20 @@ impl<P: Clone> Peer<P> {
                 }
             }),
             Input::StateTaken(state) => self.state_taken(state),
+            Input::Dismissed => self.dismissed(now_ms),
             Input::TimePassed => self.tick(now_ms),
         }
+        self.end_hand_over(now_ms);
         self.follow_election(now_ms);
-        self.note_establishment();
+        // Who looks for a leader is told in which epoch there is one.
+        self.role.epoch().into_iter().for_each(|epoch| self.election.established(epoch));
     }
 
     // --- between the roles
 
     fn look(&mut self, now_ms: i64, why: Option<Ending>) {
-        let had_leader = self.leads().is_some() || self.follows().is_some();
+        let why = if self.is_dismissed { Some(Ending::Left) } else { why };
+        let had_leader = self.role.epoch().is_some();
         self.failures = if why.is_none() || had_leader { 0 } else { self.failures + 1 };
         self.role = Role::Looking;
         if why == Some(Ending::Led(Abdication::DiskStands)) {
@@ -431,6 +394,7 @@ impl<P: Clone> Peer<P> {
         let vote = |zxid| Vote { epoch: self.epochs.current, zxid, leader: self.me };
         let own = match self.disk {
             _ if !self.ensemble.quorum.is_voter(self.me) => Vote::NONE,
+            _ if self.is_dismissed => vote(Zxid::NONE),
             Disk::Works => vote(self.history.last()),
             Disk::Lags => vote(self.history.persisted()),
             Disk::Stands => vote(Zxid::NONE),
@@ -446,6 +410,7 @@ impl<P: Clone> Peer<P> {
                 election::Effect::Notify(to, said) => {
                     self.effects.push_back(Effect::Notify(to, said));
                 }
+                election::Effect::Elected(_) if self.is_dismissed => {}
                 election::Effect::Elected(leader) if self.failures == 0 => {
                     self.begin(now_ms, leader);
                 }
@@ -455,12 +420,9 @@ impl<P: Clone> Peer<P> {
                         Role::Resting(leader, now_ms + rest_ms.min(self.timing.rest_ms_max));
                 }
                 election::Effect::Dissolved => {
-                    let why = match &self.role {
-                        Role::Leading(_) => Ending::Led(Abdication::Alone),
-                        Role::Looking
-                        | Role::Resting(..)
-                        | Role::Connecting(..)
-                        | Role::Learning(_) => Ending::Learned(Departure::Lost),
+                    let why = match matches!(self.role, Role::Leading(_)) {
+                        true => Ending::Led(Abdication::Alone),
+                        false => Ending::Learned(Departure::Lost),
                     };
                     self.look(now_ms, Some(why));
                 }
@@ -479,7 +441,8 @@ impl<P: Clone> Peer<P> {
     }
 
     fn connect(&mut self, now_ms: i64, leader: ServerId) {
-        self.role = Role::Connecting(leader, now_ms + self.timing.init_ms);
+        self.role =
+            Role::Connecting(Tie { leader, epoch: 0, due_ms: now_ms + self.timing.init_ms });
         self.effects.push_back(Effect::Connect(leader));
     }
 
@@ -528,44 +491,37 @@ impl<P: Clone> Peer<P> {
         act: impl FnOnce(&mut Role, &mut History<P>, &mut Orders<'_, P>) -> Result<(), Ending>,
     ) {
         let Err(why) = self.act(now_ms, act) else { return };
-        match &self.role {
-            Role::Learning(learner) if why == Ending::Learned(Departure::NothingLeft) => {
-                let leader = learner.leader();
-                self.stranded = Some(learner.epoch());
+        match self.role.tie().copied() {
+            Some(Tie { leader, epoch, .. }) if why == Ending::Learned(Departure::NothingLeft) => {
+                self.stranded = Some(epoch);
                 self.effects.push_back(Effect::HangUp(leader, None));
                 self.connect(now_ms, leader);
             }
-            Role::Looking
-            | Role::Resting(..)
-            | Role::Connecting(..)
-            | Role::Leading(_)
-            | Role::Learning(_) => self.look(now_ms, Some(why)),
+            Some(_) | None => self.look(now_ms, Some(why)),
         }
     }
 
-    /// Who looks for a leader is told in which epoch there is one.
-    fn note_establishment(&mut self) {
-        match &self.role {
-            Role::Leading(leader) if leader.is_leading() => {
-                self.election.established(leader.epoch())
-            }
-            Role::Learning(learner) if learner.is_serving() => {
-                self.election.established(learner.epoch());
-            }
-            Role::Looking
-            | Role::Resting(..)
-            | Role::Connecting(..)
-            | Role::Leading(_)
-            | Role::Learning(_) => {}
+    fn end_hand_over(&mut self, now_ms: i64) {
+        let ended = self.role.leader().and_then(|it| it.has_handed_over(&self.history, now_ms));
+        if let Some(why) = ended {
+            self.look(now_ms, Some(why));
         }
     }
 
     // --- what happens to it
 
+    fn dismissed(&mut self, now_ms: i64) {
+        self.is_dismissed = true;
+        match self.role.leader_mut() {
+            Some(leader) => leader.hand_over(Ending::Left, now_ms, &self.timing),
+            None => self.look(now_ms, Some(Ending::Left)),
+        }
+    }
+
     fn unreachable(&mut self, now_ms: i64, server: ServerId) {
         self.election.lose(now_ms, server);
         // It was elected, and has gone before it could lead.
-        if matches!(self.role, Role::Connecting(leader, _) if leader == server) {
+        if matches!(self.role, Role::Connecting(tie) if tie.leader == server) {
             self.look(now_ms, Some(Ending::Learned(Departure::Lost)));
         }
     }
@@ -573,7 +529,7 @@ impl<P: Clone> Peer<P> {
     fn connected(&mut self, now_ms: i64, to: ServerId) {
         let stranded = self.stranded;
         self.act(now_ms, |role, _, orders| {
-            if matches!(role, Role::Connecting(leader, _) if *leader == to) {
+            if matches!(role, Role::Connecting(tie) if tie.leader == to) {
                 *role = Role::Learning(Learner::greet(to, stranded, orders));
             }
         });
@@ -584,6 +540,7 @@ impl<P: Clone> Peer<P> {
             (&self.role, &packet)
             && !self.history.is_lost()
             && self.disk != Disk::Stands
+            && !self.is_dismissed
         {
             self.early.insert(from, *accepted);
             return;
@@ -591,36 +548,12 @@ impl<P: Clone> Peer<P> {
         if let (Role::Leading(_), Packet::Info { .. }) = (&self.role, &packet) {
             self.election.followed(from);
         }
-        self.try_act(now_ms, |role, history, orders| match role {
-            Role::Leading(leader) => {
-                leader.receive(from, packet, history, orders).map_err(Ending::Led)
-            }
-            Role::Learning(learner) if learner.leader() == from => {
-                learner.receive(packet, history, orders).map_err(Ending::Learned)
-            }
-            // Whoever wants to learn here has heard of an election that is over.
-            Role::Looking | Role::Resting(..) | Role::Connecting(..) | Role::Learning(_) => {
-                orders.hang_up(from, None);
-                Ok(())
-            }
-        });
+        self.try_act(now_ms, |role, history, orders| role.receive(from, packet, history, orders));
     }
 
     fn disconnected(&mut self, now_ms: i64, server: ServerId) {
         self.early.remove(&server);
-        self.try_act(now_ms, |role, _, _| match role {
-            Role::Leading(leader) => {
-                leader.lose(server);
-                Ok(())
-            }
-            Role::Connecting(leader, _) if *leader == server => {
-                Err(Ending::Learned(Departure::Lost))
-            }
-            Role::Learning(learner) if learner.leader() == server => {
-                Err(Ending::Learned(Departure::Lost))
-            }
-            Role::Looking | Role::Resting(..) | Role::Connecting(..) | Role::Learning(_) => Ok(()),
-        });
+        self.try_act(now_ms, |role, _, _| role.disconnected(server));
     }
 
     fn persisted(&mut self, now_ms: i64, ticket: Ticket) {
@@ -629,14 +562,9 @@ impl<P: Clone> Peer<P> {
         }
         let is_of_this_log = self.history.persist(ticket);
         self.disk_moves(now_ms);
-        if !is_of_this_log {
-            return;
+        if is_of_this_log {
+            self.act(now_ms, Role::persisted);
         }
-        self.act(now_ms, |role, history, orders| match role {
-            Role::Leading(leader) => leader.count(history, orders),
-            Role::Learning(learner) => learner.persisted(history, orders),
-            Role::Looking | Role::Resting(..) | Role::Connecting(..) => {}
-        });
     }
 
     /// The disk has done something. If it did nothing for long, this server has a say again.
@@ -651,27 +579,21 @@ impl<P: Clone> Peer<P> {
 
     fn accepted_saved(&mut self, now_ms: i64, epoch: i64) {
         self.disk_moves(now_ms);
-        self.act(now_ms, |role, history, orders| match role {
-            Role::Leading(leader) => leader.accepted_saved(epoch, orders),
-            Role::Learning(learner) => learner.accepted_saved(epoch, history, orders),
-            Role::Looking | Role::Resting(..) | Role::Connecting(..) => {}
-        });
+        self.act(now_ms, |role, history, orders| role.accepted_saved(epoch, history, orders));
     }
 
     fn current_saved(&mut self, now_ms: i64, epoch: i64) {
         self.epochs.current = self.epochs.current.max(epoch);
         self.disk_moves(now_ms);
-        self.act(now_ms, |role, history, orders| match role {
-            Role::Leading(leader) => leader.current_saved(epoch, history, orders),
-            Role::Learning(learner) => learner.current_saved(epoch, orders),
-            Role::Looking | Role::Resting(..) | Role::Connecting(..) => {}
-        });
+        self.act(now_ms, |role, history, orders| role.current_saved(epoch, history, orders));
     }
 
     fn state_grows(&mut self, now_ms: i64) {
-        if let Role::Learning(learner) = &mut self.role {
-            learner.state_grows(now_ms);
-        }
+        self.act(now_ms, |role, _, orders| {
+            if let Role::Learning(learner) = role {
+                learner.hear(orders);
+            }
+        });
     }
 
     fn state_taken(&mut self, state: Ticket) {
@@ -692,13 +614,6 @@ impl<P: Clone> Peer<P> {
         {
             return self.begin(now_ms, leader);
         }
-        self.try_act(now_ms, |role, history, orders| match role {
-            Role::Leading(leader) => leader.tick(history, orders).map_err(Ending::Led),
-            Role::Learning(learner) => learner.tick(now_ms).map_err(Ending::Learned),
-            Role::Connecting(_, due_ms) if *due_ms <= now_ms => {
-                Err(Ending::Learned(Departure::Silence))
-            }
-            Role::Looking | Role::Resting(..) | Role::Connecting(..) => Ok(()),
-        });
+        self.try_act(now_ms, |role, history, orders| role.tick(history, orders));
     }
 }

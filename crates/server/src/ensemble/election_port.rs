@@ -129,6 +129,8 @@ pub(crate) struct Talk {
 /// nobody need wait for its vote.
 pub(crate) async fn talk(talk: Talk, mut stage: watch::Receiver<Stage>) {
     tokio::select! {
+        // Its last word is that it has no say any more.
+        biased;
         () = keep_talking(talk) => {}
         _ = stage.wait_for(|stage| *stage >= Stage::Closing) => {}
     }

@@ -116,9 +116,11 @@ impl Link {
         self.outbox.lock().is_closed
     }
 
-    /// Ends it from our side.
+    /// Ends it from our side, behind what the socket still takes: the last words of a leader that hands over are commits.
     pub(crate) fn close(&self) {
-        self.end(&mut self.outbox.lock());
+        let mut outbox = self.outbox.lock();
+        self.send(&mut outbox);
+        self.end(&mut outbox);
     }
 
     fn end(&self, outbox: &mut Outbox) {
@@ -206,9 +208,22 @@ impl Drop for StateWriter {
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::AsyncReadExt;
     use tokio::net::TcpListener;
 
     use super::*;
+
+    #[tokio::test]
+    async fn last_words_are_heard() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let socket = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let link = Link::new(ServerId(1), socket);
+        link.append(|out| out.extend_from_slice(b"commit"));
+        link.close();
+        let mut heard = Vec::new();
+        listener.accept().await.unwrap().0.read_to_end(&mut heard).await.unwrap();
+        assert_eq!(heard, b"commit");
+    }
 
     #[tokio::test]
     async fn what_a_member_does_not_take_does_not_pile_up() {

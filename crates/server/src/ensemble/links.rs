@@ -1,10 +1,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use base::{ServerId, Zxid};
 use node::zab::{Ending, Input, Notification, Offence};
 use node::{Introduction, News, Order, Said, Standing, Ticket};
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use storage::Asides;
 use tokio::sync::{mpsc, watch};
 use tree::{Tree, View};
@@ -37,6 +38,8 @@ pub(crate) type Attempt = u64;
 pub(crate) struct Links {
     pub(crate) me: Introduction,
     current: Mutex<Current>,
+    /// Rung when the server has left.
+    left: Condvar,
     /// What each member is told of this server's vote: the last word counts.
     votes: BTreeMap<ServerId, watch::Sender<Option<Notification>>>,
     /// Bounded by what they are for: a link has one state on its way, and one attempt counts.
@@ -61,7 +64,14 @@ impl Links {
         votes: BTreeMap<ServerId, watch::Sender<Option<Notification>>>,
         errands: mpsc::UnboundedSender<Errand>,
     ) -> Links {
-        Links { me, current: Mutex::default(), votes, errands, asides: Mutex::default() }
+        Links {
+            me,
+            current: Mutex::default(),
+            left: Condvar::new(),
+            votes,
+            errands,
+            asides: Mutex::default(),
+        }
     }
 
     /// Does what the brain wants of others. What concerns the disk is handed back.
@@ -100,7 +110,11 @@ impl Links {
             }
             Order::Disk(chore) => return Some(chore),
             Order::Look(why) => {
-                self.end_all();
+                if why == Some(Ending::Left) {
+                    self.leave()
+                } else {
+                    self.end_all()
+                }
                 note_end(why);
             }
             Order::Serve(standing, epoch) => note_begin(standing, epoch),
@@ -130,18 +144,25 @@ impl Links {
         links.iter().for_each(|link| link.flush());
     }
 
-    pub(crate) fn end_all(&self) {
+    fn end_all(&self) {
         let mut current = self.current.lock();
         current.attempt += 1;
         std::mem::take(&mut current.links).into_values().for_each(|link| link.close());
     }
 
+    /// Waits until the brain has left the ensemble, and leaves without it if that takes longer than so.
+    pub(crate) fn await_leaving(&self, patience: Duration) {
+        self.left.wait_while_for(&mut self.current.lock(), |current| !current.is_over, patience);
+        self.leave();
+    }
+
     /// The server ends: the others are to do without it from now on.
-    pub(crate) fn leave(&self) {
+    fn leave(&self) {
         self.end_all();
         let mut current = self.current.lock();
         current.is_over = true;
         std::mem::take(&mut current.arriving).into_values().for_each(|link| link.close());
+        self.left.notify_all();
     }
 
     // --- what the brain hears
@@ -251,6 +272,7 @@ fn in_words(offence: Offence) -> &'static str {
 fn note_end(why: Option<Ending>) {
     match why {
         None => tracing::info!("looking for a leader"),
+        Some(Ending::Left) => tracing::info!("this server has left the ensemble"),
         Some(why) => tracing::warn!(?why, "looking for a leader again; clients have to wait"),
     }
 }

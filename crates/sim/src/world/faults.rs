@@ -1,6 +1,8 @@
 //! What goes wrong.
 
 use base::Prng;
+use node::News;
+use node::zab::Input as Fact;
 use storage::Fault as DiskFault;
 
 use super::site::Site;
@@ -119,7 +121,7 @@ impl World {
                     self.meet(leader, Fault::Pause { client, for_us: 300_000 });
                 }
             }
-            Fault::Stop => self.end(server),
+            Fault::Stop => self.dismiss(server),
             Fault::Blackout => (0..self.sites.len()).for_each(|server| self.cut_power(server)),
             other => unreachable!("{other} happens to one server"),
         }
@@ -136,14 +138,25 @@ impl World {
         }
     }
 
-    /// The others are to do without the process from now on. What is on its way to the log is written before it ends. One that stands
-    /// still, or whose disk does, hears of it later.
-    fn end(&mut self, server: usize) {
-        let site = &self.sites[server];
+    /// The process is told to end. One that stands still, or whose disk does, hears of it later. If there are other voters it takes its
+    /// leave of them first.
+    fn dismiss(&mut self, server: usize) {
+        let site = &mut self.sites[server];
         let stands_until_us = site.stands_until_us.max(site.disk_stands_until_us);
         if stands_until_us > self.now_us {
             return self.agenda.plan(stands_until_us, Event::Fault(server, Fault::Stop));
         }
+        match &mut site.process {
+            Some(process) if site.place.as_ref().is_some_and(|place| place.voters > 1) => {
+                process.hear(News::Agreement(Fact::Dismissed));
+                self.after_server(server);
+            }
+            _ => self.end(server),
+        }
+    }
+
+    /// The others are to do without the process from now on. What is on its way to the log is written before it ends.
+    pub(super) fn end(&mut self, server: usize) {
         self.leave_peers(server);
         while self.sites[server].process.as_ref().is_some_and(Process::is_busy) {
             self.server_step(server, Step::Sync);

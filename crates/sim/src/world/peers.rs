@@ -9,7 +9,7 @@ use node::{News, Order, Said, Standing};
 use storage::{AtRest, send_state};
 use tree::View;
 
-use super::{Event, World};
+use super::{Event, Step, World};
 use crate::checkers::Violation;
 use crate::conduct::Milestone;
 use crate::process::{Deed, Process};
@@ -152,7 +152,10 @@ impl World {
         loop {
             let Some(process) = &mut self.sites[server].process else { return };
             for append in process.logged.drain(..) {
-                self.witness.see_writes(&append, self.now_us);
+                self.witness.see_writes(server, &append, self.now_us);
+            }
+            for (before, zxid) in process.connections.delivered.drain(..) {
+                self.witness.see_delivery(server, before, zxid);
             }
             if let Some(zxid) = process.connections.differs.take() {
                 let what = format!("server {server} has another tree at {zxid} than its leader");
@@ -209,6 +212,10 @@ impl World {
                 if why == Some(Ending::Led(Abdication::Exhausted)) {
                     self.exhausted_us = self.now_us;
                 }
+                if why == Some(Ending::Left) {
+                    let in_us = self.peers.prng.below(500);
+                    self.plan_step(server, Step::End, in_us);
+                }
                 self.trace.line(self.now_us, || format!("server {server} looks: {why:?}"));
                 *self.peers.attempts.entry(server).or_default() += 1;
                 self.peers.unread.remove(&server);
@@ -217,13 +224,22 @@ impl World {
             Order::Serve(standing, epoch) => {
                 self.trace
                     .line(self.now_us, || format!("server {server} serves: {standing:?} {epoch}"));
-                if let (Standing::Leading, Some(process)) = (standing, &self.sites[server].process)
-                {
-                    self.witness.see_leader(server, epoch, process.last_zxid(), self.now_us);
-                }
+                self.see_service(server, standing, epoch);
             }
             // Done by the process itself.
             Order::Disk(_) | Order::TakeState(_) | Order::Retire(_) => {}
+        }
+    }
+
+    fn see_service(&mut self, server: usize, standing: Standing, epoch: i64) {
+        let Some(last) = self.sites[server].process.as_ref().map(Process::last_zxid) else {
+            return;
+        };
+        if standing == Standing::Leading {
+            self.witness.see_leader(server, epoch, last, self.now_us);
+        } else {
+            let judged = self.witness.deliveries.see_learner(epoch, last);
+            self.witness.blame(server, judged);
         }
     }
 
@@ -237,7 +253,7 @@ impl World {
         let missing = since.and_then(|since| process.logged_since(since, at));
         let mut bytes = Vec::new();
         let mut state = AtRest::since(&mut process.replica.tree, view);
-        let sent = send_state(&mut state, &mut bytes);
+        let is_sent = missing.is_none() && send_state(&mut state, &mut bytes).is_ok();
         drop(state);
         let Some(link) = self.peers.links.get(&(server, to)).copied() else { return };
         let mut tell = |told| self.plan_told(server, to, told);
@@ -245,7 +261,7 @@ impl World {
         if let Some(missing) = missing {
             let missing = missing.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
             Packet::difference(missing, at).map(said).for_each(tell);
-        } else if sent.is_ok() {
+        } else if is_sent {
             tell(said(Packet::Snap(at)));
             tell(Told::State(server, link, bytes));
             // It has filled the link: what follows comes later.

@@ -7,7 +7,7 @@ use base::ServerId;
 
 use super::random::{Run, TIMING};
 use super::world::Action;
-use crate::Timing;
+use crate::{Input, Timing};
 
 const ORDERS: u64 = 40;
 
@@ -36,12 +36,15 @@ impl Run {
         servers.filter(|(_, server)| server.peer.is_some()).map(|(id, _)| *id).collect()
     }
 
+    fn leads(&self, id: ServerId) -> bool {
+        self.world.servers[&id].peer.as_ref().is_some_and(|peer| peer.leads().is_some())
+    }
+
     /// The leader, if all who live follow it.
     fn leader(&self) -> Option<ServerId> {
         let peers = || self.world.servers.values().filter_map(|server| server.peer.as_ref());
         let serve = peers().all(|peer| peer.leads().is_some() || peer.follows().is_some());
-        let leads = |id: &ServerId| self.world.servers[id].peer.as_ref()?.leads().map(|_| *id);
-        self.living().iter().find_map(leads).filter(|_| serve)
+        self.living().into_iter().find(|id| serve && self.leads(*id))
     }
 
     /// Lets everything happen until there is one.
@@ -79,8 +82,7 @@ impl Run {
             _ => false,
         };
         let before = self.world.leaders.len();
-        let leads = |run: &Run| run.world.servers[&lost].peer.as_ref().unwrap().leads().is_some();
-        self.go_on_without(concerns, |run| run.world.leaders.len() > before && !leads(run));
+        self.go_on_without(concerns, |run| run.world.leaders.len() > before && !run.leads(lost));
         self.world.leaders.values().next_back().copied().unwrap()
     }
 
@@ -426,6 +428,51 @@ fn fault_22_1277_2789_an_epoch_without_zxids_is_followed_by_the_next() {
         assert!(run.world.leaders.len() >= 5, "{:?}", run.world.leaders);
         assert!(run.world.decided.iter().all(|(zxid, _)| zxid.counter() <= 4));
     }
+}
+
+/// It proposes more than the epoch has left, or is told to end, with all of that still under way.
+#[test]
+fn a_leader_hands_over_with_nothing_left_undecided() {
+    for (seed, is_dismissed) in (0..ORDERS).flat_map(|seed| [(seed, false), (seed, true)]) {
+        let epoch_txns_max = if is_dismissed { u32::MAX } else { 3 };
+        let mut run = Run::of_three(seed, Timing { epoch_txns_max, ..TIMING });
+        run.start(&[1, 2, 3]);
+        let leader = run.agree();
+        (0..3).for_each(|_| run.world.act(Action::Propose(leader)));
+        if is_dismissed {
+            run.world.tell(leader, Input::Dismissed);
+        }
+        run.world.act(Action::Propose(leader));
+        while run.leads(leader) {
+            assert!(run.get_on(), "it waits for nothing");
+        }
+        assert_eq!(run.world.servers[&leader].state.len(), 3, "its clients have their answers");
+        assert_eq!(run.world.decided.len(), 3);
+    }
+}
+
+/// No time passes, and nobody finds out that it is gone.
+#[test]
+fn nobody_waits_for_the_vote_of_a_leader_that_has_left() {
+    in_any_order(|run| {
+        run.start(&[1, 2, 3]);
+        let old = run.agree();
+        run.world.tell(old, Input::Dismissed);
+        run.settle();
+        assert!(run.others(old).into_iter().any(|id| run.leads(ServerId(id))), "{:#?}", run.world);
+    });
+}
+
+#[test]
+fn a_leader_that_nobody_answers_leaves_all_the_same() {
+    in_any_order(|run| {
+        run.start(&[1, 2, 3]);
+        let (leader, begun_ms) = (run.agree(), run.world.now_ms);
+        run.world.act(Action::Propose(leader));
+        run.world.tell(leader, Input::Dismissed);
+        run.go_on_without(|action| matches!(action, Action::Deliver(..)), |run| !run.leads(leader));
+        assert_eq!(run.world.now_ms - begun_ms, 50);
+    });
 }
 
 /// It holds all that it has ever acknowledged, and without its promise there is no quorum.

@@ -1,0 +1,155 @@
+//! What members deliver, held against Zab's invariants I-1 to I-7 and I-10 (Ouyang et al., "Multi-Grained Specifications for Distributed
+//! System Model Checking and Verification", EuroSys 2025, table 2). To deliver is to apply; a member delivers what it has replayed at its
+//! start when it begins to serve.
+//!
+//! A transaction is its zxid here: that a zxid has one transaction, the witness sees.
+
+use std::collections::BTreeMap;
+
+use base::Zxid;
+
+use crate::checkers::Violation;
+
+/// What is known of an established epoch.
+#[derive(Clone, Copy, Debug)]
+struct Epoch {
+    leader: usize,
+    /// The end of the history with which it began.
+    initial: Zxid,
+    /// The last that its leader has broadcast, and the last of these that anybody has delivered.
+    broadcast: Zxid,
+    delivered: Zxid,
+}
+
+/// All established epochs.
+#[derive(Debug, Default)]
+pub(crate) struct Deliveries(BTreeMap<i64, Epoch>);
+
+fn epoch_of(zxid: Zxid) -> i64 {
+    i64::from(zxid.epoch().0)
+}
+
+fn hold(is_kept: bool, invariant: &str, what: impl FnOnce() -> String) -> Result<(), Violation> {
+    let breach = || Violation::new("agreement", format!("{} ({invariant})", what()));
+    is_kept.then_some(()).ok_or_else(breach)
+}
+
+impl Deliveries {
+    /// The newest epoch that was established.
+    pub(crate) fn newest(&self) -> Option<i64> {
+        self.0.keys().next_back().copied()
+    }
+
+    /// The end of the history with which the epoch of this transaction began.
+    pub(crate) fn before_epoch_of(&self, zxid: Zxid) -> Zxid {
+        self.0.get(&epoch_of(zxid)).map_or(Zxid::ZERO, |epoch| epoch.initial)
+    }
+
+    /// A server begins to lead an epoch, with everything up to `initial`.
+    pub(crate) fn see_leader(
+        &mut self,
+        leader: usize,
+        epoch: i64,
+        initial: Zxid,
+    ) -> Result<(), Violation> {
+        let new = Epoch { leader, initial, broadcast: Zxid::ZERO, delivered: Zxid::ZERO };
+        let other = self.0.insert(epoch, new).map(|other| other.leader);
+        hold(other.is_none(), "I-1, primary uniqueness", || {
+            format!("leads epoch {epoch}, as server {} did", other.unwrap_or(leader))
+        })?;
+        let earlier = self.0.range(..epoch).map(|(_, it)| it.delivered).fold(Zxid::ZERO, Zxid::max);
+        hold(earlier <= initial, "I-7, primary integrity", || {
+            format!("leads epoch {epoch} with {initial}, and {earlier} was delivered")
+        })?;
+        if initial == Zxid::ZERO { Ok(()) } else { self.see_delivery(None, initial) }
+    }
+
+    /// A learner begins to serve in an epoch, with everything up to `last`.
+    pub(crate) fn see_learner(&mut self, epoch: i64, last: Zxid) -> Result<(), Violation> {
+        let is_of_it =
+            self.0.get(&epoch).is_some_and(|it| it.initial == last) || epoch_of(last) == epoch;
+        hold(is_of_it, "I-10, history consistency", || {
+            format!("serves in epoch {epoch} with {last}, which is not its leader's history")
+        })?;
+        if last == Zxid::ZERO { Ok(()) } else { self.see_delivery(None, last) }
+    }
+
+    /// A server logs a transaction: if it leads the epoch, it broadcasts it.
+    pub(crate) fn see_logged(&mut self, server: usize, zxid: Zxid) {
+        if let Some(epoch) = self.0.get_mut(&epoch_of(zxid)).filter(|it| it.leader == server) {
+            epoch.broadcast = epoch.broadcast.max(zxid);
+        }
+    }
+
+    /// A server delivers a transaction right behind another, if it is known which.
+    pub(crate) fn see_delivery(
+        &mut self,
+        before: Option<Zxid>,
+        zxid: Zxid,
+    ) -> Result<(), Violation> {
+        let own = self.0.get_mut(&epoch_of(zxid)).filter(|epoch| zxid <= epoch.broadcast);
+        hold(own.is_some(), "I-2, integrity", || {
+            format!("delivers {zxid}, which no leader broadcast")
+        })?;
+        own.into_iter().for_each(|epoch| epoch.delivered = epoch.delivered.max(zxid));
+        let later = self.0.range(epoch_of(zxid) + 1..).find(|(_, later)| later.initial < zxid);
+        hold(later.is_none(), "I-3, agreement", || {
+            format!("delivers {zxid}, and epoch {} began without it", later.map_or(0, |it| *it.0))
+        })?;
+        let Some(before) = before else { return Ok(()) };
+        let what = || format!("delivers {zxid} behind {before}");
+        hold(epoch_of(before) <= epoch_of(zxid), "I-6, global primary order", what)?;
+        match zxid.counter() {
+            1 => hold(before == self.before_epoch_of(zxid), "I-4, total order", what),
+            _ => hold(before.next() == zxid, "I-5, local primary order", what),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn zxid(epoch: i64, counter: i64) -> Zxid {
+        Zxid(epoch << 32 | counter)
+    }
+
+    /// Server 0 has broadcast four in epoch 1. Server 1 has begun epoch 2 with three of them, and broadcast two.
+    fn two_epochs() -> Deliveries {
+        let mut seen = Deliveries::default();
+        seen.see_leader(0, 1, Zxid::ZERO).unwrap();
+        seen.see_logged(0, zxid(1, 4));
+        seen.see_leader(1, 2, zxid(1, 3)).unwrap();
+        seen.see_logged(1, zxid(2, 2));
+        seen.see_logged(0, zxid(2, 3));
+        seen
+    }
+
+    #[test]
+    fn the_one_history_is_allowed() {
+        let mut seen = two_epochs();
+        seen.see_learner(2, zxid(1, 3)).unwrap();
+        let all = [Zxid::ZERO, zxid(1, 1), zxid(1, 2), zxid(1, 3), zxid(2, 1), zxid(2, 2)];
+        all.windows(2).for_each(|two| seen.see_delivery(Some(two[0]), two[1]).unwrap());
+        seen.see_learner(2, zxid(2, 1)).unwrap();
+        seen.see_leader(0, 3, zxid(2, 2)).unwrap();
+    }
+
+    #[test]
+    fn each_invariant_rejects_a_history_of_its_own() {
+        let deliver = |before, zxid| two_epochs().see_delivery(Some(before), zxid);
+        for (judged, invariant) in [
+            (two_epochs().see_leader(0, 2, zxid(1, 3)), "I-1,"),
+            (deliver(zxid(2, 2), zxid(2, 3)), "I-2,"),
+            (deliver(zxid(1, 3), zxid(1, 4)), "I-3,"),
+            (deliver(zxid(1, 2), zxid(2, 1)), "I-4,"),
+            (deliver(zxid(1, 1), zxid(1, 3)), "I-5,"),
+            (deliver(zxid(2, 1), zxid(1, 3)), "I-6,"),
+            (two_epochs().see_leader(0, 3, zxid(1, 2)), "I-7,"),
+            (two_epochs().see_learner(2, zxid(1, 2)), "I-10,"),
+        ] {
+            let what = judged.expect_err(invariant).what;
+            assert!(what.contains(invariant), "{invariant} {what}");
+        }
+    }
+}

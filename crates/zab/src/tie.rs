@@ -1,0 +1,90 @@
+//! What all have in common who learn from a leader: on their way to it, as followers and as observers.
+
+use alloc::collections::VecDeque;
+
+use base::{ServerId, Zxid};
+
+use crate::history::History;
+use crate::packet::Packet;
+use crate::peer::{Effect, Orders};
+
+/// Why a server does not learn from its leader any more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Departure {
+    /// Nothing was heard in time.
+    Silence,
+    /// The connection ended, or never came about.
+    Lost,
+    /// It wants to lead an epoch that is over.
+    OldEpoch(i64),
+    /// It takes back so much that nothing is left to go on from: this server turns to it once more, and asks for everything.
+    NothingLeft,
+    /// It said what no leader says now.
+    Nonsense,
+}
+
+/// A server's side of its link to a leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Tie {
+    pub(crate) leader: ServerId,
+    /// The epoch that it leads; 0 until it has said so.
+    pub(crate) epoch: i64,
+    /// When it has been silent for too long, in milliseconds.
+    pub(crate) due_ms: i64,
+}
+
+/// Proposals that a leader waits to have acknowledged, each by itself, in their order.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Owed(VecDeque<Zxid>);
+
+impl Owed {
+    pub(crate) fn add(&mut self, proposal: Zxid) {
+        self.0.push_back(proposal);
+    }
+
+    /// These are part of a history, which is acknowledged as a whole.
+    pub(crate) fn waive(&mut self, upto: Zxid) {
+        while self.0.pop_front_if(|proposal| *proposal <= upto).is_some() {}
+    }
+
+    /// Tells the leader of each one that is `durable`.
+    pub(crate) fn settle<P>(&mut self, durable: Zxid, to: ServerId, orders: &mut Orders<'_, P>) {
+        while let Some(proposal) = self.0.pop_front_if(|proposal| *proposal <= durable) {
+            orders.send(to, Packet::Ack(proposal));
+        }
+    }
+}
+
+/// Logs what a leader proposes, unless it is there already (Zab's paper forgets that it may be).
+pub(crate) fn log<P: Clone>(
+    zxid: Zxid,
+    txn: P,
+    history: &mut History<P>,
+    orders: &mut Orders<'_, P>,
+) -> Result<(), Departure> {
+    if history.holds(zxid) {
+        return Ok(());
+    }
+    if !history.continues_with(zxid) {
+        return Err(Departure::Nonsense);
+    }
+    history.push(zxid, txn.clone());
+    orders.effects.push_back(Effect::Append(history.ticket(zxid), txn));
+    Ok(())
+}
+
+/// Has everything applied up to what a leader has committed.
+pub(crate) fn deliver<P: Clone>(
+    upto: Zxid,
+    history: &mut History<P>,
+    orders: &mut Orders<'_, P>,
+) -> Result<(), Departure> {
+    if upto > history.last() {
+        return Err(Departure::Nonsense);
+    }
+    if upto > history.committed() {
+        history.commit(upto);
+        orders.effects.push_back(Effect::Commit(upto));
+    }
+    Ok(())
+}
