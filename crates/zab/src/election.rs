@@ -135,7 +135,7 @@ impl Election {
         let Some(search) = self.take_search() else { return self.hear_later(from, said) };
         let quorum = &self.ensemble.quorum;
         // Two who have no vote, or one and a voter, could answer each other for ever.
-        let is_behind = said.round < self.round && quorum.is_voter(self.me);
+        let is_behind = quorum.is_voter(self.me) && self.is_news(search.vote, said);
         if said.state == State::Looking && (is_behind || !quorum.is_voter(from)) {
             let mine = self.looking(search.vote);
             self.effects.push_back(Effect::Notify(from, mine));
@@ -203,6 +203,14 @@ impl Election {
                 None
             }
         }
+    }
+
+    /// Whether who says so has not heard of our vote. One of this round may have come while it still followed the last leader; Java's
+    /// servers leave it at that until they say theirs again, 200 ms later.
+    fn is_news(&self, mine: Vote, said: Notification) -> bool {
+        let could_agree = !has_no_database(mine) && !has_no_database(said.vote);
+        said.round < self.round
+            || said.round == self.round && could_agree && self.is_better(mine, said.vote)
     }
 
     /// Takes in what a server says when the search is over here.

@@ -351,6 +351,8 @@ impl<P: Clone> Peer<P> {
     /// Takes in what has happened.
     pub fn handle(&mut self, now_ms: i64, input: Input<P>) {
         match input {
+            // To follow anybody would take back that it has no say.
+            Input::Notified(..) if self.is_dismissed => {}
             Input::Notified(from, said) => self.election.receive(now_ms, from, said),
             Input::Unreachable(server) => self.unreachable(now_ms, server),
             Input::Connected(leader) => self.connected(now_ms, leader),
@@ -410,7 +412,6 @@ impl<P: Clone> Peer<P> {
                 election::Effect::Notify(to, said) => {
                     self.effects.push_back(Effect::Notify(to, said));
                 }
-                election::Effect::Elected(_) if self.is_dismissed => {}
                 election::Effect::Elected(leader) if self.failures == 0 => {
                     self.begin(now_ms, leader);
                 }

@@ -68,16 +68,22 @@ impl Net {
         self.servers.keys().copied().collect::<Vec<_>>().into_iter().for_each(|me| self.carry(me));
     }
 
+    /// Any message arrives; whether there was one.
+    fn deliver(&mut self) -> bool {
+        let place = usize::try_from(self.prng.below(self.under_way.len() as u64)).unwrap();
+        let Some((from, to)) = self.under_way.keys().nth(place).copied() else { return false };
+        let said = self.under_way.remove(&(from, to)).unwrap();
+        if let Some(election) = self.servers.get_mut(&to) {
+            election.receive(self.now_ms, from, said);
+            self.carry(to);
+        }
+        true
+    }
+
     /// Until nobody looks any more: messages in any order, and time only when there are none.
     fn run(&mut self) {
         for _ in 0..10_000 {
-            let place = usize::try_from(self.prng.below(self.under_way.len() as u64)).unwrap();
-            if let Some((from, to)) = self.under_way.keys().nth(place).copied() {
-                let said = self.under_way.remove(&(from, to)).unwrap();
-                if let Some(election) = self.servers.get_mut(&to) {
-                    election.receive(self.now_ms, from, said);
-                    self.carry(to);
-                }
+            if self.deliver() {
                 continue;
             }
             let due =
@@ -147,6 +153,25 @@ fn the_others_elect_another_when_the_leader_is_gone() {
         net.run();
         assert_eq!(net.leader(), 2);
         assert_eq!(net.now_ms, begun_ms, "nobody waits for the dead");
+    }
+}
+
+#[test]
+fn who_notices_later_that_the_leader_is_gone_is_told_again() {
+    for (seed, [first, second]) in (0..100).zip([[1, 2], [2, 1]].into_iter().cycle()) {
+        let (mut net, all) = (Net::new(seed), ensemble(3, 0));
+        (1..=3).for_each(|me| net.start(&all, vote(1, 5, me), me));
+        net.run();
+        net.servers.values_mut().for_each(|election| election.established(2));
+        let begun_ms = net.now_ms;
+        net.kill(3);
+        for me in [first, second] {
+            net.servers.get_mut(&ServerId(me)).unwrap().look(begun_ms, vote(2, 7, me));
+            net.carry(ServerId(me));
+            while net.deliver() {}
+        }
+        net.run();
+        assert_eq!((net.leader(), net.now_ms), (2, begun_ms), "seed {seed}");
     }
 }
 
