@@ -40,6 +40,8 @@ struct Sync {
 
 #[derive(Default)]
 pub(crate) struct Wards {
+    /// The begin of the epoch that it leads.
+    begin: Zxid,
     /// The learner through which a session's client speaks, unless that is a client of the leader's.
     pub(crate) owners: BTreeMap<SessionId, ServerId>,
     syncs: VecDeque<Sync>,
@@ -57,8 +59,8 @@ pub(crate) struct Wards {
 }
 
 impl Wards {
-    pub(crate) fn new(now: Now) -> Wards {
-        Wards { ticked_ms: now.mono_ms, since_ms: now.mono_ms, ..Wards::default() }
+    pub(crate) fn new(begin: Zxid, now: Now) -> Wards {
+        Wards { begin, ticked_ms: now.mono_ms, since_ms: now.mono_ms, ..Wards::default() }
     }
 
     /// A session has ended.
@@ -117,7 +119,7 @@ impl Wards {
         let is_due = |sync: &mut Sync| {
             // Before the first transaction of an epoch there is nothing to wait for.
             let is_decided = sync.after <= applied
-                || sync.after.counter() == 0
+                || sync.after == self.begin
                 || is_planted(Mutant::ShownBeforeSynced);
             is_decided && sync.question.is_some_and(|question| question <= self.confirmed)
         };
@@ -147,10 +149,23 @@ mod tests {
 
     use super::*;
 
+    /// While a leader without zxids hands over, the first write that it refuses has the number of the next epoch's begin.
+    #[test]
+    fn only_at_the_begin_of_its_own_epoch_a_sync_has_nothing_to_wait_for() {
+        let (begin, learner) = (Zxid(5 << 32), ServerId(1));
+        for (after, is_answered) in [(begin, true), (Zxid(6 << 32), false)] {
+            let mut wards = Wards::new(begin, Now { mono_ms: 0, wall_ms: 0 });
+            wards.ask_for_sync(Asker::Learner(learner), after);
+            wards.note_question(1);
+            wards.note_confirmed(1);
+            assert_eq!(wards.next_synced(Zxid(4 << 32 | 7)).is_some(), is_answered);
+        }
+    }
+
     /// A leader that looks at its clock too rarely is overloaded, and has to end sessions all the same.
     #[test]
     fn only_a_few_standstills_in_a_row_keep_sessions_alive() {
-        let mut wards = Wards::new(Now { mono_ms: 0, wall_ms: 0 });
+        let mut wards = Wards::new(Zxid::ZERO, Now { mono_ms: 0, wall_ms: 0 });
         let late = (1..=6).map(|number| wards.is_late(number * 2000));
         assert_eq!(late.collect::<Vec<_>>(), [true, true, true, false, false, false]);
         assert!(!wards.is_late(12_500) && wards.is_late(15_000));

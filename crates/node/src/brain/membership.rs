@@ -310,7 +310,7 @@ impl Brain {
         let Some(member) = &mut self.member else { return };
         member.begin = Zxid(epoch << 32);
         if let Some(next) = member.peer.next_zxid() {
-            member.role = Role::Leads(Wards::new(now));
+            member.role = Role::Leads(Wards::new(member.begin, now));
             self.overlay = Overlay::new(tree);
             self.flight = Flight::new(Zxid(next.0 - 1));
             self.reaper = Reaper::new(&self.settings, now);
