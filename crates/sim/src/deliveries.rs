@@ -66,9 +66,9 @@ impl Deliveries {
 
     /// A learner begins to serve in an epoch, with everything up to `last`.
     pub(crate) fn see_learner(&mut self, epoch: i64, last: Zxid) -> Result<(), Violation> {
-        let is_of_it =
-            self.0.get(&epoch).is_some_and(|it| it.initial == last) || epoch_of(last) == epoch;
-        hold(is_of_it, "I-10, history consistency", || {
+        // Its leader may have gone in the moment in which it would have served.
+        let is_of_it = |it: &Epoch| it.initial == last || epoch_of(last) == epoch;
+        hold(self.0.get(&epoch).is_none_or(is_of_it), "I-10, history consistency", || {
             format!("serves in epoch {epoch} with {last}, which is not its leader's history")
         })?;
         if last == Zxid::ZERO { Ok(()) } else { self.see_delivery(None, last) }

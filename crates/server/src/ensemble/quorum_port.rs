@@ -34,6 +34,9 @@ const READ_BYTES: usize = 64 << 10;
 /// their port then.
 const RETRIES_MS: [u64; 9] = [5, 20, 50, 100, 100, 100, 200, 400, 800];
 
+/// How long a link is read on that takes nothing more. A leader that has handed over has hung up right behind its last commits.
+const LAST_WORDS: Duration = Duration::from_millis(10);
+
 /// Who is at the other end of a link.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Other {
@@ -176,9 +179,13 @@ async fn read_more(socket: &TcpStream, received: &mut BytesMut) -> io::Result<()
 
 /// Reads from a link, and sends what it did not take at once, until it ends.
 async fn serve(quorum: &Quorum, link: Arc<Link>, other: Other, behind: BytesMut) {
+    let sending = async {
+        link.keep_sending().await;
+        sleep(LAST_WORDS).await;
+    };
     let ended = tokio::select! {
         ended = read(quorum, &link, other, behind) => ended,
-        () = link.keep_sending() => Ok(()),
+        () = sending => Ok(()),
     };
     if let Some(links) = &quorum.hub.links {
         links.ended(&link, quorum.hub.inbox());
