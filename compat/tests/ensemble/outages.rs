@@ -12,6 +12,7 @@ use base::{ServerId, Zxid};
 use compat::client::{Session, encoded};
 use compat::ensemble::Ensemble;
 use compat::load::{self, End, Load};
+use compat::shapes::PAUSE_MAX;
 use compat::slow_disk::delaying_syncs;
 use compat::small_disk::SmallDisk;
 use compat::{Server, Settings};
@@ -19,7 +20,7 @@ use rustix::process::Signal;
 use wire::{CreateMode, LearnerInfo, PacketKind, QuorumPacket};
 use xtask::workspace;
 
-use crate::{ACKNOWLEDGED, WORKERS, names, ours};
+use crate::{ACKNOWLEDGED, WORKERS, await_said, names, ours};
 
 /// Who lacks more than is kept does not get it from the log.
 const WHOLE_STATES: &str = "snapshotSizeFactor=-1";
@@ -39,7 +40,12 @@ fn replace_the_leader(
     let other = (leader + 1) % ensemble.servers.len();
     let address = ensemble.addr(other);
     let mut load = Load::begin(address, WORKERS, workspace::seed()?)?;
-    load.burst(address, ACKNOWLEDGED, End::Cut, || strike(ensemble, leader))?;
+    let mut struck = Instant::now();
+    load.burst(address, ACKNOWLEDGED, End::Cut, || {
+        strike(ensemble, leader).inspect(|()| struck = Instant::now())
+    })?;
+    ensemble.await_write(other)?;
+    ensure!(struck.elapsed() < PAUSE_MAX, "writes were back after {:?}", struck.elapsed());
     load.settle(&ensemble.read(other)?).context("without the old leader")?;
     load.resume(address)?;
     load.burst(address, ACKNOWLEDGED, End::Answered, || Ok(()))?;
@@ -56,6 +62,20 @@ fn a_leader_that_stands_still_is_replaced() -> Result<()> {
         &mut ensemble,
         |ensemble, leader| ensemble.servers[leader].signal(Signal::STOP),
         |ensemble, leader| ensemble.servers[leader].signal(Signal::CONT),
+    )
+}
+
+#[test]
+fn a_leader_that_is_told_to_end_hands_over() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    replace_the_leader(
+        &mut ensemble,
+        |ensemble, leader| ensemble.servers[leader].terminate().map(drop),
+        |ensemble, leader| {
+            await_said(&ensemble.servers[leader], "this server has left the ensemble")?;
+            ensemble.servers[leader].begin_again()
+        },
     )
 }
 

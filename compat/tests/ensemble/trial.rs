@@ -1,6 +1,6 @@
 //! Ensembles as people set them up to see what they do.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::thread;
@@ -128,7 +128,11 @@ fn members_tell_dashboards_what_those_of_java_do() -> Result<()> {
         "zk_min_proposal_size",
         "zk_max_proposal_size",
     ];
-    let (ours, java) = (metrics(Kind::under_test())?, metrics(Kind::Java(Release::V3_9))?);
+    let (ours, java) = (words(Kind::under_test())?, words(Kind::Java(Release::V3_9))?);
+    for (ours, java) in ours.iter().zip(&java) {
+        assert_eq!(ours.outlines, java.outlines);
+    }
+    let (ours, java) = (ours.map(|told| told.rows), java.map(|told| told.rows));
     ensure!(EQUAL.iter().all(|name| java.iter().any(|it| it.contains_key(*name))), "{java:?}");
     for (ours, java) in ours.iter().zip(&java) {
         let told =
@@ -141,19 +145,50 @@ fn members_tell_dashboards_what_those_of_java_do() -> Result<()> {
     Ok(())
 }
 
-/// The rows of `mntr` at a leader, at its follower and at an observer, behind one write.
-fn metrics(kind: Kind) -> Result<[BTreeMap<String, String>; 3]> {
+/// What a member tells.
+struct Told {
+    /// Of `mntr`.
+    rows: BTreeMap<String, String>,
+    /// Of `stat`, `cons` and `dump`.
+    outlines: Vec<BTreeSet<String>>,
+}
+
+/// The kinds of lines that a text has: values are left out, and so are lines that come and go with the time and with who asks.
+fn outline(text: &str) -> BTreeSet<String> {
+    let is_passing = |line: &str| {
+        let is_asker = line.contains("queued=") && !line.contains("sid=");
+        is_asker || ["version:", " expire at ", "ip: "].iter().any(|part| line.contains(part))
+    };
+    let is_value = |word: &str| {
+        word.starts_with(|first: char| first.is_ascii_digit()) || word == word.to_uppercase()
+    };
+    let kind = |line: &str| {
+        let words = line.split(|it: char| !it.is_ascii_alphanumeric());
+        words.filter(|word| !is_value(word)).collect::<Vec<_>>().join(" ")
+    };
+    text.lines()
+        .filter(|line| !is_passing(line))
+        .map(kind)
+        .filter(|kind| !kind.is_empty())
+        .collect()
+}
+
+/// What a leader, its follower and an observer tell, behind one write.
+fn words(kind: Kind) -> Result<[Told; 3]> {
     let folder = tempfile::tempdir()?;
     let all = Ensemble::start_observed(&vec![kind; 3], folder.path(), load::settings, 1)?;
     let leader = all.leader()?;
     let mut session = Session::open(all.addr(1 - leader), 30_000)?;
     session.create("/written", b"once", CreateMode::Persistent)?;
-    let rows = |member: usize| {
-        let text = all.servers[member].word("mntr")?;
+    let told = |member: usize| {
+        let server = &all.servers[member];
+        let text = server.word("mntr")?;
         let rows = text.lines().filter_map(|line| line.split_once('\t'));
-        anyhow::Ok(rows.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+        let rows = rows.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        let outlines = ["stat", "cons", "dump"].map(|word| Ok(outline(&server.word(word)?)));
+        anyhow::Ok(Told { rows, outlines: outlines.into_iter().collect::<Result<_>>()? })
     };
-    Ok([rows(leader)?, rows(1 - leader)?, rows(2)?])
+    Ok([told(leader)?, told(1 - leader)?, told(2)?])
 }
 
 /// `leaderServes=no`, in the words that Java takes for it: anything else means that it does.
