@@ -36,7 +36,7 @@ impl Entry {
 /// Where nodes are. Hashes may be equal, and nodes with equal ones are told apart by the caller.
 pub(crate) struct Index(Vec<Shard>);
 
-/// Nodes that are not in the index yet. Many are taken in faster shard by shard, each in the processor's cache, than each at its time.
+/// Nodes that an index is to be made of. Many are sorted faster shard by shard, each in the processor's cache, than put in one by one.
 pub(crate) struct Pile(Vec<Vec<Entry>>);
 
 impl Pile {
@@ -46,6 +46,25 @@ impl Pile {
 
     pub(crate) fn add(&mut self, hash: u32, id: NodeId) {
         self.0[shard(hash)].push(Entry { hash, id });
+    }
+
+    /// The index of all of them, or a node that `is_twin` of another with the same hash.
+    pub(crate) fn into_index(
+        self,
+        is_twin: impl Fn(NodeId, NodeId) -> bool,
+    ) -> Result<Index, NodeId> {
+        let shard = |mut entries: Vec<Entry>| {
+            entries.sort_unstable_by_key(|entry| entry.hash);
+            for alike in entries.chunk_by(|one, other| one.hash == other.hash) {
+                for (place, entry) in alike.iter().enumerate().skip(1) {
+                    if alike[..place].iter().any(|other| is_twin(other.id, entry.id)) {
+                        return Err(entry.id);
+                    }
+                }
+            }
+            Ok(Shard::of_sorted(entries.len() + entries.len() / 2, entries.iter()))
+        };
+        self.0.into_iter().map(shard).collect::<Result<_, _>>().map(Index)
     }
 }
 
@@ -71,24 +90,6 @@ impl Index {
 
     pub(crate) fn insert(&mut self, hash: u32, id: NodeId) {
         self.0[shard(hash)].insert(Entry { hash, id });
-    }
-
-    /// Empties the pile, or stops at the first node that `is_twin` of one with the same hash.
-    pub(crate) fn take_in(
-        &mut self,
-        pile: &mut Pile,
-        is_twin: impl Fn(NodeId, NodeId) -> bool,
-    ) -> Result<(), NodeId> {
-        for (shard, piled) in self.0.iter_mut().zip(&mut pile.0) {
-            shard.reserve(piled.len());
-            for entry in core::mem::take(piled) {
-                if shard.position(entry.hash, |other| is_twin(other, entry.id)).is_some() {
-                    return Err(entry.id);
-                }
-                shard.insert(entry);
-            }
-        }
-        Ok(())
     }
 
     /// Takes a node out that was inserted with this hash.
@@ -124,16 +125,12 @@ impl Shard {
         found.map(|(steps, _)| home + steps)
     }
 
-    /// At most four fifths are taken: beyond that, searches become long.
-    fn reserve(&mut self, more: usize) {
-        let needed = self.taken + more;
-        if needed * 5 > self.places * 4 {
-            self.grow((needed.max(self.places) * 3 / 2).max(4));
-        }
-    }
-
     fn insert(&mut self, entry: Entry) {
-        self.reserve(1);
+        // At most four fifths are taken: beyond that, searches become long.
+        if (self.taken + 1) * 5 > self.places * 4 {
+            let taken = self.entries.iter().filter(|entry| !entry.is_free());
+            *self = Shard::of_sorted((self.places + self.places / 2).max(4), taken);
+        }
         self.taken += 1;
         let home = self.home(entry.hash);
         let behind = |at: &Entry| at.is_free() || at.hash > entry.hash;
@@ -147,21 +144,22 @@ impl Shard {
         self.entries[place] = entry;
     }
 
-    fn grow(&mut self, places: usize) {
-        let mut grown = Shard { entries: Vec::new(), places, taken: self.taken };
+    fn of_sorted<'e>(places: usize, entries: impl Iterator<Item = &'e Entry>) -> Shard {
+        let mut shard = Shard { entries: Vec::new(), places, taken: 0 };
         // Some that hashes do not name: a run of entries rarely ends later.
-        grown.entries.reserve_exact(places + places / 32 + 4);
-        grown.entries.resize(places, Entry::FREE);
+        shard.entries.reserve_exact(places + places / 32 + places.min(4));
+        shard.entries.resize(places, Entry::FREE);
         let mut next = 0;
-        for entry in self.entries.iter().filter(|entry| !entry.is_free()) {
-            let place = grown.home(entry.hash).max(next);
-            match grown.entries.get_mut(place) {
+        for entry in entries {
+            let place = shard.home(entry.hash).max(next);
+            match shard.entries.get_mut(place) {
                 Some(free) => *free = *entry,
-                None => grown.entries.push(*entry),
+                None => shard.entries.push(*entry),
             }
             next = place + 1;
+            shard.taken += 1;
         }
-        *self = grown;
+        shard
     }
 
     fn remove(&mut self, hash: u32, id: NodeId) {

@@ -70,8 +70,8 @@ impl Lineage {
 pub struct Loader {
     tree: Tree,
     lineage: Lineage,
-    /// Nodes that are not found by their paths yet.
-    pile: Pile,
+    /// All nodes so far, as long as none had to be found by its path.
+    pile: Option<Pile>,
     /// Lists by the snapshot's number: each is used once by this.
     acls: HashMap<i64, AclId, FixedState>,
     closed: Vec<String>,
@@ -85,7 +85,7 @@ impl Loader {
         Loader {
             tree: Tree::bare(options),
             lineage: Lineage::default(),
-            pile: Pile::new(),
+            pile: Some(Pile::new()),
             acls: HashMap::with_hasher(hasher),
             closed: Vec::new(),
         }
@@ -138,7 +138,14 @@ impl Loader {
         };
         let newcomer = Newcomer { path, name, data, acl, stat, digest };
         let id = self.tree.place_unindexed(parent, &newcomer);
-        self.tree.store.pile(id, path, &mut self.pile);
+        let store = &mut self.tree.store;
+        match &mut self.pile {
+            Some(pile) => store.pile(id, path, pile),
+            None => match store.spot(path) {
+                spot if spot.node.is_none() => store.index(id, spot),
+                _ => return Err(LoadError::Twice { path: path.into() }),
+            },
+        }
         self.lineage.descend_to(path, id);
         Ok(())
     }
@@ -152,7 +159,8 @@ impl Loader {
     }
 
     fn index(&mut self) -> Result<(), LoadError> {
-        self.tree.store.index_pile(&mut self.pile).map_err(|path| LoadError::Twice { path })
+        let Some(pile) = self.pile.take() else { return Ok(()) };
+        self.tree.store.index_pile(pile).map_err(|path| LoadError::Twice { path })
     }
 
     /// Takes a use of the list with a snapshot's number.

@@ -298,14 +298,12 @@ impl Store {
         pile.add(self.hash(path), id);
     }
 
-    /// Indexes all of a pile; the error is a path that two nodes have.
-    pub(crate) fn index_pile(&mut self, pile: &mut Pile) -> Result<(), String> {
-        let name = |id: NodeId| {
-            let node = self.chunks[id.chunk()].node(id.slot());
-            (node.links().parent, node.name_bytes())
-        };
-        let taken = self.index.take_in(pile, |one, other| name(one) == name(other));
-        taken.map_err(|twin| self.path(twin))
+    /// Indexes a pile that has all nodes; the error is a path that two of them have.
+    pub(crate) fn index_pile(&mut self, pile: Pile) -> Result<(), String> {
+        let name = |id| (self.node(id).links().parent, self.node(id).name_bytes());
+        let index = pile.into_index(|one, other| name(one) == name(other));
+        self.index = index.map_err(|twin| self.path(twin))?;
+        Ok(())
     }
 
     fn place(&mut self, content: &Content<'_>, links: Links) -> NodeId {

@@ -156,6 +156,16 @@ impl LogReader {
         Ok(LogStep::Entry(LogEntryBytes { offset, payload, sum }))
     }
 
+    /// Goes on to the first entry behind `zxid`, or to where there is no whole one: what is there, [`step`](Self::step) tells.
+    pub(crate) fn skip_through(&mut self, zxid: Zxid) {
+        let is_skipped = |entry: LogEntryBytes<'_>| entry.zxid().is_some_and(|own| own <= zxid);
+        let mut place = (self.next, self.last);
+        while matches!(self.step(), Ok(LogStep::Entry(entry)) if is_skipped(entry)) {
+            place = (self.next, self.last);
+        }
+        (self.next, self.last) = place;
+    }
+
     /// Where the first byte other than zero lies behind the end that [`step`](Self::step) found;
     /// `None` when there is nothing within the length of a group. What is there was written, but not
     /// all of it.

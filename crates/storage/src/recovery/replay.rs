@@ -159,6 +159,10 @@ impl Replay {
         if let Place::Newest { synced } = place {
             self.synced = synced;
         }
+        if self.last == self.start {
+            // The snapshot has these, which may be all of a long file: they are not passed from thread to thread.
+            reader.skip_through(self.start);
+        }
         loop {
             reader.entries(|entries| self.entries(entries, path, progress))?;
             match reader.step() {
