@@ -53,16 +53,17 @@ impl Pile {
         self,
         is_twin: impl Fn(NodeId, NodeId) -> bool,
     ) -> Result<Index, NodeId> {
+        let twin = |alike: &[Entry]| {
+            let ids = || alike.iter().map(|entry| entry.id);
+            ids().find(|id| ids().any(|other| other < *id && is_twin(other, *id)))
+        };
         let shard = |mut entries: Vec<Entry>| {
             entries.sort_unstable_by_key(|entry| entry.hash);
-            for alike in entries.chunk_by(|one, other| one.hash == other.hash) {
-                for (place, entry) in alike.iter().enumerate().skip(1) {
-                    if alike[..place].iter().any(|other| is_twin(other.id, entry.id)) {
-                        return Err(entry.id);
-                    }
-                }
+            let mut alike = entries.chunk_by(|one, other| one.hash == other.hash);
+            match alike.find_map(twin) {
+                Some(twin) => Err(twin),
+                None => Ok(Shard::of_sorted(entries.len() + entries.len() / 2, entries.iter())),
             }
-            Ok(Shard::of_sorted(entries.len() + entries.len() / 2, entries.iter()))
         };
         self.0.into_iter().map(shard).collect::<Result<_, _>>().map(Index)
     }
