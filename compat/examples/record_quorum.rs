@@ -11,9 +11,9 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use compat::client::{Session, create_body};
 use compat::ensemble::Ensemble;
+use compat::workspace::root;
 use compat::{Kind, Release, Settings};
 use wire::{CreateMode, OpCode};
-use xtask::workspace::root;
 
 const RECORD: &str = "crates/server/tests/captures/java.txt";
 

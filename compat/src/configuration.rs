@@ -14,10 +14,10 @@ use std::process::{Child, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::workspace;
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 use server::config::{CommandLine, ConfigError, ServerConfig, Surroundings};
-use xtask::workspace;
 
 use crate::kind::Kind;
 use crate::ports;

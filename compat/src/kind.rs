@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use xtask::workspace;
+use crate::workspace;
 
 /// A line of releases of Apache ZooKeeper, as `xtask fetch` brings them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

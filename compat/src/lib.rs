@@ -1,7 +1,5 @@
 //! Compatibility suites: Apache ZooKeeper and its clients against our server.
 //!
-//! Its own tests stand in modules called `harness`: by this name the gate runs them, once it has fetched what they need.
-//!
 //! The suites are the integration tests of this package; they need what `cargo xtask fetch` brings.
 
 pub mod acknowledgement;
@@ -12,6 +10,7 @@ pub mod differential;
 pub mod ensemble;
 pub mod handmade;
 pub mod image;
+pub mod javac;
 pub mod kind;
 pub mod knife;
 pub mod load;
@@ -19,7 +18,11 @@ pub mod measure;
 pub mod network;
 pub mod partner;
 pub mod ports;
+// `process` and `workspace` are links to the files of `xtask`. A dependency on that unpublished
+// crate would make `cargo package --workspace` fail.
+pub mod process;
 pub mod pulse;
+pub mod release;
 pub mod script;
 pub mod server;
 pub mod shapes;
@@ -28,6 +31,7 @@ pub mod small_disk;
 pub mod strace;
 pub mod strangers;
 pub mod wires;
+pub mod workspace;
 
 pub use dialogue::Dialogue;
 pub use kind::{Kind, Release, class_path, java};

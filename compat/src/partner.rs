@@ -2,16 +2,11 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
+use crate::workspace;
 use anyhow::{Context, Result};
-use xtask::process::run_quiet;
-use xtask::workspace;
 
-use crate::{Dialogue, class_path, java};
-
-/// What the compiler may take.
-const COMPILE_DEADLINE: Duration = Duration::from_secs(60);
+use crate::{Dialogue, class_path, java, javac};
 
 /// A program on another library that does as it is told, beside us.
 pub struct Partner {
@@ -20,7 +15,7 @@ pub struct Partner {
 }
 
 impl Partner {
-    /// `compat/java/Recipes.java`, for these servers; its classes go to `folder`.
+    /// `compat/java/Recipes.java`, for these servers; it runs in `folder`.
     ///
     /// # Errors
     /// When it cannot be compiled, or finds no server.
@@ -48,12 +43,8 @@ impl Partner {
     }
 
     fn in_java(jars: &str, class: &str, servers: &str, folder: &Path) -> Result<Partner> {
-        let (jars, classes) = (class_path(jars), folder.join("classes"));
-        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("java/{class}.java"));
-        let mut javac = Command::new("javac");
-        javac.args(["-cp", &jars, "-d"]).arg(&classes).arg(source);
-        run_quiet(&mut javac, COMPILE_DEADLINE)?;
-        let mut java = java(&format!("{}:{jars}", classes.display()), class);
+        let mut java = java(&javac::compile(&class_path(jars), &[class])?, class);
+        java.current_dir(folder);
         Partner::start(java.env("JAVA_TOOL_OPTIONS", "-Dzookeeper.log.level=WARN"), servers)
     }
 

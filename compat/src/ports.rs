@@ -1,21 +1,30 @@
 //! Loopback ports that nobody listens on, and who listens on one.
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fs;
+use std::io;
 use std::ops::Range;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Mutex, PoisonError};
 
 /// Below the kernel's range for outgoing connections: a port that a server gave up for a moment is not handed out as
 /// the near end of somebody's connection before the server is back.
 const FIRST: u16 = 12_000;
 /// The end of the range, exclusive.
 const END: u16 = 32_000;
+/// Test processes reserve ports against each other in blocks of this size.
+const BLOCK: u16 = 32;
 
 /// The first of `len` adjacent ports on which nobody listens now.
 ///
 /// Nobody is asked by binding: a probe's socket outlives the probe for a moment in every child that another thread
 /// starts just then, and the port would be taken after all.
 ///
-/// Somebody may be faster: whoever starts a server on it has to check with [`listens`] who it was that bound it.
+/// No other test process gets these ports while this one lives. Another program may still take
+/// them, so a caller that starts a server checks with [`listens`] which process bound the port.
 ///
 /// # Panics
 /// If no run of ports of that length is free.
@@ -26,7 +35,7 @@ pub fn free(len: u16) -> u16 {
     let start = std::process::id().wrapping_mul(97);
     (FIRST..END)
         .map(|_| run(start.wrapping_add(NEXT.fetch_add(u32::from(len), Ordering::Relaxed)), len))
-        .find(|ports| ports.end <= END && !ports.clone().any(|port| taken.contains(&port)))
+        .find(|ports| claim(ports.clone(), &taken))
         .expect("all loopback ports are taken")
         .start
 }
@@ -39,9 +48,27 @@ pub fn free_with(len: u16, distances: &[u16]) -> u16 {
     let is_free = |first: &u16| {
         let taken = listening_ports();
         let mut runs = distances.iter().map(|distance| first + distance..first + distance + len);
-        runs.all(|mut run| run.end <= END && !run.any(|port| taken.contains(&port)))
+        runs.all(|run| claim(run, &taken))
     };
     (FIRST..END).map(|_| free(len)).find(is_free).expect("no loopback ports are free so far apart")
+}
+
+/// True if none of the ports is `taken`, and all are now reserved for this process.
+fn claim(mut ports: Range<u16>, taken: &[u16]) -> bool {
+    static RESERVED: Mutex<BTreeMap<u16, UnixDatagram>> = Mutex::new(BTreeMap::new());
+    let mut reserved = RESERVED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut reserve = |block| match reserved.entry(block) {
+        Entry::Occupied(_) => true,
+        Entry::Vacant(entry) => lock_block(block).map(|lock| entry.insert(lock)).is_ok(),
+    };
+    ports.end <= END && ports.all(|port| !taken.contains(&port) && reserve(port / BLOCK))
+}
+
+/// Locks a block by binding an abstract socket name. Like a port, the name belongs to the network
+/// namespace and is released when its process ends.
+fn lock_block(block: u16) -> io::Result<UnixDatagram> {
+    let name = SocketAddr::from_abstract_name(format!("rookeeper-test-ports-{block}"))?;
+    UnixDatagram::bind_addr(&name)
 }
 
 /// The run of `len` ports that begins `offset` ports after the first, round and round.
@@ -118,6 +145,16 @@ mod harness {
         let bound: Vec<_> =
             (first..first + 3).map(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port))).collect();
         assert!(bound.iter().all(Result::is_ok), "{bound:?}");
+    }
+
+    #[test]
+    fn a_reserved_block_is_not_handed_out() {
+        assert!(lock_block(free(1) / BLOCK).is_err(), "the port is not reserved");
+        // This lock stands for another process.
+        let locked =
+            (FIRST / BLOCK..END / BLOCK).rev().find_map(|b| Some((b, lock_block(b).ok()?)));
+        let (block, _lock) = locked.unwrap();
+        assert!(!claim(block * BLOCK..block * BLOCK + 1, &[]));
     }
 
     #[test]

@@ -7,8 +7,8 @@ use std::fs::File;
 use std::process::Command;
 use std::time::Duration;
 
+use crate::process::run_lines;
 use anyhow::{Context, Result, ensure};
-use xtask::process::run_lines;
 
 use crate::Server;
 use crate::ensemble::Ensemble;

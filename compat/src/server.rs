@@ -74,7 +74,10 @@ impl Settings {
             lines: lines.map(String::from).into(),
             properties: Vec::new(),
             env: Vec::new(),
-            jvm: ["-Xmx512m", "-XX:+UseSerialGC"].map(String::from).into(),
+            // A test is over before the optimizing compiler has paid for its CPU time.
+            jvm: ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
+                .map(String::from)
+                .into(),
             wrapper: Vec::new(),
         }
     }

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::collections::HashSet;
 
+use crate::workspace;
 use anyhow::{Context, Result, ensure};
-use xtask::workspace;
 
 use crate::Settings;
 

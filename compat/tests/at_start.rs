@@ -1,19 +1,19 @@
 //! What the table of configurations says of ours is what the process does: of every row that only sockets and
 //! directories decide, and of a sample of the others.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
+use std::process::ExitCode;
 
 use compat::Kind;
 use compat::configuration::{Case, Table, decisive, run};
+use libtest_mimic::{Arguments, Failed, Trial};
 
 /// One row in so many is tried besides those that need a real start.
 const SAMPLE: usize = 10;
 /// Servers at once: a start waits more than it works.
 const AT_ONCE: usize = 4;
 
-#[test]
-fn a_started_process_does_what_the_table_says() {
+/// Runs one test per row, named after the row.
+fn main() -> ExitCode {
     let cases = Table::load().expect("the table can be read").case;
     let tried: Vec<Case> = cases
         .into_iter()
@@ -24,25 +24,16 @@ fn a_started_process_does_what_the_table_says() {
     for name in ["data-dir-is-a-file", "client-port-address-not-ours"] {
         assert!(tried.iter().any(|case| case.name == name), "{name} needs a real start");
     }
-    let wrong = all_wrong(&tried);
-    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
+    let mut arguments = Arguments::from_args();
+    arguments.test_threads.get_or_insert(AT_ONCE);
+    let trials = tried.into_iter().map(|case| Trial::test(case.name.clone(), move || check(&case)));
+    libtest_mimic::run(&arguments, trials.collect()).exit_code()
 }
 
-/// What the process did instead, a line for each case in which it did.
-fn all_wrong(cases: &[Case]) -> Vec<String> {
-    let next = AtomicUsize::new(0);
-    let work = || {
-        let taken = || cases.get(next.fetch_add(1, Ordering::Relaxed));
-        std::iter::from_fn(taken).filter_map(wrong).collect::<Vec<_>>()
-    };
-    thread::scope(|scope| {
-        let threads: Vec<_> = (0..AT_ONCE).map(|_| scope.spawn(work)).collect();
-        threads.into_iter().flat_map(|thread| thread.join().expect("no panic")).collect()
-    })
-}
-
-fn wrong(case: &Case) -> Option<String> {
-    let outcome = run(&Kind::rookeeper(), case).expect("the case can be run");
-    let right = decisive(&outcome) == decisive(&case.ours);
-    (!right).then(|| format!("{}: {outcome}\n    instead of: {}", case.name, case.ours))
+fn check(case: &Case) -> Result<(), Failed> {
+    let outcome = run(&Kind::rookeeper(), case).map_err(|error| format!("{error:#}"))?;
+    if decisive(&outcome) != decisive(&case.ours) {
+        return Err(format!("{outcome}\n    instead of: {}", case.ours).into());
+    }
+    Ok(())
 }

@@ -5,8 +5,8 @@ use std::process::Command;
 use anyhow::Result;
 use compat::ensemble::Ensemble;
 use compat::script::Served;
+use compat::workspace;
 use compat::{Dialogue, Kind, Server, Settings};
-use xtask::workspace;
 
 /// What is typed, and what the answer has to contain: nothing where the shell says nothing.
 /// `ZNONODE` is -101, `ZNOCHILDRENFOREPHEMERALS` -108, `ZNODEEXISTS` -110, `ZNOTEMPTY` -111.
@@ -48,7 +48,7 @@ fn the_c_shell_does_what_it_is_told() {
     for (line, answer) in SESSION {
         shell.say(line).unwrap();
         if !answer.is_empty() {
-            shell.hear(answer).unwrap();
+            shell.hear(answer).unwrap_or_else(|error| panic!("command `{line}`: {error:#}"));
         }
     }
     shell.say("quit").unwrap();

@@ -1,25 +1,51 @@
 //! Every configuration of the table does with our server what the table says.
 
+use std::process::ExitCode;
+
 use compat::configuration::{Case, Table, document, read};
+use libtest_mimic::{Arguments, Trial};
 
 fn table() -> Vec<Case> {
     Table::load().expect("the table can be read").case
 }
 
-#[test]
-fn ours_does_what_the_table_says() {
+/// Runs one test per row, named `row::NAME`, and the checks of the table as a whole.
+fn main() -> ExitCode {
+    let mut trials = vec![
+        trial("every_difference_from_java_has_a_reason", every_difference_from_java_has_a_reason),
+        trial(
+            "the_table_is_large_and_every_file_is_in_it",
+            the_table_is_large_and_every_file_is_in_it,
+        ),
+        trial(
+            "the_document_shows_the_table_and_the_state_of_every_key",
+            the_document_shows_the_table_and_the_state_of_every_key,
+        ),
+    ];
     for case in table() {
-        let (outcome, says) = read(&case).expect("the case can be read");
-        assert_eq!(says, case.says, "{}", case.name);
-        if case.at_start {
-            assert!(outcome.starts_with("starts: "), "{}: {outcome}", case.name);
-        } else {
-            assert_eq!(outcome, case.ours, "{}", case.name);
-        }
+        trials.push(trial(&format!("row::{}", case.name), move || check_row(&case)));
+    }
+    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+}
+
+/// Wraps a test that fails by panicking.
+fn trial(name: &str, test: impl FnOnce() + Send + 'static) -> Trial {
+    Trial::test(name, || {
+        test();
+        Ok(())
+    })
+}
+
+fn check_row(case: &Case) {
+    let (outcome, says) = read(case).expect("the case can be read");
+    assert_eq!(says, case.says);
+    if case.at_start {
+        assert!(outcome.starts_with("starts: "), "{outcome}");
+    } else {
+        assert_eq!(outcome, case.ours);
     }
 }
 
-#[test]
 fn every_difference_from_java_has_a_reason() {
     for case in table() {
         let reason = case.why.as_deref().unwrap_or_default();
@@ -34,7 +60,6 @@ fn every_difference_from_java_has_a_reason() {
     }
 }
 
-#[test]
 fn the_table_is_large_and_every_file_is_in_it() {
     let cases = table();
     assert!(cases.len() >= 60, "{} cases", cases.len());
@@ -47,7 +72,6 @@ fn the_table_is_large_and_every_file_is_in_it() {
     }
 }
 
-#[test]
 fn the_document_shows_the_table_and_the_state_of_every_key() {
     let document = std::fs::read_to_string(document::path()).expect("the document");
     let made = document::render(&document, &Table::load().expect("the table"))

@@ -13,9 +13,9 @@ use compat::acknowledgement::{self, Audience, Findings};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::load::{self, End, Load, seen};
+use compat::workspace;
 use compat::{Kind, Server, Settings, strace};
 use wire::CreateMode;
-use xtask::workspace;
 
 /// Kills in the gate. `ROOKEEPER_KILLS` asks for more.
 const KILLS: usize = 20;
@@ -117,19 +117,26 @@ fn without_syncs_every_reply_is_early() -> Result<()> {
 }
 
 #[test]
-fn a_follower_acknowledges_what_it_has_synced_and_nothing_else() -> Result<()> {
-    for force_sync in ["yes", "no"] {
-        let folder = tempfile::tempdir()?;
-        // Of two, nothing is decided without it.
-        let kinds = vec![Kind::rookeeper(); 2];
-        let mut both = Ensemble::start_with(&kinds, folder.path(), |it| traced(it, force_sync))?;
-        let leader = both.leader()?;
-        write(both.addr(leader), 20, 300)?;
-        let findings = findings(&mut both.servers[1 - leader], Audience::Leader)?;
-        assert!(findings.frames >= 320, "they have left on other ways: {findings:?}");
-        let early = if force_sync == "yes" { 0 } else { findings.frames };
-        assert_eq!(findings.early.len(), early, "forceSync={force_sync}: {findings:?}");
-    }
+fn a_follower_acknowledges_only_after_fsync() -> Result<()> {
+    check_follower_acks("yes")
+}
+
+#[test]
+fn a_follower_without_force_sync_acknowledges_before_fsync() -> Result<()> {
+    check_follower_acks("no")
+}
+
+fn check_follower_acks(force_sync: &str) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    // Of two, nothing is decided without it.
+    let kinds = vec![Kind::rookeeper(); 2];
+    let mut both = Ensemble::start_with(&kinds, folder.path(), |it| traced(it, force_sync))?;
+    let leader = both.leader()?;
+    write(both.addr(leader), 20, 300)?;
+    let findings = findings(&mut both.servers[1 - leader], Audience::Leader)?;
+    assert!(findings.frames >= 320, "they have left on other ways: {findings:?}");
+    let early = if force_sync == "yes" { 0 } else { findings.frames };
+    assert_eq!(findings.early.len(), early, "forceSync={force_sync}: {findings:?}");
     Ok(())
 }
 

@@ -8,9 +8,9 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use compat::load::{self, Burst, End, Load, SeenTree, seen};
+use compat::workspace;
 use compat::{Kind, Release, Server, Settings};
 use tempfile::TempDir;
-use xtask::workspace;
 
 /// Rounds in the gate. `ROOKEEPER_ROUNDS` asks for more.
 const ROUNDS: usize = 10;
@@ -123,12 +123,9 @@ impl Directory {
 
     fn settings(&self, round: &Round) -> Settings {
         let folder = self.folder.path().join(format!("round-{}", round.number));
-        let mut settings = load::settings(&folder)
+        load::settings(&folder)
             .data_dir(self.folder.path().join("data"))
-            .property(format!("zookeeper.snapshot.compression.method={}", round.compression));
-        // A short run is not worth a compiler's effort.
-        settings.jvm.push("-XX:TieredStopAtLevel=1".into());
-        settings
+            .property(format!("zookeeper.snapshot.compression.method={}", round.compression))
     }
 
     /// A server opens it, has what is due, and writes on.

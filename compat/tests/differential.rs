@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use compat::differential::{Coverage, Pair, Phase, compare_trees, crossing, reaping, run, shrink};
+use compat::workspace;
 use compat::{Kind, Release};
-use xtask::workspace;
 
 /// Requests in the gate. `ROOKEEPER_OPERATIONS` asks for more.
 const OPERATIONS: usize = 50_000;

@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use compat::ports;
-use xtask::{dist, workspace};
+use compat::workspace;
+use xtask::dist;
 
 /// How long servers may take to find each other.
 const PATIENCE: Duration = Duration::from_secs(30);

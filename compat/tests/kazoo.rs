@@ -13,9 +13,9 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use compat::process::run_lines;
+use compat::workspace;
 use compat::{Kind, Release, ports};
-use xtask::process::run_lines;
-use xtask::workspace;
 
 /// Processes of pytest at once, each with a server of its own. The tests mostly wait.
 const WORKERS: usize = 4;

@@ -2,6 +2,8 @@
 //!
 //! The gate tries two ensembles of all, others with each commit. `ROOKEEPER_MATRIX=all` tries them all and writes down what came of it.
 
+mod parts;
+
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
@@ -14,13 +16,15 @@ use compat::client::{Session, encoded};
 use compat::ensemble::Ensemble;
 use compat::load::{self, SeenTree};
 use compat::wires::Way;
+use compat::workspace;
 use compat::{Kind, Release, Server, Settings};
 use tree::DigestScheme;
 use wire::{
     Acl, CheckVersionRequest, CreateMode, CreateRequest, DeleteRequest, ErrorCode, Id, OpCode,
     PathRequest, Perms, SetAclRequest, SetDataRequest, WriteRequest,
 };
-use xtask::workspace;
+
+use crate::parts::Failures;
 
 const DOCUMENT: &str = "docs/compat-matrix.md";
 
@@ -364,20 +368,34 @@ fn live_through(release: Release, place: &Place) -> Result<Vec<u128>> {
     let Place { ours, theirs, .. } = *place;
     let mut scene = Scene { ensemble, ours, theirs };
     let mut took_ms = Vec::new();
+    let mut failures = Failures::default();
     for (number, (what, happen)) in EVENTS.iter().enumerate() {
-        let begun = Instant::now();
-        happen(&mut scene, &format!("/event-{number}"))
-            .with_context(|| format!("{what}\n{}", scene.ensemble.logs()))?;
-        took_ms.push(begun.elapsed().as_millis());
+        let (begun, path) = (Instant::now(), format!("/event-{number}"));
+        let event = || happen(&mut scene, &path).with_context(|| scene.ensemble.logs());
+        if failures.run(what, event).is_some() {
+            took_ms.push(begun.elapsed().as_millis());
+            continue;
+        }
+        // Without servers, every remaining event would only wait for its timeout.
+        let check = "ensemble is down; skipping the remaining events";
+        if failures.run(check, || scene.ensemble.wait_until_serving()).is_none() {
+            break;
+        }
     }
+    failures.run("digests", || check_digests(&scene.ensemble));
+    failures.finish()?;
+    Ok(took_ms)
+}
+
+fn check_digests(ensemble: &Ensemble) -> Result<()> {
     // Digests came with 3.6.
     let compares = |server: &&Server| *server.kind() != Kind::Java(Release::V3_5);
-    for server in scene.ensemble.servers.iter().filter(compares) {
+    for server in ensemble.servers.iter().filter(compares) {
         let metrics = server.word("mntr")?;
         let has_none = metrics.lines().any(|line| line == "zk_digest_mismatches_count\t0");
         ensure!(has_none, "{} has seen another digest\n{metrics}", server.kind());
     }
-    Ok(took_ms)
+    Ok(())
 }
 
 #[test]
@@ -390,15 +408,17 @@ fn whatever_one_kind_does_the_other_has() -> Result<()> {
     let first = workspace::seed()?;
     let chosen = if is_whole { all.len() as u64 } else { IN_GATE };
     let mut columns = Vec::new();
+    let mut failures = Failures::default();
     for number in 0..chosen {
         // Far apart: mostly both releases, and another place.
         let place = (first.wrapping_add(number * 7)) % all.len() as u64;
         let (release, place) = all[usize::try_from(place)?];
         let what = format!("ours {}: {}", release.line(), place.what);
-        let took_ms = live_through(release, place).with_context(|| what.clone())?;
+        let Some(took_ms) = failures.run(&what, || live_through(release, place)) else { continue };
         println!("{what}: {} events in {} ms", took_ms.len(), took_ms.iter().sum::<u128>());
         columns.push((release, place, took_ms));
     }
+    failures.finish()?;
     if is_whole {
         columns.sort_by_key(|(release, place, _)| (release.line(), place.what));
         fs::write(workspace::root().join(DOCUMENT), document(&columns)?)?;
@@ -406,51 +426,58 @@ fn whatever_one_kind_does_the_other_has() -> Result<()> {
     Ok(())
 }
 
-/// The leader logs what nobody else hears of, and dies: its successor, of the other kind, has it cut that off.
 #[test]
-fn what_one_alone_has_is_taken_back() -> Result<()> {
-    let (ours, theirs) = (Kind::rookeeper(), Kind::Java(Release::V3_9));
-    for (old, new, told) in [
-        (&ours, &theirs, "took back what the ensemble has not decided"),
-        (&theirs, &ours, "Truncating log"),
-    ] {
-        let folder = tempfile::tempdir()?;
-        let kinds = [new.clone(), new.clone(), old.clone()];
-        let hasty = |folder: &Path| settings(folder).line("tickTime=1000");
-        let ensemble = Ensemble::start_wired(&kinds, folder.path(), hasty, false)?;
-        let mut scene = Scene { ensemble, ours: 0, theirs: 2 };
-        let first = scene.ensemble.leader()?;
-        if first != 2 {
-            // Of two that have the same, the last one leads.
-            scene.ensemble.servers[first].kill9()?;
-            scene.ensemble.leader()?;
-            scene.ensemble.servers[first].begin_again()?;
-            scene.ensemble.wait_until_serving()?;
-        }
-        let leader = scene.ensemble.leader()?;
-        ensure!(leader == 2, "server {} leads", leader + 1);
-        let mut session = scene.open(leader)?;
-        session.create("/known", b"", CreateMode::Persistent)?;
-        let hold = |scene: &Scene, ways: &[Way]| {
-            scene.ensemble.wires.iter().for_each(|wires| wires.hold(ways));
-        };
-        hold(&scene, &[(leader, 0), (leader, 1)]);
-        let mut body = Vec::new();
-        create(OpCode::Create, "/known-to-one", CreateMode::Persistent).write(&mut body);
-        session.queue(OpCode::Create, &body);
-        session.connection.flush()?;
-        await_logged(&scene.ensemble.servers[leader], b"/known-to-one")?;
-        scene.ensemble.servers[leader].kill9()?;
+fn rookeeper_truncates_for_an_apache_leader() -> Result<()> {
+    check_truncation(
+        &Kind::rookeeper(),
+        &Kind::Java(Release::V3_9),
+        "took back what the ensemble has not decided",
+    )
+}
+
+#[test]
+fn apache_truncates_for_a_rookeeper_leader() -> Result<()> {
+    check_truncation(&Kind::Java(Release::V3_9), &Kind::rookeeper(), "Truncating log")
+}
+
+/// The leader logs what nobody else hears of, and dies: its successor, of the other kind, has it cut that off.
+fn check_truncation(old: &Kind, new: &Kind, told: &str) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let kinds = [new.clone(), new.clone(), old.clone()];
+    let hasty = |folder: &Path| settings(folder).line("tickTime=1000");
+    let ensemble = Ensemble::start_wired(&kinds, folder.path(), hasty, false)?;
+    let mut scene = Scene { ensemble, ours: 0, theirs: 2 };
+    let first = scene.ensemble.leader()?;
+    if first != 2 {
+        // Of two that have the same, the last one leads.
+        scene.ensemble.servers[first].kill9()?;
         scene.ensemble.leader()?;
-        // What was on its way comes too late now.
-        hold(&scene, &[]);
-        scene.ensemble.servers[leader].begin_again()?;
+        scene.ensemble.servers[first].begin_again()?;
         scene.ensemble.wait_until_serving()?;
-        scene.see_that_all_agree()?;
-        let all = scene.ensemble.servers.iter().map(Server::log).collect::<String>();
-        ensure!(all.contains(told), "nothing was cut:\n{}", scene.ensemble.logs());
-        ensure!(!scene.ensemble.read(leader)?.contains_key("/known-to-one"), "it is still there");
     }
+    let leader = scene.ensemble.leader()?;
+    ensure!(leader == 2, "server {} leads", leader + 1);
+    let mut session = scene.open(leader)?;
+    session.create("/known", b"", CreateMode::Persistent)?;
+    let hold = |scene: &Scene, ways: &[Way]| {
+        scene.ensemble.wires.iter().for_each(|wires| wires.hold(ways));
+    };
+    hold(&scene, &[(leader, 0), (leader, 1)]);
+    let mut body = Vec::new();
+    create(OpCode::Create, "/known-to-one", CreateMode::Persistent).write(&mut body);
+    session.queue(OpCode::Create, &body);
+    session.connection.flush()?;
+    await_logged(&scene.ensemble.servers[leader], b"/known-to-one")?;
+    scene.ensemble.servers[leader].kill9()?;
+    scene.ensemble.leader()?;
+    // What was on its way comes too late now.
+    hold(&scene, &[]);
+    scene.ensemble.servers[leader].begin_again()?;
+    scene.ensemble.wait_until_serving()?;
+    scene.see_that_all_agree()?;
+    let all = scene.ensemble.servers.iter().map(Server::log).collect::<String>();
+    ensure!(all.contains(told), "nothing was cut:\n{}", scene.ensemble.logs());
+    ensure!(!scene.ensemble.read(leader)?.contains_key("/known-to-one"), "it is still there");
     Ok(())
 }
 

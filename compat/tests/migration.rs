@@ -1,5 +1,7 @@
 //! An ensemble of Apache ZooKeeper's becomes one of ours, a server at a time and under load, on the files that are there; and it goes back.
 
+mod parts;
+
 use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -13,9 +15,11 @@ use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::load::{self, End, Load};
 use compat::pulse::Pulse;
+use compat::workspace;
 use compat::{Kind, Release, Server, java};
 use wire::CreateMode;
-use xtask::workspace;
+
+use crate::parts::Failures;
 
 const WORKERS: u64 = 4;
 
@@ -36,7 +40,11 @@ fn an_ensemble_is_replaced_one_by_one_and_goes_back() -> Result<()> {
 fn an_ensemble_of_an_older_line_is_replaced_one_by_one_and_goes_back() -> Result<()> {
     let count = std::env::var("ROOKEEPER_LINES").map_or(Ok(1), |count| count.parse())?;
     let there_and_back = |line| replace_all(line, &[Kind::under_test(), Kind::Java(line)]);
-    OLDER.into_iter().take(count).try_for_each(there_and_back)
+    let mut failures = Failures::default();
+    for release in OLDER.into_iter().take(count) {
+        failures.run(&format!("migration from {}", release.line()), || there_and_back(release));
+    }
+    failures.finish()
 }
 
 /// Three servers of a release become of one kind after the other, under load.
@@ -116,9 +124,20 @@ fn see_that_their_tools_read(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Another machine's address, and a folder that the server's user may not write in.
 #[test]
-fn the_doctor_refuses_what_a_start_refuses() -> Result<()> {
+fn the_doctor_refuses_the_address_of_another_machine() -> Result<()> {
+    let members =
+        "initLimit=5\nsyncLimit=5\nserver.1=192.0.2.2:2888:3888\nserver.2=192.0.2.1:2888:3888\n";
+    check_doctor_refuses(members, "line server.2 has to name this machine")
+}
+
+#[test]
+fn the_doctor_refuses_a_read_only_data_directory() -> Result<()> {
+    check_doctor_refuses("", "this user may not write")
+}
+
+/// Runs the doctor on a read-only data directory, with `members` added to the configuration.
+fn check_doctor_refuses(members: &str, refused: &str) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let (data, config) = (folder.path().join("data"), folder.path().join("zoo.cfg"));
     fs::create_dir(&data)?;
@@ -134,17 +153,11 @@ fn the_doctor_refuses_what_a_start_refuses() -> Result<()> {
     if rustix::process::getuid().is_root() {
         doctor.uid(65_534);
     }
-    let elsewhere =
-        "initLimit=5\nsyncLimit=5\nserver.1=192.0.2.2:2888:3888\nserver.2=192.0.2.1:2888:3888\n";
-    for (members, refused) in
-        [(elsewhere, "line server.2 has to name this machine"), ("", "this user may not write")]
-    {
-        let port = compat::ports::free(1);
-        fs::write(&config, format!("dataDir={}\nclientPort={port}\n{members}", data.display()))?;
-        let output = doctor.output()?;
-        let said = String::from_utf8_lossy(&output.stdout);
-        ensure!(!output.status.success() && said.contains(refused), "{said}");
-    }
+    let port = compat::ports::free(1);
+    fs::write(&config, format!("dataDir={}\nclientPort={port}\n{members}", data.display()))?;
+    let output = doctor.output()?;
+    let said = String::from_utf8_lossy(&output.stdout);
+    ensure!(!output.status.success() && said.contains(refused), "{said}");
     Ok(())
 }
 

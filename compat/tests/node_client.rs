@@ -6,8 +6,8 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 use compat::ensemble::Ensemble;
 use compat::script::{self, Served};
+use compat::workspace;
 use compat::{Kind, Server, Settings};
-use xtask::workspace;
 
 /// How many behaviours the program checks.
 const BEHAVIOURS: usize = 30;

@@ -12,7 +12,7 @@ use compat::load::{self, End, Load};
 use compat::network::Network;
 use compat::shapes::{OF_FIVE, OF_THREE, PAUSE_MAX, Shape};
 use compat::wires::Way;
-use xtask::workspace;
+use compat::workspace;
 
 /// Times through all shapes. `ROOKEEPER_PARTITIONS` asks for more.
 const ROUNDS: usize = 1;
@@ -37,17 +37,24 @@ fn five_survive_that_packets_are_dropped() -> Result<()> {
     on_hosts("five_survive_that_packets_are_dropped", 5, OF_FIVE)
 }
 
-/// Where packets are dropped one way, connections soon stand both ways. On wires the other way goes on.
 #[test]
-fn all_survive_that_words_go_one_way_only() -> Result<()> {
-    [(3, OF_THREE), (5, OF_FIVE)].into_iter().try_for_each(|(servers, shapes)| {
-        let (folder, kinds) = (tempfile::tempdir()?, vec![Kind::under_test(); servers]);
-        let mut ensemble = Ensemble::start_wired(&kinds, folder.path(), settings, false)?;
-        let wires = ensemble.wires.take().context("there are wires")?;
-        survives(ensemble, shapes.iter().filter(|shape| !shape.both_ways).collect(), &|ways| {
-            wires.hold(ways);
-            Ok(())
-        })
+fn three_survive_one_way_partitions() -> Result<()> {
+    on_wires(3, OF_THREE)
+}
+
+#[test]
+fn five_survive_one_way_partitions() -> Result<()> {
+    on_wires(5, OF_FIVE)
+}
+
+/// Where packets are dropped one way, connections soon stand both ways. On wires the other way goes on.
+fn on_wires(servers: usize, shapes: &[Shape]) -> Result<()> {
+    let (folder, kinds) = (tempfile::tempdir()?, vec![Kind::under_test(); servers]);
+    let mut ensemble = Ensemble::start_wired(&kinds, folder.path(), settings, false)?;
+    let wires = ensemble.wires.take().context("there are wires")?;
+    survives(ensemble, shapes.iter().filter(|shape| !shape.both_ways).collect(), &|ways| {
+        wires.hold(ways);
+        Ok(())
     })
 }
 

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
+use compat::workspace;
 use compat::{Kind, Release, Server, Settings, java};
 use serde_json::Value;
-use xtask::workspace;
 
 /// Everything that a shell can do leaves transactions of every kind.
 const LINES: &str = include_str!("shell/lines.txt");
@@ -104,16 +104,39 @@ fn sorted(said: &mut [Said; 2], between: &str) {
 }
 
 #[test]
-fn they_say_what_apaches_say() -> Result<()> {
-    for kind in [Kind::under_test(), Kind::Java(Release::V3_9)] {
-        let folder = tempfile::tempdir()?;
-        let files = files(&kind, folder.path())?;
-        // Before there are files of other names, which ours leaves where they are.
-        see_cleaned(&files).with_context(|| format!("cleaning up after {kind}"))?;
-        see_logs(&files).with_context(|| format!("logs of {kind}"))?;
-        see_snapshots(&files).with_context(|| format!("snapshots of {kind}"))?;
-    }
-    Ok(())
+fn purge_matches_apache_on_rookeeper_files() -> Result<()> {
+    compare_on_files_of(&Kind::under_test(), see_cleaned)
+}
+
+#[test]
+fn purge_matches_apache_on_apache_files() -> Result<()> {
+    compare_on_files_of(&Kind::Java(Release::V3_9), see_cleaned)
+}
+
+#[test]
+fn txnlog_matches_apache_on_rookeeper_files() -> Result<()> {
+    compare_on_files_of(&Kind::under_test(), see_logs)
+}
+
+#[test]
+fn txnlog_matches_apache_on_apache_files() -> Result<()> {
+    compare_on_files_of(&Kind::Java(Release::V3_9), see_logs)
+}
+
+#[test]
+fn snapshot_tools_match_apache_on_rookeeper_files() -> Result<()> {
+    compare_on_files_of(&Kind::under_test(), see_snapshots)
+}
+
+#[test]
+fn snapshot_tools_match_apache_on_apache_files() -> Result<()> {
+    compare_on_files_of(&Kind::Java(Release::V3_9), see_snapshots)
+}
+
+/// Runs `compare` on the logs and snapshots that a server of this kind wrote.
+fn compare_on_files_of(kind: &Kind, compare: fn(&Path) -> Result<()>) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    compare(&files(kind, folder.path())?)
 }
 
 fn see_logs(files: &Path) -> Result<()> {

@@ -1,39 +1,34 @@
-//! `xtask bench` and `xtask sim`: programs of their own packages.
+//! `xtask bench` and `xtask sim`: build a program of another package and run it.
 
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
+use crate::cargo;
 use crate::process::run;
-use crate::workspace::root;
+use crate::workspace::{root, target};
 
-/// All rows with all rounds take about three hours.
+/// The whole benchmark takes about three hours.
 const DEADLINE: Duration = Duration::from_secs(12 * 3600);
 
-/// Everything small and once: what the gate runs.
-pub fn smoke() -> Result<()> {
-    run_bench(&["--smoke"])
-}
-
 /// Runs the benchmark with these arguments.
-pub fn run_bench(arguments: &[&str]) -> Result<()> {
-    let mut build = Command::new("cargo");
-    // With the whole workspace, features are those that the gate has built everything with.
-    build.current_dir(root()).args(["build", "--quiet", "--workspace", "--bin", "measure"]);
-    ensure!(run(&mut build, DEADLINE)?.success(), "the benchmark does not build");
-    let mut measure = Command::new(root().join("target/debug/measure"));
-    let status = run(measure.current_dir(root()).args(arguments), DEADLINE)?;
-    ensure!(status.success(), "the benchmark ended with {status}");
-    Ok(())
+pub fn run_bench(arguments: &[String]) -> Result<()> {
+    // Optimized, because some rows run our client library in this process.
+    let build = cargo::command("build --quiet --profile simulation --package compat --bin measure");
+    build_and_run(build, &target().join("simulation/measure"), arguments)
 }
 
 /// Runs the simulator with these arguments.
-pub fn run_sim(arguments: &[&str]) -> Result<()> {
-    let program = ["run", "--quiet", "--profile", "simulation", "--package", "rookeeper-sim"];
-    let mut cargo = Command::new("cargo");
-    cargo.current_dir(root()).args(program);
-    let status = run(cargo.arg("--").args(arguments), DEADLINE)?;
-    ensure!(status.success(), "the simulator ended with {status}");
+pub fn run_sim(arguments: &[String]) -> Result<()> {
+    let build = cargo::test_build("build --quiet --bin rookeeper-sim");
+    build_and_run(build, &cargo::test_program("rookeeper-sim"), arguments)
+}
+
+fn build_and_run(mut build: Command, program: &Path, arguments: &[String]) -> Result<()> {
+    ensure!(run(&mut build, DEADLINE)?.success(), "failed to build {}", program.display());
+    let status = run(Command::new(program).current_dir(root()).args(arguments), DEADLINE)?;
+    ensure!(status.success(), "{} failed with {status}", program.display());
     Ok(())
 }

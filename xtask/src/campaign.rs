@@ -15,8 +15,8 @@ const RECORD: &str = "docs/campaigns.md";
 /// How long one slice may take.
 const SLICE_DEADLINE: Duration = Duration::from_secs(3600);
 
-/// Selects a suite that runs real servers. With the whole workspace, features are those that the gate has built everything with.
-const REAL: &str = "--workspace";
+/// Selects a suite that runs real servers.
+const REAL: &str = "--package=compat";
 
 /// A suite at full size.
 struct Campaign {
@@ -154,8 +154,9 @@ struct Progress {
 }
 
 /// The names of all campaigns.
-fn names() -> String {
-    CAMPAIGNS.iter().map(|campaign| campaign.name).collect::<Vec<_>>().join("|")
+#[must_use]
+pub fn names() -> Vec<&'static str> {
+    CAMPAIGNS.iter().map(|campaign| campaign.name).collect()
 }
 
 /// Runs a campaign to its end, or goes on with one that was cut.
@@ -164,7 +165,7 @@ fn names() -> String {
 /// When a slice fails: its seed is in the error.
 pub fn run_campaign(name: &str) -> Result<()> {
     let Some(campaign) = CAMPAIGNS.iter().find(|campaign| campaign.name == name) else {
-        bail!("no campaign is called {name}: there are {}", names());
+        bail!("no campaign is called {name}: there are {}", names().join(", "));
     };
     let commit = commit()?;
     let first_seed = workspace::seed()?;

@@ -3,10 +3,14 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::workspace::{self, root};
+use crate::process;
+use crate::workspace::{git, release_build, root, target};
+
+const BUILD_DEADLINE: Duration = Duration::from_secs(3600);
 
 /// Folders and files that go as they are.
 const PARTS: &[&str] = &["bin", "conf", "docs", "README.md", "CHANGELOG.md", "LICENSE"];
@@ -41,10 +45,15 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
 /// # Errors
 /// When it cannot be built or packed.
 pub fn run() -> Result<()> {
-    workspace::build_release()?;
-    let binary = root().join("target/release/rookeeper");
+    let mut build = release_build();
+    // An ordinary build may name an earlier commit with the same sources.
+    if git(&["status", "--porcelain", "--untracked-files=no"]).is_ok_and(|it| it.is_empty()) {
+        build.env("ROOKEEPER_BUILD_COMMIT", git(&["rev-parse", "--short=12", "HEAD"])?);
+    }
+    ensure!(process::run(&mut build, BUILD_DEADLINE)?.success(), "the release build failed");
+    let binary = target().join("release/rookeeper");
     let name = format!("rookeeper-{}", env!("CARGO_PKG_VERSION"));
-    let dist = root().join("target/dist");
+    let dist = target().join("dist");
     let folder = dist.join(&name);
     if folder.exists() {
         fs::remove_dir_all(&folder)?;

@@ -5,6 +5,7 @@
 
 mod debian;
 mod java;
+mod nextest;
 mod node;
 pub mod pins;
 mod python;
@@ -17,6 +18,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
+pub use self::nextest::nextest;
 use crate::process::run_quiet;
 use crate::workspace::cache;
 
@@ -51,6 +53,16 @@ pub fn run() -> Result<()> {
         threads.map(|thread| thread.join().unwrap_or_else(|_| bail!("a thread of fetch panicked")))
     });
     results.into_iter().collect()
+}
+
+/// Installs cargo-nextest for [`nextest()`], unless it is on `PATH`.
+pub fn install_nextest() -> Result<()> {
+    if *nextest::IS_ON_PATH {
+        return Ok(());
+    }
+    fs::create_dir_all(cache())?;
+    let _alone = lock()?;
+    bring(&nextest::item())
 }
 
 /// Waits until no other `xtask fetch` works in this tree; the lock goes with the file.

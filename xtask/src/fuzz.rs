@@ -40,7 +40,8 @@ pub fn run_target(target: &str, minutes: u32) -> Result<()> {
         cargo.current_dir(root()).env("RUSTFLAGS", FLAGS).env("ROOKEEPER_FUZZ", target);
         // Naming the machine's own target keeps the flags from build scripts.
         cargo.args([
-            "run",
+            "test",
+            "--test=targets",
             "--profile=simulation",
             "--package=rookeeper-fuzz",
             "--features=campaign",

@@ -2,12 +2,13 @@
 
 pub mod bench;
 pub mod campaign;
+pub mod cargo;
 pub mod ci;
 pub mod dist;
 pub mod fetch;
 pub mod fuzz;
+pub mod package;
 pub mod process;
-pub mod scenarios;
-pub mod suites;
+pub mod release;
 pub mod tidy;
 pub mod workspace;

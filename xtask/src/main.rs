@@ -1,26 +1,74 @@
-//! `cargo xtask`: see CONTRIBUTING.md.
+//! `cargo xtask`: the project's own commands. CONTRIBUTING.md explains when to use which.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::{Result, bail};
-use xtask::{bench, campaign, ci, dist, fetch, fuzz, process, scenarios, tidy};
+use anyhow::Result;
+use clap::{Args, Parser, Subcommand};
+use xtask::{bench, campaign, ci, dist, fetch, fuzz, package, process, release, tidy};
 
-const USAGE: &str = "\
-cargo xtask ci           the gate: every check and test, with what they need
-cargo xtask ci --quick   the part that needs neither a release build nor Java
-cargo xtask fetch        bring everything that the tests need
-cargo xtask tidy         check the project's shape
-cargo xtask scenarios    plant ZooKeeper's known bugs: the test of each must fail
-cargo xtask dist         make the archive that users unpack
-cargo xtask campaign N   a suite at full size; a name that there is not lists those that there are
-cargo xtask bench …      ours beside Apache ZooKeeper; --help says more
-cargo xtask sim …        simulated worlds with faults; --help says more
-cargo xtask fuzz T [M]   a target of crates/fuzz for M minutes, 10 if not said";
+/// Checks, tests, benchmarks and packages Rookeeper.
+#[derive(Parser)]
+#[command(bin_name = "cargo xtask", max_term_width = 100)]
+enum Command {
+    /// Run every check and test, and fetch what they need.
+    Ci(ci::Options),
+    /// Fetch Apache ZooKeeper and the clients that the suites use.
+    Fetch,
+    /// Check crate dependencies, file sizes, the architecture map and the compatibility ledger.
+    Tidy,
+    /// Enable each known bug and check that its test fails. Short for `ci --only scenarios`.
+    Scenarios,
+    /// Build the release archive.
+    Dist,
+    /// Run a soak test: one suite at full size.
+    Campaign {
+        /// The soak test to run.
+        #[arg(value_parser = campaign::names())]
+        name: String,
+    },
+    /// Run the benchmark beside Apache ZooKeeper.
+    #[command(disable_help_flag = true)]
+    Bench(Forwarded),
+    /// Run the simulator.
+    #[command(disable_help_flag = true)]
+    Sim(Forwarded),
+    /// Run libFuzzer on a target of crates/fuzz.
+    Fuzz {
+        /// The fuzz target.
+        target: String,
+        /// How long to fuzz.
+        #[arg(default_value_t = 10)]
+        minutes: u32,
+    },
+    /// Run a slow check that precedes a release.
+    #[command(subcommand)]
+    ReleaseCheck(ReleaseCheck),
+}
+
+#[derive(Subcommand)]
+enum ReleaseCheck {
+    /// Compare the API of the client and the recipes with the last release.
+    Semver,
+    /// Upgrade an ensemble of the last release member by member under load, then downgrade it.
+    Upgrade {
+        /// Use this binary of the last release instead of building it.
+        #[arg(long, value_name = "PATH")]
+        old_binary: Option<PathBuf>,
+    },
+    /// Install the binary from the packages and from git, and check its build settings.
+    Install,
+}
+
+/// Arguments for another program, which has its own `--help`.
+#[derive(Args)]
+struct Forwarded {
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    arguments: Vec<String>,
+}
 
 fn main() -> ExitCode {
-    let args: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = args.iter().map(String::as_str).collect();
-    match run(&words) {
+    match run(Command::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("xtask: {error:#}");
@@ -29,20 +77,22 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(words: &[&str]) -> Result<()> {
+fn run(command: Command) -> Result<()> {
     process::end_children_on_interrupt()?;
-    match words {
-        ["ci"] => ci::run(false),
-        ["ci", "--quick"] => ci::run(true),
-        ["fetch"] => fetch::run(),
-        ["tidy"] => tidy::run(),
-        ["scenarios"] => scenarios::run(),
-        ["dist"] => dist::run(),
-        ["bench", ..] => bench::run_bench(&words[1..]),
-        ["sim", ..] => bench::run_sim(&words[1..]),
-        ["fuzz", target] => fuzz::run_target(target, 10),
-        ["fuzz", target, minutes] => fuzz::run_target(target, minutes.parse()?),
-        ["campaign", name] => campaign::run_campaign(name),
-        _ => bail!("usage:\n{USAGE}"),
+    match command {
+        Command::Ci(options) => ci::run(&options),
+        Command::Fetch => fetch::run(),
+        Command::Tidy => tidy::run(),
+        Command::Scenarios => ci::run(&ci::Options::only("scenarios")),
+        Command::Dist => dist::run(),
+        Command::Campaign { name } => campaign::run_campaign(&name),
+        Command::Bench(forwarded) => bench::run_bench(&forwarded.arguments),
+        Command::Sim(forwarded) => bench::run_sim(&forwarded.arguments),
+        Command::Fuzz { target, minutes } => fuzz::run_target(&target, minutes),
+        Command::ReleaseCheck(ReleaseCheck::Semver) => release::check_semver(),
+        Command::ReleaseCheck(ReleaseCheck::Upgrade { old_binary }) => {
+            release::check_upgrade(old_binary.as_deref())
+        }
+        Command::ReleaseCheck(ReleaseCheck::Install) => package::check_install(),
     }
 }

@@ -4,15 +4,19 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 /// The process groups that an interrupt has to end, since they do not share the terminal's.
 static RUNNING: Mutex<Vec<Pid>> = Mutex::new(Vec::new());
+
+/// Set by [`cancel_all`].
+static IS_CANCELLED: AtomicBool = AtomicBool::new(false);
 
 /// Output that is kept of a command that runs quietly, for its error message: the last lines are what tells.
 const KEPT_BYTES: usize = 4096;
@@ -32,18 +36,37 @@ pub fn run(command: &mut Command, deadline: Duration) -> Result<ExitStatus> {
 pub fn run_lines(
     command: &mut Command,
     deadline: Duration,
-    mut line: impl FnMut(&str) + Send,
+    line: impl FnMut(&str) + Send,
 ) -> Result<ExitStatus> {
     let mut child = spawn(command.stdout(Stdio::piped()))?;
     let stdout = child.stdout.take().context("no pipe to the child")?;
     thread::scope(|scope| {
-        scope.spawn(move || {
-            for bytes in BufReader::new(stdout).split(b'\n').map_while(Result::ok) {
-                line(&String::from_utf8_lossy(&bytes));
-            }
-        });
+        scope.spawn(move || read_lines(stdout, line));
         finish(&mut child, deadline, command)
     })
+}
+
+/// Like [`run_lines`], with the lines of both standard output and standard error.
+pub fn run_merged(
+    command: &mut Command,
+    deadline: Duration,
+    line: impl FnMut(&str) + Send,
+) -> Result<ExitStatus> {
+    let (reader, writer) = std::io::pipe()?;
+    let child = spawn(command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer));
+    // `command` holds the writing ends, and the reader sees the end only once they are closed.
+    command.stdout(Stdio::null()).stderr(Stdio::null());
+    let mut child = child?;
+    thread::scope(|scope| {
+        scope.spawn(move || read_lines(reader, line));
+        finish(&mut child, deadline, command)
+    })
+}
+
+fn read_lines(source: impl Read, mut line: impl FnMut(&str)) {
+    for bytes in BufReader::new(source).split(b'\n').map_while(Result::ok) {
+        line(&String::from_utf8_lossy(&bytes));
+    }
 }
 
 /// Runs a command quietly; a failure shows the end of what it said.
@@ -68,21 +91,35 @@ pub fn run_quiet(command: &mut Command, deadline: Duration) -> Result<()> {
 /// Makes an interrupt (Ctrl-C, SIGTERM) end the running commands before it ends this process.
 pub fn end_children_on_interrupt() -> Result<()> {
     ctrlc::set_handler(|| {
-        for &leader in RUNNING.lock().unwrap_or_else(PoisonError::into_inner).iter() {
-            kill_family(leader);
-        }
+        cancel_all();
         std::process::exit(130);
     })
     .context("no handler for interrupts")
 }
 
+/// Kills the running commands, and makes every later one fail to start.
+pub fn cancel_all() {
+    let running = RUNNING.lock().unwrap_or_else(PoisonError::into_inner);
+    IS_CANCELLED.store(true, Ordering::Relaxed);
+    running.iter().copied().for_each(kill_family);
+}
+
+/// True after [`cancel_all`].
+#[must_use]
+pub fn is_cancelled() -> bool {
+    IS_CANCELLED.load(Ordering::Relaxed)
+}
+
 /// Starts `command` at the head of a process group of its own.
 fn spawn(command: &mut Command) -> Result<Child> {
+    // Held across the start, so that `cancel_all` cannot miss the child.
+    let mut running = RUNNING.lock().unwrap_or_else(PoisonError::into_inner);
+    ensure!(!is_cancelled(), "cancelled");
     let child = command
         .process_group(0)
         .spawn()
         .with_context(|| format!("{} does not start", name(command)))?;
-    RUNNING.lock().unwrap_or_else(PoisonError::into_inner).push(Pid::from_child(&child));
+    running.push(Pid::from_child(&child));
     Ok(child)
 }
 
@@ -185,7 +222,7 @@ fn tail(source: Option<impl Read>) -> String {
 }
 
 /// A command as a person would type it.
-fn name(command: &Command) -> String {
+pub fn name(command: &Command) -> String {
     let words = std::iter::once(command.get_program()).chain(command.get_args());
     words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")
 }
@@ -224,6 +261,14 @@ mod tests {
             assert_eq!(line, "started")
         })
         .unwrap();
+    }
+
+    #[test]
+    fn merged_output_keeps_its_order() {
+        let mut lines = Vec::new();
+        let mut command = shell("echo 1; echo 2 >&2; echo 3");
+        run_merged(&mut command, AMPLE, |line| lines.push(line.to_owned())).unwrap();
+        assert_eq!(lines, ["1", "2", "3"]);
     }
 
     #[test]

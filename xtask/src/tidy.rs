@@ -31,7 +31,7 @@ fn crates() -> Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in fs::read_dir(root().join("crates"))? {
         let entry = entry?;
-        if entry.path().join("Cargo.toml").is_file() {
+        if entry.path().join("src").is_dir() {
             names.push(entry.file_name().to_string_lossy().into_owned());
         }
     }

@@ -20,14 +20,28 @@ pub fn root() -> PathBuf {
     manifest.parent().unwrap_or(manifest).to_path_buf()
 }
 
+/// Cargo's target directory.
+pub fn target() -> PathBuf {
+    root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
+}
+
 /// The git-ignored folder that holds everything `xtask fetch` brought.
 pub fn cache() -> PathBuf {
     root().join(".cache")
 }
 
-/// The binary under test: `$ROOKEEPER_BIN`, else the release build.
+/// The binary under test: `$ROOKEEPER_BIN`, else the one that Cargo built for the running test,
+/// else the release build.
 pub fn binary() -> PathBuf {
-    std::env::var_os(BIN).map_or_else(|| root().join("target/release/rookeeper"), PathBuf::from)
+    let named = [BIN, "CARGO_BIN_EXE_rookeeper"].into_iter().find_map(std::env::var_os);
+    named.map_or_else(|| target().join("release/rookeeper"), PathBuf::from)
+}
+
+/// The command that builds the release binary, with the features of `cargo run --release`.
+pub fn release_build() -> Command {
+    let mut cargo = Command::new("cargo");
+    cargo.current_dir(root()).args(["build", "--release", "--bin", "rookeeper"]);
+    cargo
 }
 
 /// Builds the binary of what is checked out: otherwise a measurement is of whatever release build lies there.
@@ -36,9 +50,8 @@ pub fn binary() -> PathBuf {
 /// When it does not build.
 pub fn build_release() -> Result<()> {
     const DEADLINE: Duration = Duration::from_secs(3600);
-    let mut build = Command::new("cargo");
-    build.current_dir(root()).args(["build", "--release", "--quiet", "--package", "rookeeper"]);
-    ensure!(run(&mut build, DEADLINE)?.success(), "the release build failed");
+    let status = run(release_build().arg("--quiet"), DEADLINE)?;
+    ensure!(status.success(), "the release build failed");
     Ok(())
 }
 

@@ -1,11 +1,14 @@
 //! `cargo xtask bench`.
 
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
+use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Parser;
 use compat::measure::{Plan, clients, document, record::Ledger, rows::ROWS};
-use xtask::{fetch, process, workspace};
+use compat::{process, workspace};
+
+const FETCH_DEADLINE: Duration = Duration::from_secs(3600);
 
 /// Measures Rookeeper beside Apache ZooKeeper and a server that does nothing.
 #[derive(Parser)]
@@ -57,16 +60,24 @@ fn run() -> Result<()> {
         return document::write(&docs, &Ledger::open(docs.join("benchmarks/records.jsonl"))?);
     }
     if arguments.clients {
-        fetch::run()?;
+        fetch()?;
         workspace::build_release()?;
         return clients::compare();
     }
     let plan = Plan { rows: arguments.rows, rounds: arguments.rounds, smoke: arguments.smoke };
-    // A row that there is not is said before anything is built; the gate has built all before it comes here.
+    // Report an unknown row before anything is built.
     plan.stages()?;
-    if !plan.smoke {
-        fetch::run()?;
+    fetch()?;
+    // A smoke run records nothing, so it may use any binary.
+    if !plan.smoke || std::env::var_os(workspace::BIN).is_none() {
         workspace::build_release()?;
     }
     plan.run()
+}
+
+fn fetch() -> Result<()> {
+    let mut cargo = Command::new("cargo");
+    cargo.current_dir(workspace::root()).args(["xtask", "fetch"]);
+    ensure!(process::run(&mut cargo, FETCH_DEADLINE)?.success(), "`cargo xtask fetch` failed");
+    Ok(())
 }

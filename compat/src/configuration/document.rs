@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::PathBuf;
 
+use crate::workspace;
 use anyhow::{Context, Result};
 use server::config::table::{How, KEYS, Key, State};
-use xtask::workspace;
 
 use super::{Case, Table};
 

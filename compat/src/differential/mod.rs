@@ -58,9 +58,8 @@ impl Pair {
     /// When one does not start.
     pub fn start(phase: &Phase) -> Result<Pair> {
         let folder = TempDir::new()?;
-        // What the judge says does not hang on its disk. Nor is a short run worth a compiler's effort.
-        let mut judge_settings = phase.settings(&folder.path().join("judge")).line("forceSync=no");
-        judge_settings.jvm.push("-XX:TieredStopAtLevel=1".into());
+        // What the judge says does not hang on its disk.
+        let judge_settings = phase.settings(&folder.path().join("judge")).line("forceSync=no");
         let tried_settings = phase.settings(&folder.path().join("tried"));
         let judge =
             std::thread::spawn(move || Server::start(Kind::Java(Release::V3_9), &judge_settings));

@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use crate::process::run;
+use crate::workspace::{self, cache, root};
 use anyhow::{Context, Result, ensure};
 use wire::CreateMode;
-use xtask::process::run;
-use xtask::workspace::{self, cache, root};
 
 use super::summary::Spread;
 use crate::client::Session;

@@ -23,9 +23,9 @@ pub mod usage;
 use std::path::PathBuf;
 use std::process::Command;
 
+use crate::workspace::{self, git};
 use anyhow::{Context, Result, bail, ensure};
 use tempfile::TempDir;
-use xtask::workspace::{self, git};
 
 use self::machine::{Disk, Machine};
 use self::record::{Ledger, Record};

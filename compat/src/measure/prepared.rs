@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::workspace;
 use anyhow::{Context, Result};
-use xtask::workspace;
 
 use super::row::Filling;
 use super::subject::Subject;

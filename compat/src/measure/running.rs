@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+use crate::workspace;
 use anyhow::{Context, Result, bail};
-use xtask::workspace;
 
 use super::row::Stage;
 use super::subject::Subject;

@@ -8,9 +8,9 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::workspace;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use xtask::workspace;
 
 use super::departure;
 use super::machine;

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
+use crate::workspace;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use xtask::workspace;
 
 use super::row::{Filling, Traffic};
 use super::subject::Subject;

@@ -7,10 +7,10 @@ use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::load::{self, End, Load};
+use compat::workspace;
 use compat::{Kind, Release, Server};
 use tempfile::TempDir;
 use wire::CreateMode;
-use xtask::workspace;
 
 use crate::{WORKERS, await_said, names, ours};
 
@@ -124,25 +124,32 @@ fn who_has_only_its_epochs_left_has_no_say_until_it_has_the_rest() -> Result<()>
     Ok(())
 }
 
-/// It has missed an election, and more than its leader remembers.
 #[test]
-fn a_former_leader_gets_what_it_lacks_from_the_log_of_the_next() -> Result<()> {
-    for kind in [Kind::under_test(), Kind::Java(Release::V3_9)] {
-        let folder = tempfile::tempdir()?;
-        let settings = |folder: &Path| load::settings(folder).line("snapshotSizeFactor=0");
-        let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
-        let old = ensemble.leader()?;
-        ensemble.await_write(old)?;
-        // Killed, it might not have logged anything yet: the others decide without it.
-        ensemble.servers[old].terminate()?;
-        let new = ensemble.leader()?;
-        let mut session = Session::open(ensemble.addr(new), 30_000)?;
-        session.create("/n", b"", CreateMode::Persistent)?;
-        (0..1000).try_for_each(|_| session.set_data("/n", b"more").map(drop))?;
-        ensemble.servers[old].restart_as(kind)?;
-        await_said(&ensemble.servers[new], "got what it lacked from the log")?;
-        let seen = Session::open(ensemble.addr(old), 30_000)?.exists("/n", false)?;
-        ensure!(seen == session.exists("/n", false)?, "{seen:?}");
-    }
+fn a_former_leader_syncs_from_the_log() -> Result<()> {
+    check_former_leader_syncs_from_log(Kind::under_test())
+}
+
+#[test]
+fn a_former_leader_restarted_as_apache_syncs_from_the_log() -> Result<()> {
+    check_former_leader_syncs_from_log(Kind::Java(Release::V3_9))
+}
+
+/// It has missed an election, and more than its leader remembers.
+fn check_former_leader_syncs_from_log(kind: Kind) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let settings = |folder: &Path| load::settings(folder).line("snapshotSizeFactor=0");
+    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let old = ensemble.leader()?;
+    ensemble.await_write(old)?;
+    // Killed, it might not have logged anything yet: the others decide without it.
+    ensemble.servers[old].terminate()?;
+    let new = ensemble.leader()?;
+    let mut session = Session::open(ensemble.addr(new), 30_000)?;
+    session.create("/n", b"", CreateMode::Persistent)?;
+    (0..1000).try_for_each(|_| session.set_data("/n", b"more").map(drop))?;
+    ensemble.servers[old].restart_as(kind)?;
+    await_said(&ensemble.servers[new], "got what it lacked from the log")?;
+    let seen = Session::open(ensemble.addr(old), 30_000)?.exists("/n", false)?;
+    ensure!(seen == session.exists("/n", false)?, "{seen:?}");
     Ok(())
 }

@@ -21,13 +21,13 @@ use compat::client::{Connection, Session, encoded};
 use compat::ensemble::Ensemble;
 use compat::load::{self, End, Load};
 use compat::network::Network;
+use compat::workspace;
 use compat::{Kind, Release, Server};
 use rustix::process::Signal;
 use wire::{
     ConnectRequest, ConnectResponse, CreateMode, DeleteRequest, ErrorCode, OpCode, PathRequest,
     session_password,
 };
-use xtask::workspace;
 
 /// Kills in the gate. `ROOKEEPER_KILLS` asks for more.
 const KILLS: usize = 12;

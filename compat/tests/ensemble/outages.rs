@@ -15,10 +15,10 @@ use compat::load::{self, End, Load};
 use compat::shapes::PAUSE_MAX;
 use compat::slow_disk::delaying_syncs;
 use compat::small_disk::SmallDisk;
+use compat::workspace;
 use compat::{Server, Settings};
 use rustix::process::Signal;
 use wire::{CreateMode, LearnerInfo, PacketKind, QuorumPacket};
-use xtask::workspace;
 
 use crate::{ACKNOWLEDGED, WORKERS, await_said, names, ours};
 
@@ -119,37 +119,44 @@ fn a_follower_that_stands_still_is_not_waited_for() -> Result<()> {
     ensemble.see_that_all_agree(&mut load)
 }
 
-/// One server's syncs take a fifth of a second each. Whether it follows or leads, the disks of the others decide, and they do not lose it.
 #[test]
-fn a_slow_disk_slows_nobody_down() -> Result<()> {
+fn a_slow_follower_disk_does_not_delay_writes() -> Result<()> {
+    check_slow_disk(0, false)
+}
+
+#[test]
+fn a_slow_leader_disk_does_not_delay_writes() -> Result<()> {
+    check_slow_disk(2, true)
+}
+
+/// One server's syncs take a fifth of a second each. Whether it follows or leads, the disks of the others decide, and they do not lose it.
+fn check_slow_disk(slow: usize, leads: bool) -> Result<()> {
     const WRITES: usize = 200;
-    for (slow, leads) in [(0, false), (2, true)] {
-        let folder = tempfile::tempdir()?;
-        let settings = |folder: &Path| match folder.ends_with((slow + 1).to_string()) {
-            true => delaying_syncs(load::settings(folder), 200_000),
-            false => load::settings(folder),
-        };
-        let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
-        let first = ensemble.leader()?;
-        if (first == slow) != leads {
-            // Of the two that are left the greater id wins.
-            ensemble.servers[first].kill9()?;
-            ensemble.leader()?;
-            ensemble.servers[first].begin_again()?;
-            ensemble.wait_until_serving()?;
-        }
-        let leader = ensemble.leader()?;
-        ensure!((leader == slow) == leads, "server {} leads", leader + 1);
-        let address = ensemble.addr(leader);
-        (0..WRITES / 2).try_for_each(|_| Session::open(address, 30_000)?.close())?;
-        let rows = ensemble.servers[slow].word("mntr")?;
-        let syncs = rows.lines().find_map(|row| row.strip_prefix("zk_cnt_fsynctime\t"));
-        let syncs: usize = syncs.context("it does not tell")?.parse()?;
-        ensure!(syncs < WRITES / 2, "writes one after the other waited for {syncs} slow syncs");
-        let mut load = Load::begin(address, WORKERS, workspace::seed()?)?;
-        load.burst(address, 5 * ACKNOWLEDGED, End::Answered, || Ok(()))?;
-        ensemble.see_that_all_agree(&mut load)?;
+    let folder = tempfile::tempdir()?;
+    let settings = |folder: &Path| match folder.ends_with((slow + 1).to_string()) {
+        true => delaying_syncs(load::settings(folder), 200_000),
+        false => load::settings(folder),
+    };
+    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let first = ensemble.leader()?;
+    if (first == slow) != leads {
+        // Of the two that are left the greater id wins.
+        ensemble.servers[first].kill9()?;
+        ensemble.leader()?;
+        ensemble.servers[first].begin_again()?;
+        ensemble.wait_until_serving()?;
     }
+    let leader = ensemble.leader()?;
+    ensure!((leader == slow) == leads, "server {} leads", leader + 1);
+    let address = ensemble.addr(leader);
+    (0..WRITES / 2).try_for_each(|_| Session::open(address, 30_000)?.close())?;
+    let rows = ensemble.servers[slow].word("mntr")?;
+    let syncs = rows.lines().find_map(|row| row.strip_prefix("zk_cnt_fsynctime\t"));
+    let syncs: usize = syncs.context("it does not tell")?.parse()?;
+    ensure!(syncs < WRITES / 2, "writes one after the other waited for {syncs} slow syncs");
+    let mut load = Load::begin(address, WORKERS, workspace::seed()?)?;
+    load.burst(address, 5 * ACKNOWLEDGED, End::Answered, || Ok(()))?;
+    ensemble.see_that_all_agree(&mut load)?;
     Ok(())
 }
 

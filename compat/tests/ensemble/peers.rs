@@ -14,9 +14,9 @@ use compat::load::{self, End, Load};
 use compat::network::Network;
 use compat::slow_disk::delaying_syncs;
 use compat::strangers::intrude;
+use compat::workspace;
 use compat::{Kind, Server, ports};
 use wire::{CreateMode, ElectionGreeting, LearnerInfo, OpCode, PacketKind, QuorumPacket};
-use xtask::workspace;
 
 use crate::{ACKNOWLEDGED, WORKERS, await_said, ours};
 

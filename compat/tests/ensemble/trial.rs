@@ -10,10 +10,10 @@ use anyhow::{Context, Result, ensure};
 use compat::client::{Session, encoded};
 use compat::ensemble::Ensemble;
 use compat::load;
+use compat::workspace;
 use compat::{Kind, Release, four_letter_word, ports};
 use rustix::process::{Pid, Signal, kill_process};
 use wire::{CreateMode, OpCode, PathRequest};
-use xtask::workspace;
 
 use crate::ours;
 
@@ -191,55 +191,69 @@ fn words(kind: Kind) -> Result<[Told; 3]> {
     Ok([told(leader)?, told(1 - leader)?, told(2)?])
 }
 
-/// `leaderServes=no`, in the words that Java takes for it: anything else means that it does.
 #[test]
-fn a_leader_serves_nobody_if_it_is_told_so() -> Result<()> {
-    for (word, serves) in [("no", false), ("false", true)] {
-        let folder = tempfile::tempdir()?;
-        let settings = |folder: &std::path::Path| {
-            load::settings(folder).property(format!("zookeeper.leaderServes={word}"))
-        };
-        let ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
-        let leader = ensemble.leader()?;
-        let mut session = Session::open(ensemble.addr((leader + 1) % 3), 30_000)?;
-        session.create("/through-another", b"", CreateMode::Persistent)?;
-        let served = Session::open(ensemble.addr(leader), 30_000);
-        ensure!(served.is_ok() == serves, "leaderServes={word}: {served:?}");
-    }
+fn leader_serves_no_refuses_clients() -> Result<()> {
+    check_leader_serves("no", false)
+}
+
+#[test]
+fn leader_serves_false_accepts_clients() -> Result<()> {
+    check_leader_serves("false", true)
+}
+
+/// `leaderServes=no`, in the words that Java takes for it: anything else means that it does.
+fn check_leader_serves(word: &str, serves: bool) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let settings = |folder: &std::path::Path| {
+        load::settings(folder).property(format!("zookeeper.leaderServes={word}"))
+    };
+    let ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let leader = ensemble.leader()?;
+    let mut session = Session::open(ensemble.addr((leader + 1) % 3), 30_000)?;
+    session.create("/through-another", b"", CreateMode::Persistent)?;
+    let served = Session::open(ensemble.addr(leader), 30_000);
+    ensure!(served.is_ok() == serves, "leaderServes={word}: {served:?}");
     Ok(())
 }
 
-/// One group in which the first server has more than half of the votes: it decides alone, and nobody decides without it.
 #[test]
-fn weights_decide_who_is_enough() -> Result<()> {
-    for first in [Kind::under_test(), Kind::Java(Release::V3_9)] {
-        let folder = tempfile::tempdir()?;
-        let settings = |folder: &std::path::Path| {
-            let settings = load::settings(folder).line("tickTime=500").line("group.1=1:2:3");
-            settings.line("weight.1=3").line("weight.2=1").line("weight.3=1")
-        };
-        let kinds = [&[first][..], &ours(2)].concat();
-        let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings)?;
-        for other in [1, 2] {
-            ensemble.servers[other].kill9()?;
-        }
-        ensemble.read(0)?;
-        Session::open(ensemble.addr(0), 30_000)?.create("/alone", b"", CreateMode::Persistent)?;
-        for other in [1, 2] {
-            ensemble.servers[other].begin_again()?;
-        }
-        ensemble.wait_until_serving()?;
-        for other in [1, 2] {
-            let there = ensemble.read(other)?.contains_key("/alone");
-            ensure!(there, "server {} lacks what the first has decided", other + 1);
-        }
-        ensemble.servers[0].kill9()?;
-        ensemble.await_refusal(&[1, 2])?;
-        // For as long as five elections would take.
-        let end = Instant::now() + Duration::from_secs(1);
-        while Instant::now() < end {
-            ensure!(Session::open(ensemble.addr(2), 30_000).is_err(), "the light ones go on alone");
-        }
+fn weights_decide_the_quorum() -> Result<()> {
+    check_weighted_quorum(Kind::under_test())
+}
+
+#[test]
+fn weights_decide_the_quorum_with_an_apache_member() -> Result<()> {
+    check_weighted_quorum(Kind::Java(Release::V3_9))
+}
+
+/// One group in which the first server has more than half of the votes: it decides alone, and nobody decides without it.
+fn check_weighted_quorum(first: Kind) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let settings = |folder: &std::path::Path| {
+        let settings = load::settings(folder).line("tickTime=500").line("group.1=1:2:3");
+        settings.line("weight.1=3").line("weight.2=1").line("weight.3=1")
+    };
+    let kinds = [&[first][..], &ours(2)].concat();
+    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings)?;
+    for other in [1, 2] {
+        ensemble.servers[other].kill9()?;
+    }
+    ensemble.read(0)?;
+    Session::open(ensemble.addr(0), 30_000)?.create("/alone", b"", CreateMode::Persistent)?;
+    for other in [1, 2] {
+        ensemble.servers[other].begin_again()?;
+    }
+    ensemble.wait_until_serving()?;
+    for other in [1, 2] {
+        let there = ensemble.read(other)?.contains_key("/alone");
+        ensure!(there, "server {} lacks what the first has decided", other + 1);
+    }
+    ensemble.servers[0].kill9()?;
+    ensemble.await_refusal(&[1, 2])?;
+    // For as long as five elections would take.
+    let end = Instant::now() + Duration::from_secs(1);
+    while Instant::now() < end {
+        ensure!(Session::open(ensemble.addr(2), 30_000).is_err(), "the light ones go on alone");
     }
     Ok(())
 }

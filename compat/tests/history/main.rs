@@ -14,11 +14,11 @@ use anyhow::{Result, anyhow, ensure};
 use base::{Prng, Zxid};
 use compat::client::Session;
 use compat::load::{self, seen};
+use compat::workspace;
 use compat::{Kind, Server};
 use sim::history::{History, Life};
 use storage::{FileName, LogReader, LogStep, RealDisk};
 use visitor::{Visit, Visitor};
-use xtask::workspace;
 
 const CLIENTS: usize = 12;
 

@@ -4,8 +4,8 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use compat::client::Session;
+use compat::workspace;
 use wire::CreateMode;
-use xtask::workspace;
 
 use crate::{Place, open};
 

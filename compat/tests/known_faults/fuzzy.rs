@@ -4,11 +4,11 @@
 use base::{Prng, SessionId};
 use compat::client::Session;
 use compat::handmade::{self, Node, Snapshot};
+use compat::workspace;
 use storage::{Case, Layout, RealDisk, RecoveryOptions, recover};
 use wire::{
     Acl, DeleteRequest, DeleteTxn, OpCode, Perms, SetAclRequest, SetDataRequest, Txn, WriteRequest,
 };
-use xtask::workspace;
 
 use crate::history::{History, State};
 use crate::{Place, create, digest, open};

@@ -76,6 +76,7 @@ fn fault_29_2247_a_failed_write_or_sync_is_never_acknowledged() {
         ("pwrite64", "EIO", "Input/output error"),
         ("ftruncate", "ENOSPC", "No space left"),
     ] {
+        println!("case: {call} fails with {error}");
         let folder = folder();
         let settings = settings(&folder);
         // A database that is there already: what is counted is the log's.

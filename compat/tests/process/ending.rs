@@ -11,38 +11,50 @@ use crate::{folder, settings, start};
 /// Requests under way when the signal comes.
 const UNDER_WAY: usize = 500;
 
-/// C-007: the codes are those of a JVM.
 #[test]
-fn a_signal_ends_it_with_javas_code_and_all_that_was_answered_durable() {
-    for (signal, code) in [(Signal::TERM, 143), (Signal::INT, 130), (Signal::HUP, 129)] {
-        let folder = folder();
-        let mut server = start(&heeding(&settings(&folder), "--default-signal"));
-        let mut session = Session::open(server.addr(), 30_000).unwrap();
-        session.create("/mine", b"", CreateMode::Ephemeral).unwrap();
-        for n in 0..UNDER_WAY {
-            let body = create_body(&format!("/n{n}"), Some(b"x"), CreateMode::Persistent);
-            session.queue(OpCode::Create, &body);
-        }
-        session.connection.flush().unwrap();
-        session.reply().unwrap().into_body().unwrap();
-        server.signal(signal).unwrap();
-        let mut answered = 1;
-        while let Some(frame) = session.connection.next_frame().unwrap() {
-            assert_eq!(frame.header.err, 0);
-            session.last_zxid = frame.header.zxid;
-            answered += 1;
-        }
-        assert_eq!(server.wait(crate::PATIENCE).unwrap().code(), Some(code));
-        let log = server.log();
-        assert!(!log.contains("ERROR") && !log.contains("panicked"), "{log}");
+fn sigterm_exits_with_143_and_keeps_acknowledged_writes() {
+    check_shutdown_on_signal(Signal::TERM, 143);
+}
 
-        server.restart().unwrap();
-        let mut session = session.renew(server.addr()).unwrap();
-        let names = session.children("/", false).unwrap();
-        assert!(names.len() >= answered + 2, "{} of {answered} are there", names.len());
-        assert!((0..answered).all(|n| names.contains(&format!("n{n}"))));
-        assert!(session.exists("/mine", false).unwrap().is_some(), "its session lives on");
+#[test]
+fn sigint_exits_with_130_and_keeps_acknowledged_writes() {
+    check_shutdown_on_signal(Signal::INT, 130);
+}
+
+#[test]
+fn sighup_exits_with_129_and_keeps_acknowledged_writes() {
+    check_shutdown_on_signal(Signal::HUP, 129);
+}
+
+/// C-007: the codes are those of a JVM.
+fn check_shutdown_on_signal(signal: Signal, code: i32) {
+    let folder = folder();
+    let mut server = start(&heeding(&settings(&folder), "--default-signal"));
+    let mut session = Session::open(server.addr(), 30_000).unwrap();
+    session.create("/mine", b"", CreateMode::Ephemeral).unwrap();
+    for n in 0..UNDER_WAY {
+        let body = create_body(&format!("/n{n}"), Some(b"x"), CreateMode::Persistent);
+        session.queue(OpCode::Create, &body);
     }
+    session.connection.flush().unwrap();
+    session.reply().unwrap().into_body().unwrap();
+    server.signal(signal).unwrap();
+    let mut answered = 1;
+    while let Some(frame) = session.connection.next_frame().unwrap() {
+        assert_eq!(frame.header.err, 0);
+        session.last_zxid = frame.header.zxid;
+        answered += 1;
+    }
+    assert_eq!(server.wait(crate::PATIENCE).unwrap().code(), Some(code));
+    let log = server.log();
+    assert!(!log.contains("ERROR") && !log.contains("panicked"), "{log}");
+
+    server.restart().unwrap();
+    let mut session = session.renew(server.addr()).unwrap();
+    let names = session.children("/", false).unwrap();
+    assert!(names.len() >= answered + 2, "{} of {answered} are there", names.len());
+    assert!((0..answered).all(|n| names.contains(&format!("n{n}"))));
+    assert!(session.exists("/mine", false).unwrap().is_some(), "its session lives on");
 }
 
 /// Whoever runs the tests may ignore signals, and processes inherit that.

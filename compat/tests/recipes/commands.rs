@@ -1,14 +1,13 @@
 //! The subcommands for scripts.
 
-use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use compat::workspace;
 use compat::{Dialogue, Server};
 use rookeeper_recipes::{LeaderSelector, Queue, ServiceInstance, ServiceType, Services};
 use rustix::process::Signal;
-use xtask::workspace;
 
 use crate::{block_on, expect, sessions, start, within};
 
@@ -43,46 +42,59 @@ fn says(server: &Server, arguments: &[&str], expected: &str) -> Result<()> {
 }
 
 #[test]
-fn scripts_use_recipes() -> Result<()> {
-    let (folder, server) = start()?;
-    counts_under_a_lock(&server, folder.path())?;
-    loses_a_lock(&server)?;
-    loses_an_item(&server)?;
-    replaces_an_instance(&server)?;
-    hands_an_office_over(&server)?;
-
-    hands_out_jobs(&server)?;
-    stays_out_of_service(&server)?;
-    forgets_no_change(&server)?;
-
+fn a_service_is_registered_while_its_command_runs() -> Result<()> {
+    let (_folder, server) = start()?;
     let binary = workspace::binary().display().to_string();
     let register = ["service", "register", "orders", "10.0.0.5:80", "--id", "a", "--", &binary];
     let list = ["service", "list", "orders"];
     says(&server, &[&register[..], &list].concat(), "10.0.0.5:80\tUP\ta")?;
     let pick = ["service", "pick", "orders"];
     says(&server, &[&register[..], &pick].concat(), "10.0.0.5:80\tUP\ta")?;
-    says(&server, &list, "")?;
+    says(&server, &list, "")
+}
+
+#[test]
+fn several_locks_are_held_together() -> Result<()> {
+    let (_folder, server) = start()?;
+    let binary = workspace::binary().display().to_string();
     let both = ["lock", "/locks/left", "--and", "/locks/right", "--wait", "0", "--"];
     let one = ["lock", "/locks/right", "--wait", "0", "--", "echo", "alone"];
     says(&server, &[&both[..], &["echo", "both"]].concat(), "both")?;
     let taken = run(&server, &[&both[..], &[&binary], &one].concat())?;
-    expect("the other lock", &taken.1, &Some(124))?;
+    expect("the other lock", &taken.1, &Some(124))
+}
 
+#[test]
+fn a_member_is_listed_while_its_command_runs() -> Result<()> {
+    let (_folder, server) = start()?;
+    let binary = workspace::binary().display().to_string();
     let join = ["member", "join", "/cluster", "10.0.0.7", "--id", "b", "--", &binary];
     let list = ["member", "list", "/cluster"];
     says(&server, &[&join[..], &list].concat(), "b\t10.0.0.7")?;
-    says(&server, &list, "")?;
+    says(&server, &list, "")
+}
 
+#[test]
+fn a_barrier_blocks_until_it_is_removed() -> Result<()> {
+    let (_folder, server) = start()?;
     says(&server, &["barrier", "set", "/gate"], "")?;
     let wait = ["barrier", "wait", "/gate", "--wait", "0"];
     expect("a barrier", &run(&server, &wait)?, &(String::new(), Some(124)))?;
     says(&server, &["barrier", "remove", "/gate"], "")?;
     says(&server, &["barrier", "wait", "/gate"], "")?;
-    says(&server, &["barrier", "meet", "/race", "1", "--", "echo", "go"], "go")?;
+    says(&server, &["barrier", "meet", "/race", "1", "--", "echo", "go"], "go")
+}
 
+#[test]
+fn a_counter_is_incremented_and_read() -> Result<()> {
+    let (_folder, server) = start()?;
     says(&server, &["count", "/orders", "2"], "2")?;
-    says(&server, &["count", "/orders"], "2")?;
+    says(&server, &["count", "/orders"], "2")
+}
 
+#[test]
+fn configuration_is_applied_and_versioned() -> Result<()> {
+    let (folder, server) = start()?;
     let file = folder.path().join("orders.properties");
     std::fs::write(&file, "pool.size=20\ntext=a\\nb\n")?;
     says(&server, &["config", "set", "orders", "pool.size=1", "old=x"], "")?;
@@ -94,59 +106,78 @@ fn scripts_use_recipes() -> Result<()> {
     let version = version.context("no version")?;
     says(&server, &["config", "set", "orders", "--since", version, "a=1"], "")?;
     let late = run(&server, &["config", "set", "orders", "--since", version, "a=2"])?;
-    expect("a late change", &late.1, &Some(1))?;
+    expect("a late change", &late.1, &Some(1))
+}
 
+#[test]
+fn a_queue_keeps_an_item_until_its_command_succeeds() -> Result<()> {
+    let (_folder, server) = start()?;
     says(&server, &["queue", "put", "/letters", "a", "b"], "")?;
     let fails = ["queue", "take", "/letters", "--", "sh", "-c", "cat; exit 3"];
     expect("a command that fails", &run(&server, &fails)?, &("a".to_owned(), Some(3)))?;
     says(&server, &["queue", "take", "/letters"], "a")?;
     says(&server, &["queue", "take", "/letters"], "b")?;
-
-    ends_when_told(&server)?;
     let nothing = run(&server, &["queue", "take", "/letters", "--wait", "0"])?;
-    expect("an empty queue", &nothing, &(String::new(), Some(124)))?;
+    expect("an empty queue", &nothing, &(String::new(), Some(124)))
+}
 
+#[test]
+fn an_alias_is_resolved() -> Result<()> {
+    let (_folder, server) = start()?;
     says(&server, &["name", "bind", "shop/database", "10.0.0.1:5432"], "")?;
     says(&server, &["name", "bind", "database", "--alias", "shop/database"], "")?;
     says(&server, &["name", "resolve", "database"], "10.0.0.1:5432")
 }
 
-/// Whoever watches hears of everything that others do.
 #[test]
-fn changes_are_told() -> Result<()> {
-    let (folder, server) = start()?;
-    let watch = |arguments: &[&str]| begin(&server, arguments);
-
-    let mut watcher = watch(&["service", "watch", "orders"])?;
+fn service_watch_prints_changes() -> Result<()> {
+    let (_folder, server) = start()?;
+    let mut watcher = begin(&server, &["service", "watch", "orders"])?;
     let program = begin(&server, &["service", "register", "orders", "10.0.0.5:80", "--id", "a"])?;
     watcher.hear("+\t10.0.0.5:80\tUP\ta")?;
     says(&server, &["service", "status", "orders", "a", "OUT_OF_SERVICE"], "")?;
     watcher.hear("~\t10.0.0.5:80\tOUT_OF_SERVICE\ta")?;
     program.signal(Signal::TERM)?;
     program.finish()?;
-    watcher.hear("-\t10.0.0.5:80")?;
+    watcher.hear("-\t10.0.0.5:80").map(drop)
+}
 
+#[test]
+fn config_watch_prints_changes() -> Result<()> {
+    let (folder, server) = start()?;
     let kept = folder.path().join("kept").display().to_string();
-    let mut watcher = watch(&["config", "watch", "orders", "--keep", &kept])?;
+    let mut watcher = begin(&server, &["config", "watch", "orders", "--keep", &kept])?;
     says(&server, &["config", "set", "orders", "pool.size=7"], "")?;
-    watcher.hear("pool.size=7")?;
+    watcher.hear("pool.size=7").map(drop)
+}
 
-    let mut watcher = watch(&["name", "watch"])?;
+#[test]
+fn name_watch_prints_changes() -> Result<()> {
+    let (_folder, server) = start()?;
+    let mut watcher = begin(&server, &["name", "watch"])?;
     let bind = ["name", "bind", "shop/db", "10.0.0.1:5432", "--metadata", "role=primary"];
     says(&server, &bind, "")?;
     watcher.hear("+\tshop/db\t10.0.0.1:5432 role=primary")?;
     says(&server, &["name", "resolve", "shop/db", "--metadata"], "role=primary")?;
     says(&server, &["name", "unbind", "shop/db"], "")?;
-    watcher.hear("-\tshop/db")?;
+    watcher.hear("-\tshop/db").map(drop)
+}
 
-    let mut watcher = watch(&["member", "watch", "/cluster"])?;
+#[test]
+fn member_watch_prints_changes() -> Result<()> {
+    let (_folder, server) = start()?;
+    let mut watcher = begin(&server, &["member", "watch", "/cluster"])?;
     let member = begin(&server, &["member", "join", "/cluster", "10.0.0.7", "--id", "b"])?;
     watcher.hear("+\tb\t10.0.0.7")?;
     member.signal(Signal::TERM)?;
     member.finish()?;
-    watcher.hear("-\tb")?;
+    watcher.hear("-\tb").map(drop)
+}
 
-    let mut watcher = watch(&["job", "watch", "/jobs"])?;
+#[test]
+fn job_watch_prints_changes() -> Result<()> {
+    let (_folder, server) = start()?;
+    let mut watcher = begin(&server, &["job", "watch", "/jobs"])?;
     says(&server, &["job", "assign", "/jobs", "book", "page"], "")?;
     watcher.hear("book")?;
     says(&server, &["job", "work", "/jobs", "--", "cat"], "page")?;
@@ -183,26 +214,37 @@ fn numbered_instances_may_have_one_id() -> Result<()> {
     })
 }
 
-/// Two who read have a lock at the same time, one who writes does not; at most two have a lease; and a lock is given back to who asks for it.
+/// A command that prints `here` and then runs until it is killed.
+const HOLD: [&str; 4] = ["--", "sh", "-c", "echo here; exec sleep 1000"];
+
 #[test]
-fn locks_are_shared_and_asked_for() -> Result<()> {
+fn readers_share_a_lock_and_exclude_a_writer() -> Result<()> {
+    check_two_holders(&["--read"], &["--write"])
+}
+
+#[test]
+fn a_semaphore_limits_its_holders() -> Result<()> {
+    check_two_holders(&["--at-most", "2"], &["--at-most", "2"])
+}
+
+/// Two commands hold a lock with `options`; a third with `third_options` times out.
+fn check_two_holders(options: &[&str], third_options: &[&str]) -> Result<()> {
     let (_folder, server) = start()?;
-    let waits = ["--", "sh", "-c", "echo here; exec sleep 1000"];
-    for (kind, others) in
-        [(&["--read"][..], &["--write"][..]), (&["--at-most", "2"], &["--at-most", "2"])]
-    {
-        let path = format!("/locks/{}", kind.len());
-        let lock = ["lock", &path, "--wait", "0"];
-        let mut holders = Vec::new();
-        for _ in 0..2 {
-            let mut holder = begin(&server, &[&lock[..], kind, &waits].concat())?;
-            holder.hear("here")?;
-            holders.push(holder);
-        }
-        let late = run(&server, &[&lock[..], others, &["--", "true"]].concat())?;
-        expect("a third", &late.1, &Some(124))?;
+    let lock = ["lock", "/locks/shared", "--wait", "0"];
+    let mut holders = Vec::new();
+    for _ in 0..2 {
+        let mut holder = begin(&server, &[&lock[..], options, &HOLD].concat())?;
+        holder.hear("here")?;
+        holders.push(holder);
     }
-    let mut holder = begin(&server, &[&["lock", "/locks/a", "--revocable"], &waits[..]].concat())?;
+    let late = run(&server, &[&lock[..], third_options, &["--", "true"]].concat())?;
+    expect("a third", &late.1, &Some(124))
+}
+
+#[test]
+fn a_revocable_lock_is_released_on_request() -> Result<()> {
+    let (_folder, server) = start()?;
+    let mut holder = begin(&server, &[&["lock", "/locks/a", "--revocable"], &HOLD[..]].concat())?;
     holder.hear("here")?;
     says(&server, &["lock", "/locks/a", "--revoke"], "")?;
     let (status, said) = holder.finish()?;
@@ -213,8 +255,10 @@ fn locks_are_shared_and_asked_for() -> Result<()> {
 }
 
 /// Three at once read a number and write the next.
-fn counts_under_a_lock(server: &Server, folder: &Path) -> Result<()> {
-    let file = folder.join("number");
+#[test]
+fn a_lock_serializes_scripts() -> Result<()> {
+    let (folder, server) = start()?;
+    let file = folder.path().join("number");
     std::fs::write(&file, "0")?;
     let count = format!("n=$(cat {0}); echo $((n + 1)) > {0}", file.display());
     let once = format!("{} lock /locks/file -- sh -c '{count}'", workspace::binary().display());
@@ -230,12 +274,14 @@ fn counts_under_a_lock(server: &Server, folder: &Path) -> Result<()> {
 }
 
 /// Whoever loses the lock is ended, whether the lock goes or the program that holds it.
-fn loses_a_lock(server: &Server) -> Result<()> {
-    let sleep = |script| begin(server, &["lock", "/locks/a", "--", "sh", "-c", script]);
+#[test]
+fn losing_a_lock_ends_the_command() -> Result<()> {
+    let (_folder, server) = start()?;
+    let sleep = |script| begin(&server, &["lock", "/locks/a", "--", "sh", "-c", script]);
     let mut holder = sleep("echo here; sleep 1000; echo still here")?;
     holder.hear("here")?;
     block_on(async {
-        let client = sessions(server).await?.client();
+        let client = sessions(&server).await?.client();
         let lock = client.children("/locks/a").await?.names.remove(0);
         Ok(client.delete(&format!("/locks/a/{lock}")).await?)
     })?;
@@ -310,43 +356,49 @@ fn nothing_goes_on_that_has_lost_its_lock() -> Result<()> {
     Ok(())
 }
 
-/// The same with an item that somebody else may have.
-fn loses_an_item(server: &Server) -> Result<()> {
-    says(server, &["queue", "put", "/parcels", "a"], "")?;
+/// Another worker may take the item once the claim is lost.
+#[test]
+fn losing_a_queue_item_ends_the_command() -> Result<()> {
+    let (_folder, server) = start()?;
+    says(&server, &["queue", "put", "/parcels", "a"], "")?;
     let script = "echo fence $ROOKEEPER_FENCE; sleep 1000; echo still here";
-    let mut worker = begin(server, &["queue", "take", "/parcels", "--", "sh", "-c", script])?;
+    let mut worker = begin(&server, &["queue", "take", "/parcels", "--", "sh", "-c", script])?;
     worker.hear("fence ")?;
     block_on(async {
-        let client = sessions(server).await?.client();
+        let client = sessions(&server).await?.client();
         let claim = client.children("/parcels-claims").await?.names.remove(0);
         Ok(client.delete(&format!("/parcels-claims/{claim}")).await?)
     })?;
     let (status, said) = worker.finish()?;
     ensure!(status.code() == Some(125) && !said.contains("still"), "{status}: {said}");
-    says(server, &["queue", "take", "/parcels"], "a")
+    says(&server, &["queue", "take", "/parcels"], "a")
 }
 
 /// A new instance takes the name of an old one, which goes without it.
-fn replaces_an_instance(server: &Server) -> Result<()> {
-    let register = |address| begin(server, &["service", "register", "shop", address, "--id", "a"]);
+#[test]
+fn a_new_instance_replaces_one_with_the_same_id() -> Result<()> {
+    let (_folder, server) = start()?;
+    let register = |address| begin(&server, &["service", "register", "shop", address, "--id", "a"]);
     let list = ["service", "list", "shop"];
     let old = register("10.0.0.1:1")?;
-    until(server, &list, |said| said.starts_with("10.0.0.1:1"))?;
+    until(&server, &list, |said| said.starts_with("10.0.0.1:1"))?;
     let _new = register("10.0.0.1:2")?;
-    until(server, &list, |said| said.starts_with("10.0.0.1:2"))?;
+    until(&server, &list, |said| said.starts_with("10.0.0.1:2"))?;
     old.signal(Signal::TERM)?;
     old.finish()?;
-    says(server, &["service", "list", "shop"], "10.0.0.1:2\tUP\ta")
+    says(&server, &["service", "list", "shop"], "10.0.0.1:2\tUP\ta")
 }
 
 /// Who takes one item after the other ends with a signal, even if none is there.
-fn ends_when_told(server: &Server) -> Result<()> {
+#[test]
+fn a_queue_worker_exits_on_sigterm() -> Result<()> {
+    let (_folder, server) = start()?;
     let take = ["queue", "take", "/work", "--forever", "--", "sh", "-c", "cat; echo"];
-    let mut worker = begin(server, &take)?;
-    says(server, &["queue", "put", "/work", "a page"], "")?;
+    let mut worker = begin(&server, &take)?;
+    says(&server, &["queue", "put", "/work", "a page"], "")?;
     worker.hear("a page")?;
     block_on(async {
-        let queue = Queue::new(&sessions(server).await?, "/work");
+        let queue = Queue::new(&sessions(&server).await?, "/work");
         let done = async {
             while queue.count().await? > 0 {}
             Ok::<(), anyhow::Error>(())
@@ -358,84 +410,92 @@ fn ends_when_told(server: &Server) -> Result<()> {
 }
 
 /// A job that fails is done again, and what its command says is reported.
-fn hands_out_jobs(server: &Server) -> Result<()> {
-    says(server, &["job", "assign", "/jobs", "book", "page"], "")?;
+#[test]
+fn failed_jobs_are_retried_and_reported() -> Result<()> {
+    let (_folder, server) = start()?;
+    says(&server, &["job", "assign", "/jobs", "book", "page"], "")?;
     let fails = ["job", "work", "/jobs", "--", "false"];
-    expect("a job that fails", &run(server, &fails)?, &(String::new(), Some(1)))?;
+    expect("a job that fails", &run(&server, &fails)?, &(String::new(), Some(1)))?;
     let script = "cat; echo; echo 50% half; echo 3 sheets of $ROOKEEPER_JOB";
     let work = ["job", "work", "/jobs", "--", "sh", "-c", script];
-    says(server, &work, "page\n50% half\n3 sheets of book")?;
-    let (list, _) = run(server, &["job", "list", "/jobs"])?;
+    says(&server, &work, "page\n50% half\n3 sheets of book")?;
+    let (list, _) = run(&server, &["job", "list", "/jobs"])?;
     let is_reported = list.starts_with("done\t100%\tbook") && list.ends_with("3 sheets of book");
     ensure!(is_reported, "{list}");
 
     // One that always fails does not keep the others from being done.
-    says(server, &["job", "assign", "/tasks", "bad", "bad"], "")?;
-    says(server, &["job", "assign", "/tasks", "good", "good"], "")?;
+    says(&server, &["job", "assign", "/tasks", "bad", "bad"], "")?;
+    says(&server, &["job", "assign", "/tasks", "good", "good"], "")?;
     let script =
         "w=$(cat); echo \"$w\"; echo 40% first; echo 60% last; [ $w = good ] && sleep 1000";
     let work = ["job", "work", "/tasks", "--forever", "--", "sh", "-c", script];
-    let mut worker = begin(server, &work)?;
+    let mut worker = begin(&server, &work)?;
     worker.hear("good")?;
     let list = ["job", "list", "/tasks"];
-    let said = until(server, &list, |said| said.contains("running\t60%\tgood"))?;
+    let said = until(&server, &list, |said| said.contains("running\t60%\tgood"))?;
     ensure!(said.contains("waiting") && said.contains("it has ended with 1: last"), "{said}");
     worker.signal(Signal::TERM)?;
     worker.finish()?;
     // That was not its fault: it keeps its place, and is not said to have failed.
-    let (said, _) = run(server, &list)?;
+    let (said, _) = run(&server, &list)?;
     ensure!(said.contains("waiting\t60%\tgood") && !said.contains("143"), "{said}");
     Ok(())
 }
 
 /// An operator has taken an instance out: it stays out when its program loses its session.
-fn stays_out_of_service(server: &Server) -> Result<()> {
+#[test]
+fn out_of_service_status_survives_session_loss() -> Result<()> {
+    let (_folder, server) = start()?;
     let register = ["service", "register", "bank", "10.0.0.1:1", "--id", "a", "--timeout", "4"];
-    let program = begin(server, &register)?;
+    let program = begin(&server, &register)?;
     let list = ["service", "list", "bank"];
     let out = "10.0.0.1:1\tOUT_OF_SERVICE\ta";
-    until(server, &list, |said| said == "10.0.0.1:1\tUP\ta")?;
+    until(&server, &list, |said| said == "10.0.0.1:1\tUP\ta")?;
     // Its program has heard of that and watches again. Once it has done so twice, it has taken in what it heard first.
     for _ in 0..2 {
-        says(server, &["service", "status", "bank", "a", "OUT_OF_SERVICE"], "")?;
+        says(&server, &["service", "status", "bank", "a", "OUT_OF_SERVICE"], "")?;
         let end = Instant::now() + Duration::from_secs(30);
         while !server.word("wchp")?.contains("/services/bank/a\n") {
             ensure!(Instant::now() < end, "it does not watch");
         }
     }
     program.signal(Signal::STOP)?;
-    until(server, &list, str::is_empty)?;
+    until(&server, &list, str::is_empty)?;
     program.signal(Signal::CONT)?;
-    expect("the instance", &until(server, &list, |said| !said.is_empty())?, &out)?;
+    expect("the instance", &until(&server, &list, |said| !said.is_empty())?, &out)?;
     program.signal(Signal::TERM)?;
     program.finish()?;
     Ok(())
 }
 
 /// Settings that were all deleted since a version was read have changed, however long ago.
-fn forgets_no_change(server: &Server) -> Result<()> {
-    says(server, &["config", "set", "bank", "a=1"], "")?;
-    let (versioned, _) = run(server, &["config", "get", "bank", "--with-version"])?;
+#[test]
+fn deleted_settings_count_as_a_change() -> Result<()> {
+    let (_folder, server) = start()?;
+    says(&server, &["config", "set", "bank", "a=1"], "")?;
+    let (versioned, _) = run(&server, &["config", "get", "bank", "--with-version"])?;
     let version = versioned.lines().next().and_then(|line| line.strip_prefix("# version "));
     let version = version.context("no version")?;
-    says(server, &["config", "set", "bank", "--remove", "a"], "")?;
+    says(&server, &["config", "set", "bank", "--remove", "a"], "")?;
     // So long an empty container stays.
     std::thread::sleep(Duration::from_millis(1200));
-    let late = run(server, &["config", "set", "bank", "--since", version, "a=2"])?;
+    let late = run(&server, &["config", "set", "bank", "--since", version, "a=2"])?;
     expect("a late change", &late.1, &Some(1))
 }
 
 /// One leads, and the other once that one is gone.
-fn hands_an_office_over(server: &Server) -> Result<()> {
+#[test]
+fn leadership_passes_to_the_next_candidate() -> Result<()> {
+    let (_folder, server) = start()?;
     let stand = |id| {
         let script = ["--", "sh", "-c", "echo leads; sleep 1000"];
-        begin(server, &[&["elect", "/office", "--id", id], &script[..]].concat())
+        begin(&server, &[&["elect", "/office", "--id", id], &script[..]].concat())
     };
     let mut first = stand("first")?;
     first.hear("leads")?;
     let mut second = stand("second")?;
     block_on(async {
-        let sessions = sessions(server).await?;
+        let sessions = sessions(&server).await?;
         let selector = LeaderSelector::new(&sessions, "/office", "");
         let both = async {
             while selector.candidates().await?.len() < 2 {}
@@ -443,7 +503,7 @@ fn hands_an_office_over(server: &Server) -> Result<()> {
         };
         within("the second candidate", both).await?
     })?;
-    says(server, &["elect", "/office"], "leads\tfirst\nwaits\tsecond")?;
+    says(&server, &["elect", "/office"], "leads\tfirst\nwaits\tsecond")?;
     first.signal(Signal::TERM)?;
     // The signal has ended the command, and that tells the rest.
     expect("end", &first.finish()?.0.code(), &Some(128 + 15))?;

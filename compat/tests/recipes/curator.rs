@@ -14,21 +14,51 @@ use rookeeper_recipes::{
 use crate::sharing::{count, count_in_turns, lend_two, write_beside_readers};
 use crate::{block_on, expect, sessions, start, within};
 
-#[test]
-fn recipes_are_shared_with_programs_on_curator() -> Result<()> {
+/// Runs `test` on a new server, together with a Curator program.
+fn run(test: impl AsyncFnOnce(&Sessions, &mut Partner) -> Result<()>) -> Result<()> {
     let (folder, server) = start()?;
     let mut java = Partner::on_curator(&server.addr().to_string(), folder.path())?;
-    block_on(async {
-        let sessions = sessions(&server).await?;
-        locks(&sessions, &mut java).await?;
-        elections(&sessions, &mut java).await?;
-        queues(&sessions, &mut java).await?;
-        barriers(&sessions, &mut java).await?;
-        counters(&sessions, &mut java).await?;
-        kept(&sessions, &mut java).await?;
-        views(&sessions, &mut java).await?;
-        services(&sessions, &mut java).await
-    })
+    block_on(async { test(&sessions(&server).await?, &mut java).await })
+}
+
+#[test]
+fn locks_are_shared() -> Result<()> {
+    run(locks)
+}
+
+#[test]
+fn elections_are_shared() -> Result<()> {
+    run(elections)
+}
+
+#[test]
+fn queues_are_shared() -> Result<()> {
+    run(queues)
+}
+
+#[test]
+fn barriers_are_shared() -> Result<()> {
+    run(barriers)
+}
+
+#[test]
+fn counters_are_shared() -> Result<()> {
+    run(counters)
+}
+
+#[test]
+fn persistent_and_ttl_nodes_are_shared() -> Result<()> {
+    run(kept)
+}
+
+#[test]
+fn caches_and_groups_are_shared() -> Result<()> {
+    run(views)
+}
+
+#[test]
+fn services_are_shared() -> Result<()> {
+    run(services)
 }
 
 async fn locks(sessions: &Sessions, java: &mut Partner) -> Result<()> {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use compat::ensemble::Ensemble;
 use compat::knife::{Cut, Knife};
+use compat::workspace;
 use compat::{Kind, Server, Settings};
 use rookeeper_client::{Client, Retry};
 use rookeeper_recipes::{
@@ -15,7 +16,6 @@ use rookeeper_recipes::{
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use wire::OpCode;
-use xtask::workspace;
 
 use crate::{block_on, expect, start, within};
 

@@ -10,16 +10,46 @@ use rookeeper_recipes::{
 use crate::sharing::{count, count_in_turns, lend_two, write_beside_readers};
 use crate::{block_on, expect, sessions, start, within};
 
-#[test]
-fn recipes_are_shared_with_programs_on_kazoo() -> Result<()> {
+/// Runs `test` on a new server, together with a kazoo program.
+fn run(test: impl AsyncFnOnce(&Sessions, &mut Partner) -> Result<()>) -> Result<()> {
     let (_folder, server) = start()?;
     let mut python = Partner::on_kazoo(&server.addr().to_string())?;
-    block_on(async {
-        let sessions = sessions(&server).await?;
-        locks(&sessions, &mut python).await?;
-        queues(&sessions, &mut python).await?;
-        others(&sessions, &mut python).await
-    })
+    block_on(async { test(&sessions(&server).await?, &mut python).await })
+}
+
+#[test]
+fn locks_are_shared() -> Result<()> {
+    run(locks)
+}
+
+#[test]
+fn elections_are_shared() -> Result<()> {
+    run(elections)
+}
+
+#[test]
+fn queues_are_shared() -> Result<()> {
+    run(queues)
+}
+
+#[test]
+fn barriers_are_shared() -> Result<()> {
+    run(barriers)
+}
+
+#[test]
+fn counters_are_shared() -> Result<()> {
+    run(counters)
+}
+
+#[test]
+fn groups_are_shared() -> Result<()> {
+    run(groups)
+}
+
+#[test]
+fn caches_are_shared() -> Result<()> {
+    run(caches)
 }
 
 async fn locks(sessions: &Sessions, python: &mut Partner) -> Result<()> {
@@ -31,7 +61,10 @@ async fn locks(sessions: &Sessions, python: &mut Partner) -> Result<()> {
     let two = Semaphore::new(sessions, "/locks/two", 2).layout(Layout::Kazoo);
     lend_two(python, &two).await?;
     let both = ReadWriteLock::new(sessions, "/locks/both").layout(Layout::Kazoo);
-    write_beside_readers(sessions, python, &both, "/locks/both").await?;
+    write_beside_readers(sessions, python, &both, "/locks/both").await
+}
+
+async fn elections(sessions: &Sessions, python: &mut Partner) -> Result<()> {
     let client = sessions.client();
     client.create("/terms", b"0").await?;
     python.begin("count-under election /office /terms 10")?;
@@ -61,7 +94,7 @@ async fn queues(sessions: &Sessions, python: &mut Partner) -> Result<()> {
     expect("taken", &python.ask("take locking /queues/locking 1")?, &"['c']")
 }
 
-async fn others(sessions: &Sessions, python: &mut Partner) -> Result<()> {
+async fn barriers(sessions: &Sessions, python: &mut Partner) -> Result<()> {
     let barrier = Barrier::new(sessions, "/barriers/one");
     python.ask("set-barrier /barriers/one")?;
     python.begin("remove-barrier /barriers/one")?;
@@ -70,8 +103,10 @@ async fn others(sessions: &Sessions, python: &mut Partner) -> Result<()> {
     python.begin("meet /barriers/two 2")?;
     let inside = DoubleBarrier::new(sessions, "/barriers/two", 2).enter("rust").await?;
     inside.leave().await?;
-    expect("barrier", &python.end()?, &"met")?;
+    expect("barrier", &python.end()?, &"met")
+}
 
+async fn counters(sessions: &Sessions, python: &mut Partner) -> Result<()> {
     for (kind, counter) in [
         ("text", Counter::text(sessions, "/counters/text")),
         ("int", Counter::int(sessions, "/counters/int")),
@@ -84,7 +119,10 @@ async fn others(sessions: &Sessions, python: &mut Partner) -> Result<()> {
         python.end()?;
         expect(kind, &counter.get().await?, &60)?;
     }
+    Ok(())
+}
 
+async fn groups(sessions: &Sessions, python: &mut Partner) -> Result<()> {
     let me = Member::join_with(sessions, "/party", "rust", Layout::Kazoo);
     python.ask("join /party python")?;
     let all = async {
@@ -93,8 +131,10 @@ async fn others(sessions: &Sessions, python: &mut Partner) -> Result<()> {
         }
         Ok::<(), anyhow::Error>(())
     };
-    within("the same party", all).await??;
+    within("the same party", all).await?
+}
 
+async fn caches(sessions: &Sessions, python: &mut Partner) -> Result<()> {
     let client = sessions.client();
     client.create("/seen", b"top").await?;
     python.ask("follow /seen")?;

@@ -1,56 +1,15 @@
-//! The recipes against a running server: by themselves, and together with programs on Curator and kazoo.
+//! The recipes on the command line, under faults, and together with programs on other clients.
+//!
+//! The `library` test of the `rookeeper` package tests each recipe by itself.
 
-mod alone;
 mod commands;
 mod curator;
-mod examples;
 mod faults;
 mod kazoo;
+mod old_server;
 mod sharing;
 mod spring;
+#[path = "../../../crates/rookeeper/tests/library/recipes/support.rs"]
+mod support;
 
-use std::future::Future;
-
-use anyhow::{Context, Result, ensure};
-use compat::{Kind, Server, Settings};
-use rookeeper_client::Client;
-use rookeeper_recipes::Sessions;
-
-/// A server that knows all kinds of znodes.
-fn start() -> Result<(tempfile::TempDir, Server)> {
-    let folder = tempfile::tempdir()?;
-    let settings = Settings::new(folder.path())
-        .line("tickTime=200")
-        .line("maxSessionTimeout=60000")
-        .line("extendedTypesEnabled=true")
-        .line("4lw.commands.whitelist=*")
-        .property("znode.container.checkIntervalMs=500");
-    let server = Server::start(Kind::under_test(), &settings)?;
-    Ok((folder, server))
-}
-
-async fn sessions(server: &Server) -> Result<Sessions> {
-    Ok(Sessions::open(Client::connect(&server.addr().to_string())).await?)
-}
-
-fn block_on<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
-    tokio::runtime::Runtime::new()?.block_on(future)
-}
-
-/// Waits for something that comes by itself.
-async fn within<T>(what: &str, future: impl Future<Output = T>) -> Result<T> {
-    let patience = std::time::Duration::from_secs(30);
-    tokio::time::timeout(patience, future)
-        .await
-        .with_context(|| format!("{what}: it does not come"))
-}
-
-/// What must be.
-fn expect<T: PartialEq<U> + std::fmt::Debug, U: std::fmt::Debug>(
-    what: &str,
-    found: &T,
-    expected: &U,
-) -> Result<()> {
-    ensure!(found == expected, "{what}: {found:?}, not {expected:?}");
-    Ok(())
-}
+use support::{block_on, expect, sessions, start, within};

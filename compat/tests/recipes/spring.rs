@@ -17,9 +17,9 @@ fn a_spring_boot_application_is_one_of_us() -> Result<()> {
             .await?;
         configuration.publish("shop,dev", &[("pool.size", Some("2"))]).await?;
         let mut spring = Partner::on_spring(&server.addr().to_string(), folder.path())?;
-        configures(&configuration, &mut spring).await?;
-        finds(&sessions, &mut spring).await?;
-        is_found(&sessions, spring).await
+        configures(&configuration, &mut spring).await.context("Spring reads our configuration")?;
+        finds(&sessions, &mut spring).await.context("Spring discovers our instance")?;
+        is_found(&sessions, spring).await.context("we discover the Spring instance")
     })
 }
 

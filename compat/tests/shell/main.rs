@@ -6,9 +6,9 @@ mod typing;
 
 use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
+use compat::workspace;
 use compat::{Dialogue, Kind, Release, Server, Settings, java};
-use xtask::workspace;
 
 /// A session: what is typed, and what the answer has to contain.
 const SESSION: &[(&str, &str)] = &[
@@ -145,7 +145,7 @@ fn talk(release: Release, session: &[(&str, &str)]) -> Result<()> {
     for (line, answer) in session {
         shell.say(line)?;
         if !answer.is_empty() {
-            shell.hear(answer)?;
+            shell.hear(answer).with_context(|| format!("command `{line}`"))?;
         }
     }
     shell.say("quit")?;

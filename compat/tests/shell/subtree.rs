@@ -8,9 +8,9 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 use compat::Server;
 use compat::client::Session;
+use compat::workspace;
 use serde_json::{Value, json};
 use wire::CreateMode;
-use xtask::workspace;
 
 /// What is said to some lines, on both streams.
 fn says(server: &Server, folder: &Path, lines: &str) -> Result<String> {

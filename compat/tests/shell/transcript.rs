@@ -5,17 +5,14 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
+use compat::workspace;
 use compat::{Release, Server, java};
-use xtask::workspace;
 
 /// Every command, its options, and what may go wrong with it.
 const LINES: &str = include_str!("lines.txt");
 
 /// Where ours says something else, and why: a line, and the row of `docs/compat.md`.
 const DIFFERENT: &[(&str, &str)] = &[];
-
-/// What Apache's shell dies of, with an exception. Ours says what is wrong, and goes on (C-034).
-const DEADLY: &[&str] = &["delete -v abc /a", "set -b /a ???", "redo x", "addWatch nopath"];
 
 /// Said behind each command on either stream, so that it is known where its answer ends.
 const END_OF_OUTPUT: &str = "printwatches is off";
@@ -102,17 +99,35 @@ fn ours_says_what_apaches_says() -> Result<()> {
 }
 
 #[test]
-fn ours_survives_what_apaches_dies_of() -> Result<()> {
+fn ours_survives_an_invalid_version() -> Result<()> {
+    check_survives("delete -v abc /a")
+}
+
+#[test]
+fn ours_survives_invalid_base64() -> Result<()> {
+    check_survives("set -b /a ???")
+}
+
+#[test]
+fn ours_survives_an_invalid_redo_number() -> Result<()> {
+    check_survives("redo x")
+}
+
+#[test]
+fn ours_survives_a_relative_watch_path() -> Result<()> {
+    check_survives("addWatch nopath")
+}
+
+/// Apache's shell dies of `line` with an exception. Ours reports the error and continues (C-034).
+fn check_survives(line: &str) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let server = super::start(&folder)?;
-    for line in DEADLY {
-        let lines = ["create /a one", line, "get /a"];
-        let answers = ask(ours(&server)?, &lines).with_context(|| (*line).to_owned())?;
-        ensure!(!answers[1].1.is_empty(), "{line}: nothing is said to it");
-        ensure!(answers[2].0 == "one\n", "{line}: {answers:?}");
-        let theirs = ask(theirs(&server)?, &lines);
-        ensure!(theirs.is_err(), "{line}: theirs survives: {theirs:?}");
-    }
+    let lines = ["create /a one", line, "get /a"];
+    let answers = ask(ours(&server)?, &lines).with_context(|| line.to_owned())?;
+    ensure!(!answers[1].1.is_empty(), "{line}: nothing is said to it");
+    ensure!(answers[2].0 == "one\n", "{line}: {answers:?}");
+    let theirs = ask(theirs(&server)?, &lines);
+    ensure!(theirs.is_err(), "{line}: theirs survives: {theirs:?}");
     Ok(())
 }
 

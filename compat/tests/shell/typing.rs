@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use compat::Server;
 use compat::client::Session;
+use compat::workspace;
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use wire::CreateMode;
-use xtask::workspace;
 
 /// How long an answer may take.
 const PATIENCE: Duration = Duration::from_secs(30);

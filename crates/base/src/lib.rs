@@ -4,7 +4,7 @@
 //! This crate reads no clock and has no ambient randomness: both come in as values.
 #![no_std]
 
-#[cfg(feature = "mutants")]
+#[cfg(rookeeper_mutants)]
 extern crate std;
 
 mod ids;
@@ -13,8 +13,6 @@ mod now;
 mod prng;
 
 pub use ids::{Epoch, ServerId, SessionId, Zxid};
-#[cfg(feature = "mutants")]
-pub use mutant::plant;
-pub use mutant::{Mutant, is_planted};
+pub use mutant::{HAS_MUTANTS, Mutant, is_planted, plant};
 pub use now::Now;
 pub use prng::Prng;

@@ -1,6 +1,14 @@
-//! Known bugs that can be planted, so that it can be shown that tests find them.
+//! Mutants: known bugs that a test can switch on, to prove that the checkers find them.
 //!
-//! Without the feature `mutants` nothing is ever planted, and what asks for it is compiled away.
+//! They are compiled in only with `--cfg rookeeper_mutants`, which `cargo xtask` sets for its test
+//! build. A Cargo feature would not be safe: features unify across a workspace, and
+//! `--all-features` enables them all.
+
+#[cfg(all(rookeeper_mutants, panic = "abort"))]
+compile_error!("a release build must not contain mutants; remove `--cfg rookeeper_mutants`");
+
+/// True if this build contains the mutants.
+pub const HAS_MUTANTS: bool = cfg!(rookeeper_mutants);
 
 macro_rules! mutants {
     ($($name:ident $what:literal)*) => {
@@ -112,7 +120,7 @@ mutants! {
     GapUntold "a client that was without a server does not tell that watches may have missed something"
 }
 
-#[cfg(feature = "mutants")]
+#[cfg(rookeeper_mutants)]
 mod planted {
     use core::cell::Cell;
 
@@ -141,12 +149,21 @@ mod planted {
     }
 }
 
-#[cfg(feature = "mutants")]
+#[cfg(rookeeper_mutants)]
 pub use planted::{is_planted, plant};
 
 /// Whether the bug is planted: never, in this build.
-#[cfg(not(feature = "mutants"))]
+#[cfg(not(rookeeper_mutants))]
 #[must_use]
 pub const fn is_planted(_: Mutant) -> bool {
     false
+}
+
+/// Stands in for the function that enables a mutant, so that the simulator builds without them.
+///
+/// # Panics
+/// If a mutant is given, because this build cannot enable it.
+#[cfg(not(rookeeper_mutants))]
+pub fn plant(mutant: Option<Mutant>) {
+    assert!(mutant.is_none(), "this build has no mutants; use `cargo xtask sim --mutant NAME`");
 }

@@ -1,5 +1,6 @@
-//! jemalloc (decision 0005). Its options are in `.cargo/config.toml`.
+//! jemalloc and its options (decision 0005).
 
+use std::ffi::c_char;
 use std::ptr::null_mut;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
@@ -9,6 +10,14 @@ use tikv_jemallocator::Jemalloc;
 
 #[global_allocator]
 static ALLOCATOR: Jemalloc = Jemalloc;
+
+/// jemalloc reads its default options from this symbol; `_RJEM_MALLOC_CONF` overrides them.
+/// They are set in the source so that they apply however the binary is built or installed.
+#[allow(unsafe_code, reason = "jemalloc finds its options by symbol name")]
+// SAFETY: jemalloc declares this symbol as a weak `const char *`, to be defined by the program.
+// The pointer refers to a static, zero-terminated string.
+#[unsafe(export_name = "_rjem_malloc_conf")]
+static OPTIONS: &c_char = unsafe { &*c"narenas:1,tcache_gc_incr_bytes:1048576".as_ptr() };
 
 const REMINDED_EVERY: Duration = Duration::from_secs(1);
 

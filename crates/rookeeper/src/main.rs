@@ -109,6 +109,8 @@ fn raise_file_limit() {
 }
 
 fn main() -> ExitCode {
+    let seconds = env!("ROOKEEPER_COMMIT_SECONDS").parse().unwrap_or(0);
+    server::version::set_build(env!("ROOKEEPER_COMMIT"), seconds);
     raise_file_limit();
     match Arguments::parse().command {
         Command::Server(arguments) => serve::run(&arguments),

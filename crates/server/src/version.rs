@@ -1,25 +1,38 @@
 //! The version that clients and dashboards read.
 
-use std::sync::LazyLock;
+use std::sync::OnceLock;
 
 use crate::calendar::Utc;
 
 /// The release of Apache ZooKeeper whose behaviour is reproduced.
 pub const ZOOKEEPER_VERSION: &str = "3.9.5";
 
+static VERSION: OnceLock<String> = OnceLock::new();
+
+/// Names the commit that the binary was built from, and its time in seconds since 1970.
+///
+/// The binary calls this first thing in `main`. The values come from its build script, so that
+/// no library is rebuilt when they change.
+///
+/// # Panics
+/// If the version has already been set or read.
+pub fn set_build(commit: &str, seconds: i64) {
+    let is_first = VERSION.set(format_version(commit, seconds)).is_ok();
+    assert!(is_first, "the build must be named before the version is read");
+}
+
 /// `3.9.5-rookeeper.<version>-<commit>, built on yyyy-MM-dd HH:mm UTC`.
 ///
-/// (C-001.) Clients take the digits before the first `-` for ZooKeeper's version. The date is that of the
-/// commit, so that the same source always builds the same binary.
+/// Clients take the digits before the first `-` for ZooKeeper's version (C-001).
 #[must_use]
 pub fn full_version() -> &'static str {
-    static VERSION: LazyLock<String> = LazyLock::new(|| {
-        let (own, commit) = (env!("CARGO_PKG_VERSION"), env!("ROOKEEPER_COMMIT"));
-        let seconds = env!("ROOKEEPER_COMMIT_SECONDS").parse().unwrap_or(0);
-        let date = Utc::from_seconds(seconds).minute();
-        format!("{ZOOKEEPER_VERSION}-rookeeper.{own}-{commit}, built on {date} UTC")
-    });
-    &VERSION
+    VERSION.get_or_init(|| format_version("unknown", 0))
+}
+
+fn format_version(commit: &str, seconds: i64) -> String {
+    let (own, date) = (env!("CARGO_PKG_VERSION"), Utc::from_seconds(seconds).minute());
+    let warning = if base::HAS_MUTANTS { ".mutants" } else { "" };
+    format!("{ZOOKEEPER_VERSION}-rookeeper.{own}-{commit}{warning}, built on {date} UTC")
 }
 
 #[cfg(test)]
@@ -28,14 +41,14 @@ mod tests {
 
     #[test]
     fn the_version_has_the_form_that_clients_take_apart() {
-        let (version, built) = full_version().split_once(", built on ").unwrap();
+        let full = format_version("f674c75a1b2c", 1_770_841_080);
+        let (version, built) = full.split_once(", built on ").unwrap();
         let (zookeeper, rest) = version.split_once('-').unwrap();
         assert_eq!(zookeeper, ZOOKEEPER_VERSION);
         let (own, commit) = rest.strip_prefix("rookeeper.").unwrap().rsplit_once('-').unwrap();
         assert_eq!(own, env!("CARGO_PKG_VERSION"));
-        assert!(commit == "unknown" || commit.chars().all(|c| c.is_ascii_hexdigit()));
-        assert_eq!(built.len(), "2026-02-11 20:18 UTC".len());
-        assert!(built.ends_with(" UTC") && built.as_bytes()[10] == b' ');
+        assert_eq!(commit, if base::HAS_MUTANTS { "f674c75a1b2c.mutants" } else { "f674c75a1b2c" });
+        assert_eq!(built, "2026-02-11 20:18 UTC");
     }
 
     /// What kazoo's `server_version` and Telegraf's and Datadog's checks take from the text.

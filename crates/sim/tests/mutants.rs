@@ -1,11 +1,12 @@
-//! Known bugs, planted one by one: each is found in the world of the seed that once showed it, or soon after.
+//! Enables each mutant in turn. The simulator must find it, at or soon after its recorded seed.
 
-use std::collections::BTreeSet;
+use std::ops::Range;
 
 use base::Mutant;
-use sim::{Plan, hunt, run, shrink, with_mutant};
+use libtest_mimic::{Arguments, Failed, Trial};
+use sim::{Plan, haunt, hunt, run, shrink, with_mutant};
 
-/// Worlds that a bug may hide in, from its seed on: every change of the product changes all worlds a little.
+/// Seeds to try, from the recorded one on. Any change to the product changes what a seed does.
 const WORLDS: u64 = 1000;
 
 /// Found by `cargo xtask sim --mutant all --seeds 2000`.
@@ -82,42 +83,61 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::GapUntold, 2),
 ];
 
-/// What bugs are found by.
-const RULES: &[&str] = &[
-    "acknowledged",
-    "agreement",
-    "answers",
-    "conduct",
-    "durability",
-    "ephemerals",
-    "epochs",
-    "events",
-    "expiry",
-    "liveness",
-    "order",
-    "protocol",
-    "quorum",
-    "snapshot",
-    "start",
+/// Each checker's rule, with a mutant that violates it. Without this list a broken checker would
+/// go unnoticed, because other checkers would find its mutants.
+const RULES: &[(&str, Mutant)] = &[
+    ("acknowledged", Mutant::SyncAsksNobody),
+    ("agreement", Mutant::OldEpochJoined),
+    ("answers", Mutant::ProofNotRepeated),
+    ("conduct", Mutant::AckedBeforeLogged),
+    ("durability", Mutant::AnsweredBeforeDurable),
+    ("ephemerals", Mutant::ClosingSessionCreates),
+    ("epochs", Mutant::EpochBeforeHistory),
+    ("events", Mutant::MissedChildrenUntold),
+    ("expiry", Mutant::SessionsForgotten),
+    ("liveness", Mutant::LeadersUnheard),
+    ("order", Mutant::ShownBeforeSynced),
+    ("protocol", Mutant::ReadsOvertakeWrites),
+    ("quorum", Mutant::LeaderCommitsAlone),
+    ("snapshot", Mutant::SnapshotShowsLater),
+    ("start", Mutant::AclUsesUncounted),
 ];
 
-#[test]
-fn planted_bugs_are_found() {
-    assert_eq!(FOUND.len(), Mutant::ALL.len(), "each is looked for");
-    let mut rules = BTreeSet::new();
-    for (mutant, seed) in FOUND {
-        let caught = hunt(*mutant, *seed..seed + WORLDS);
-        let caught = caught.unwrap_or_else(|| panic!("{} is not found any more", mutant.name()));
-        println!("{}: seed {}, {}", mutant.name(), caught.seed, caught.violation.rule);
-        rules.insert(caught.violation.rule);
-    }
-    // A checker that has fallen silent would leave what it finds to the others.
-    let idle: Vec<_> = RULES.iter().filter(|rule| !rules.contains(*rule)).collect();
-    assert!(idle.is_empty(), "nothing is found by {idle:?}");
+fn main() -> std::process::ExitCode {
+    let mutants = Mutant::ALL
+        .iter()
+        .map(|&mutant| Trial::test(format!("finds::{}", mutant.name()), move || finds(mutant)));
+    let rules = RULES.iter().map(|&(rule, mutant)| {
+        Trial::test(format!("checks::{rule}"), move || checks(rule, mutant))
+    });
+    let trace = Trial::test("a_failure_can_be_read", || {
+        a_failure_can_be_read();
+        Ok(())
+    });
+    let trials = mutants.chain(rules).chain([trace]).collect();
+    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }
 
-/// By whoever replays a seed.
-#[test]
+fn seeds(mutant: Mutant) -> Result<Range<u64>, Failed> {
+    let found = FOUND.iter().find(|(found, _)| *found == mutant);
+    let (_, seed) = found.ok_or("the mutant has no seed in FOUND")?;
+    Ok(*seed..seed + WORLDS)
+}
+
+fn finds(mutant: Mutant) -> Result<(), Failed> {
+    let seeds = seeds(mutant)?;
+    let caught = hunt(mutant, seeds.clone()).ok_or(format!("not found with seeds {seeds:?}"))?;
+    println!("seed {}, rule {}", caught.seed, caught.violation.rule);
+    Ok(())
+}
+
+fn checks(rule: &str, mutant: Mutant) -> Result<(), Failed> {
+    let violation = |seed| with_mutant(mutant, || run(&haunt(mutant, seed)).violation);
+    let is_found = seeds(mutant)?.filter_map(violation).any(|violation| violation.rule == rule);
+    if is_found { Ok(()) } else { Err(format!("{} never violates it", mutant.name()).into()) }
+}
+
+/// The trace of a replayed seed shows the cause of the violation.
 fn a_failure_can_be_read() {
     let (plan, report) = with_mutant(Mutant::AnsweredBeforeDurable, || {
         let plan = shrink(&Plan::drawn(9));

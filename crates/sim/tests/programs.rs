@@ -2,10 +2,9 @@
 
 use sim::{Plan, Tally, run, run_many};
 
-/// How many worlds there are. Optimised, there is time for many more.
+/// Simulator runs. `cargo xtask ci` asks for more.
 fn worlds() -> u64 {
-    let usual = if cfg!(debug_assertions) { 30 } else { 200 };
-    std::env::var("ROOKEEPER_WORLDS").map_or(usual, |text| text.parse().expect("a number"))
+    std::env::var("ROOKEEPER_WORLDS").map_or(15, |text| text.parse().expect("a number"))
 }
 
 /// Worlds in which something was wrong once.

@@ -2,10 +2,9 @@
 
 use sim::{Plan, Tally, run, run_many};
 
-/// How many worlds there are of each kind. Optimised, there is time for many more.
+/// Simulator runs of each kind. `cargo xtask ci` asks for more.
 fn worlds() -> u64 {
-    let usual = if cfg!(debug_assertions) { 20 } else { 500 };
-    std::env::var("ROOKEEPER_WORLDS").map_or(usual, |text| text.parse().expect("a number"))
+    std::env::var("ROOKEEPER_WORLDS").map_or(20, |text| text.parse().expect("a number"))
 }
 
 fn first_seed() -> u64 {

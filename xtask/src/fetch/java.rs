@@ -58,6 +58,9 @@ fn make(folder: &Path, pom: &str) -> Result<()> {
     fs::write(conf.join("log4j.properties"), LOG4J)?;
     fs::write(folder.join("pom.xml"), pom)?;
     let to = format!("-DoutputDirectory={}", text(&folder.join("lib"))?);
+    // Each run is short, so the JVM's optimizing compiler would only waste CPU time.
+    fs::create_dir(folder.join(".mvn"))?;
+    fs::write(folder.join(".mvn/jvm.config"), "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC")?;
     client(
         "mvn",
         folder,

@@ -118,3 +118,6 @@ pub const DEBIAN: &[&str] = &[
 
 /// npm packages.
 pub const NODE: &[&str] = &["node-zookeeper-client@1.1.3"];
+
+/// The test runner. `.config/nextest.toml` names the oldest version that works.
+pub const NEXTEST: &str = "0.9.132";

@@ -1,11 +1,12 @@
 //! Which crate may use which.
 
 use std::collections::BTreeMap;
-use std::process::Command;
+use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::Result;
 use serde_json::Value;
 
+use crate::cargo::packages;
 use crate::workspace::root;
 
 /// A crate and what it may depend on. Tests are free: a dependency of tests alone is no arrow.
@@ -25,7 +26,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("console", &["client"]),
     ("cli", &["recipes", "tools", "client"]),
     ("sim", &["node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
-    ("fuzz", &["sim", "server", "node", "storage", "tree", "wire", "base"]),
+    ("fuzz", &[]),
     ("rookeeper", &["server", "cli", "bench", "tools", "console"]),
 ];
 
@@ -66,13 +67,7 @@ fn complaints(subject: &Crate) -> Vec<String> {
 
 /// The crates under `crates/` as cargo sees them.
 fn crates() -> Result<Vec<Crate>> {
-    let output = Command::new("cargo")
-        .args(["metadata", "--no-deps", "--format-version", "1", "--offline"])
-        .current_dir(root())
-        .output()?;
-    ensure!(output.status.success(), "cargo metadata: {}", String::from_utf8_lossy(&output.stderr));
-    let metadata: Value = serde_json::from_slice(&output.stdout)?;
-    let packages = metadata["packages"].as_array().context("cargo metadata lists no packages")?;
+    let packages = packages()?;
     let folders: BTreeMap<&str, &str> = packages.iter().filter_map(folder).collect();
     let crates = packages.iter().filter_map(|package| {
         let name = folders.get(package["name"].as_str()?)?;
@@ -81,11 +76,10 @@ fn crates() -> Result<Vec<Crate>> {
     Ok(crates.collect())
 }
 
-/// The name of a package and, if it lies under `crates/`, of its folder there.
+/// The name of a package and, if its sources lie under `crates/`, of its folder there.
 fn folder(package: &Value) -> Option<(&str, &str)> {
-    let manifest = package["manifest_path"].as_str()?;
-    let folder = manifest.strip_suffix("/Cargo.toml")?;
-    let name = folder.rsplit_once("/crates/")?.1;
+    let source = Path::new(package["targets"][0]["src_path"].as_str()?);
+    let name = source.strip_prefix(root().join("crates")).ok()?.iter().next()?.to_str()?;
     Some((package["name"].as_str()?, name))
 }
 

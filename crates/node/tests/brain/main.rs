@@ -1,7 +1,7 @@
 //! The brain, driven step by step: no socket, no file, no thread, and a clock that is told the time.
 //!
-//! `scripts` tells one behaviour a file; `random` compares long mixed runs with a model that is too
-//! simple to be wrong.
+//! `random` compares long mixed runs with a model that is too simple to be wrong. The `scripts`
+//! test target shares `command`, `reply` and `world`.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod ask;
@@ -9,7 +9,6 @@ mod command;
 mod ensemble;
 mod model;
 mod random;
+#[expect(dead_code, reason = "only the scripts print handshakes")]
 mod reply;
-mod scene;
-mod scripts;
 mod world;

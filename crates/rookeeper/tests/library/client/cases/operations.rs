@@ -8,7 +8,7 @@ use rookeeper_client::{
     ReadError, Set, SetAclError, SetError, State,
 };
 
-use crate::{Scene, block_on, expect};
+use super::{Scene, block_on, expect};
 
 pub fn each_does_what_it_says(scene: &mut Scene) -> Result<()> {
     block_on(async {

@@ -8,7 +8,7 @@ use compat::knife::{Cut, Knife};
 use rookeeper_client::{Client, Create, Failure, ReadError, Retry, Set, State};
 use rustix::process::Signal;
 
-use crate::{Scene, block_on, expect, within};
+use super::{Scene, block_on, expect, within};
 
 /// A request of so many bytes, and a reply: longer than either is here.
 const BYTES: usize = 160;

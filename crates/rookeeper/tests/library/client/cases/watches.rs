@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use compat::knife::{Cut, Knife};
 use rookeeper_client::{Event, EventKind};
 
-use crate::{Scene, block_on, expect, is_whole, within};
+use super::{Scene, block_on, expect, is_whole, within};
 
 /// What an event says, without the transaction, which only servers since 3.9 name.
 fn shown(event: Option<Event>) -> Option<(EventKind, String)> {

@@ -3,37 +3,80 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::{Kind, Release, Server, Settings};
-use rookeeper_client::{Acl, Client, ErrorCode, Perms};
+use anyhow::{Result, ensure};
+use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, Perms};
 use rookeeper_recipes::{
-    Cache, Change, Configuration, Counter, Error, InstanceChange, JobState, Jobs, LeaderSelector,
-    Member, MemberChange, Monitor, Mutex, Names, Numbers, OUT_OF_SERVICE, PersistentNode, Queue,
-    ServiceInstance, Services, Sessions, Shards, Strategy, Target, TtlNode, acquire_all,
+    Cache, Change, Configuration, Counter, DoubleBarrier, Error, InstanceChange, JobState, Jobs,
+    LeaderSelector, Member, MemberChange, Monitor, Mutex, Names, Numbers, OUT_OF_SERVICE,
+    PersistentNode, Queue, ServiceInstance, Services, Sessions, Shards, Strategy, Target, TtlNode,
+    acquire_all,
 };
-use wire::CreateMode;
 
-use crate::{block_on, expect, sessions, start, within};
+use super::support::{block_on, expect, sessions, start, within};
+
+/// Runs `test` with two independent sessions on a new server.
+fn run(test: impl AsyncFnOnce(&Sessions, &Sessions) -> Result<()>) -> Result<()> {
+    let (_folder, server) = start()?;
+    block_on(async {
+        let (mine, other) = (sessions(&server).await?, sessions(&server).await?);
+        within("the end of the test", test(&mine, &other)).await?
+    })
+}
 
 #[test]
-fn recipes_do_what_they_say() -> Result<()> {
-    let (folder, server) = start()?;
-    block_on(async {
-        let sessions = sessions(&server).await?;
-        let other = Sessions::open(Client::connect(&server.addr().to_string())).await?;
-        within("locks", locks(&sessions, &other)).await??;
-        within("elections", elections(&sessions)).await??;
-        within("queues", queues(&sessions, &other)).await??;
-        within("znodes", znodes(&sessions)).await??;
-        within("names", names(&sessions)).await??;
-        within("members", members(&sessions, other)).await??;
-        within("jobs", jobs(&sessions)).await??;
-        within("cache", cache(&sessions)).await??;
-        within("services", services(&sessions)).await??;
-        within("configuration", configuration(&sessions, &folder.path().join("settings.json")))
-            .await?
-    })
+fn locks_exclude_and_report_loss() -> Result<()> {
+    run(locks)
+}
+
+#[test]
+fn elections_follow_priority() -> Result<()> {
+    run(async |mine, _| elections(mine).await)
+}
+
+#[test]
+fn queues_limit_attempts_and_length() -> Result<()> {
+    run(queues)
+}
+
+#[test]
+fn persistent_and_ttl_nodes_are_maintained() -> Result<()> {
+    run(async |mine, _| znodes(mine).await)
+}
+
+#[test]
+fn names_resolve_and_numbers_increase() -> Result<()> {
+    run(async |mine, _| names(mine).await)
+}
+
+#[test]
+fn membership_changes_are_reported() -> Result<()> {
+    run(async |mine, other| members(mine, other.clone()).await)
+}
+
+#[test]
+fn jobs_report_progress_and_are_retried() -> Result<()> {
+    run(async |mine, _| jobs(mine).await)
+}
+
+#[test]
+fn shards_are_rebalanced() -> Result<()> {
+    run(async |mine, _| shards(mine).await)
+}
+
+#[test]
+fn a_cache_recovers_from_denied_access() -> Result<()> {
+    run(async |mine, _| cache(mine).await)
+}
+
+#[test]
+fn services_are_discovered() -> Result<()> {
+    run(async |mine, _| services(mine).await)
+}
+
+#[test]
+fn configuration_is_layered_and_cached() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    run(async |mine, _| configuration(mine, &folder.path().join("settings.json")).await)
 }
 
 async fn locks(sessions: &Sessions, other: &Sessions) -> Result<()> {
@@ -241,8 +284,10 @@ async fn jobs(sessions: &Sessions) -> Result<()> {
     expect("attempts", &job.attempts(), &2)?;
     job.done("342 pages").await?;
     let (_, report) = jobs.reports().await?.remove(0);
-    expect("report", &(report.state, report.text.as_str()), &(JobState::Done, "342 pages"))?;
+    expect("report", &(report.state, report.text.as_str()), &(JobState::Done, "342 pages"))
+}
 
+async fn shards(sessions: &Sessions) -> Result<()> {
     let names = ["a", "b", "c", "d"];
     let mut first = Shards::join(sessions, "/partitions", "one", &names);
     let mut mine = Vec::new();
@@ -306,50 +351,6 @@ fn a_cache_leaves_out_what_is_too_long() -> Result<()> {
         other.delete("/app/long").await?;
         other.create("/app/long", b"short from the start").await?;
         within("what is made anew", comes("/app/long")).await
-    })
-}
-
-/// A server that knows no watches that stay: each znode has its own, one after the other.
-#[test]
-fn a_cache_follows_an_old_server() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = Server::start(Kind::Java(Release::V3_4), &Settings::new(folder.path()))?;
-    let mut other = Session::open(server.addr(), 30_000)?;
-    block_on(async {
-        let cache = Cache::tree(&sessions(&server).await?, "/app");
-        within("nothing", cache.wait_until_complete()).await??;
-        let mut changes = cache.changes();
-        let mut next = async || -> Result<String> {
-            let change =
-                within("a change", changes.next()).await?.context("the session is over")?;
-            Ok(match change {
-                Change::Added(entry) => format!("+{}", entry.path),
-                Change::Updated { new, .. } => format!("={}", new.path),
-                Change::Removed(entry) => format!("-{}", entry.path),
-                Change::Complete | Change::Restarted => format!("{change:?}"),
-            })
-        };
-        expect("first", &next().await?, &"Complete")?;
-        for round in 0..20 {
-            other.create("/app", b"", CreateMode::Persistent)?;
-            expect("the root", &next().await?, &"+/app")?;
-            other.create("/app/k", b"1", CreateMode::Persistent)?;
-            let mut change = next().await?;
-            if change == "=/app" {
-                change = next().await?;
-            }
-            expect("a child", &change, &"+/app/k")?;
-            other.set_data("/app/k", b"2")?;
-            while change != "=/app/k" {
-                change = next().await?;
-            }
-            other.delete("/app/k")?;
-            other.delete("/app")?;
-            while change != "-/app" {
-                change = next().await.with_context(|| format!("round {round}"))?;
-            }
-        }
-        Ok(())
     })
 }
 

@@ -1,16 +1,14 @@
-//! `xtask scenarios`: the test that is named for a bug of ZooKeeper's fails when that bug is planted. One that does not shows nothing.
+//! Checks that the test of each known ZooKeeper bug fails when that bug is enabled as a mutant.
+//! The other steps show that the same tests pass without it.
 
-use std::process::{Command, Stdio};
-use std::time::Duration;
+use anyhow::{Result, bail, ensure};
 
-use anyhow::{Result, ensure};
-
-use crate::process::{run_lines, run_quiet};
-use crate::workspace::{BIN, root};
-use Place::{Script, Suite, Unit};
-
-/// Everything may have to be built.
-const DEADLINE: Duration = Duration::from_secs(30 * 60);
+use self::Place::{Script, Suite, Unit};
+use super::job::Job;
+use super::nextest::{Run, TESTS_FAILED};
+use super::report::TestResult;
+use crate::cargo;
+use crate::workspace::BIN;
 
 /// Where a scenario is.
 #[derive(Clone, Copy)]
@@ -62,46 +60,43 @@ const SCENARIOS: &[(&str, Place, &str)] = &[
     ("WallClock", Suite("known_faults"), "fault_35_"),
 ];
 
-/// Runs each scenario with its bug. That it passes without, the other steps of the gate show.
-pub fn run() -> Result<()> {
-    // Built with the whole workspace, the server has the simulator's switches.
-    run_quiet(cargo("build").args(["--bin", "rookeeper", "--tests"]), DEADLINE)?;
-    let mut blind = Vec::new();
-    for &(mutant, place, name) in SCENARIOS {
-        let fails = fails(scenario(place, name).env("ROOKEEPER_MUTANT", mutant))?;
-        println!(
-            "{mutant}: {name} {}",
-            if fails { "fails, as it should" } else { "does not notice" }
-        );
-        blind.extend((!fails).then_some(mutant));
+/// Runs each scenario with its mutant. `--test` selects by the mutant's name.
+pub(super) fn run(job: &mut Job) -> Result<()> {
+    let wanted = job.options.test.clone().unwrap_or_default();
+    for &(mutant, place, name) in SCENARIOS.iter().filter(|(mutant, ..)| mutant.contains(&wanted)) {
+        let has_passed = notices(job, mutant, place, name)?;
+        if !has_passed {
+            job.print(&format!("{name} passes although {mutant} is enabled"));
+        }
+        job.tests.push(TestResult { binary: "scenarios".into(), name: mutant.into(), has_passed });
     }
-    ensure!(blind.is_empty(), "the scenarios of {blind:?} do not notice their bugs");
+    ensure!(!job.tests.is_empty(), "no mutant matches");
+    ensure!(job.tests.iter().all(|test| test.has_passed), "a test does not notice its mutant");
     Ok(())
 }
 
-fn cargo(verb: &str) -> Command {
-    let mut cargo = Command::new("cargo");
-    cargo.current_dir(root()).args([verb, "--workspace"]);
-    cargo
-}
-
-fn scenario(place: Place, name: &str) -> Command {
-    let mut test = cargo("test");
-    match place {
-        Unit => test.args(["--lib", name]),
-        Script => test.args(["--test", "brain", "every_script"]).env("ROOKEEPER_SCRIPT", name),
-        Suite(suite) => test.args(["--test", suite, name]),
+/// True if the scenario fails with the mutant.
+fn notices(job: &mut Job, mutant: &str, place: Place, name: &str) -> Result<bool> {
+    let programs = match place {
+        Unit => "kind(lib)".to_owned(),
+        Script => "binary(=scripts)".to_owned(),
+        Suite(suite) => format!("binary(={suite})"),
     };
-    test.env(BIN, root().join("target/debug/rookeeper")).env("RUST_BACKTRACE", "0");
-    test
-}
-
-/// Whether a test has run and failed, and not for a bug that there is not.
-fn fails(test: &mut Command) -> Result<bool> {
-    let (mut has_failed, mut is_unknown) = (false, false);
-    run_lines(test.stderr(Stdio::null()), DEADLINE, |line| {
-        has_failed |= line.starts_with("test result: FAILED");
+    let variables = vec![
+        ("ROOKEEPER_MUTANT", mutant.into()),
+        (BIN, cargo::test_program("rookeeper").into()),
+        ("RUST_BACKTRACE", "0".into()),
+    ];
+    let run = Run { profile: "default", filter: format!("{programs} & test({name})"), variables };
+    let mut is_unknown = false;
+    let status = job.execute(&mut run.command(), |line| {
         is_unknown |= line.contains("ROOKEEPER_MUTANT");
+        false
     })?;
-    Ok(has_failed && !is_unknown)
+    ensure!(!is_unknown, "there is no mutant named {mutant}");
+    match status.code() {
+        Some(0) => Ok(false),
+        Some(TESTS_FAILED) => Ok(true),
+        _ => bail!("no test matches `{}`, or nextest could not run it", run.filter),
+    }
 }

@@ -1,0 +1,73 @@
+//! Upgrades a three-member ensemble one member at a time under load, and downgrades it again.
+//!
+//! `cargo xtask release-check upgrade` builds both binaries and runs this program.
+
+use std::path::PathBuf;
+use std::time::Instant;
+
+use anyhow::{Context, Result};
+use clap::Parser;
+use compat::Kind;
+use compat::ensemble::Ensemble;
+use compat::load::{End, Load};
+use compat::pulse::Pulse;
+use compat::workspace;
+
+const MEMBERS: usize = 3;
+const WORKERS: u64 = 4;
+
+/// Writes that are acknowledged before a member stops, while it is down, and after it is back.
+const WRITES_PER_PHASE: usize = 500;
+
+/// Upgrade an ensemble under load and downgrade it again, checking every acknowledged write.
+#[derive(Parser)]
+struct Arguments {
+    /// The released binary.
+    old: PathBuf,
+    /// The binary to upgrade to.
+    new: PathBuf,
+}
+
+fn main() -> Result<()> {
+    let Arguments { old, new } = Arguments::parse();
+    let (old, new) = (Kind::Rookeeper(old.canonicalize()?), Kind::Rookeeper(new.canonicalize()?));
+    let seed = workspace::seed()?;
+    println!("{}={seed}", workspace::SEED);
+    let folder = tempfile::tempdir()?;
+    let mut ensemble = Ensemble::start(&vec![old.clone(); MEMBERS], folder.path())?;
+    let mut load = Load::begin(ensemble.addr(0), WORKERS, seed)?;
+    let probe = Pulse::start((0..MEMBERS).map(|member| ensemble.addr(member)).collect());
+    for (step, kind) in [("upgrade", &new), ("downgrade", &old)] {
+        // Followers go first, as in production, so that the leader changes only once.
+        for member in ensemble.leader_first()?.into_iter().rev() {
+            replace(&mut ensemble, &mut load, member, kind)
+                .with_context(|| format!("{step} of server {} to {kind}", member + 1))?;
+        }
+        let pause_ms = probe.longest_pause(Instant::now())?.as_millis();
+        println!("{step} complete; longest time without a write: {pause_ms} ms");
+    }
+    println!("{} acknowledged writes, none lost", load.successes());
+    Ok(())
+}
+
+/// Restarts one member as `kind`, and checks that all members hold every acknowledged write.
+fn replace(ensemble: &mut Ensemble, load: &mut Load, member: usize, kind: &Kind) -> Result<()> {
+    let leader = ensemble.leader()?;
+    // Clients lose their connections only when the leader stops.
+    let (other, end) =
+        if member == leader { ((member + 1) % MEMBERS, End::Cut) } else { (leader, End::Answered) };
+    let address = ensemble.addr(other);
+    load.resume(address)?;
+    load.burst(address, WRITES_PER_PHASE, end, || ensemble.servers[member].terminate().map(drop))?;
+
+    load.settle(&ensemble.read(other)?)?;
+    load.resume(address)?;
+    load.burst(address, WRITES_PER_PHASE, End::Answered, || {
+        ensemble.servers[member].restart_as(kind.clone())
+    })?;
+    ensemble.see_that_all_agree(load)?;
+
+    load.resume(ensemble.addr(member))?;
+    load.burst(ensemble.addr(member), WRITES_PER_PHASE, End::Answered, || Ok(()))?;
+    ensemble.see_that_all_agree(load)
+}

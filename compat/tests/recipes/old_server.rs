@@ -1,0 +1,53 @@
+//! Recipes against Apache ZooKeeper 3.4.
+
+use anyhow::{Context, Result};
+use compat::client::Session;
+use compat::{Kind, Release, Server, Settings};
+use rookeeper_recipes::{Cache, Change};
+use wire::CreateMode;
+
+use crate::{block_on, expect, sessions, within};
+
+/// A server that knows no watches that stay: each znode has its own, one after the other.
+#[test]
+fn a_cache_follows_an_old_server() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let server = Server::start(Kind::Java(Release::V3_4), &Settings::new(folder.path()))?;
+    let mut other = Session::open(server.addr(), 30_000)?;
+    block_on(async {
+        let cache = Cache::tree(&sessions(&server).await?, "/app");
+        within("nothing", cache.wait_until_complete()).await??;
+        let mut changes = cache.changes();
+        let mut next = async || -> Result<String> {
+            let change =
+                within("a change", changes.next()).await?.context("the session is over")?;
+            Ok(match change {
+                Change::Added(entry) => format!("+{}", entry.path),
+                Change::Updated { new, .. } => format!("={}", new.path),
+                Change::Removed(entry) => format!("-{}", entry.path),
+                Change::Complete | Change::Restarted => format!("{change:?}"),
+            })
+        };
+        expect("first", &next().await?, &"Complete")?;
+        for round in 0..20 {
+            other.create("/app", b"", CreateMode::Persistent)?;
+            expect("the root", &next().await?, &"+/app")?;
+            other.create("/app/k", b"1", CreateMode::Persistent)?;
+            let mut change = next().await?;
+            if change == "=/app" {
+                change = next().await?;
+            }
+            expect("a child", &change, &"+/app/k")?;
+            other.set_data("/app/k", b"2")?;
+            while change != "=/app/k" {
+                change = next().await?;
+            }
+            other.delete("/app/k")?;
+            other.delete("/app")?;
+            while change != "-/app" {
+                change = next().await.with_context(|| format!("round {round}"))?;
+            }
+        }
+        Ok(())
+    })
+}

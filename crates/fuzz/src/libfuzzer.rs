@@ -1,0 +1,28 @@
+//! A target under libFuzzer. `ROOKEEPER_FUZZ` names it, `ROOKEEPER_UNPACK` a folder that is to get what a campaign begins with. With
+//! `ROOKEEPER_PACK`, the inputs in that folder are kept for the next one, and nothing is run.
+
+use std::env::var_os;
+use std::path::Path;
+use std::sync::LazyLock;
+
+use libfuzzer_sys::fuzz_target;
+
+use crate::{TARGETS, Target, pack, unpack};
+
+static TARGET: LazyLock<Target> = LazyLock::new(|| {
+    let name = std::env::var("ROOKEEPER_FUZZ").unwrap_or_default();
+    let target = TARGETS.iter().find(|target| target.name == name);
+    *target.unwrap_or_else(|| panic!("ROOKEEPER_FUZZ={name} names no target"))
+});
+
+fn begin() {
+    if let Some(folder) = var_os("ROOKEEPER_UNPACK") {
+        unpack(&TARGET, Path::new(&folder)).unwrap_or_else(|e| panic!("{}: {e}", folder.display()));
+    }
+    if let Some(folder) = var_os("ROOKEEPER_PACK") {
+        pack(&TARGET, Path::new(&folder)).unwrap_or_else(|e| panic!("{}: {e}", folder.display()));
+        std::process::exit(0);
+    }
+}
+
+fuzz_target!(init: begin(), |bytes: &[u8]| TARGET.feed(bytes));

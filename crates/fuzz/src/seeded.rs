@@ -1,0 +1,51 @@
+//! One test per fuzz target: its examples, its saved corpus, and random mutations of both.
+//!
+//! `ROOKEEPER_CASES` sets the number of inputs per target, and `ROOKEEPER_SEED` the seed.
+
+use std::process::ExitCode;
+
+use base::Prng;
+use libtest_mimic::{Arguments, Failed, Trial};
+
+use crate::{TARGETS, Target, kept, mutate};
+
+const DEFAULT_CASES: usize = 2000;
+
+/// Tells the input when the test dies of it.
+struct Shown<'b>(&'static str, &'b [u8]);
+
+impl Drop for Shown<'_> {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("the target {} fails with {:02x?}", self.0, self.1);
+        }
+    }
+}
+
+pub(crate) fn run() -> ExitCode {
+    let mut arguments = Arguments::from_args();
+    // Peak memory is measured per process, so targets must not run concurrently.
+    arguments.test_threads = Some(1);
+    let trials = TARGETS.iter().map(|target| Trial::test(target.name, move || check(target)));
+    libtest_mimic::run(&arguments, trials.collect()).exit_code()
+}
+
+/// Checks that no input makes `target` panic or exceed its memory limit.
+fn check(target: &Target) -> Result<(), Failed> {
+    let seed = std::env::var("ROOKEEPER_SEED").map_or(Ok(1), |text| text.parse())?;
+    let cases = std::env::var("ROOKEEPER_CASES").map_or(Ok(DEFAULT_CASES), |text| text.parse())?;
+    let mut prng = Prng::new(seed);
+    let corpus = [(target.examples)(), kept(target).expect("the corpus")].concat();
+    for run in 0..cases {
+        let input = corpus.get(run).cloned().unwrap_or_else(|| {
+            let mut input = corpus[prng.pick(corpus.len())].clone();
+            let other = &corpus[prng.pick(corpus.len())];
+            mutate(&mut input, other, &mut prng);
+            input
+        });
+        let shown = Shown(target.name, &input);
+        target.feed(&input);
+        drop(shown);
+    }
+    Ok(())
+}

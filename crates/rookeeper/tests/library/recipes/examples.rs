@@ -1,0 +1,39 @@
+//! The examples of the recipes, run as they stand there.
+
+use anyhow::Result;
+
+use super::support::{block_on, expect, sessions, start, within};
+
+#[expect(dead_code, reason = "its main is not called here")]
+#[path = "../../../../recipes/examples/recipes/main.rs"]
+mod recipes;
+
+fn run_example(name: &str) -> Result<()> {
+    let (_folder, server) = start()?;
+    block_on(async {
+        let is_known = within(name, recipes::run(name, sessions(&server).await?)).await??;
+        expect(name, &is_known, &true)
+    })
+}
+
+macro_rules! define_tests {
+    ($($name:ident)*) => {
+        $(
+            #[test]
+            fn $name() -> Result<()> {
+                run_example(stringify!($name))
+            }
+        )*
+
+        #[test]
+        fn every_example_has_a_test() {
+            assert_eq!(recipes::NAMES, [$(stringify!($name)),*]);
+        }
+    };
+}
+
+define_tests! {
+    acquire_all barrier cache configuration counter double_barrier jobs leader_latch
+    leader_selector member monitor mutex names numbers persistent_node queue read_write_lock
+    semaphore services shared_value shards ttl_node
+}

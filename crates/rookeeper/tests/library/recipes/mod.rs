@@ -1,0 +1,5 @@
+//! The recipes and their examples against one Rookeeper server.
+
+mod behavior;
+mod examples;
+mod support;

@@ -1,0 +1,47 @@
+//! Helpers for the recipe tests, shared with `compat/tests/recipes`.
+
+use std::future::Future;
+
+use anyhow::{Context, Result, ensure};
+use compat::{Kind, Server, Settings};
+use rookeeper_client::Client;
+use rookeeper_recipes::Sessions;
+
+/// A server that knows all kinds of znodes.
+pub fn start() -> Result<(tempfile::TempDir, Server)> {
+    let folder = tempfile::tempdir()?;
+    let settings = Settings::new(folder.path())
+        .line("tickTime=200")
+        .line("maxSessionTimeout=60000")
+        .line("extendedTypesEnabled=true")
+        .line("4lw.commands.whitelist=*")
+        .property("znode.container.checkIntervalMs=500");
+    let server = Server::start(Kind::under_test(), &settings)?;
+    Ok((folder, server))
+}
+
+pub async fn sessions(server: &Server) -> Result<Sessions> {
+    Ok(Sessions::open(Client::connect(&server.addr().to_string())).await?)
+}
+
+pub fn block_on<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
+    tokio::runtime::Runtime::new()?.block_on(future)
+}
+
+/// Waits for something that comes by itself.
+pub async fn within<T>(what: &str, future: impl Future<Output = T>) -> Result<T> {
+    let patience = std::time::Duration::from_secs(30);
+    tokio::time::timeout(patience, future)
+        .await
+        .with_context(|| format!("{what}: it does not come"))
+}
+
+/// What must be.
+pub fn expect<T: PartialEq<U> + std::fmt::Debug, U: std::fmt::Debug>(
+    what: &str,
+    found: &T,
+    expected: &U,
+) -> Result<()> {
+    ensure!(found == expected, "{what}: {found:?}, not {expected:?}");
+    Ok(())
+}

@@ -1,0 +1,143 @@
+//! Builds the tests once, and runs them with cargo-nextest (settings: `.config/nextest.toml`).
+//!
+//! The build leaves a list of the test programs. Runs use that list instead of calling cargo, so
+//! they never wait for the lock of a build in another lane.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+
+use super::job::Job;
+use super::report::TestResult;
+use crate::workspace::root;
+use crate::{cargo, fetch, process};
+
+/// nextest's exit code when tests have failed.
+pub(super) const TESTS_FAILED: i32 = 100;
+
+/// nextest's exit code when the filter matches no test.
+const NO_TESTS: i32 = 4;
+
+/// Limit for writing one of the lists, once everything is built.
+const LIST_DEADLINE: Duration = Duration::from_secs(30 * 60);
+
+/// One invocation of nextest.
+pub(super) struct Run {
+    /// A profile of `.config/nextest.toml`.
+    pub(super) profile: &'static str,
+    /// Selects the tests, in nextest's filterset language.
+    pub(super) filter: String,
+    pub(super) variables: Vec<(&'static str, OsString)>,
+}
+
+impl Run {
+    pub(super) fn command(&self) -> Command {
+        let mut nextest = Command::new(fetch::nextest());
+        nextest.current_dir(root()).args(["nextest", "run", "--profile", self.profile]);
+        nextest.arg("--binaries-metadata").arg(binaries_list());
+        nextest.arg("--cargo-metadata").arg(packages_list());
+        nextest.args(["--filterset", &self.filter, "--status-level=pass", "--no-tests=fail"]);
+        nextest.envs(self.variables.iter().cloned());
+        nextest
+    }
+}
+
+fn binaries_list() -> PathBuf {
+    cargo::test_program("nextest-binaries.json")
+}
+
+fn packages_list() -> PathBuf {
+    cargo::test_program("nextest-packages.json")
+}
+
+/// Builds all tests and programs, and writes the lists that [`run`] needs.
+pub(super) fn build(job: &mut Job) -> Result<()> {
+    let mut build = cargo::test_build("test --no-run");
+    let status = job.execute(&mut build, |line| !line.trim_start().starts_with("Executable "))?;
+    ensure!(status.success(), "the tests do not build");
+
+    let flags = cargo::test_build("");
+    let mut list = Command::new(fetch::nextest());
+    list.current_dir(root()).args(["nextest", "list", "--list-type=binaries-only"]);
+    list.args(["--message-format=json", "--cargo-quiet"]);
+    // nextest has profiles of its own, and another name for cargo's.
+    let arguments = flags.get_args().map(|argument| argument.to_string_lossy());
+    list.args(arguments.map(|argument| argument.replace("--profile", "--cargo-profile")));
+    list.envs(flags.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    write_output(&mut list, binaries_list())?;
+    write_output(&mut cargo::command("metadata --quiet --format-version=1"), packages_list())
+}
+
+fn write_output(command: &mut Command, path: PathBuf) -> Result<()> {
+    let partial = path.with_extension("partial");
+    let status = process::run(command.stdout(File::create(&partial)?), LIST_DEADLINE)?;
+    ensure!(status.success(), "`{}` failed with {status}", process::name(command));
+    Ok(fs::rename(partial, path)?)
+}
+
+/// Runs tests and adds their results to the job.
+pub(super) fn run(job: &mut Job, runs: &[Run]) -> Result<()> {
+    let mut failure = None;
+    for run in runs {
+        let mut command = run.command();
+        command.arg(if job.options.keep_going { "--no-fail-fast" } else { "--fail-fast" });
+        command.arg("--").args(&job.options.test);
+        // A failure is listed twice: when it happens, and in the summary.
+        let mut results = BTreeSet::new();
+        let status = job.execute(&mut command, |line| {
+            let result = parse_status_line(line);
+            let has_passed = result.as_ref().is_some_and(|result| result.has_passed);
+            results.extend(result);
+            !has_passed
+        });
+        job.tests.extend(results);
+        let status = status?;
+        // `--test` may match in only one of a step's runs.
+        let is_filtered_out = job.options.test.is_some() && status.code() == Some(NO_TESTS);
+        if !status.success() && !is_filtered_out {
+            failure = Some(status);
+            if !job.options.keep_going {
+                break;
+            }
+        }
+    }
+    ensure!(failure.is_none_or(|status| status.code() != Some(TESTS_FAILED)), "tests failed");
+    ensure!(failure.is_none(), "nextest could not run the tests");
+    ensure!(!job.tests.is_empty(), "no test matches");
+    Ok(())
+}
+
+/// Parses nextest's `PASS [   0.012s] ( 3/40) compat::shell typing::completes_paths`.
+fn parse_status_line(line: &str) -> Option<TestResult> {
+    let (status, rest) = line.trim_start().split_once(" [")?;
+    let has_passed = match status {
+        "PASS" | "LEAK" => true,
+        "FAIL" | "FAIL + LEAK" | "LEAK-FAIL" | "TIMEOUT" | "XFAIL" | "ABORT" => false,
+        signal if signal.starts_with("SIG") => false,
+        _ => return None,
+    };
+    let mut words = rest.split_once("s] ")?.1.split_whitespace().rev();
+    let (name, binary) = (words.next()?.to_owned(), words.next()?.to_owned());
+    Some(TestResult { binary, name, has_passed })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn status_lines_are_parsed() {
+        let parse = |line| parse_status_line(line).map(|it| (it.binary, it.name, it.has_passed));
+        let result = |has_passed| Some(("compat::shell".into(), "a::b".into(), has_passed));
+        assert_eq!(parse("        PASS [   0.012s] ( 3/40) compat::shell a::b"), result(true));
+        assert_eq!(parse("        FAIL [  10.000s] compat::shell a::b"), result(false));
+        assert_eq!(parse("     SIGABRT [   0.012s] (40/40) compat::shell a::b"), result(false));
+        assert_eq!(parse("        SLOW [> 60.000s] (─────) compat::shell a::b"), None);
+        assert_eq!(parse("     Summary [   1.000s] 40 tests run: 40 passed"), None);
+    }
+}

@@ -1,0 +1,113 @@
+//! What the machine must have. Everything missing is named at once, before any build starts.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+
+use crate::process::run_quiet;
+
+/// Limit for one probe. Maven's, the slowest, starts a JVM.
+const DEADLINE: Duration = Duration::from_secs(60);
+
+/// Something that a step needs and cannot fetch.
+pub(super) struct Prerequisite {
+    what: &'static str,
+    /// A shell command that succeeds if it is there.
+    probe: &'static str,
+    remedy: &'static str,
+}
+
+const fn needs(what: &'static str, probe: &'static str, remedy: &'static str) -> Prerequisite {
+    Prerequisite { what, probe, remedy }
+}
+
+const GIT: Prerequisite =
+    needs("git, and a git checkout", "git rev-parse HEAD", "apt-get install git; git clone");
+pub(super) const RUSTFMT: Prerequisite =
+    needs("rustfmt", "cargo fmt --version", "rustup component add rustfmt");
+pub(super) const CLIPPY: Prerequisite =
+    needs("clippy", "cargo clippy --version", "rustup component add clippy");
+const CC: Prerequisite = needs("a C compiler", "cc --version", "apt-get install gcc");
+const MAKE: Prerequisite = needs("make", "make --version", "apt-get install make");
+
+pub(super) const BUILD: &[Prerequisite] = &[CC, MAKE];
+
+pub(super) const FETCH: &[Prerequisite] = &[
+    needs(
+        "a JDK, version 17 or newer",
+        "javac --release 17 --version && java --version && command -v keytool",
+        "apt-get install default-jdk-headless",
+    ),
+    needs("Maven", "mvn --version", "apt-get install maven"),
+    needs(
+        "Python 3.11 or newer, with pip and venv",
+        "python3 -c 'import sys, ensurepip, pip, venv; sys.exit(sys.version_info < (3, 11))'",
+        "apt-get install python3-pip python3-venv",
+    ),
+    needs("Node.js and npm", "node --version && command -v npm", "apt-get install nodejs npm"),
+    needs(
+        "apt-get, dpkg and tar",
+        "command -v apt-get && command -v dpkg && command -v tar",
+        "use Debian or Ubuntu; the C client comes from their packages",
+    ),
+];
+
+pub(super) const SUITES: &[Prerequisite] = &[
+    needs("ip", "PATH=$PATH:/usr/sbin:/sbin; ip -Version", "apt-get install iproute2"),
+    needs(
+        "nsenter, script and setpriv",
+        "command -v nsenter && command -v script && command -v setpriv",
+        "apt-get install util-linux bsdutils",
+    ),
+    needs(
+        "user, network and mount namespaces",
+        "unshare --net --mount --map-root-user true",
+        "allow unprivileged user namespaces, or run the container with more privileges",
+    ),
+    needs(
+        "a limit of 11,000 open files",
+        "ulimit -S -n 11000",
+        "raise the hard limit (ulimit -Hn)",
+    ),
+];
+
+/// Fails with a list of the missing prerequisites.
+pub(super) fn check<'a>(required: impl Iterator<Item = &'a Prerequisite>) -> Result<()> {
+    let distinct: BTreeMap<&str, &Prerequisite> =
+        required.chain([&GIT]).map(|it| (it.what, it)).collect();
+    let missing: String = thread::scope(|scope| {
+        let probes: Vec<_> =
+            distinct.values().map(|it| (it, scope.spawn(|| is_present(it)))).collect();
+        let results = probes.into_iter().map(|(it, probe)| (it, probe.join().unwrap_or(false)));
+        let missing = results.filter(|(_, is_present)| !is_present);
+        missing.map(|(it, _)| format!("\n  {} ({})", it.what, it.remedy)).collect()
+    });
+    ensure!(missing.is_empty(), "missing prerequisites; `cargo test` needs only Rust:{missing}");
+    Ok(())
+}
+
+fn is_present(prerequisite: &Prerequisite) -> bool {
+    let mut shell = Command::new("/bin/sh");
+    shell.current_dir(crate::workspace::root()).args(["-c", prerequisite.probe]);
+    run_quiet(&mut shell, DEADLINE).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn everything_missing_is_named_once() {
+        let required = [
+            needs("one", "false", "get one"),
+            needs("present", "true", "nothing"),
+            needs("two", "no-such-program", "get two"),
+            needs("one", "false", "get one"),
+        ];
+        let error = check(required.iter()).unwrap_err().to_string();
+        assert!(error.ends_with(":\n  one (get one)\n  two (get two)"), "{error}");
+    }
+}

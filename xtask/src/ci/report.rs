@@ -1,0 +1,160 @@
+//! The result of a run: a table of the steps, a command for each failure, and the test count.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+
+use super::steps::{SUITES, Step};
+use crate::workspace::SEED;
+
+/// How a step ended.
+#[derive(PartialEq, Eq, Debug)]
+pub(super) enum Status {
+    Passed,
+    Failed(String),
+    /// Stopped because another step failed.
+    Cancelled,
+    /// Not started because another step failed.
+    Skipped,
+}
+
+impl Status {
+    pub(super) fn word(&self) -> &'static str {
+        match self {
+            Self::Passed => "passed",
+            Self::Failed(_) => "FAILED",
+            Self::Cancelled => "cancelled",
+            Self::Skipped => "skipped",
+        }
+    }
+}
+
+/// The result of one test.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct TestResult {
+    /// nextest's id of the test program, such as `compat::kazoo`.
+    pub(super) binary: String,
+    pub(super) name: String,
+    pub(super) has_passed: bool,
+}
+
+impl TestResult {
+    /// Parses rustdoc's `test src/lib.rs - Client (line 7) ... ok`.
+    pub(super) fn of_doc_test(line: &str) -> Option<Self> {
+        let (name, result) = line.strip_prefix("test ")?.rsplit_once(" ... ")?;
+        let is_doc_test = name.contains(" (line ") && result != "ignored";
+        is_doc_test.then(|| Self {
+            binary: "doc".into(),
+            name: name.into(),
+            has_passed: result == "ok",
+        })
+    }
+}
+
+/// What a step came to.
+pub(super) struct Outcome {
+    pub(super) step: &'static Step,
+    pub(super) status: Status,
+    pub(super) time: Option<Range<Instant>>,
+    pub(super) tests: Vec<TestResult>,
+}
+
+impl Outcome {
+    pub(super) fn skipped(step: &'static Step) -> Self {
+        Self { step, status: Status::Skipped, time: None, tests: Vec::new() }
+    }
+
+    /// The arguments of `xtask ci` that repeat each failure of this step.
+    fn repeat_arguments(&self) -> Vec<String> {
+        let step = self.step;
+        let failed = self.tests.iter().filter(|test| step.has_tests && !test.has_passed);
+        let arguments: BTreeSet<String> = failed
+            .map(|test| {
+                let suite = test.binary.split_once("::").filter(|_| step.name == SUITES);
+                let only = suite.map_or(step.name, |(_, suite)| suite);
+                format!("--only {only} --test {}", test.name)
+            })
+            .collect();
+        if arguments.is_empty() {
+            return vec![format!("--only {}", step.name)];
+        }
+        arguments.into_iter().collect()
+    }
+}
+
+/// Prints the report, and fails unless every step passed.
+pub(super) fn print(outcomes: &[Outcome], seed: u64) -> Result<()> {
+    print_table(outcomes);
+    let mut failures = 0;
+    for outcome in outcomes {
+        let Status::Failed(error) = &outcome.status else { continue };
+        println!("\n{} failed: {error}\nTo repeat:", outcome.step.name);
+        for arguments in outcome.repeat_arguments() {
+            println!("  {SEED}={seed} cargo xtask ci {arguments}");
+            failures += 1;
+        }
+    }
+    // A test that runs in two steps counts once.
+    let tests = outcomes.iter().flat_map(|outcome| &outcome.tests);
+    let passed: BTreeSet<&TestResult> = tests.filter(|test| test.has_passed).collect();
+    println!("\n{} passed, {failures} failed", passed.len());
+    ensure!(outcomes.iter().all(|outcome| outcome.status == Status::Passed), "ci failed");
+    Ok(())
+}
+
+fn print_table(outcomes: &[Outcome]) {
+    let times = || outcomes.iter().filter_map(|outcome| outcome.time.as_ref());
+    let start = times().map(|time| time.start).min().unwrap_or_else(Instant::now);
+    println!("\n{:<15}{:<10}{:>7}{:>7}{:>7}", "step", "result", "start", "took", "tests");
+    for Outcome { step, status, time, tests } in outcomes {
+        let [began, took] = time.as_ref().map_or_else(Default::default, |time| {
+            [minutes(time.start - start), minutes(time.end - time.start)]
+        });
+        let tests = if tests.is_empty() { String::new() } else { tests.len().to_string() };
+        println!("{:<15}{:<10}{began:>7}{took:>7}{tests:>7}", step.name, status.word());
+    }
+    println!("{:<32}{:>7}", "total", minutes(start.elapsed()));
+}
+
+fn minutes(time: Duration) -> String {
+    format!("{}:{:02}", time.as_secs() / 60, time.as_secs() % 60)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::steps::STEPS;
+    use super::*;
+
+    fn repeat(step: &str, tests: &[(&str, &str, bool)]) -> Vec<String> {
+        let step = STEPS.iter().find(|it| it.name == step).unwrap();
+        let tests = tests.iter().map(|&(binary, name, has_passed)| TestResult {
+            binary: binary.into(),
+            name: name.into(),
+            has_passed,
+        });
+        Outcome { tests: tests.collect(), ..Outcome::skipped(step) }.repeat_arguments()
+    }
+
+    #[test]
+    fn a_failure_is_repeated_as_narrowly_as_possible() {
+        let tests = [("compat::shell", "a::b", false), ("compat::shell", "c", true)];
+        assert_eq!(repeat("suites", &tests), ["--only shell --test a::b"]);
+        assert_eq!(repeat("suites", &[("compat", "x", false)]), ["--only suites --test x"]);
+        assert_eq!(
+            repeat("unit", &[("rookeeper-node::brain", "x", false)]),
+            ["--only unit --test x"]
+        );
+        assert_eq!(repeat("docs", &[("doc", "x", false)]), ["--only docs"]);
+        assert_eq!(repeat("lints", &[]), ["--only lints"]);
+    }
+
+    #[test]
+    fn doc_tests_are_recognized() {
+        let passed = |line| TestResult::of_doc_test(line).map(|test| test.has_passed);
+        assert_eq!(passed("test src/lib.rs - (line 7) - compile ... ok"), Some(true));
+        assert_eq!(passed("test src/lib.rs - Client (line 7) ... FAILED"), Some(false));
+        assert_eq!(passed("test tests::x ... ok"), None);
+    }
+}

@@ -1,0 +1,299 @@
+//! The steps of `xtask ci`, and what each runs.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+
+use super::job::Job;
+use super::prerequisites::{self as tools, Prerequisite};
+use super::{nextest, scenarios};
+use crate::workspace::{BIN, binary, release_build, root};
+use crate::{cargo, fetch, package, tidy};
+
+/// The step that runs the suites.
+pub(super) const SUITES: &str = "suites";
+
+/// The tests that drive the release binary, as a nextest filter.
+const SUITE_TESTS: &str = "package(=compat) | (package(=rookeeper) & kind(test))";
+
+/// The tests that the step `simulator` runs, with more seeds than `cargo test`.
+const SIMULATOR_TESTS: &str = "(package(=rookeeper-sim) & kind(test)) | package(=rookeeper-fuzz)";
+
+/// The benchmark rows that CI runs: reads and writes on one server, a start, and a failover.
+const BENCHMARK_ROWS: &[&str] = &["R4", "W3", "T1", "F1"];
+
+/// Steps of one lane run in order. The lanes run side by side.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Lane {
+    /// Short checks and downloads.
+    Setup,
+    /// The test build, and the tests that have deadlines.
+    Tests,
+    /// The release build.
+    Release,
+    /// Pure computation, at the lowest priority. It uses the CPU time that the suites leave while
+    /// they wait, and does not delay them.
+    Background,
+}
+
+/// One step.
+pub(super) struct Step {
+    pub(super) name: &'static str,
+    pub(super) description: &'static str,
+    pub(super) lane: Lane,
+    /// Earlier steps that must pass first.
+    pub(super) needs: &'static [&'static str],
+    /// What the machine must have.
+    pub(super) requires: &'static [Prerequisite],
+    /// True if `--test` applies.
+    pub(super) has_tests: bool,
+    pub(super) run: fn(&mut Job) -> Result<()>,
+}
+
+const CHECK: Step = Step {
+    name: "",
+    description: "",
+    lane: Lane::Setup,
+    needs: &[],
+    requires: &[],
+    has_tests: false,
+    run: |_| Ok(()),
+};
+
+const TESTS: Step = Step { needs: &["nextest", "build-tests"], has_tests: true, ..CHECK };
+
+pub(super) const STEPS: &[Step] = &[
+    Step {
+        name: "format",
+        description: "rustfmt",
+        requires: &[tools::RUSTFMT],
+        run: |job| job.check(&mut cargo::command("fmt --all --check -- -l")),
+        ..CHECK
+    },
+    Step {
+        name: "tidy",
+        description: "crate dependencies, file sizes, the architecture map, the ledger",
+        run: |_| tidy::run(),
+        ..CHECK
+    },
+    Step {
+        name: "package",
+        description: "every published crate can be packaged, with license, readme and profile",
+        run: package,
+        ..CHECK
+    },
+    Step {
+        name: "nextest",
+        description: "install cargo-nextest, unless it is on PATH",
+        run: |_| fetch::install_nextest(),
+        ..CHECK
+    },
+    Step {
+        name: "fetch",
+        description: "download Apache ZooKeeper and the other clients",
+        requires: tools::FETCH,
+        run: |_| fetch::run(),
+        ..CHECK
+    },
+    Step {
+        name: "allocator",
+        description: "jemalloc, compiled once for both builds",
+        lane: Lane::Release,
+        requires: tools::BUILD,
+        run: build_allocator,
+        ..CHECK
+    },
+    Step {
+        name: "build-release",
+        description: "the binary that users get, which the suites run",
+        lane: Lane::Release,
+        requires: tools::BUILD,
+        run: build_release,
+        ..CHECK
+    },
+    Step {
+        name: "build-tests",
+        description: "all tests, with the mutants compiled in",
+        lane: Lane::Tests,
+        needs: &["nextest", "allocator"],
+        run: nextest::build,
+        ..CHECK
+    },
+    Step {
+        name: "unit",
+        description: "unit, golden and property tests",
+        lane: Lane::Tests,
+        run: unit,
+        ..TESTS
+    },
+    Step {
+        name: SUITES,
+        description: "real processes, beside Apache ZooKeeper and with other clients",
+        lane: Lane::Tests,
+        needs: &["fetch", "build-release", "build-tests"],
+        requires: tools::SUITES,
+        run: run_suites,
+        ..TESTS
+    },
+    Step {
+        name: "scenarios",
+        description: "the test of each known bug fails when that bug is enabled",
+        lane: Lane::Tests,
+        needs: &["fetch", "build-tests"],
+        run: scenarios::run,
+        ..TESTS
+    },
+    Step {
+        name: "benchmark",
+        description: "a few benchmark rows, to show that the benchmark runs",
+        lane: Lane::Tests,
+        needs: &["fetch", "build-release", "build-tests"],
+        run: benchmark,
+        ..CHECK
+    },
+    Step {
+        name: "docs",
+        description: "rustdoc, and the examples in the API documentation",
+        lane: Lane::Background,
+        needs: &["build-tests"],
+        run: docs,
+        ..CHECK
+    },
+    // After `docs`, so that it does not take the build lock before `build-tests`.
+    Step {
+        name: "lints",
+        description: "clippy",
+        lane: Lane::Background,
+        needs: &["allocator"],
+        requires: &[tools::CLIPPY],
+        run: |job| {
+            job.check(cargo::test_build("clippy --all-targets").args(["--", "-D", "warnings"]))
+        },
+        ..CHECK
+    },
+    Step {
+        name: "simulator",
+        description: "simulator runs, the search for each mutant, and the fuzz targets",
+        lane: Lane::Background,
+        run: simulator,
+        ..TESTS
+    },
+];
+
+/// The names of the suites: the test targets of `compat` and of the root package.
+pub(super) fn suites() -> Result<Vec<String>> {
+    let mut names = Vec::new();
+    for folder in ["compat/tests", "crates/rookeeper/tests"] {
+        for entry in fs::read_dir(root().join(folder))? {
+            let path = entry?.path();
+            if path.extension().is_some_and(|it| it == "rs") || path.join("main.rs").exists() {
+                names.extend(path.file_stem().map(|stem| stem.to_string_lossy().into_owned()));
+            }
+        }
+    }
+    names.sort();
+    Ok(names)
+}
+
+fn package(job: &mut Job) -> Result<()> {
+    job.check(&mut package::command_without_build())?;
+    package::check_contents()
+}
+
+fn build_allocator(job: &mut Job) -> Result<()> {
+    // Selecting `rookeeper` too gives the features of the release build, which reuses the result.
+    let mut build = cargo::command("build --release --lib -p tikv-jemalloc-sys -p rookeeper");
+    let mut built = None;
+    let status = job.execute(build.arg("--message-format=json-render-diagnostics"), |line| {
+        let Ok(message) = serde_json::from_str::<Value>(line) else { return true };
+        if message["package_id"].as_str().is_some_and(|id| id.contains("#tikv-jemalloc-sys@")) {
+            built = message["out_dir"].as_str().map(PathBuf::from).or(built.take());
+        }
+        false
+    })?;
+    ensure!(status.success(), "jemalloc does not build");
+    let built = built.context("cargo did not report where it built jemalloc")?;
+    let (library, copy) =
+        (fs::read(built.join("lib/libjemalloc_pic.a"))?, cargo::allocator_library());
+    if !fs::read(&copy).is_ok_and(|old| old == library) {
+        copy.parent().map_or(Ok(()), fs::create_dir_all)?;
+        fs::write(copy, library)?;
+    }
+    Ok(())
+}
+
+fn build_release(job: &mut Job) -> Result<()> {
+    if std::env::var_os(BIN).is_none() {
+        return job.check(&mut release_build());
+    }
+    ensure!(binary().is_file(), "{BIN} names {}, which is not a file", binary().display());
+    job.print(&format!("skipped; {BIN} names {}", binary().display()));
+    Ok(())
+}
+
+fn unit(job: &mut Job) -> Result<()> {
+    // `build` runs here too: against the test build, it shows that it would notice mutants.
+    let filter = format!("not ({SUITE_TESTS} | {SIMULATOR_TESTS}) | binary_id(=rookeeper::build)");
+    nextest::run(job, &[nextest::Run { profile: "default", filter, variables: Vec::new() }])
+}
+
+fn run_suites(job: &mut Job) -> Result<()> {
+    let chosen: Vec<String> = job.suites.iter().map(|name| format!("binary(={name})")).collect();
+    let chosen = if chosen.is_empty() { "all()".into() } else { chosen.join(" | ") };
+    let filter = format!("({SUITE_TESTS}) & ({chosen})");
+    let variables = vec![(BIN, std::path::absolute(binary())?.into())];
+    nextest::run(job, &[nextest::Run { profile: "suites", filter, variables }])
+}
+
+fn benchmark(job: &mut Job) -> Result<()> {
+    let mut measure = Command::new(cargo::test_program("measure"));
+    measure.env(BIN, std::path::absolute(binary())?);
+    job.check(measure.current_dir(root()).arg("--smoke").args(BENCHMARK_ROWS))
+}
+
+fn docs(job: &mut Job) -> Result<()> {
+    let mut doc = cargo::test_build("doc --no-deps --document-private-items");
+    job.check(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
+    job.check(&mut cargo::test_build("test --doc"))
+}
+
+fn simulator(job: &mut Job) -> Result<()> {
+    let run = |filter: &str, variable, size: &str| nextest::Run {
+        profile: "simulator",
+        filter: filter.to_owned(),
+        variables: vec![(variable, size.into())],
+    };
+    let others = format!("({SIMULATOR_TESTS}) - binary(=programs) - package(=rookeeper-fuzz)");
+    let runs = [
+        run(&others, "ROOKEEPER_WORLDS", "500"),
+        run("binary_id(=rookeeper-sim::programs)", "ROOKEEPER_WORLDS", "200"),
+        run("package(=rookeeper-fuzz)", "ROOKEEPER_CASES", "30000"),
+    ];
+    nextest::run(job, &runs)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Otherwise two lanes could wait for each other.
+    #[test]
+    fn a_step_needs_only_earlier_steps() {
+        for (index, step) in STEPS.iter().enumerate() {
+            let is_earlier = |name: &&str| STEPS[..index].iter().any(|other| other.name == *name);
+            assert!(step.needs.iter().all(is_earlier), "{}", step.name);
+        }
+    }
+
+    #[test]
+    fn suites_are_found_and_no_step_hides_one() {
+        let suites = suites().unwrap();
+        assert!(
+            ["kazoo", "process", "release"].iter().all(|name| suites.contains(&(*name).into()))
+        );
+        assert!(STEPS.iter().all(|step| !suites.contains(&step.name.into())));
+    }
+}
