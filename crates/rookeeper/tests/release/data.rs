@@ -1,0 +1,116 @@
+//! Data stored by a release opens whole, and stays usable.
+
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use compat::client::Session;
+use compat::release::{self, Expected, ROOTS, SESSION_TIMEOUT_MS, tree};
+use compat::workspace;
+use compat::{Kind, Server};
+use rookeeper_client::SessionId;
+use wire::{CreateMode, ErrorCode};
+
+use crate::{fixture_tests, fixtures, poll, start_server};
+
+fixture_tests! {
+    f674c75, "data", check_directory:
+    standalone_stopped standalone_killed member_stopped member_killed
+    snapshot_gz snapshot_snappy separate_log_dir
+    staged_uncommitted staged_committed staged_log_installed staged_epoch_pending
+    staged_keeping_old_files
+}
+
+#[test]
+fn f674c75_export_imports() -> Result<()> {
+    check_export("f674c75")
+}
+
+fn check_directory(release: &str, name: &str) -> Result<()> {
+    let fixture = fixtures(release).join("data").join(name);
+    let expected = Expected::read(&fixture)?;
+    let folder = tempfile::tempdir()?;
+    let mut server = release::open(&Kind::rookeeper(), &fixture, folder.path())?;
+    tree::ensure_equal(&expected.tree, &tree::read(server.addr())?).context("after opening")?;
+
+    let mut session = Session::open(server.addr(), SESSION_TIMEOUT_MS)?;
+    session.create("/new", b"written after the upgrade", CreateMode::Persistent)?;
+    let epoch = session.last_zxid.0 >> 32;
+    ensure!(epoch >= expected.epoch, "wrote in epoch {epoch}, before {}", expected.epoch);
+    let written = tree::read(server.addr())?;
+    server.restart()?;
+    tree::ensure_equal(&written, &tree::read(server.addr())?).context("after a restart")?;
+
+    for root in ROOTS {
+        check_hidden_state(&server, root).with_context(|| format!("below {root}"))?;
+    }
+    check_kept_files(&server, &release::file_names(&fixture.join("data/version-2"))?)?;
+    check_expiry(server)
+}
+
+/// Checks the state that reading znodes does not show: sessions, quotas and ACL enforcement.
+fn check_hidden_state(server: &Server, root: &str) -> Result<()> {
+    let mut session = Session::open(server.addr(), SESSION_TIMEOUT_MS)?;
+    let code = |error: anyhow::Error| error.downcast::<ErrorCode>().ok();
+
+    let acl = format!("{root}/acl");
+    let refused = session.get_data(&acl, false).err().and_then(code);
+    ensure!(refused == Some(ErrorCode::NoAuth), "anonymous read returned {refused:?}");
+    session.auth_digest("alice:secret")?;
+    session.get_data(&acl, false).context("read with credentials")?;
+
+    let created = session.create(&format!("{root}/multi/child"), b"", CreateMode::Persistent);
+    let refused = created.err().and_then(code);
+    ensure!(refused == Some(ErrorCode::QuotaExceeded), "create over quota returned {refused:?}");
+
+    let ephemeral = format!("{root}/ephemeral");
+    let owner = session.get_data(&ephemeral, false)?.1.ephemeral_owner;
+    Session::restore(server.addr(), SessionId(owner)).context("resuming the session")?.close()?;
+    ensure!(session.exists(&ephemeral, false)?.is_none(), "{ephemeral} outlived its session");
+    Ok(())
+}
+
+/// Checks that `replaced.*` files, which may hold the only copy of some writes, are not removed.
+fn check_kept_files(server: &Server, before: &[String]) -> Result<()> {
+    let after = release::file_names(&server.data_dir().join("version-2"))?;
+    let lost = before.iter().find(|name| name.starts_with("replaced.") && !after.contains(name));
+    ensure!(lost.is_none(), "{lost:?} was removed");
+    Ok(())
+}
+
+/// Checks that container and TTL znodes kept their type, which their stats do not show.
+fn check_expiry(mut server: Server) -> Result<()> {
+    let mut session = Session::open(server.addr(), SESSION_TIMEOUT_MS)?;
+    for root in ROOTS {
+        session.delete(&format!("{root}/container/child"))?;
+        // A TTL counts from the last write, so this makes the recorder's clock irrelevant.
+        session.set_data(&format!("{root}/ttl-short"), b"")?;
+        session.set_data(&format!("{root}/ttl-long"), b"")?;
+    }
+    server.terminate()?;
+    let settings = server.settings().clone().property("znode.container.checkIntervalMs=20");
+    let server = Server::start(Kind::rookeeper(), &settings)?;
+    let mut session = Session::open(server.addr(), SESSION_TIMEOUT_MS)?;
+    for root in ROOTS {
+        for path in ["container", "ttl-short"].map(|name| format!("{root}/{name}")) {
+            poll(|| {
+                ensure!(session.exists(&path, false)?.is_none(), "{path} still exists");
+                Ok(())
+            })?;
+        }
+        ensure!(session.exists(&format!("{root}/ttl-long"), false)?.is_some(), "expired early");
+    }
+    Ok(())
+}
+
+fn check_export(release: &str) -> Result<()> {
+    let fixture = fixtures(release).join("export");
+    let (_folder, server) = start_server()?;
+    let output = Command::new(workspace::binary())
+        .args(["shell", "-server", &server.addr().to_string(), "import"])
+        .arg(fixture.join("export.json"))
+        .arg("/imported")
+        .output()?;
+    ensure!(output.status.success(), "import failed: {}", String::from_utf8_lossy(&output.stderr));
+    let imported = tree::read_without_stats(server.addr(), "/imported")?;
+    tree::ensure_equal(&Expected::read(&fixture)?.tree, &imported)
+}

@@ -1,0 +1,74 @@
+//! The release promises: programs written against a release keep working, and its data opens.
+//!
+//! `fixtures/README.md` describes the fixtures. Set `ROOKEEPER_BIN` to test another binary.
+
+mod api;
+mod cli;
+mod config;
+mod data;
+
+use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use compat::{Kind, Server, release};
+use tempfile::TempDir;
+
+/// Limit on any single wait; wide, because tests run side by side on loaded machines.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Defines module `$release` with one test per name, each calling `$check(release, name)`.
+macro_rules! fixture_tests {
+    ($release:ident, $folder:literal, $check:ident: $($name:ident)*) => {
+        mod $release {
+            $(#[test]
+            fn $name() -> anyhow::Result<()> {
+                super::$check(stringify!($release), stringify!($name))
+            })*
+
+            #[test]
+            fn every_fixture_has_a_test() -> anyhow::Result<()> {
+                let folder = crate::fixtures(stringify!($release)).join($folder);
+                crate::ensure_lists(&folder, &[$(stringify!($name)),*])
+            }
+        }
+    };
+}
+use fixture_tests;
+
+/// Returns the fixture folder of a release.
+fn fixtures(release: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("crates/rookeeper/tests/release/fixtures")
+        .join(release)
+}
+
+/// Fails unless `folder` holds exactly the entries in `names`, ignoring extensions.
+fn ensure_lists(folder: &Path, names: &[&str]) -> Result<()> {
+    let files = release::file_names(folder)?;
+    let mut found: Vec<&str> = files.iter().filter_map(|file| file.split('.').next()).collect();
+    let mut names = names.to_vec();
+    found.sort_unstable();
+    names.sort_unstable();
+    ensure!(found == names, "fixtures are {found:?}, but tests are {names:?}");
+    Ok(())
+}
+
+/// Starts an empty standalone server in a temporary folder.
+fn start_server() -> Result<(TempDir, Server)> {
+    let folder = tempfile::tempdir()?;
+    let server = Server::start(Kind::rookeeper(), &release::settings(folder.path()))?;
+    Ok((folder, server))
+}
+
+/// Calls `check` until it succeeds, for a state change that produces no event to wait on.
+fn poll<T>(mut check: impl FnMut() -> Result<T>) -> Result<T> {
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        match check() {
+            Err(_) if Instant::now() < deadline => thread::sleep(Duration::from_millis(3)),
+            outcome => return outcome.with_context(|| format!("timed out after {TIMEOUT:?}")),
+        }
+    }
+}
