@@ -106,11 +106,10 @@ def take(kind, path, number):
     return taken
 
 
-def meet(path, number):
-    barrier = client.DoubleBarrier(path, int(number))
-    barrier.enter()
-    barrier.leave()
-    return "met"
+def enter(path: str, number: str) -> str:
+    kept[path] = client.DoubleBarrier(path, int(number))
+    kept[path].enter()
+    return "entered"
 
 
 def add(kind, path, times):
@@ -139,7 +138,8 @@ COMMANDS = {
     "wait-on-barrier": lambda path: "free" if client.Barrier(path).wait(30) else "closed",
     "set-barrier": lambda path: client.Barrier(path).create() or "set",
     "remove-barrier": lambda path: client.Barrier(path).remove() and "removed",
-    "meet": meet,
+    "enter": enter,
+    "leave": lambda path: kept[path].leave() or "left",
     "add": add,
     "join": join,
     "members": lambda path: sorted(kept[path]),

@@ -100,10 +100,14 @@ async fn barriers(sessions: &Sessions, python: &mut Partner) -> Result<()> {
     python.begin("remove-barrier /barriers/one")?;
     within("the barrier", barrier.wait()).await??;
     python.end()?;
-    python.begin("meet /barriers/two 2")?;
-    let inside = DoubleBarrier::new(sessions, "/barriers/two", 2).enter("rust").await?;
-    inside.leave().await?;
-    expect("barrier", &python.end()?, &"met")
+    // kazoo's `leave` hangs if a participant that is still entering creates `ready` again.
+    python.begin("enter /barriers/two 2")?;
+    let barrier = DoubleBarrier::new(sessions, "/barriers/two", 2);
+    let inside = within("the entry", barrier.enter("rust")).await??;
+    expect("barrier", &python.end()?, &"entered")?;
+    python.begin("leave /barriers/two")?;
+    within("the exit", inside.leave()).await??;
+    expect("barrier", &python.end()?, &"left")
 }
 
 async fn counters(sessions: &Sessions, python: &mut Partner) -> Result<()> {

@@ -1,4 +1,4 @@
-use rookeeper_client::ReadError;
+use rookeeper_client::{EventKind, ReadError};
 
 use crate::error::{At, Error};
 use crate::named::Named;
@@ -104,14 +104,19 @@ impl DoubleBarrier {
     pub async fn enter(&self, name: &str) -> Result<Inside, Error> {
         let (access, ready) = (self.sessions.access(), self.ready());
         let path = join(&self.folder, name);
-        let looked = access.steadily(|| access.client.exists(&ready)).await;
-        let is_ready = looked.at(&ready)?.is_some();
+        // The watch is set first, and its event is enough: kazoo deletes `ready` as soon as one
+        // participant starts to leave.
+        let looked = access.steadily(|| access.client.exists_and_watch(&ready)).await;
+        let (stat, mut change) = looked.at(&ready)?;
         let node = Named::create(&access, &path, access.name.as_bytes()).await.at(&path)?;
-        // As Curator counts: with what says that all are there.
-        if !is_ready && access.children(&self.folder).await?.len() >= self.count {
-            access.make(&ready, access.name.as_bytes()).await?;
+        if stat.is_none() {
+            // Like Curator, this counts `ready` too.
+            if access.children(&self.folder).await?.len() >= self.count {
+                access.make(&ready, access.name.as_bytes()).await?;
+            } else if change.next().await.is_none_or(|event| event.kind != EventKind::Created) {
+                wait_for(access, ready, true).await?;
+            }
         }
-        wait_for(access, ready, true).await?;
         Ok(Inside { node, barrier: self.clone() })
     }
 }

@@ -28,6 +28,26 @@ fn locks_exclude_and_report_loss() -> Result<()> {
     run(locks)
 }
 
+/// kazoo's last participant creates `ready`, and deletes it as soon as it starts to leave.
+#[test]
+fn a_double_barrier_opens_although_ready_is_deleted_at_once() -> Result<()> {
+    run(async |mine, other| {
+        let (barrier, client) = (DoubleBarrier::new(mine, "/round", 2), other.client());
+        let kazoo = async {
+            let (stat, mut change) = client.exists_and_watch("/round/rust").await?;
+            if stat.is_none() {
+                change.next().await;
+            }
+            let ready = "/round/ready";
+            client.multi().create(Create::new(ready, b"")).delete(Delete::new(ready)).await?;
+            anyhow::Ok(())
+        };
+        let (inside, kazoo) = tokio::join!(barrier.enter("rust"), kazoo);
+        kazoo?;
+        Ok(inside?.leave().await?)
+    })
+}
+
 #[test]
 fn elections_follow_priority() -> Result<()> {
     run(async |mine, _| elections(mine).await)
