@@ -5,6 +5,7 @@ mod healing;
 mod outages;
 mod peers;
 mod reading;
+mod restores;
 mod sessions;
 mod trial;
 

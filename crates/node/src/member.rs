@@ -37,6 +37,8 @@ pub struct Membership {
     pub members: String,
     /// What its epoch files say.
     pub epochs: Epochs,
+    /// True if an earlier run has recorded a [quarantine](Chore::Quarantine).
+    pub is_quarantined: bool,
     /// The log that its tree was made from.
     pub history: History<Entry>,
 }
@@ -157,6 +159,13 @@ pub enum Chore {
     Adopt(i64),
     /// Ends the server: its ensemble has other members than it knows. Two who go by the old list could make a quorum of their own.
     Halt,
+    /// Records durably that this server is ahead of its ensemble and must stay out of it.
+    Quarantine {
+        /// This server's last zxid.
+        own: Zxid,
+        /// Where the leader's history ended.
+        leader: Zxid,
+    },
 }
 
 /// Whether a tree is to be made again from the files.
@@ -253,6 +262,9 @@ impl Member {
             members: membership.members,
             idle_since_ms: now.mono_ms,
         };
+        if membership.is_quarantined {
+            member.peer.restore_quarantine(now.mono_ms);
+        }
         member.collect();
         member
     }
@@ -271,6 +283,7 @@ impl Member {
     pub(crate) fn shows_at_ms(&self) -> Option<i64> {
         let shows = matches!(self.role, Role::Idle)
             && self.peer.is_looking()
+            && !self.peer.is_quarantined()
             && self.reread.is_none()
             && !self.peer.history().is_lost();
         self.shows_after_ms.filter(|_| shows).map(|after_ms| self.idle_since_ms + after_ms)
@@ -503,6 +516,7 @@ mod tests {
             shows_after_ms: None,
             members: String::new(),
             epochs: Epochs::default(),
+            is_quarantined: false,
             history: History::recovered(Zxid::ZERO, [], Zxid::ZERO, Kept { count: 1, bytes: 1 }),
         };
         Member::new(membership, NOW)

@@ -7,8 +7,8 @@ use alloc::vec::Vec;
 use base::{ServerId, SessionId, Zxid};
 use bytes::Bytes;
 use wire::{
-    DecodeError, ElectionNotification, Id, LearnerInfo, Limits, OpCode, PacketKind, QuorumPacket,
-    Reader, Record, SessionTouch,
+    DecodeError, EXTENSIONS, ElectionNotification, Id, LearnerInfo, Limits, OpCode, PacketKind,
+    QuorumPacket, Reader, Record, SessionTouch,
 };
 use zab::{Notification, Packet, State, Vote};
 
@@ -70,6 +70,12 @@ fn write(out: &mut Vec<u8>, kind: PacketKind, zxid: Zxid, data: Option<&[u8]>) {
 }
 
 impl Said {
+    /// True if it may be sent only to a server that has announced [`EXTENSIONS`].
+    #[must_use]
+    pub fn is_extension(&self) -> bool {
+        matches!(self, Said::Zab(Packet::Rejected(_)))
+    }
+
     /// Appends it to `out`, as said by `me`.
     pub fn write(&self, me: Introduction, out: &mut Vec<u8>) {
         match self {
@@ -146,6 +152,7 @@ impl Said {
             | PacketKind::Trunc
             | PacketKind::Snap
             | PacketKind::LeaderInfo
+            | PacketKind::Rejected
             | PacketKind::InformAndActivate => return Err(unexpected(packet)),
         })
     }
@@ -174,6 +181,7 @@ impl Said {
             PacketKind::NewLeader => Said::Zab(Packet::NewLeader(epoch(zxid))),
             PacketKind::UpToDate => Said::Zab(Packet::UpToDate),
             PacketKind::Ping => Said::Zab(Packet::Ping(zxid.0)),
+            PacketKind::Rejected => Said::Zab(Packet::Rejected(zxid)),
             PacketKind::Sync => Said::Synced,
             PacketKind::Revalidate => {
                 let mut data = Reader::new(data, Limits::default());
@@ -223,6 +231,7 @@ fn write_packet(packet: &Packet<Entry>, me: Introduction, out: &mut Vec<u8>) {
             };
             let mut data = Vec::with_capacity(20);
             info.write(&mut data);
+            data.extend_from_slice(EXTENSIONS);
             let kind = if me.votes { PacketKind::FollowerInfo } else { PacketKind::ObserverInfo };
             write(out, kind, begin(*accepted), Some(&data));
         }
@@ -233,8 +242,8 @@ fn write_packet(packet: &Packet<Entry>, me: Introduction, out: &mut Vec<u8>) {
         Packet::Ack(zxid) => write(out, PacketKind::Ack, *zxid, None),
         Packet::Pong(question) => write_pong(*question, &[], out),
         Packet::NewEpoch(epoch) => {
-            let protocol = LearnerInfo::PROTOCOL.to_be_bytes();
-            write(out, PacketKind::LeaderInfo, begin(*epoch), Some(&protocol));
+            let data = [&LearnerInfo::PROTOCOL.to_be_bytes(), EXTENSIONS].concat();
+            write(out, PacketKind::LeaderInfo, begin(*epoch), Some(&data));
         }
         Packet::Diff(zxid) => write(out, PacketKind::Diff, *zxid, None),
         Packet::Trunc(zxid) => write(out, PacketKind::Trunc, *zxid, None),
@@ -244,6 +253,7 @@ fn write_packet(packet: &Packet<Entry>, me: Introduction, out: &mut Vec<u8>) {
         Packet::Inform(zxid, entry) => write(out, PacketKind::Inform, *zxid, Some(entry)),
         Packet::NewLeader(epoch) => write(out, PacketKind::NewLeader, begin(*epoch), None),
         Packet::UpToDate => write(out, PacketKind::UpToDate, Zxid::NONE, None),
+        Packet::Rejected(end) => write(out, PacketKind::Rejected, *end, None),
         Packet::Ping(question) => write(out, PacketKind::Ping, Zxid(*question), None),
     }
 }
@@ -324,6 +334,7 @@ mod tests {
             Said::Zab(Packet::NewLeader(6)),
             Said::Zab(Packet::UpToDate),
             Said::Zab(Packet::Ping(3)),
+            Said::Zab(Packet::Rejected(zxid)),
             Said::Revalidated(SessionId(2), true),
             Said::Synced,
         ] {

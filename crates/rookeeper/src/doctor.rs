@@ -39,6 +39,13 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     match examined {
         Ok(found) => {
             tell_of_data(&found);
+            if !found.problems.is_empty() {
+                found.problems.iter().for_each(|problem| tell!("  error: {problem}"));
+                tell!(
+                    "\nRookeeper starts here, but does not serve all clients. Nothing was changed."
+                );
+                return ExitCode::FAILURE;
+            }
             tell!("\nRookeeper starts here. Nothing was changed.");
             ExitCode::SUCCESS
         }

@@ -6,6 +6,7 @@ mod doctor;
 mod ensemble;
 mod log_file;
 mod quorum_dump;
+mod recover;
 mod serve;
 
 use std::process::ExitCode;
@@ -37,6 +38,10 @@ enum Command {
     ///
     /// It reads configuration and data as a start does, and changes nothing; a server may run on them meanwhile.
     Doctor(doctor::Arguments),
+
+    /// Repair the data directory of a stopped server.
+    #[command(subcommand)]
+    Recover(recover::Command),
 
     /// Tell in words what members of an ensemble have said to each other.
     QuorumDump(quorum_dump::Arguments),
@@ -116,6 +121,7 @@ fn main() -> ExitCode {
         Command::Server(arguments) => serve::run(&arguments),
         Command::Ensemble(arguments) => ensemble::run(&arguments),
         Command::Doctor(arguments) => doctor::run(&arguments),
+        Command::Recover(command) => recover::run(&command),
         Command::QuorumDump(arguments) => quorum_dump::run(&arguments),
         Command::Txnlog(passed) => use_tool(tools::txnlog, &passed),
         Command::Snapshot(passed) => use_tool(tools::show_snapshot, &passed),

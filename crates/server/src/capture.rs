@@ -283,6 +283,7 @@ fn tell_packet(packet: &Packet<node::Entry>, f: &mut fmt::Formatter<'_>) -> fmt:
         Packet::Trunc(zxid) => write!(f, "TRUNC to {zxid}"),
         Packet::Snap(zxid) => write!(f, "SNAP of {zxid}"),
         Packet::NewLeader(epoch) => write!(f, "NEWLEADER of epoch {epoch}"),
+        Packet::Rejected(end) => write!(f, "REJECTED, ahead of {end}"),
         Packet::UpToDate => write!(f, "UPTODATE"),
         Packet::Proposal(zxid, entry) => write!(f, "PROPOSAL {zxid} {}", Told(entry)),
         Packet::Inform(zxid, entry) => write!(f, "INFORM {zxid} {}", Told(entry)),

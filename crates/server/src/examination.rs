@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use base::Zxid;
 use rustix::fs::{Access, access};
-use storage::{DataDirectory, DirectoryOptions, Epochs, Error, Origin, Progress, UntouchedDisk};
+use storage::{DataDirectory, Epochs, Error, Origin, Progress, UntouchedDisk};
 
 use crate::config::ServerConfig;
 use crate::listening::try_ports;
-use crate::recovery::recovery_options;
+use crate::recovery::{quarantine_notice, recovery_options};
 use crate::server::ServerError;
 
 /// What is in a data directory, as a server would begin with it.
@@ -29,6 +29,8 @@ pub struct Examination {
     pub epochs: Epochs,
     /// What the server would say at its start, a line each.
     pub notes: Vec<String>,
+    /// Reasons why the server would start, but not serve its clients as they expect.
+    pub problems: Vec<String>,
 }
 
 impl Examination {
@@ -43,19 +45,17 @@ impl Examination {
         let taken = try_ports(config)?;
         see_that_it_may_write(&config.dirs.data_dir)?;
         see_that_it_may_write(&config.dirs.data_log_dir)?;
-        let options = DirectoryOptions {
-            data_dir: config.dirs.data_dir.clone(),
-            data_log_dir: config.dirs.data_log_dir.clone(),
-            autocreate: config.dirs.autocreate,
-        };
-        let directory = DataDirectory::open_on(Arc::new(UntouchedDisk::default()), &options)?;
+        let disk = Arc::new(UntouchedDisk::default());
+        let directory = DataDirectory::open_on(disk, &config.dirs.options())?;
         let recovered = directory.recover(&recovery_options(config), progress)?;
         let tree = &recovered.tree;
         let in_use = |address: &String| {
             format!("{address} is in use, by the server that runs here now or by another process")
         };
         let found = recovered.notes().map(ToString::to_string);
+        let quarantine = directory.quarantine_reason()?.filter(|_| config.ensemble.is_some());
         Ok(Examination {
+            problems: quarantine.iter().map(|reason| quarantine_notice(reason)).collect(),
             zxid: tree.last_zxid(),
             origin: recovered.origin,
             znodes: tree.node_count(),

@@ -41,6 +41,7 @@ pub mod words;
 mod words_desk;
 
 pub use end_signal::is_heeded;
+pub use ensemble::is_spare;
 pub use examination::Examination;
 pub use server::{End, Server, ServerError};
-pub use storage::{Origin, Progress};
+pub use storage::{DataDirectory, Origin, Progress};

@@ -91,6 +91,21 @@ pub(crate) fn recover(
     Ok(recovered)
 }
 
+/// Says why a member is quarantined, and what the operator can do.
+pub(crate) fn quarantine_notice(reason: &str) -> String {
+    format!(
+        "quarantined, so this server neither votes nor serves: {reason}; stop it and run \
+         `rookeeper recover resync zoo.cfg` to take the ensemble's data, or see \
+         `rookeeper recover keep-history --help` to keep this server's"
+    )
+}
+
+/// True if a member is quarantined, which is then logged.
+pub(crate) fn is_quarantined(directory: &DataDirectory) -> Result<bool, ServerError> {
+    let reason = directory.quarantine_reason()?;
+    Ok(reason.inspect(|reason| tracing::error!("{}", quarantine_notice(reason))).is_some())
+}
+
 pub(crate) fn recovery_options(config: &ServerConfig) -> RecoveryOptions {
     let features = &config.features;
     let tree = tree::Options {

@@ -12,8 +12,7 @@ use base::{Now, Prng, Zxid};
 use node::zab::Input;
 use node::{Brain, News, Replica, SessionLimits, Settings};
 use storage::{
-    DataDirectory, DirectoryOptions, LogOptions, Old, Origin, Recovered, RecoveryOptions,
-    SnapshotOptions,
+    DataDirectory, LogOptions, Old, Origin, Recovered, RecoveryOptions, SnapshotOptions,
 };
 use tokio::signal::unix::SignalKind;
 use tokio::sync::{mpsc, watch};
@@ -32,7 +31,7 @@ use crate::inbox::Message;
 use crate::listening::{listen_to_clients, listen_to_members};
 use crate::lull::Lull;
 use crate::metrics::Metrics;
-use crate::recovery::{recover, recovery_options};
+use crate::recovery::{is_quarantined, recover, recovery_options};
 use crate::version::full_version;
 use crate::words::{self, Environment, Whitelist};
 use crate::words_desk::{WordsDesk, quorum_conf};
@@ -158,17 +157,13 @@ impl Server {
         let is_alone = runtime.block_on(listen_to_members(config))?.is_none();
         let listener = is_alone.then_some(listener);
 
-        let directory = Arc::new(DataDirectory::open(&DirectoryOptions {
-            data_dir: config.dirs.data_dir.clone(),
-            data_log_dir: config.dirs.data_log_dir.clone(),
-            autocreate: config.dirs.autocreate,
-        })?);
+        let directory = Arc::new(DataDirectory::open(&config.dirs.options())?);
         let mut recovered = recover(config, &directory, &metrics)?;
         let listener = listener.map_or_else(|| runtime.block_on(listen_to_clients(config)), Ok)?;
         let (address, ports) =
             (listener.local_addr()?, runtime.block_on(listen_to_members(config))?);
         let seed = recovered.tree.options().hash_seed;
-        let brain = brain(config, &mut recovered, clock.now());
+        let brain = brain(config, &directory, &mut recovered, clock.now())?;
         let watches = WatchCell::new(Watches::new(seed));
         let since_snapshot = (recovered.replayed_txns, recovered.replayed_bytes);
         let last = recovered.tree.last_zxid();
@@ -277,13 +272,18 @@ pub(crate) fn single_threaded() -> std::io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
 }
 
-fn brain(config: &ServerConfig, recovered: &mut Recovered, now: Now) -> Brain {
+fn brain(
+    config: &ServerConfig,
+    directory: &DataDirectory,
+    recovered: &mut Recovered,
+    now: Now,
+) -> Result<Brain, ServerError> {
     let settings = settings(config);
     let Some(ensemble) = &config.ensemble else {
-        return Brain::new(settings, &recovered.tree, now);
+        return Ok(Brain::new(settings, &recovered.tree, now));
     };
-    let membership = membership(ensemble, config, recovered);
-    Brain::member(settings, &mut recovered.tree, now, membership)
+    let membership = membership(ensemble, config, recovered, is_quarantined(directory)?);
+    Ok(Brain::member(settings, &mut recovered.tree, now, membership))
 }
 
 fn taking_options(config: &ServerConfig, directory: &Arc<DataDirectory>) -> TakingOptions {

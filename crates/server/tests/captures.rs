@@ -38,13 +38,28 @@ fn fault_19_4787_all_is_understood_and_written_as_they_write_it() {
             }
             // The members that it names, our leaders do not repeat; nobody reads them.
             Spoken::OfLeader(Said::Zab(Packet::NewLeader(_))) | Spoken::State(_) => continue,
-            Spoken::OfLearner(said) | Spoken::OfLeader(said) => said.write(me, &mut bytes),
+            Spoken::OfLearner(said) | Spoken::OfLeader(said) => {
+                said.write(me, &mut bytes);
+                bytes = without_extensions(&bytes);
+            }
             Spoken::Nonsense(why) => panic!("{message}: {why}"),
         }
         assert_eq!(bytes, message.bytes, "{message}");
         written += 1;
     }
     assert!(written > 140, "{written} messages");
+}
+
+/// A packet without the announcement that Java's servers ignore (C-046).
+fn without_extensions(bytes: &[u8]) -> Vec<u8> {
+    let mut packets = wire::Packets::new(bytes, wire::Limits::default());
+    let mut packet = packets.next_packet().expect("it is well-formed").expect("it is complete");
+    if packet.announces_extensions() {
+        packet.data = packet.data.and_then(|data| data.strip_suffix(wire::EXTENSIONS));
+    }
+    let mut standard = Vec::new();
+    wire::Record::write(&packet, &mut standard);
+    standard
 }
 
 /// A server among three, whose disk is done at once.

@@ -53,6 +53,7 @@ impl Milestone {
             Packet::Proposal(..) | Packet::Commit(_) | Packet::Inform(..) => {
                 Err(Milestone::History)
             }
+            Packet::Rejected(_) => Err(Milestone::Greeting),
             Packet::Ping(_) => Err(Milestone::EndOfHistory),
             Packet::Ack(_) | Packet::Pong(_) => Err(Milestone::Adoption),
         }

@@ -77,7 +77,7 @@ impl Old {
     }
 
     /// `names` are all that the directory has.
-    fn put_away(
+    pub(crate) fn put_away(
         self,
         disk: &dyn Disk,
         dir: &Path,
@@ -415,7 +415,7 @@ pub(crate) fn remove(disk: &dyn Disk, path: &Path) -> Result<(), Error> {
     }
 }
 
-fn names(disk: &dyn Disk, dir: &Path) -> Result<Vec<String>, Error> {
+pub(crate) fn names(disk: &dyn Disk, dir: &Path) -> Result<Vec<String>, Error> {
     let entries = disk.list(dir).map_err(Error::io("list", dir))?;
     Ok(entries.into_iter().filter(|entry| entry.is_file).map(|entry| entry.name).collect())
 }

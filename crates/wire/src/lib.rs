@@ -36,7 +36,7 @@ pub use jute::{Buffer, DecodeError, Limits, Reader, Record, Text, text};
 pub use multi::{MultiHeader, MultiResult, read_results};
 pub use op::OpCode;
 pub use password::{password_matches, session_password};
-pub use quorum::{LearnerInfo, PacketKind, Packets, QuorumPacket, SessionTouch};
+pub use quorum::{EXTENSIONS, LearnerInfo, PacketKind, Packets, QuorumPacket, SessionTouch};
 pub use request::{
     AddWatchMode, AddWatchRequest, AuthPacket, CheckVersionRequest, CheckWatchesRequest,
     CreateMode, CreateRequest, DeleteRequest, MultiReadPart, PathRequest, ReadRequest,

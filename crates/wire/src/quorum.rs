@@ -112,6 +112,26 @@ kinds! {
     AckEpoch = 18;
     /// A new configuration is decided, for an observer.
     InformAndActivate = 19;
+    /// Extension: the learner is ahead of the leader, and is not admitted.
+    Rejected = 1001;
+}
+
+/// Follows the data of FOLLOWERINFO, OBSERVERINFO and LEADERINFO if the sender knows the extension
+/// packets, which no other server is ever sent. Apache ZooKeeper ignores these bytes (C-046).
+pub const EXTENSIONS: &[u8] = b"RKPR\0\0\0\x01";
+
+impl QuorumPacket<'_> {
+    /// True if this is the first packet of a server that knows the extension packets.
+    #[must_use]
+    pub fn announces_extensions(&self) -> bool {
+        let standard_len = match PacketKind::from_code(self.kind) {
+            Some(PacketKind::FollowerInfo | PacketKind::ObserverInfo) => 20,
+            Some(PacketKind::LeaderInfo) => 4,
+            _ => return false,
+        };
+        let rest = self.data.and_then(|data| data.get(standard_len..));
+        rest.is_some_and(|rest| rest.starts_with(EXTENSIONS))
+    }
 }
 
 impl LearnerInfo {

@@ -60,6 +60,7 @@ impl Follower {
             | Packet::Trunc(_)
             | Packet::Snap(_)
             | Packet::NewLeader(_)
+            | Packet::Rejected(_)
             | Packet::UpToDate => Err(Departure::Nonsense),
         }
     }

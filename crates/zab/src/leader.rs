@@ -16,9 +16,11 @@ use alloc::collections::{BTreeMap, BTreeSet};
 
 use base::{Mutant, ServerId, Zxid, is_planted};
 
+use crate::ahead::{AheadLearners, Rejection, is_ahead};
 use crate::history::{History, Plan};
 use crate::packet::{Packet, Question};
 use crate::peer::{Effect, Ending, Epochs, Offence, Orders, Timing};
+use crate::vote::Vote;
 
 /// Epochs are the upper half of a signed number.
 const EPOCH_MAX: i64 = i32::MAX as i64;
@@ -76,6 +78,7 @@ pub(crate) struct Leader {
     /// The epoch to lead; until it is known the one promised last.
     epoch: i64,
     learners: BTreeMap<ServerId, Learner>,
+    ahead: AheadLearners,
     /// Who has promised to keep to the epoch. A link that is lost takes no promise back.
     promised: BTreeSet<ServerId>,
     /// Who has this server's history of the time before the first epoch, if there is any.
@@ -120,8 +123,8 @@ pub enum Abdication {
     Alone,
     /// Somebody holds more than this server does.
     Behind(ServerId),
-    /// Somebody has promised to keep to a newer epoch, and can follow no older one: there has to be another. (Java's leaders
-    /// stay, and such a server stays outside until they go.)
+    /// A voter has accepted a newer epoch without taking part in it. It can follow no older one,
+    /// so a new epoch is needed. (Java's leaders stay, and leave that voter out.)
     Outdated(ServerId),
     /// The epoch has no zxids left.
     Exhausted,
@@ -138,6 +141,7 @@ impl Leader {
             phase: Phase::Gathering,
             epoch: epochs.accepted,
             learners: BTreeMap::new(),
+            ahead: AheadLearners::default(),
             promised: BTreeSet::from([me]),
             joined: BTreeSet::new(),
             came_from: epochs.current,
@@ -195,7 +199,7 @@ impl Leader {
     ) -> Result<(), Abdication> {
         self.hear_of(from, orders.now_ms);
         match packet {
-            Packet::Info { accepted } => self.greet(from, accepted, orders)?,
+            Packet::Info { accepted } => self.greet(from, accepted, history, orders)?,
             Packet::Promise { current, last } => {
                 self.note_promise(from, current, last, history, orders)?;
             }
@@ -211,6 +215,7 @@ impl Leader {
             | Packet::Inform(..)
             | Packet::NewLeader(_)
             | Packet::UpToDate
+            | Packet::Rejected(_)
             | Packet::Ping(_) => self.drop_learner(from, Offence::OutOfTurn, orders),
         }
         Ok(())
@@ -236,10 +241,11 @@ impl Leader {
         }
     }
 
-    fn greet<P>(
+    fn greet<P: Clone>(
         &mut self,
         from: ServerId,
         accepted: i64,
+        history: &History<P>,
         orders: &mut Orders<'_, P>,
     ) -> Result<(), Abdication> {
         if from == self.me || !orders.ensemble.has(from) {
@@ -248,6 +254,23 @@ impl Leader {
         }
         if !(0..(self.epoch + EPOCHS_AHEAD_MAX).min(EPOCH_MAX)).contains(&accepted) {
             self.drop_learner(from, Offence::UnlikelyEpoch, orders);
+            return Ok(());
+        }
+        self.ahead.release(from);
+        let vote = self.ahead.take_vote(from);
+        if self.is_leading() && accepted > self.epoch && orders.ensemble.quorum.is_voter(from) {
+            let end = self.end(history);
+            match vote {
+                Some(vote) if is_ahead(vote.epoch, vote.zxid, end) => {
+                    self.reject(from, end, true, orders);
+                }
+                Some(_) => return Err(Abdication::Outdated(from)),
+                // The voter will look for a leader again, and send its vote.
+                None => {
+                    orders.hang_up(from, None);
+                    self.lose(from);
+                }
+            }
             return Ok(());
         }
         let learner = Learner {
@@ -273,6 +296,32 @@ impl Leader {
             }
         }
         Ok(())
+    }
+
+    /// The last zxid, or the start of the epoch if that has no transaction yet.
+    fn end<P: Clone>(&self, history: &History<P>) -> Zxid {
+        history.last().max(self.begin())
+    }
+
+    /// Records the vote of a looking voter, or forgets it if the voter is unreachable.
+    pub(crate) fn record_vote(&mut self, voter: ServerId, vote: Option<Vote>) {
+        match vote {
+            Some(vote) => self.ahead.record_vote(voter, vote),
+            None => drop(self.ahead.take_vote(voter)),
+        }
+    }
+
+    /// Rejects a learner that is ahead, as soon as a quorum has confirmed this leader.
+    fn reject<P>(
+        &mut self,
+        learner: ServerId,
+        end: Zxid,
+        awaits_epoch: bool,
+        orders: &mut Orders<'_, P>,
+    ) {
+        self.lose(learner);
+        self.ahead.hold(learner, Rejection { question: self.asked + 1, end, awaits_epoch });
+        self.ask(orders);
     }
 
     /// Greater than any that somebody has promised to keep to, once a quorum is there.
@@ -309,6 +358,11 @@ impl Leader {
         history: &History<P>,
         orders: &mut Orders<'_, P>,
     ) -> Result<(), Abdication> {
+        let end = self.end(history);
+        if self.is_leading() && last > end && self.learners.contains_key(&from) {
+            self.reject(from, end, false, orders);
+            return Ok(());
+        }
         let Some(learner) = self.learners.get_mut(&from) else { return Ok(()) };
         learner.last = Some(last);
         if last.epoch().0 == 0 && last > Zxid::ZERO {
@@ -534,7 +588,7 @@ impl Leader {
         history: &mut History<P>,
         orders: &mut Orders<'_, P>,
     ) -> Option<Zxid> {
-        let last = history.last().max(self.begin());
+        let last = self.end(history);
         let mut zxid = last.next();
         if last.counter() >= orders.timing.epoch_txns_max {
             match is_planted(Mutant::CounterRunsOver) {
@@ -616,6 +670,13 @@ impl Leader {
         if confirmed > self.confirmed {
             self.confirmed = confirmed;
             orders.effects.push_back(Effect::Confirmed(confirmed));
+            for (learner, rejection) in self.ahead.take_confirmed(confirmed) {
+                orders.send(learner, Packet::Rejected(rejection.end));
+                if rejection.awaits_epoch {
+                    // A Java server sees only this, logs that the epoch is too old, and leaves.
+                    orders.send(learner, Packet::NewEpoch(self.epoch));
+                }
+            }
         }
     }
 
@@ -623,6 +684,7 @@ impl Leader {
 
     pub(crate) fn lose(&mut self, server: ServerId) {
         self.learners.remove(&server);
+        self.ahead.release(server);
     }
 
     fn drop_learner<P>(&mut self, server: ServerId, why: Offence, orders: &mut Orders<'_, P>) {

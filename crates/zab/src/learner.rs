@@ -8,6 +8,7 @@
 
 use base::{Mutant, ServerId, Zxid, is_planted};
 
+use crate::ahead::is_ahead;
 use crate::follower::Follower;
 use crate::history::{History, Ticket};
 use crate::observer::Observer;
@@ -96,6 +97,11 @@ impl Learner {
                 }
             }
             (Phase::Greeting, Packet::NewEpoch(epoch)) => self.promise(epoch, history, orders)?,
+            (Phase::Greeting | Phase::Promised, Packet::Rejected(end)) => {
+                // The leader may have judged by a vote that this server cast for another.
+                let is_ahead = is_ahead(orders.epochs.current, history.last(), end);
+                return Err(if is_ahead { Departure::Ahead(end) } else { Departure::Lost });
+            }
             (Phase::Promised, Packet::Diff(_) | Packet::Trunc(_))
                 if self.last(history) == Zxid::NONE =>
             {

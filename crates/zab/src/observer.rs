@@ -38,6 +38,7 @@ impl Observer {
             | Packet::Trunc(_)
             | Packet::Snap(_)
             | Packet::NewLeader(_)
+            | Packet::Rejected(_)
             | Packet::UpToDate => Err(Departure::Nonsense),
         }
     }

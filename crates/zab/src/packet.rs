@@ -49,6 +49,10 @@ pub enum Packet<P> {
     UpToDate,
     /// Is anybody there, and follows? (PING)
     Ping(Question),
+    /// The learner seems to be ahead of the leader, whose history ends at this zxid of its epoch.
+    /// Sent only after a quorum has confirmed the leader, so the leader is not merely stale. An
+    /// extension of the protocol: the shell drops it on links to servers that do not know it.
+    Rejected(Zxid),
 }
 
 impl<P> Packet<P> {

@@ -18,7 +18,7 @@ use crate::learner::Learner;
 use crate::packet::{Packet, Question};
 use crate::role::Role;
 use crate::tie::{Departure, Tie};
-use crate::vote::{Notification, Vote};
+use crate::vote::{Notification, State, Vote};
 
 /// The epochs that a server keeps durably.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -235,6 +235,8 @@ pub struct Peer<P> {
     stranded: Option<i64>,
     disk: Disk,
     is_dismissed: bool,
+    /// True once this server has been found [ahead](Departure::Ahead) of a confirmed leader.
+    is_quarantined: bool,
     effects: VecDeque<Effect<P>>,
 }
 
@@ -268,10 +270,31 @@ impl<P: Clone> Peer<P> {
             stranded: None,
             disk: Disk::Works,
             is_dismissed: false,
+            is_quarantined: false,
             effects: VecDeque::new(),
         };
         peer.look(now_ms, None);
         peer
+    }
+
+    /// Restores a quarantine that was recorded before the start. Call it before the first
+    /// [`Peer::poll_effect`]: it withdraws the vote that [`Peer::new`] has queued.
+    pub fn restore_quarantine(&mut self, now_ms: i64) {
+        self.is_quarantined = true;
+        self.effects.clear();
+        self.election = Election::new(self.me, self.ensemble.clone(), self.timing.election);
+        self.look(now_ms, None);
+    }
+
+    /// True if this server stays out of the ensemble until an operator intervenes.
+    #[must_use]
+    pub fn is_quarantined(&self) -> bool {
+        self.is_quarantined
+    }
+
+    /// True if this server takes no part in elections any more.
+    fn abstains(&self) -> bool {
+        self.is_dismissed || self.is_quarantined
     }
 
     /// What this server holds.
@@ -352,8 +375,8 @@ impl<P: Clone> Peer<P> {
     pub fn handle(&mut self, now_ms: i64, input: Input<P>) {
         match input {
             // To follow anybody would take back that it has no say.
-            Input::Notified(..) if self.is_dismissed => {}
-            Input::Notified(from, said) => self.election.receive(now_ms, from, said),
+            Input::Notified(..) if self.abstains() => {}
+            Input::Notified(from, said) => self.notified(now_ms, from, said),
             Input::Unreachable(server) => self.unreachable(now_ms, server),
             Input::Connected(leader) => self.connected(now_ms, leader),
             Input::Received(from, packet) => self.received(now_ms, from, packet),
@@ -380,6 +403,7 @@ impl<P: Clone> Peer<P> {
     // --- between the roles
 
     fn look(&mut self, now_ms: i64, why: Option<Ending>) {
+        self.is_quarantined |= matches!(why, Some(Ending::Learned(Departure::Ahead(_))));
         let why = if self.is_dismissed { Some(Ending::Left) } else { why };
         let had_leader = self.role.epoch().is_some();
         self.failures = if why.is_none() || had_leader { 0 } else { self.failures + 1 };
@@ -396,7 +420,7 @@ impl<P: Clone> Peer<P> {
         let vote = |zxid| Vote { epoch: self.epochs.current, zxid, leader: self.me };
         let own = match self.disk {
             _ if !self.ensemble.quorum.is_voter(self.me) => Vote::NONE,
-            _ if self.is_dismissed => vote(Zxid::NONE),
+            _ if self.abstains() => vote(Zxid::NONE),
             Disk::Works => vote(self.history.last()),
             Disk::Lags => vote(self.history.persisted()),
             Disk::Stands => vote(Zxid::NONE),
@@ -519,7 +543,20 @@ impl<P: Clone> Peer<P> {
         }
     }
 
+    fn notified(&mut self, now_ms: i64, from: ServerId, said: Notification) {
+        if let Some(leader) = self.role.leader_mut()
+            && said.state == State::Looking
+            && self.ensemble.quorum.is_voter(from)
+        {
+            leader.record_vote(from, Some(said.vote));
+        }
+        self.election.receive(now_ms, from, said);
+    }
+
     fn unreachable(&mut self, now_ms: i64, server: ServerId) {
+        if let Some(leader) = self.role.leader_mut() {
+            leader.record_vote(server, None);
+        }
         self.election.lose(now_ms, server);
         // It was elected, and has gone before it could lead.
         if matches!(self.role, Role::Connecting(tie) if tie.leader == server) {
@@ -541,7 +578,7 @@ impl<P: Clone> Peer<P> {
             (&self.role, &packet)
             && !self.history.is_lost()
             && self.disk != Disk::Stands
-            && !self.is_dismissed
+            && !self.abstains()
         {
             self.early.insert(from, *accepted);
             return;

@@ -19,6 +19,9 @@ pub enum Departure {
     OldEpoch(i64),
     /// It takes back so much that nothing is left to go on from: this server turns to it once more, and asks for everything.
     NothingLeft,
+    /// This server holds history that the confirmed leader, whose own ends at this zxid, lacks.
+    /// It is quarantined: it neither votes nor follows until an operator intervenes.
+    Ahead(Zxid),
     /// It said what no leader says now.
     Nonsense,
 }

@@ -8,7 +8,7 @@ use core::mem;
 use base::{Mutant, Now, ServerId, Zxid, is_planted};
 use tree::{ConnId, Overlay, SessionTracker, Tree};
 use wire::{LogEntry, OpCode, Txn, TxnHeader};
-use zab::{Ensemble, Input, Offence, Packet};
+use zab::{Departure, Ending, Ensemble, Input, Offence, Packet};
 
 use super::{Brain, sessions_of};
 use crate::flight::Flight;
@@ -297,6 +297,10 @@ impl Brain {
                     member.order(Order::Retire(tree));
                     member.do_chore(Chore::StepBack);
                 }
+                if let Some(Ending::Learned(Departure::Ahead(leader))) = why {
+                    let own = member.peer.history().last();
+                    member.do_chore(Chore::Quarantine { own, leader });
+                }
                 member.order(Order::Look(why));
                 self.dismiss_all(replica, sink);
                 self.serve_nobody(&replica.tree, now);
@@ -394,6 +398,7 @@ fn judge(tree: &Tree, ensemble: &Ensemble, packet: &Packet<Entry>) -> Verdict {
         | Packet::Commit(_)
         | Packet::NewLeader(_)
         | Packet::UpToDate
+        | Packet::Rejected(_)
         | Packet::Ping(_) => Verdict::Sound,
     }
 }

@@ -135,6 +135,7 @@ impl World {
         };
         let kept_most = Kept { count: 4, bytes: 10_000 };
         let membership = Membership {
+            is_quarantined: false,
             members: String::new(),
             me: id,
             ensemble,
@@ -305,6 +306,7 @@ impl World {
             }
             Chore::StepAside { .. } => process.is_aside = true,
             Chore::Discard(_) => {}
+            Chore::Quarantine { .. } => panic!("quarantined, although no quorum has lost data"),
             Chore::Halt => unreachable!("nobody here changes the members"),
             Chore::StepBack => {
                 process.is_aside = false;

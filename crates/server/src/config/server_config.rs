@@ -242,6 +242,15 @@ pub struct Dirs {
     pub autocreate: bool,
 }
 
+impl Dirs {
+    /// The options for opening these directories.
+    #[must_use]
+    pub fn options(&self) -> storage::DirectoryOptions {
+        let Dirs { data_dir, data_log_dir, autocreate } = self.clone();
+        storage::DirectoryOptions { data_dir, data_log_dir, autocreate }
+    }
+}
+
 /// The transaction log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TxnLog {

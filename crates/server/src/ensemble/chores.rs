@@ -7,6 +7,7 @@ use storage::{Aside, EpochFile, Error, Old, RecoveryOptions, is_all_there_is};
 
 use crate::disk_thread::DiskThread;
 use crate::inbox::Message;
+use crate::recovery::quarantine_notice;
 use crate::server::random_seed;
 
 /// What a member's disk thread has besides the log.
@@ -82,6 +83,13 @@ impl DiskThread {
                     what: "the ensemble gets other members than the lines server.N name".to_owned(),
                     remedy: "write the new list into the configuration of this server, and start it again",
                 });
+            }
+            Chore::Quarantine { own, leader } => {
+                let reason = format!(
+                    "this server (zxid {own}) is ahead of a leader that has a quorum (zxid {leader})"
+                );
+                self.directory.quarantine(&reason)?;
+                tracing::error!("{}", quarantine_notice(&reason));
             }
             Chore::StepBack => self.member.aside.take().map_or(Ok(()), Aside::discard)?,
             Chore::Adopt(epoch) => {

@@ -1,5 +1,6 @@
 use std::io::{self, Write};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::ServerId;
@@ -26,6 +27,8 @@ pub(crate) struct Link {
     /// Who is at the other end.
     pub(crate) peer: ServerId,
     pub(crate) socket: TcpStream,
+    /// True once the peer has announced that it knows the extension packets.
+    has_extensions: AtomicBool,
     outbox: Mutex<Outbox>,
     /// There is more to be sent than the socket takes.
     blocked: Notify,
@@ -51,12 +54,21 @@ impl Link {
         Arc::new(Link {
             peer,
             socket,
+            has_extensions: AtomicBool::new(false),
             outbox: Mutex::default(),
             blocked: Notify::new(),
             moved: Condvar::new(),
             wanted: Mutex::default(),
             is_wanted: Notify::new(),
         })
+    }
+
+    pub(super) fn enable_extensions(&self) {
+        self.has_extensions.store(true, Ordering::Release);
+    }
+
+    pub(super) fn has_extensions(&self) -> bool {
+        self.has_extensions.load(Ordering::Acquire)
     }
 
     /// Appends something to be said.

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{ServerId, Zxid};
-use node::zab::{Ending, Input, Notification, Offence};
+use node::zab::{Departure, Ending, Input, Notification, Offence, Packet};
 use node::{Introduction, News, Order, Said, Standing, Ticket};
 use parking_lot::{Condvar, Mutex};
 use storage::Asides;
@@ -129,7 +129,17 @@ impl Links {
     }
 
     fn tell(&self, to: ServerId, said: &Said) {
-        if let Some(link) = self.to(to) {
+        if let Said::Zab(Packet::Rejected(end)) = said {
+            tracing::error!(
+                server = to.0,
+                leader_zxid = %end,
+                "rejected a member that is ahead of the leader: it has history that this quorum \
+                 lacks, as after a restore from backup; stop it and run `rookeeper recover resync`, \
+                 or it may win a later election if it is not quarantined"
+            );
+        }
+        if let Some(link) = self.to(to).filter(|link| !said.is_extension() || link.has_extensions())
+        {
             link.append(|out| said.write(self.me, out));
         }
     }
@@ -273,6 +283,8 @@ fn note_end(why: Option<Ending>) {
     match why {
         None => tracing::info!("looking for a leader"),
         Some(Ending::Left) => tracing::info!("this server has left the ensemble"),
+        // Logged once the quarantine is durable.
+        Some(Ending::Learned(Departure::Ahead(_))) => {}
         Some(why) => tracing::warn!(?why, "looking for a leader again; clients have to wait"),
     }
 }
@@ -294,7 +306,6 @@ fn note_begin(standing: Standing, epoch: i64) {
 
 #[cfg(test)]
 mod tests {
-    use node::zab::Packet;
     use tokio::net::{TcpListener, TcpStream};
 
     use super::*;

@@ -16,5 +16,6 @@ pub(crate) use chores::MemberDisk;
 pub(crate) use link::Link;
 pub(crate) use links::Links;
 pub(crate) use measures::Measures;
-pub(crate) use setup::{Ports, TakingOptions, Tasks, is_spare, membership, open_ports};
+pub use setup::is_spare;
+pub(crate) use setup::{Ports, TakingOptions, Tasks, membership, open_ports};
 pub(crate) use state::Live;

@@ -116,8 +116,11 @@ pub(crate) async fn accept_learners(
 
 /// Serves a learner until the link ends.
 async fn teach(quorum: Rc<Quorum>, socket: TcpStream, greeting: Greeting) {
-    let Greeting { learner, said, behind } = greeting;
+    let Greeting { learner, said, has_extensions, behind } = greeting;
     let link = Link::new(learner, socket);
+    if has_extensions {
+        link.enable_extensions();
+    }
     let Some(links) = &quorum.hub.links else { return };
     links.welcome(&link, said, quorum.hub.inbox());
     quorum.hub.attend_now();
@@ -128,6 +131,7 @@ async fn teach(quorum: Rc<Quorum>, socket: TcpStream, greeting: Greeting) {
 struct Greeting {
     learner: ServerId,
     said: Said,
+    has_extensions: bool,
     behind: BytesMut,
 }
 
@@ -155,7 +159,8 @@ async fn greet(quorum: &Quorum, socket: &TcpStream) -> io::Result<Greeting> {
                 .map_err(io::Error::other)?;
             let said = Said::of_learner(&packet).map_err(io::Error::other)?;
             let behind = BytesMut::from(&run[packets.consumed()..]);
-            return Ok(Greeting { learner, said, behind });
+            let has_extensions = packet.announces_extensions();
+            return Ok(Greeting { learner, said, has_extensions, behind });
         }
         if received.len() > READ_BYTES {
             return Err(io::Error::other("it does not say who it is"));
@@ -226,6 +231,9 @@ async fn read(
         let mut is_state_next = false;
         while !is_state_next && let Some(packet) = packets.next_packet().map_err(unreadable)? {
             let said = other.said(&packet).map_err(io::Error::other)?;
+            if packet.announces_extensions() {
+                link.enable_extensions();
+            }
             is_state_next = matches!(said, Said::Zab(Packet::Snap(_)));
             news.push(News::Said(link.peer, said));
         }

@@ -145,7 +145,8 @@ fn members(ensemble: &Ensemble) -> zab::Ensemble {
 }
 
 /// Whether the others can decide without this server.
-pub(crate) fn is_spare(ensemble: &Ensemble) -> bool {
+#[must_use]
+pub fn is_spare(ensemble: &Ensemble) -> bool {
     let me = ServerId(ensemble.my_id);
     members(ensemble).quorum.is_met(|server| server != me)
 }
@@ -155,6 +156,7 @@ pub(crate) fn membership(
     ensemble: &Ensemble,
     config: &ServerConfig,
     recovered: &mut Recovered,
+    is_quarantined: bool,
 ) -> Membership {
     let tick_ms = i64::from(config.sessions.tick_time_ms);
     let epochs = recovered.epochs;
@@ -177,6 +179,7 @@ pub(crate) fn membership(
         leader_serves: ensemble.leader_serves,
         local_sessions: ensemble.local_sessions,
         members: ensemble.to_text(),
+        is_quarantined,
         shows_after_ms: config.features.read_only_mode.then(|| tick_ms.max(SHOWS_AFTER_MS_MIN)),
         epochs: zab::Epochs {
             accepted: epochs.accepted.unwrap_or(0),

@@ -66,6 +66,7 @@ impl Place {
         let entries = kept.entries.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
         let limits = Kept { count: ENTRIES_KEPT, bytes: KEPT_BYTES };
         let membership = Membership {
+            is_quarantined: false,
             members: String::new(),
             me: self.me,
             ensemble,
@@ -194,6 +195,7 @@ impl Process {
                 self.member.aside = self.member.taken.choose(&state)?;
                 self.written = state.zxid;
             }
+            Chore::Quarantine { .. } => panic!("quarantined, although no quorum has lost data"),
             // Only strangers here say that there are other members.
             Chore::Halt => {
                 let (path, what) = ("/data".into(), "there are other members".to_owned());

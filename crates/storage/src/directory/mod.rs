@@ -4,6 +4,7 @@
 mod layout;
 mod lock;
 mod occupant;
+mod quarantine;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use base::Zxid;
 pub use layout::Layout;
 pub(crate) use lock::LOCK_FILE;
 use lock::Lock;
+pub(crate) use quarantine::QUARANTINE_FILE;
 
 use crate::aside::{Aside, remove};
 use crate::disk::{Disk, RealDisk};

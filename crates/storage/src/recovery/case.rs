@@ -127,8 +127,8 @@ cases! {
 
     SyncedLost "synced-lost" Refuse
         "transactions are missing that were durable";
-        "restore the log from a backup, or the data from another server; if they were taken away on \
-         purpose, and no other server is to keep them, remove the file `rookeeper.synced` beside the log"
+        "restore the log, or the data from another server; if you have restored an older backup on \
+         purpose, accept it with `rookeeper recover accept-restored zoo.cfg`"
 
     LogAbsent "log-absent" Refuse
         "the log that this server began last is not there, nor a newer one";

@@ -5,7 +5,7 @@ use base::{Mutant, Zxid, is_planted};
 
 use super::{Case, Epochs, Finding};
 use crate::aside::{REPLACED, TAKEN};
-use crate::directory::{LOCK_FILE, Layout};
+use crate::directory::{LOCK_FILE, Layout, QUARANTINE_FILE};
 use crate::disk::{Disk, Entry};
 use crate::epochs::EpochFile;
 use crate::error::Error;
@@ -134,7 +134,13 @@ fn has_entry(disk: &dyn Disk, path: &Path) -> Result<bool, Error> {
 }
 
 fn is_known(entry: &Entry) -> bool {
-    let ours = [LOCK_FILE, MARK_FILE, EpochFile::Accepted.name(), EpochFile::Current.name()];
+    let ours = [
+        LOCK_FILE,
+        MARK_FILE,
+        QUARANTINE_FILE,
+        EpochFile::Accepted.name(),
+        EpochFile::Current.name(),
+    ];
     // Java writes the epochs by way of these.
     let name = entry.name.strip_suffix(".tmp").unwrap_or(&entry.name);
     entry.is_file && (FileName::parse(&entry.name).is_some() || ours.contains(&name))

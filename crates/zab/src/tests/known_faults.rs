@@ -12,11 +12,11 @@ use crate::{Input, Timing};
 const ORDERS: u64 = 40;
 
 impl Run {
-    fn start(&mut self, ids: &[i64]) {
+    pub(super) fn start(&mut self, ids: &[i64]) {
         ids.iter().for_each(|id| self.world.act(Action::Start(ServerId(*id))));
     }
 
-    fn crash(&mut self, id: ServerId) {
+    pub(super) fn crash(&mut self, id: ServerId) {
         self.world.act(Action::Crash(id));
     }
 
@@ -36,7 +36,7 @@ impl Run {
         servers.filter(|(_, server)| server.peer.is_some()).map(|(id, _)| *id).collect()
     }
 
-    fn leads(&self, id: ServerId) -> bool {
+    pub(super) fn leads(&self, id: ServerId) -> bool {
         self.world.servers[&id].peer.as_ref().is_some_and(|peer| peer.leads().is_some())
     }
 
@@ -48,7 +48,7 @@ impl Run {
     }
 
     /// Lets everything happen until there is one.
-    fn agree(&mut self) -> ServerId {
+    pub(super) fn agree(&mut self) -> ServerId {
         for _ in 0..200 {
             self.settle();
             if let Some(leader) = self.leader() {
@@ -59,7 +59,7 @@ impl Run {
         panic!("they find no leader: {:#?}", self.world);
     }
 
-    fn decide(&mut self, count: usize) {
+    pub(super) fn decide(&mut self, count: usize) {
         let (leader, before) = (self.agree(), self.world.decided.len());
         (0..count).for_each(|_| self.world.act(Action::Propose(leader)));
         self.settle();
@@ -87,7 +87,11 @@ impl Run {
     }
 
     /// Everything happens but what is held up.
-    fn go_on_without(&mut self, is_held: impl Fn(&Action) -> bool, until: impl Fn(&Run) -> bool) {
+    pub(super) fn go_on_without(
+        &mut self,
+        is_held: impl Fn(&Action) -> bool,
+        until: impl Fn(&Run) -> bool,
+    ) {
         let end_ms = self.world.now_ms + 10 * TIMING.sync_ms;
         while !until(self) {
             assert!(self.world.now_ms < end_ms, "it never comes to that: {:#?}", self.world);
@@ -101,7 +105,7 @@ impl Run {
     }
 
     /// All who live have what was decided, and nothing else.
-    fn see_that_all_are_equal(&mut self) {
+    pub(super) fn see_that_all_are_equal(&mut self) {
         self.agree();
         for id in self.living() {
             assert_eq!(self.world.servers[&id].state, self.world.decided, "{id:?}");
@@ -115,7 +119,7 @@ impl Run {
 }
 
 /// Lives through it in many orders.
-fn in_any_order(script: impl Fn(&mut Run)) {
+pub(super) fn in_any_order(script: impl Fn(&mut Run)) {
     for seed in 0..ORDERS {
         script(&mut Run::of_three(seed, TIMING));
     }

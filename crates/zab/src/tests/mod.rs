@@ -9,4 +9,5 @@ mod known_faults;
 mod learner;
 mod marked;
 mod random;
+mod restores;
 mod world;

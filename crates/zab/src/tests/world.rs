@@ -44,6 +44,8 @@ pub(super) struct Server {
     log: Log,
     /// Whether the disk has lost the log, durably.
     pub(super) is_lost: bool,
+    /// Durable, like the log.
+    pub(super) is_quarantined: bool,
     aside: Log,
     epochs: Epochs,
     pub(super) peer: Option<Peer<u32>>,
@@ -122,6 +124,8 @@ pub(super) struct World {
     /// Who led which epoch.
     pub(super) leaders: BTreeMap<i64, ServerId>,
     proposed: u32,
+    /// True if an operator has put old data on a quorum.
+    pub(super) was_restored: bool,
 }
 
 /// What a learner is sent that lacks more than is kept: now and then the log on disk goes back as far.
@@ -158,6 +162,7 @@ impl World {
             decided: Vec::new(),
             leaders: BTreeMap::new(),
             proposed: 0,
+            was_restored: false,
         }
     }
 
@@ -170,6 +175,11 @@ impl World {
         let own = 1000 * u32::try_from(id).unwrap();
         let txn = |zxid: Zxid| zxid.counter() + if zxid.epoch().0 == 0 { own } else { 0 };
         server.log = zxids.map(|zxid| (zxid, txn(zxid))).collect();
+    }
+
+    /// A server that is down has accepted this epoch, without taking part in it.
+    pub(super) fn accept(&mut self, id: i64, epoch: i64) {
+        self.servers.get_mut(&ServerId(id)).unwrap().epochs.accepted = epoch;
     }
 
     /// What a server's disk holds.
@@ -251,7 +261,11 @@ impl World {
             true => History::lost(limits),
             false => History::recovered(base, entries, Zxid::ZERO, limits),
         };
-        server.peer = Some(Peer::new(id, ensemble, timing, server.epochs, history, now_ms));
+        let mut peer = Peer::new(id, ensemble, timing, server.epochs, history, now_ms);
+        if server.is_quarantined {
+            peer.restore_quarantine(now_ms);
+        }
+        server.peer = Some(peer);
         self.notified.extend(self.said.iter().filter(|((_, to), _)| *to == id));
         self.carry_out(id);
     }
@@ -261,8 +275,8 @@ impl World {
             return;
         };
         let (log, epochs) = (std::mem::take(&mut server.log), server.epochs);
-        let (link, is_lost) = (server.link, server.is_lost);
-        **server = Server { log, is_lost, epochs, link, ..Server::default() };
+        let Server { link, is_lost, is_quarantined, .. } = **server;
+        **server = Server { log, is_lost, is_quarantined, epochs, link, ..Server::default() };
         self.notified.retain(|(from, to), _| *from != id && *to != id);
         self.said.retain(|(from, _), _| *from != id);
         self.cut_links(id);
@@ -364,6 +378,10 @@ impl World {
                 Effect::Looking(why) => {
                     let nonsense = Some(Ending::Learned(Departure::Nonsense));
                     assert_ne!(why, nonsense, "{id:?} was told what no leader says then");
+                    if let Some(Ending::Learned(Departure::Ahead(_))) = why {
+                        assert!(self.was_restored, "{id:?} is quarantined, but no data was lost");
+                        server.is_quarantined = true;
+                    }
                     server.awaits_state = None;
                     if let Some((written, state)) = server.replaced.take() {
                         (server.written, server.state) = (written, state);

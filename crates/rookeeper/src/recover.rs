@@ -1,0 +1,108 @@
+//! `rookeeper recover`: an operator's decisions about the files of a stopped server.
+
+use std::error::Error;
+use std::process::ExitCode;
+
+use server::DataDirectory;
+use server::config::ServerConfig;
+use tools::tell;
+
+use crate::serve::configure;
+
+#[derive(clap::Subcommand)]
+pub(crate) enum Command {
+    /// Accept logs and snapshots that were restored from an older backup.
+    ///
+    /// A server refuses to start if transactions that were durable are missing (synced-lost). This
+    /// command gives those transactions up. In an ensemble, restore the same backup on every
+    /// member; to repair one member, use `resync`.
+    ///
+    /// Example: rookeeper recover accept-restored conf/zoo.cfg
+    AcceptRestored(Configuration),
+
+    /// Make a member take the leader's data at its next start, and end its quarantine.
+    ///
+    /// The member's logs and snapshots are kept as replaced.*. It has no vote until it has received
+    /// a snapshot, so the other members must form a quorum without it.
+    ///
+    /// Example: rookeeper recover resync conf/zoo.cfg
+    Resync(Configuration),
+
+    /// End a member's quarantine and keep its data.
+    ///
+    /// Use this if the quarantined member has the history that you want. Writes that only the
+    /// other members have are lost. Stop all members, run this command, replace the version-2
+    /// directories of the others with copies of this member's, and start all members.
+    ///
+    /// Example: rookeeper recover keep-history conf/zoo.cfg
+    KeepHistory(Configuration),
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Configuration {
+    /// The configuration, as `rookeeper server` takes it.
+    #[arg(
+        value_name = "ZOO.CFG",
+        required = true,
+        trailing_var_arg = true,
+        allow_hyphen_values = true
+    )]
+    words: Vec<String>,
+}
+
+type Outcome = Result<(), Box<dyn Error>>;
+
+pub(crate) fn run(command: &Command) -> ExitCode {
+    let (configuration, action): (_, fn(&ServerConfig, &DataDirectory) -> Outcome) = match command {
+        Command::AcceptRestored(configuration) => (configuration, accept_restored),
+        Command::Resync(configuration) => (configuration, resync),
+        Command::KeepHistory(configuration) => (configuration, keep_history),
+    };
+    let config = match configure(&configuration.words) {
+        Ok(config) => config,
+        Err(error) => {
+            tools::complain(&error.to_string());
+            return ExitCode::from(error.exit_code());
+        }
+    };
+    let mut options = config.dirs.options();
+    options.autocreate = false;
+    // Opening takes the lock, so this fails while a server runs.
+    let opened = DataDirectory::open(&options).map_err(Into::into);
+    match opened.and_then(|directory| action(&config, &directory)) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            tools::complain(&error.to_string());
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn accept_restored(_: &ServerConfig, directory: &DataDirectory) -> Outcome {
+    directory.accept_restored_files()?;
+    tell!("The next start accepts the files as they are. `rookeeper doctor` shows what they hold.");
+    if let Some(reason) = directory.quarantine_reason()? {
+        tell!("The server is still quarantined: {reason}. See `rookeeper recover --help`.");
+    }
+    Ok(())
+}
+
+fn resync(config: &ServerConfig, directory: &DataDirectory) -> Outcome {
+    if !config.ensemble.as_ref().is_some_and(server::is_spare) {
+        return Err(
+            "cannot resync: no quorum exists without this server; nothing was changed".into()
+        );
+    }
+    let count = directory.set_data_aside()?;
+    tell!("Renamed {count} files to replaced.*. Start the server; it gets the leader's data.");
+    Ok(())
+}
+
+fn keep_history(_: &ServerConfig, directory: &DataDirectory) -> Outcome {
+    if directory.quarantine_reason()?.is_none() {
+        return Err("this server is not quarantined; nothing was changed".into());
+    }
+    directory.lift_quarantine()?;
+    tell!("The quarantine has ended. Give the other members this data before you start them.");
+    Ok(())
+}

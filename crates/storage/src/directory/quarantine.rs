@@ -1,0 +1,92 @@
+//! The quarantine of a member, and what an operator can do with a stopped server's files.
+//!
+//! A member that is ahead of its ensemble writes `rookeeper.quarantine`. While that file exists,
+//! the member neither votes nor follows. Its text is the reason, for people to read (C-047).
+
+use std::io;
+use std::path::PathBuf;
+
+use super::DataDirectory;
+use crate::aside::{Old, TAKEN, names, remove};
+use crate::disk::Access;
+use crate::epochs::write_whole;
+use crate::error::Error;
+use crate::file_name::FileName;
+
+pub(crate) const QUARANTINE_FILE: &str = "rookeeper.quarantine";
+
+/// The longest reason that is read back, in bytes.
+const REASON_BYTES_MAX: usize = 1024;
+
+impl DataDirectory {
+    fn quarantine_path(&self) -> PathBuf {
+        self.layout.snap_dir.join(QUARANTINE_FILE)
+    }
+
+    /// Records a quarantine, durably.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn quarantine(&self, reason: &str) -> Result<(), Error> {
+        let unfinished = self.layout.snap_dir.join(format!("{QUARANTINE_FILE}.tmp"));
+        write_whole(&*self.disk, &unfinished, &self.quarantine_path(), &format!("{reason}\n"))
+    }
+
+    /// The reason for the quarantine, if there is one.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn quarantine_reason(&self) -> Result<Option<String>, Error> {
+        let path = self.quarantine_path();
+        let file = match self.disk.open(&path, Access::Read) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            opened => opened.map_err(Error::io("open", &path))?,
+        };
+        let mut bytes = [0; REASON_BYTES_MAX];
+        let read = file.read_at(&mut bytes, 0).map_err(Error::io("read", &path))?;
+        Ok(Some(String::from_utf8_lossy(&bytes[..read]).trim().to_owned()))
+    }
+
+    /// Ends a quarantine and leaves the data as it is.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn lift_quarantine(&self) -> Result<(), Error> {
+        remove(&*self.disk, &self.quarantine_path())?;
+        let dir = &self.layout.snap_dir;
+        self.disk.sync_dir(dir).map_err(Error::io("sync", dir))
+    }
+
+    /// Removes the durability watermarks, so that the next start accepts restored, older files.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn accept_restored_files(&self) -> Result<(), Error> {
+        self.layout.remove_marks(&*self.disk)
+    }
+
+    /// Renames all snapshots and logs to `replaced.*` and ends any quarantine. The epoch files
+    /// stay, so the member has no vote until it has a leader's snapshot (C-044). Returns the number
+    /// of files.
+    ///
+    /// # Errors
+    /// If the disk fails. The member is then quarantined, and the call can be repeated.
+    pub fn set_data_aside(&self) -> Result<usize, Error> {
+        // With half of its files gone, the member could otherwise vote with an older state.
+        self.quarantine("`rookeeper recover resync` was interrupted")?;
+        let mut count = 0;
+        for dir in self.layout.dirs() {
+            let all = names(&*self.disk, dir)?;
+            let is_data =
+                |name: &&String| FileName::parse(name).is_some() || name.starts_with(TAKEN);
+            for name in all.iter().filter(is_data) {
+                Old::Kept.put_away(&*self.disk, dir, name, &all)?;
+                count += 1;
+            }
+            self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
+        }
+        self.layout.remove_marks(&*self.disk)?;
+        self.lift_quarantine()?;
+        Ok(count)
+    }
+}
