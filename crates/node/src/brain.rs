@@ -4,6 +4,7 @@ mod lead;
 mod learn;
 mod local;
 mod membership;
+mod resync;
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;

@@ -19,6 +19,7 @@ extern crate alloc;
 extern crate std;
 
 mod brain;
+mod digests;
 mod flight;
 mod gate;
 mod lane;
@@ -34,6 +35,7 @@ mod sink;
 mod wards;
 
 pub use brain::{Brain, Input, Settings};
+pub use digests::{DigestReport, DigestStatus};
 pub use flight::Append;
 pub use gate::ReadGate;
 pub use member::{Chore, Leadership, LocalSessions, Membership, News, Order, Reread, Standing};

@@ -12,6 +12,7 @@ use zab::{
     Question, Ticket, Timing,
 };
 
+use crate::digests::DigestMonitor;
 use crate::flight::Append;
 use crate::relay::Relay;
 use crate::said::{Entry, Introduction, Said};
@@ -150,6 +151,8 @@ pub enum Chore {
         state: Ticket,
         /// The last transaction of the state that this server has had so far.
         own: Zxid,
+        /// True if that state had the wrong digest. Its files are then kept.
+        is_resync: bool,
     },
     /// A state that was taken is of no use any more.
     Discard(Ticket),
@@ -212,6 +215,7 @@ pub(crate) struct Member {
     steps: VecDeque<Step>,
     orders: VecDeque<Order>,
     collected: Collected,
+    pub(crate) digests: DigestMonitor,
     /// A state that has come from a leader, until this server takes part in its epoch.
     pub(crate) taken: Option<Box<Tree>>,
     /// A tree that is being made again; nothing is done to the state before it is there.
@@ -252,6 +256,7 @@ impl Member {
             steps: VecDeque::new(),
             orders: VecDeque::new(),
             collected: Collected::default(),
+            digests: DigestMonitor::default(),
             taken: None,
             reread: None,
             proposed_bytes: 0,

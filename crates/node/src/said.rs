@@ -12,6 +12,8 @@ use wire::{
 };
 use zab::{Notification, Packet, State, Vote};
 
+use crate::digests::{DigestReport, DigestStatus};
+
 /// A transaction as all servers of an ensemble pass it on: an entry of the log.
 pub type Entry = Bytes;
 
@@ -54,6 +56,12 @@ pub enum Said {
     Revalidated(SessionId, bool),
     /// All that was decided before a sync was asked for has been passed on (the oldest that is not answered).
     Synced,
+    /// Learner to leader: how their digests compare.
+    DigestReport(DigestReport),
+    /// Leader to learner: send a digest report.
+    DigestQuery,
+    /// Leader to learner: a quorum has the leader's digest, so the learner may take a snapshot.
+    Resync,
 }
 
 /// Epochs stand for the transaction before their first.
@@ -73,7 +81,13 @@ impl Said {
     /// True if it may be sent only to a server that has announced [`EXTENSIONS`].
     #[must_use]
     pub fn is_extension(&self) -> bool {
-        matches!(self, Said::Zab(Packet::Rejected(_)))
+        matches!(
+            self,
+            Said::Zab(Packet::Rejected(_))
+                | Said::DigestReport(_)
+                | Said::DigestQuery
+                | Said::Resync
+        )
     }
 
     /// Appends it to `out`, as said by `me`.
@@ -107,6 +121,9 @@ impl Said {
                 write(out, PacketKind::Revalidate, Zxid::NONE, Some(&data));
             }
             Said::Synced => write(out, PacketKind::Sync, Zxid::ZERO, None),
+            Said::DigestReport(report) => write_digest_report(*report, out),
+            Said::DigestQuery => write(out, PacketKind::DigestQuery, Zxid::NONE, None),
+            Said::Resync => write(out, PacketKind::Resync, Zxid::NONE, None),
         }
     }
 
@@ -141,8 +158,18 @@ impl Said {
                 body: Bytes::copy_from_slice(data.rest()),
                 identities: owned(packet.identities.as_deref().unwrap_or_default()),
             }),
+            PacketKind::DigestReport => {
+                let status = match (zxid, data.read()?) {
+                    (Zxid::NONE, _) => DigestStatus::Unknown,
+                    (_, true) => DigestStatus::Matches(zxid),
+                    (_, false) => DigestStatus::Differs(zxid),
+                };
+                Said::DigestReport(DigestReport { status, requests_resync: data.read()? })
+            }
             PacketKind::Proposal
             | PacketKind::Commit
+            | PacketKind::DigestQuery
+            | PacketKind::Resync
             | PacketKind::Sync
             | PacketKind::Inform
             | PacketKind::CommitAndActivate
@@ -182,6 +209,8 @@ impl Said {
             PacketKind::UpToDate => Said::Zab(Packet::UpToDate),
             PacketKind::Ping => Said::Zab(Packet::Ping(zxid.0)),
             PacketKind::Rejected => Said::Zab(Packet::Rejected(zxid)),
+            PacketKind::DigestQuery => Said::DigestQuery,
+            PacketKind::Resync => Said::Resync,
             PacketKind::Sync => Said::Synced,
             PacketKind::Revalidate => {
                 let mut data = Reader::new(data, Limits::default());
@@ -191,6 +220,7 @@ impl Said {
             | PacketKind::Ack
             | PacketKind::FollowerInfo
             | PacketKind::ObserverInfo
+            | PacketKind::DigestReport
             | PacketKind::AckEpoch => return Err(unexpected(packet)),
         })
     }
@@ -258,6 +288,16 @@ fn write_packet(packet: &Packet<Entry>, me: Introduction, out: &mut Vec<u8>) {
     }
 }
 
+fn write_digest_report(report: DigestReport, out: &mut Vec<u8>) {
+    let (zxid, matches) = match report.status {
+        DigestStatus::Unknown => (Zxid::NONE, false),
+        DigestStatus::Matches(zxid) => (zxid, true),
+        DigestStatus::Differs(zxid) => (zxid, false),
+    };
+    let data = [matches, report.requests_resync].map(u8::from);
+    write(out, PacketKind::DigestReport, zxid, Some(&data));
+}
+
 /// Java's leaders read the sessions without looking whether there are any data.
 fn write_pong(question: zab::Question, touched: &[SessionTouch], out: &mut Vec<u8>) {
     let mut data = Vec::with_capacity(12 * touched.len());
@@ -314,6 +354,14 @@ mod tests {
             Said::Pong(8, vec![SessionTouch { session: SessionId(1), timeout_ms: 4000 }]),
             Said::Pong(9, vec![]),
             Said::Request(errand),
+            Said::DigestReport(DigestReport {
+                status: DigestStatus::Unknown,
+                requests_resync: false,
+            }),
+            Said::DigestReport(DigestReport {
+                status: DigestStatus::Differs(Zxid(4)),
+                requests_resync: true,
+            }),
             Said::Revalidate(SessionTouch { session: SessionId(2), timeout_ms: 6000 }),
         ] {
             assert_eq!(reread(&said, Said::of_learner), said);
@@ -337,6 +385,8 @@ mod tests {
             Said::Zab(Packet::Rejected(zxid)),
             Said::Revalidated(SessionId(2), true),
             Said::Synced,
+            Said::DigestQuery,
+            Said::Resync,
         ] {
             assert_eq!(reread(&said, Said::of_leader), said);
         }

@@ -41,8 +41,9 @@ pub trait Sink {
     /// A node has changed.
     fn changed(&mut self, _change: &Change<'_>) {}
 
-    /// The tree is not what the server that prepared this transaction expected it to become.
-    fn differs(&mut self, _zxid: Zxid) {}
+    /// After this transaction, the tree's digest differs from the leader's. `is_first` is false if
+    /// it differed after the previous transaction too.
+    fn differs(&mut self, _zxid: Zxid, _is_first: bool) {}
 
     /// So many watches have fired with one event of one change.
     fn fired(&mut self, _event: EventType, _watches: usize) {}

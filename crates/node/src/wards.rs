@@ -6,6 +6,7 @@ use base::{Mutant, Now, ServerId, SessionId, Zxid, is_planted};
 use tree::ConnId;
 use zab::Question;
 
+use crate::digests::ResyncArbiter;
 use crate::member::LocalSessions;
 
 /// Who does not look at the clock for so long has stood still, in milliseconds.
@@ -45,6 +46,7 @@ pub(crate) struct Wards {
     /// The learner through which a session's client speaks, unless that is a client of the leader's.
     pub(crate) owners: BTreeMap<SessionId, ServerId>,
     syncs: VecDeque<Sync>,
+    pub(crate) arbiter: ResyncArbiter,
     confirmed: Question,
     /// When the leader last looked at the clock, and until when no session ends because it had not done so for long.
     ticked_ms: i64,
@@ -140,6 +142,7 @@ impl Wards {
     /// A learner has left, or begins anew: it awaits no answers.
     pub(crate) fn forget_learner(&mut self, server: ServerId) {
         self.syncs.retain(|sync| sync.who != Asker::Learner(server));
+        self.arbiter.forget(server);
     }
 }
 

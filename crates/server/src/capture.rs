@@ -266,6 +266,13 @@ fn tell(said: &Said, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         Said::Revalidate(touch) => write!(f, "REVALIDATE {}?", touch.session),
         Said::Revalidated(session, is_valid) => write!(f, "REVALIDATE {session}: {is_valid}"),
         Said::Synced => write!(f, "SYNC"),
+        Said::DigestReport(report) => match report.status {
+            node::DigestStatus::Unknown => write!(f, "DIGESTREPORT, not compared"),
+            node::DigestStatus::Matches(zxid) => write!(f, "DIGESTREPORT, equal at {zxid}"),
+            node::DigestStatus::Differs(zxid) => write!(f, "DIGESTREPORT, differs since {zxid}"),
+        },
+        Said::DigestQuery => write!(f, "DIGESTQUERY"),
+        Said::Resync => write!(f, "RESYNC"),
     }
 }
 

@@ -87,9 +87,15 @@ impl Sink for Outboxes<'_> {
         }
     }
 
-    fn differs(&mut self, zxid: Zxid) {
+    fn differs(&mut self, zxid: Zxid, is_first: bool) {
         self.recorder.add(Counter::DigestMismatchesCount, 1);
-        tracing::error!(%zxid, "the tree is not what the leader's is: stop this server, move version-2 aside, and start it again; it gets everything from the leader");
+        if is_first {
+            tracing::error!(
+                %zxid,
+                "digest mismatch: this server's tree differs from the leader's; unless it resyncs by \
+                 itself, stop the server that is wrong and run `rookeeper recover resync` there"
+            );
+        }
     }
 
     fn fired(&mut self, event: EventType, watches: usize) {

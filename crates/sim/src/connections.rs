@@ -123,7 +123,7 @@ impl Sink for Connections {
         self.delivered.push((before, header.zxid));
     }
 
-    fn differs(&mut self, zxid: Zxid) {
+    fn differs(&mut self, zxid: Zxid, _is_first: bool) {
         self.differs = Some(zxid);
     }
 

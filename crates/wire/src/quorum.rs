@@ -114,6 +114,12 @@ kinds! {
     InformAndActivate = 19;
     /// Extension: the learner is ahead of the leader, and is not admitted.
     Rejected = 1001;
+    /// Extension: whether the learner's digest matches the leader's.
+    DigestReport = 1002;
+    /// Extension: the leader asks for a digest report.
+    DigestQuery = 1003;
+    /// Extension: the learner may replace its tree with a snapshot.
+    Resync = 1004;
 }
 
 /// Follows the data of FOLLOWERINFO, OBSERVERINFO and LEADERINFO if the sender knows the extension

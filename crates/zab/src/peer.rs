@@ -80,6 +80,8 @@ pub enum Input<P> {
     StateTaken(Ticket),
     /// The server was told to end. A leader hands over first; [`Ending::Left`] tells that the others can do without it.
     Dismissed,
+    /// The state is wrong. A learner stops serving, and asks its leader for a snapshot.
+    Resync,
     /// The time of [`Peer::poll_timeout`] has come.
     TimePassed,
 }
@@ -392,6 +394,7 @@ impl<P: Clone> Peer<P> {
             }),
             Input::StateTaken(state) => self.state_taken(state),
             Input::Dismissed => self.dismissed(now_ms),
+            Input::Resync => self.resync(now_ms),
             Input::TimePassed => self.tick(now_ms),
         }
         self.end_hand_over(now_ms);
@@ -540,6 +543,13 @@ impl<P: Clone> Peer<P> {
         match self.role.leader_mut() {
             Some(leader) => leader.hand_over(Ending::Left, now_ms, &self.timing),
             None => self.look(now_ms, Some(Ending::Left)),
+        }
+    }
+
+    fn resync(&mut self, now_ms: i64) {
+        if let Some(tie) = self.role.served_tie() {
+            self.stranded = Some(tie.epoch);
+            self.look(now_ms, Some(Ending::Learned(Departure::Resync)));
         }
     }
 

@@ -22,6 +22,8 @@ pub enum Departure {
     /// This server holds history that the confirmed leader, whose own ends at this zxid, lacks.
     /// It is quarantined: it neither votes nor follows until an operator intervenes.
     Ahead(Zxid),
+    /// It has told this server to replace its tree: see [`Input::Resync`](crate::Input::Resync).
+    Resync,
     /// It said what no leader says now.
     Nonsense,
 }

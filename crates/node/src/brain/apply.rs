@@ -84,8 +84,10 @@ impl Brain {
                 "the tree is not what transaction {} was prepared to make of it",
                 header.zxid,
             );
-            if !is_expected && !tree.options().digest_disabled {
-                sink.differs(header.zxid);
+            if let Some(member) = self.member.as_mut().filter(|_| !tree.options().digest_disabled)
+                && let Some(is_first) = member.digests.record(header.zxid, is_expected)
+            {
+                sink.differs(header.zxid, is_first);
             }
         }
         let asked = asked.or_else(|| self.who_asked(&header));

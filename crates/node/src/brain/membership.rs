@@ -115,7 +115,8 @@ impl Brain {
                 if member.peer.history().ticket(ticket.zxid) == ticket {
                     member.taken = Some(tree);
                     let own = replica.tree.last_zxid();
-                    member.do_chore(Chore::StepAside { state: ticket, own });
+                    let is_resync = member.digests.is_resyncing();
+                    member.do_chore(Chore::StepAside { state: ticket, own, is_resync });
                 } else {
                     member.order(Order::Retire(tree));
                     member.do_chore(Chore::Discard(ticket));
@@ -137,6 +138,7 @@ impl Brain {
             Said::Zab(packet) => {
                 if matches!(packet, Packet::Ping(_)) {
                     self.note_touched(now, sink);
+                    self.request_resync(now);
                 }
                 let Some(member) = &mut self.member else { return };
                 match judge(&replica.tree, member.peer.ensemble(), &packet) {
@@ -156,7 +158,11 @@ impl Brain {
                     member.tell_peer(now, Input::Received(from, Packet::Pong(question)));
                 }
             }
-            Said::Request(_) | Said::Revalidate(_) if !self.is_followed_by(from) => {}
+            Said::Request(_) | Said::Revalidate(_) | Said::DigestReport(_)
+                if !self.is_followed_by(from) => {}
+            Said::DigestReport(report) => self.handle_digest_report(from, report),
+            Said::DigestQuery => self.handle_digest_query(),
+            Said::Resync => self.handle_resync(now, from),
             Said::Request(errand) => self.run_errand(&replica.tree, now, from, &errand),
             Said::Revalidate(wanted) => self.revalidate(replica, now, from, wanted, sink),
             Said::Revalidated(session, is_valid) => {
@@ -281,6 +287,7 @@ impl Brain {
             Step::SaveCurrentEpoch(epoch) => match member.taken.take() {
                 Some(tree) => {
                     member.replace(replica, now, tree);
+                    member.digests.handle_snapshot_installed();
                     member.do_chore(Chore::Adopt(epoch));
                 }
                 None => member.do_chore(Chore::SaveCurrentEpoch(epoch)),
@@ -313,6 +320,7 @@ impl Brain {
     fn serve(&mut self, tree: &Tree, now: Now, epoch: i64) {
         let Some(member) = &mut self.member else { return };
         member.begin = Zxid(epoch << 32);
+        member.digests.handle_epoch_established();
         if let Some(next) = member.peer.next_zxid() {
             member.role = Role::Leads(Wards::new(member.begin, now));
             self.overlay = Overlay::new(tree);

@@ -61,11 +61,13 @@ impl DiskThread {
                 self.directory.save_epoch(EpochFile::Current, epoch)?;
                 self.report(Input::CurrentEpochSaved(epoch));
             }
-            Chore::StepAside { state, own } => {
+            Chore::StepAside { state, own, is_resync } => {
                 if let Some(links) = &self.hub.links {
                     self.member.aside = links.asides.lock().choose(&state)?;
                 }
-                if is_all_there_is(own, state.zxid) {
+                if is_resync {
+                    self.member.old = Old::Kept;
+                } else if is_all_there_is(own, state.zxid) {
                     tracing::warn!(
                         "this server holds transactions up to {own}, which the ensemble does not know: its files are kept as `replaced.*`"
                     );

@@ -138,6 +138,9 @@ impl Links {
                  or it may win a later election if it is not quarantined"
             );
         }
+        if *said == Said::Resync {
+            tracing::warn!(server = to.0, "told a member with a digest mismatch to resync");
+        }
         if let Some(link) = self.to(to).filter(|link| !said.is_extension() || link.has_extensions())
         {
             link.append(|out| said.write(self.me, out));
@@ -283,6 +286,10 @@ fn note_end(why: Option<Ending>) {
     match why {
         None => tracing::info!("looking for a leader"),
         Some(Ending::Left) => tracing::info!("this server has left the ensemble"),
+        Some(Ending::Learned(Departure::Resync)) => tracing::warn!(
+            "resyncing by snapshot, because a quorum has confirmed the leader's digest; the old \
+             files are kept as `replaced.*`"
+        ),
         // Logged once the quarantine is durable.
         Some(Ending::Learned(Departure::Ahead(_))) => {}
         Some(why) => tracing::warn!(?why, "looking for a leader again; clients have to wait"),
