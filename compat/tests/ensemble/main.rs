@@ -1,6 +1,7 @@
 //! Servers that are killed under load, the leader, followers, or all at once: nothing that was acknowledged is lost, and all hold the
 //! same in the end.
 
+mod addresses;
 mod digests;
 mod healing;
 mod outages;

@@ -72,7 +72,8 @@ fn say_until_hung_up_on(address: SocketAddr, said: &[u8]) -> Result<()> {
 fn who_cannot_be_a_member_is_refused_with_a_reason() -> Result<()> {
     use PacketKind::{Ack, FollowerInfo, ObserverInfo, Request};
     let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
+    let strict = |folder: &_| load::settings(folder).line("rookeeper.strictMembership=true");
+    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), strict)?;
     ensemble.servers[2].kill9()?;
     let leader = ensemble.leader()?;
     let mut session = Session::open(ensemble.addr(leader), 40_000)?;
@@ -127,7 +128,7 @@ fn a_member_comes_back_under_its_name_with_another_address() -> Result<()> {
 /// Two call one whose machine is gone. With the usual five seconds the first would have given up by the time that the second does.
 #[test]
 fn a_call_is_given_up_after_cnx_timeout() -> Result<()> {
-    const GIVEN_UP: &str = "nothing answers in time";
+    const GIVEN_UP: &str = "connect timed out";
     Network::around("peers::a_call_is_given_up_after_cnx_timeout", 3, |network| {
         let folder = tempfile::tempdir()?;
         let mut ensemble = Ensemble::start_on(network, &ours(3), folder.path(), |folder| {

@@ -3,6 +3,7 @@
 use std::future::Future;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
@@ -10,6 +11,7 @@ use std::time::{Duration, Instant, SystemTime};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::runtime::Handle;
+use tokio::task::JoinSet;
 
 use crate::address::Server;
 
@@ -57,10 +59,10 @@ impl Runtime for Tokio {
         let first = usize::try_from(self.random() >> 32).unwrap_or(0);
         Box::pin(async move {
             let mut addresses: Vec<_> = lookup_host((host.as_str(), port)).await?.collect();
-            // One that swallows what is sent to it is not to hide the others each time.
+            // Spreads clients over the servers that share one name.
             let first = first % addresses.len().max(1);
             addresses.rotate_left(first);
-            let socket = TcpStream::connect(addresses.as_slice()).await?;
+            let socket = connect_to_any(addresses).await?;
             socket.set_nodelay(true)?;
             Ok(Box::new(socket) as Box<dyn Transport>)
         })
@@ -93,5 +95,51 @@ impl Runtime for Tokio {
     fn random(&self) -> u64 {
         // The system gives each of these keys of its own.
         RandomState::new().build_hasher().finish()
+    }
+}
+
+/// How long an attempt to connect runs alone before the next address is tried beside it.
+const ATTEMPT_DELAY: Duration = Duration::from_millis(200);
+
+/// The first connection that succeeds (Happy Eyeballs, RFC 8305). The caller sets the deadline.
+async fn connect_to_any(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
+    let (mut untried, mut attempts) = (addresses.into_iter(), JoinSet::new());
+    let mut error = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+    loop {
+        if let Some(address) = untried.next() {
+            attempts.spawn(TcpStream::connect(address));
+        }
+        tokio::select! {
+            ended = attempts.join_next() => match ended.transpose()? {
+                Some(Ok(socket)) => return Ok(socket),
+                Some(Err(last)) => error = last,
+                None => return Err(error),
+            },
+            () = tokio::time::sleep(ATTEMPT_DELAY), if untried.len() > 0 => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::{TcpListener, TcpSocket};
+    use tokio::time::timeout;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_address_that_drops_packets_does_not_hide_the_next() {
+        // A port whose accept queue is full drops packets.
+        let silent = TcpSocket::new_v4().unwrap();
+        silent.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let silent = silent.listen(0).unwrap();
+        let open = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let addresses = vec![silent.local_addr().unwrap(), open.local_addr().unwrap()];
+        let mut queued = Vec::new();
+        while let Ok(socket) = timeout(ATTEMPT_DELAY, TcpStream::connect(addresses[0])).await {
+            queued.push(socket.unwrap());
+        }
+        let socket = timeout(Duration::from_secs(30), connect_to_any(addresses.clone())).await;
+        assert_eq!(socket.unwrap().unwrap().peer_addr().unwrap(), addresses[1]);
     }
 }

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::future::{Future, poll_fn};
 use std::io;
-use std::net::{IpAddr, SocketAddr, TcpStream};
+use std::net::{IpAddr, SocketAddr, SocketAddrV6, TcpStream};
 use std::os::fd::AsRawFd;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -109,22 +109,35 @@ impl Drop for Seat {
 /// # Errors
 /// When the address is taken or is none of this machine's.
 pub(crate) fn bind(listen: &Listen) -> io::Result<TcpListener> {
-    let any = SocketAddr::from(([0u16; 8], listen.port));
-    let named = listen.ip.map(|ip| SocketAddr::new(ip, listen.port));
-    match bind_to(named.unwrap_or(any), listen) {
-        // A machine without IPv6.
-        Err(error) if named.is_none() && error.kind() != io::ErrorKind::AddrInUse => {
-            bind_to(SocketAddr::from(([0u8; 4], listen.port)), listen)
+    let backlog = listen.backlog.unwrap_or(BACKLOG);
+    match listen.ip {
+        Some(IpAddr::V6(ip)) => {
+            bind_to(SocketAddrV6::new(ip, listen.port, 0, listen.scope_id).into(), backlog)
+        }
+        Some(ip) => bind_to(SocketAddr::new(ip, listen.port), backlog),
+        None => listen_everywhere(listen.port, backlog),
+    }
+}
+
+/// Listens on all addresses of IPv4 and, if the machine has it, of IPv6.
+pub(crate) fn listen_everywhere(port: u16, backlog: u32) -> io::Result<TcpListener> {
+    match bind_to(SocketAddr::from(([0u16; 8], port)), backlog) {
+        Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
+            bind_to(SocketAddr::from(([0u8; 4], port)), backlog)
         }
         bound => bound,
     }
 }
 
-fn bind_to(address: SocketAddr, listen: &Listen) -> io::Result<TcpListener> {
+fn bind_to(address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
     let socket = if address.is_ipv6() { TcpSocket::new_v6() } else { TcpSocket::new_v4() }?;
+    if address.is_ipv6() {
+        // As in Java, IPv4 clients connect whatever `net.ipv6.bindv6only` says.
+        rustix::net::sockopt::set_ipv6_v6only(&socket, false)?;
+    }
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
-    socket.listen(listen.backlog.unwrap_or(BACKLOG))
+    socket.listen(backlog)
 }
 
 /// How long something must not have happened to be said again.

@@ -129,9 +129,9 @@ impl Election {
     /// A server has said something.
     pub fn receive(&mut self, now_ms: i64, from: ServerId, said: Notification) {
         match said.state == State::Looking && has_no_database(said.vote) {
-            true => self.lost.insert(from),
-            false => self.lost.remove(&from),
-        };
+            true => self.mark_lost(from),
+            false => drop(self.lost.remove(&from)),
+        }
         let Some(search) = self.take_search() else { return self.hear_later(from, said) };
         let quorum = &self.ensemble.quorum;
         // Two who have no vote, or one and a voter, could answer each other for ever.
@@ -145,10 +145,17 @@ impl Election {
 
     /// A server cannot be reached: nobody need wait for what it would say.
     pub fn lose(&mut self, now_ms: i64, server: ServerId) {
-        self.lost.insert(server);
+        self.mark_lost(server);
         match self.take_search() {
             Some(search) => self.consider(now_ms, search),
             None => self.see_who_comes(),
+        }
+    }
+
+    /// Only voters are waited for. Any id may connect, so the set must not grow with the others.
+    fn mark_lost(&mut self, server: ServerId) {
+        if self.ensemble.quorum.is_voter(server) {
+            self.lost.insert(server);
         }
     }
 

@@ -248,7 +248,7 @@ impl Leader {
         history: &History<P>,
         orders: &mut Orders<'_, P>,
     ) -> Result<(), Abdication> {
-        if from == self.me || !orders.ensemble.has(from) {
+        if from == self.me {
             self.drop_learner(from, Offence::Stranger, orders);
             return Ok(());
         }

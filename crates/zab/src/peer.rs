@@ -133,7 +133,7 @@ pub enum Effect<P> {
 /// Why a server hangs up on another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Offence {
-    /// It is none of the other members.
+    /// It has this server's id.
     Stranger,
     /// It claims to have promised to keep to an epoch that there cannot be.
     UnlikelyEpoch,

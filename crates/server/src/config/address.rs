@@ -1,7 +1,7 @@
 //! Where clients connect: by the keys of `zoo.cfg`, or by the client part of this server's line.
 
 use std::io::ErrorKind;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::path::Path;
 
 use super::ensemble::Ensemble;
@@ -41,10 +41,14 @@ pub fn listen(
     };
     let backlog = settings.number_in_file("clientPortListenBacklog");
     let backlog = backlog.and_then(|(backlog, _)| u32::try_from(backlog).ok());
-    Ok((Listen { ip, port, backlog, ..Listen::default() }, ensemble))
+    let (ip, scope_id) = ip.map_or((None, 0), |(ip, scope_id)| (Some(ip), scope_id));
+    Ok((Listen { ip, scope_id, port, backlog, ..Listen::default() }, ensemble))
 }
 
-type Address = (Option<IpAddr>, u16);
+/// An IP address and, for a link-local one, the index of its interface.
+type ScopedIp = (IpAddr, u32);
+
+type Address = (Option<ScopedIp>, u16);
 
 /// A wildcard in the keys leaves the choice of the host to the server line.
 fn agree(keys: Address, line: Address) -> bool {
@@ -78,19 +82,28 @@ fn address_by_keys(
     let port = u16::try_from(port).map_err(|_| given.wrong(PORT))?;
     let ip = host.map(|host| resolve(&host, &host.value, on)).transpose()?;
     // For Java 0.0.0.0 is everywhere, IPv6 included.
-    Ok(Some((ip.filter(|ip| !ip.is_unspecified()), port)))
+    Ok(Some((ip.filter(|(ip, _)| !ip.is_unspecified()), port)))
 }
 
 /// An empty host is the loopback, as for Java.
-fn resolve(given: &Given, host: &str, on: &impl Surroundings) -> Result<IpAddr, ConfigError> {
+fn resolve(given: &Given, host: &str, on: &impl Surroundings) -> Result<ScopedIp, ConfigError> {
     let host = host.trim_start_matches('[').trim_end_matches(']');
     if host.is_empty() {
-        return Ok(Ipv4Addr::LOCALHOST.into());
+        return Ok((Ipv4Addr::LOCALHOST.into(), 0));
     }
-    if let Ok(ip) = host.parse() {
-        return Ok(ip);
+    if let Ok(ip) = host.parse::<IpAddr>() {
+        return Ok((ip.to_canonical(), 0));
     }
-    on.resolve(host).map_err(|error| {
+    if host.contains('%') {
+        // This is no DNS query: the C library only turns the interface's name into its index.
+        return match (host, 0).to_socket_addrs().ok().and_then(|mut found| found.next()) {
+            Some(SocketAddr::V6(address)) => Ok(((*address.ip()).into(), address.scope_id())),
+            _ => {
+                Err(given.wrong("write an IPv6 address, and after % an interface of this machine"))
+            }
+        };
+    }
+    on.resolve(host).map(|ip| (ip, 0)).map_err(|error| {
         given.wrong(format!(
             "no address is known for this host ({error}); write one of this machine"
         ))
@@ -146,7 +159,7 @@ fn client_address(
         return Ok(None);
     };
     let ip = host.map(|host| resolve(&member.given, &host, on)).transpose()?;
-    Ok(Some(((ip.filter(|ip| !ip.is_unspecified()), port), member.given)))
+    Ok(Some(((ip.filter(|(ip, _)| !ip.is_unspecified()), port), member.given)))
 }
 
 /// The keys of the file that are about members, or those of the dynamic file that it names.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::net::Ipv6Addr;
+use std::time::Duration;
 
 use node::LocalSessions;
 
@@ -50,6 +52,9 @@ pub struct Ensemble {
     pub local_sessions: LocalSessions,
     /// `quorumListenOnAllIPs`: whether other members may call at every address of the machine.
     pub listen_on_all_ips: bool,
+    /// `rookeeper.strictMembership`: refuse servers that no `server.N` line names, instead of
+    /// letting them follow without a vote.
+    pub strict_membership: bool,
 }
 
 /// Another member, or this one.
@@ -125,9 +130,16 @@ impl Ensemble {
             log_share: Some(LOG_SHARE),
             epoch_txns_max: u32::MAX,
             leader_serves: true,
+            strict_membership: false,
             local_sessions: local_sessions(settings),
             listen_on_all_ips: settings.switch_in_file("quorumListenOnAllIPs", false),
         })
+    }
+
+    /// The limit for each attempt to connect to another member.
+    #[must_use]
+    pub fn connect_timeout(&self) -> Duration {
+        Duration::from_millis(self.connect_timeout_ms.into())
     }
 
     /// The ensemble as its members tell it each other, and as clients find it in `/zookeeper/config`.
@@ -138,8 +150,9 @@ impl Ensemble {
             let role = if peer.votes { "participant" } else { "observer" };
             let PeerAddress { host, quorum_port, election_port } = &peer.address;
             let client = peer.client.as_ref().map_or_else(String::new, |(host, port)| {
-                format!(";{}:{port}", host.as_deref().unwrap_or("0.0.0.0"))
+                format!(";{}:{port}", java_host(host.as_deref().unwrap_or("0.0.0.0")))
             });
+            let host = java_host(host);
             let address = format!("{host}:{quorum_port}:{election_port}:{role}{client}");
             // Writing to a string does not fail.
             let _ = writeln!(text, "server.{id}={address}");
@@ -157,6 +170,16 @@ impl Ensemble {
         }
         text + "version=0"
     }
+}
+
+/// A host as Java writes it: an IPv6 address has brackets and all eight groups, and an IPv4-mapped
+/// one is written as IPv4.
+fn java_host(host: &str) -> String {
+    let bare = host.trim_start_matches('[').trim_end_matches(']');
+    let (address, scope) = bare.split_at(bare.find('%').unwrap_or(bare.len()));
+    let Ok(ip) = address.parse::<Ipv6Addr>() else { return host.to_owned() };
+    let groups = ip.segments().map(|group| format!("{group:x}")).join(":");
+    ip.to_ipv4_mapped().map_or_else(|| format!("[{groups}{scope}]"), |ip| ip.to_string())
 }
 
 fn local_sessions(settings: &Settings) -> LocalSessions {
@@ -204,4 +227,22 @@ fn groups(
 fn number(given: &Given, prefix: &str) -> Result<i64, ConfigError> {
     let number = given.key.strip_prefix(prefix).and_then(|number| number.parse().ok());
     number.ok_or_else(|| given.wrong(format!("the key must be {prefix}N with a number N")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hosts_are_written_as_java_writes_them() {
+        for (given, written) in [
+            ("::1", "[0:0:0:0:0:0:0:1]"),
+            ("[2001:DB8::00a]", "[2001:db8:0:0:0:0:0:a]"),
+            ("fe80::1%eth0", "[fe80:0:0:0:0:0:0:1%eth0]"),
+            ("[::ffff:10.0.0.1]", "10.0.0.1"),
+            ("zoo1", "zoo1"),
+        ] {
+            assert_eq!(java_host(given), written);
+        }
+    }
 }

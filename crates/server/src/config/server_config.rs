@@ -76,6 +76,8 @@ impl ServerConfig {
 pub struct Listen {
     /// `clientPortAddress`; none binds every address, IPv6 and IPv4.
     pub ip: Option<IpAddr>,
+    /// The interface of a link-local IPv6 address; 0 if none is named.
+    pub scope_id: u32,
     /// `clientPort`; 0 (only by `0 <dataDir>` on the command line) lets the system choose.
     pub port: u16,
     /// `clientPortListenBacklog`; none (`-1`) is the default of 50 that Java uses.
@@ -92,6 +94,7 @@ impl Default for Listen {
     fn default() -> Self {
         Self {
             ip: None,
+            scope_id: 0,
             port: 2181,
             backlog: None,
             tcp_keep_alive: false,

@@ -242,7 +242,7 @@ pub const KEYS: &[Key] = &[
     property("nio.directBufferBytes", INSIDE),
     property("nio.shutdownTimeout", INSIDE),
     property("clientTcpKeepAlive", Implemented),
-    property("tcpKeepAlive", LATER),
+    property("tcpKeepAlive", Ignored("links between members always use TCP keepalive")),
     property("netty.advancedFlowControl.enabled", INSIDE),
     property("netty.server.outstandingHandshake.limit", TLS),
     property("netty.server.earlyDropSecureConnectionHandshakes", TLS),
@@ -275,6 +275,7 @@ pub const KEYS: &[Key] = &[
     // Quorum.
     property("leaderServes", Ensemble),
     property("cnxTimeout", Ensemble),
+    property("rookeeper.strictMembership", Ensemble),
     property("quorumCnxnTimeoutMs", LATER),
     property("electionPortBindRetry", Ensemble),
     property("fastleader.minNotificationInterval", LATER),

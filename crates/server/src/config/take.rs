@@ -38,6 +38,7 @@ impl Ensemble {
             settings.at_least(0, "zookeeper.electionPortBindRetry", self.port_attempts);
         self.connect_timeout_ms =
             settings.at_least(1, "zookeeper.cnxTimeout", self.connect_timeout_ms);
+        self.strict_membership = settings.switch("zookeeper.rookeeper.strictMembership", false);
         self.leader_serves =
             settings.property("zookeeper.leaderServes").is_none_or(|given| given.value != "no");
         // There the counter begins so high. A gap is a loss to our members: here it ends so much earlier.

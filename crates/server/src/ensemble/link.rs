@@ -29,6 +29,8 @@ pub(crate) struct Link {
     pub(crate) socket: TcpStream,
     /// True once the peer has announced that it knows the extension packets.
     has_extensions: AtomicBool,
+    /// True if the peer has introduced itself with FOLLOWERINFO.
+    is_to_follower: AtomicBool,
     outbox: Mutex<Outbox>,
     /// There is more to be sent than the socket takes.
     blocked: Notify,
@@ -55,6 +57,7 @@ impl Link {
             peer,
             socket,
             has_extensions: AtomicBool::new(false),
+            is_to_follower: AtomicBool::new(false),
             outbox: Mutex::default(),
             blocked: Notify::new(),
             moved: Condvar::new(),
@@ -65,6 +68,14 @@ impl Link {
 
     pub(super) fn enable_extensions(&self) {
         self.has_extensions.store(true, Ordering::Release);
+    }
+
+    pub(super) fn mark_follower(&self) {
+        self.is_to_follower.store(true, Ordering::Release);
+    }
+
+    pub(super) fn is_to_follower(&self) -> bool {
+        self.is_to_follower.load(Ordering::Acquire)
     }
 
     pub(super) fn has_extensions(&self) -> bool {

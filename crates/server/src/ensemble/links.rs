@@ -41,7 +41,7 @@ pub(crate) struct Links {
     /// Rung when the server has left.
     left: Condvar,
     /// What each member is told of this server's vote: the last word counts.
-    votes: BTreeMap<ServerId, watch::Sender<Option<Notification>>>,
+    votes: Mutex<BTreeMap<ServerId, watch::Sender<Option<Notification>>>>,
     /// Bounded by what they are for: a link has one state on its way, and one attempt counts.
     errands: mpsc::UnboundedSender<Errand>,
     /// States that were taken, for the log's thread to go on with.
@@ -68,17 +68,37 @@ impl Links {
             me,
             current: Mutex::default(),
             left: Condvar::new(),
-            votes,
+            votes: Mutex::new(votes),
             errands,
             asides: Mutex::default(),
         }
+    }
+
+    /// Adds a server that no `server.N` line names to those that can be sent votes.
+    pub(super) fn add_vote_receiver(
+        &self,
+        server: ServerId,
+    ) -> watch::Receiver<Option<Notification>> {
+        let (sender, receiver) = watch::channel(None);
+        self.votes.lock().insert(server, sender);
+        receiver
+    }
+
+    pub(super) fn remove_vote_receiver(&self, server: ServerId) {
+        self.votes.lock().remove(&server);
+    }
+
+    /// The number of links, admitted or not, to the servers that `is_counted` selects.
+    pub(super) fn count(&self, is_counted: impl Fn(ServerId) -> bool) -> usize {
+        let current = self.current.lock();
+        current.links.keys().chain(current.arriving.keys()).filter(|id| is_counted(**id)).count()
     }
 
     /// Does what the brain wants of others. What concerns the disk is handed back.
     pub(crate) fn carry_out(&self, order: Order) -> Option<node::Chore> {
         match order {
             Order::Notify(to, said) => {
-                if let Some(vote) = self.votes.get(&to) {
+                if let Some(vote) = self.votes.lock().get(&to) {
                     vote.send_replace(Some(said));
                 }
             }
@@ -143,7 +163,14 @@ impl Links {
         }
         if let Some(link) = self.to(to).filter(|link| !said.is_extension() || link.has_extensions())
         {
-            link.append(|out| said.write(self.me, out));
+            link.append(|out| match said {
+                // A Java follower does not know INFORM, even if this leader gives it no vote.
+                Said::Zab(Packet::Inform(zxid, entry)) if link.is_to_follower() => {
+                    Said::Zab(Packet::Proposal(*zxid, entry.clone())).write(self.me, out);
+                    Said::Zab(Packet::Commit(*zxid)).write(self.me, out);
+                }
+                _ => said.write(self.me, out),
+            });
         }
     }
 
@@ -273,7 +300,7 @@ impl Current {
 
 fn in_words(offence: Offence) -> &'static str {
     match offence {
-        Offence::Stranger => "its id is that of no other member",
+        Offence::Stranger => "it has this server's id",
         Offence::UnlikelyEpoch => "its acceptedEpoch cannot be of this ensemble",
         Offence::OutOfTurn => "it speaks out of turn",
         Offence::NoTransaction => "what it proposes is no transaction",

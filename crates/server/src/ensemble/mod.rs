@@ -2,6 +2,7 @@
 //! append.
 
 mod chores;
+mod dialer;
 mod election_port;
 mod link;
 mod links;

@@ -1,5 +1,6 @@
 //! The quorum port, where learners call, and how this server calls a leader.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -14,9 +15,10 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 use wire::{DecodeError, LearnerInfo, Limits, PacketKind, Packets, QuorumPacket};
 
+use super::dialer::configure;
 use super::link::Link;
 use super::links::{Attempt, Errand};
-use super::setup::Addresses;
+use super::setup::{Endpoint, UNLISTED_MAX};
 use super::state::{Live, Taking};
 use super::strangers::{Strangers, has_left};
 use super::supply::Source;
@@ -58,7 +60,9 @@ pub(crate) struct Quorum {
     pub(crate) hub: Arc<Hub>,
     pub(crate) me: ServerId,
     pub(crate) ensemble: Ensemble,
-    pub(crate) addresses: Addresses,
+    /// True if servers that no `server.N` line names are refused.
+    pub(super) is_strict: bool,
+    pub(super) endpoints: BTreeMap<ServerId, Endpoint>,
     pub(crate) limits: Limits,
     pub(crate) taking: Arc<Taking>,
     /// See [`Source`].
@@ -66,12 +70,18 @@ pub(crate) struct Quorum {
 }
 
 impl Quorum {
+    fn has_room_for_unlisted(&self, caller: ServerId) -> bool {
+        let is_unlisted = |server| server != caller && !self.ensemble.has(server);
+        let has_room = |links: &super::Links| links.count(is_unlisted) < UNLISTED_MAX;
+        !self.is_strict && self.hub.links.as_ref().is_some_and(has_room)
+    }
+
     /// Whether a caller can be who it says.
     fn check(&self, caller: ServerId, observes: bool) -> Result<(), String> {
         let id = caller.0;
         if caller == self.me {
             Err(format!("its myid is {id}, like this server's"))
-        } else if !self.ensemble.has(caller) {
+        } else if !self.ensemble.has(caller) && !self.has_room_for_unlisted(caller) {
             Err(format!("there is no line server.{id} here"))
         } else if observes && self.ensemble.quorum.is_voter(caller) {
             // Its promises would be counted, and it does not keep them.
@@ -116,10 +126,19 @@ pub(crate) async fn accept_learners(
 
 /// Serves a learner until the link ends.
 async fn teach(quorum: Rc<Quorum>, socket: TcpStream, greeting: Greeting) {
-    let Greeting { learner, said, has_extensions, behind } = greeting;
+    let Greeting { learner, said, has_extensions, is_follower, behind } = greeting;
     let link = Link::new(learner, socket);
     if has_extensions {
         link.enable_extensions();
+    }
+    if is_follower {
+        link.mark_follower();
+    }
+    if !quorum.ensemble.has(learner) {
+        tracing::info!(
+            server = learner.0,
+            "admitting a server that no server.N line names; it has no vote"
+        );
     }
     let Some(links) = &quorum.hub.links else { return };
     links.welcome(&link, said, quorum.hub.inbox());
@@ -132,11 +151,12 @@ struct Greeting {
     learner: ServerId,
     said: Said,
     has_extensions: bool,
+    is_follower: bool,
     behind: BytesMut,
 }
 
 async fn greet(quorum: &Quorum, socket: &TcpStream) -> io::Result<Greeting> {
-    socket.set_nodelay(true)?;
+    configure(socket)?;
     let mut received = BytesMut::new();
     loop {
         if let Some(foreign) = Foreign::of(&received) {
@@ -154,13 +174,12 @@ async fn greet(quorum: &Quorum, socket: &TcpStream) -> io::Result<Greeting> {
             if protocol < LearnerInfo::PROTOCOL {
                 return Err(io::Error::other("it is a ZooKeeper before 3.4, too old to join"));
             }
-            quorum
-                .check(learner, kind == Some(PacketKind::ObserverInfo))
-                .map_err(io::Error::other)?;
+            let is_follower = kind == Some(PacketKind::FollowerInfo);
+            quorum.check(learner, !is_follower).map_err(io::Error::other)?;
             let said = Said::of_learner(&packet).map_err(io::Error::other)?;
             let behind = BytesMut::from(&run[packets.consumed()..]);
             let has_extensions = packet.announces_extensions();
-            return Ok(Greeting { learner, said, has_extensions, behind });
+            return Ok(Greeting { learner, said, has_extensions, is_follower, behind });
         }
         if received.len() > READ_BYTES {
             return Err(io::Error::other("it does not say who it is"));
@@ -291,13 +310,13 @@ fn in_background(work: impl FnOnce() + Send + 'static) -> io::Result<()> {
 /// Calls a leader, and learns from it until the link ends.
 async fn follow(quorum: Rc<Quorum>, leader: ServerId, attempt: Attempt) {
     let hub = &quorum.hub;
-    let Some(links) = &hub.links else { return };
+    let (Some(links), Some(endpoint)) = (&hub.links, quorum.endpoints.get(&leader)) else { return };
     let mut why = None;
     for rest_ms in RETRIES_MS {
         if !links.is_wanted(attempt) {
             return;
         }
-        match quorum.addresses.call_quorum_port(leader).await {
+        match endpoint.host.connect(endpoint.quorum_port).await {
             Ok(socket) => {
                 let link = Link::new(leader, socket);
                 if links.connected(&link, attempt, hub.inbox()) {
@@ -313,7 +332,7 @@ async fn follow(quorum: Rc<Quorum>, leader: ServerId, attempt: Attempt) {
         }
     }
     if let Some(error) = why {
-        let address = quorum.addresses.quorum(leader);
+        let address = endpoint.host.with_port(endpoint.quorum_port);
         tracing::warn!(server = leader.0, address, %error, "the leader cannot be reached on its quorum port");
     }
     links.not_connected(leader, attempt, hub.inbox());

@@ -1,26 +1,27 @@
 //! What a member of an ensemble is made of, and the tasks that connect it.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
 
 use base::{ServerId, Zxid};
 use bytes::Bytes;
 use node::zab::{self, History, Kept, Notification, Patience, Quorum as Voters, Timing};
 use node::{Introduction, Membership};
 use storage::{DataDirectory, Origin, Recovered, SnapshotOptions};
-use tokio::net::{TcpListener, TcpStream, lookup_host};
+use tokio::net::{TcpListener, lookup_host};
 use tokio::sync::{mpsc, watch};
-use tokio::time::timeout;
 use wire::Limits;
 
-use super::election_port::{Call, Talk, accept_calls, talk};
+use super::dialer::{Host, unbracketed};
+use super::election_port::ElectionPort;
 use super::links::{Errand, Links};
 use super::quorum_port::{Quorum, accept_learners, run_errands};
 use super::state::Taking;
+use crate::acceptor::listen_everywhere;
 use crate::config::{Ensemble, PeerAddress, ServerConfig};
 use crate::hub::Hub;
 use crate::memory::Part;
@@ -32,54 +33,28 @@ const REST_MS_MAX: i64 = 1_000;
 /// A server does not show its state to clients that only read before it was without a leader for so long, in milliseconds, or a tick.
 const SHOWS_AFTER_MS_MIN: i64 = 2_000;
 
-/// Calls that wait for the task that talks to the caller.
-const CALLS_MAX: usize = 4;
+/// Length of the accept queue of each port.
+const BACKLOG: u32 = 1024;
 
-/// Where the members are, and how long it may take to reach one. Names are looked up anew at each call.
+/// How many servers that no `server.N` line names may be connected to each port.
+pub(super) const UNLISTED_MAX: usize = 16;
+
+/// A member's host and ports.
 #[derive(Clone)]
-pub(crate) struct Addresses {
-    servers: Arc<BTreeMap<ServerId, PeerAddress>>,
-    patience: Duration,
+pub(super) struct Endpoint {
+    pub(super) host: Rc<Host>,
+    pub(super) quorum_port: u16,
+    pub(super) election_port: u16,
 }
 
-impl Addresses {
-    fn of(ensemble: &Ensemble) -> Addresses {
-        let servers = ensemble.servers.iter();
-        let servers = servers.map(|(id, peer)| (ServerId(*id), peer.address.clone())).collect();
-        let patience = Duration::from_millis(ensemble.connect_timeout_ms.into());
-        Addresses { servers: Arc::new(servers), patience }
-    }
-
-    async fn call(&self, address: String) -> io::Result<TcpStream> {
-        let connected = timeout(self.patience, TcpStream::connect(address)).await;
-        let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "nothing answers in time");
-        let socket = connected.map_err(silent)??;
-        socket.set_nodelay(true)?;
-        Ok(socket)
-    }
-
-    /// Where the server is told how others vote.
-    pub(super) fn election(&self, server: ServerId) -> String {
-        self.port_of(server, |address| address.election_port)
-    }
-
-    /// Where it can be followed.
-    pub(super) fn quorum(&self, server: ServerId) -> String {
-        self.port_of(server, |address| address.quorum_port)
-    }
-
-    fn port_of(&self, server: ServerId, port: impl Fn(&PeerAddress) -> u16) -> String {
-        let address = self.servers.get(&server);
-        address.map_or_else(String::new, |address| format!("{}:{}", address.host, port(address)))
-    }
-
-    pub(super) async fn call_election_port(&self, server: ServerId) -> io::Result<TcpStream> {
-        self.call(self.election(server)).await
-    }
-
-    pub(super) async fn call_quorum_port(&self, server: ServerId) -> io::Result<TcpStream> {
-        self.call(self.quorum(server)).await
-    }
+/// The endpoints of all members, each with a lookup started.
+fn endpoints(ensemble: &Ensemble) -> BTreeMap<ServerId, Endpoint> {
+    let endpoint = |address: &PeerAddress| {
+        let host = Host::new(&address.host, ensemble.connect_timeout());
+        host.refresh();
+        Endpoint { host, quorum_port: address.quorum_port, election_port: address.election_port }
+    };
+    ensemble.servers.iter().map(|(id, peer)| (ServerId(*id), endpoint(&peer.address))).collect()
 }
 
 /// Where other members call this server.
@@ -93,13 +68,13 @@ pub(crate) async fn open_ports(ensemble: &Ensemble) -> Result<Ports, (String, io
     let Some(me) = ensemble.servers.get(&ensemble.my_id) else {
         return Err((String::new(), io::ErrorKind::NotFound.into()));
     };
-    let host = me.address.host.trim_start_matches('[').trim_end_matches(']');
+    let host = unbracketed(&me.address.host);
     let is_anywhere = host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified());
     let open = async |port: u16| {
         let address = format!("{}:{port}", me.address.host);
         let opened = match ensemble.listen_on_all_ips || is_anywhere {
-            true => listen_everywhere(port).await,
-            false => listen_at(&address).await,
+            true => listen_everywhere(port, BACKLOG),
+            false => listen_at(host, port).await,
         };
         opened.map_err(|error| (address, error))
     };
@@ -107,19 +82,9 @@ pub(crate) async fn open_ports(ensemble: &Ensemble) -> Result<Ports, (String, io
     Ok(Ports { election, quorum: open(me.address.quorum_port).await? })
 }
 
-/// A machine without IPv6 has half of everywhere.
-async fn listen_everywhere(port: u16) -> io::Result<TcpListener> {
-    match TcpListener::bind((Ipv6Addr::UNSPECIFIED, port)).await {
-        Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
-            TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await
-        }
-        bound => bound,
-    }
-}
-
 /// Of a name with several addresses Java's members call the first of IPv4.
-async fn listen_at(address: &str) -> io::Result<TcpListener> {
-    let mut addresses: Vec<SocketAddr> = lookup_host(address).await?.collect();
+async fn listen_at(host: &str, port: u16) -> io::Result<TcpListener> {
+    let mut addresses: Vec<SocketAddr> = lookup_host((host, port)).await?.collect();
     addresses.sort_by_key(SocketAddr::is_ipv6);
     TcpListener::bind(&addresses[..]).await
 }
@@ -236,52 +201,31 @@ impl Tasks {
         stage: watch::Receiver<Stage>,
     ) {
         let TakingOptions { directory, snapshot, tree, limits } = with;
-        let addresses = Addresses::of(&self.ensemble);
-        let (me, config): (ServerId, Arc<str>) =
-            (ServerId(self.ensemble.my_id), self.ensemble.to_text().into());
-        let mut calls = BTreeMap::new();
-        for (peer, vote) in self.votes {
-            let (call, called) = mpsc::channel::<Call>(CALLS_MAX);
-            calls.insert(peer, call);
-            let (hub, addresses, config) = (hub.clone(), addresses.clone(), config.clone());
-            let (calls, rest) = (called, Duration::ZERO);
-            let it =
-                Talk { hub, me, peer, addresses, config, vote, calls, rest, unreachable: None };
-            tokio::task::spawn_local(talk(it, stage.clone()));
-        }
-        tokio::task::spawn_local(accept_calls(self.ports.election, me, calls, stage.clone()));
+        let (me, endpoints) = (ServerId(self.ensemble.my_id), endpoints(&self.ensemble));
+        let own = endpoints.get(&me).map(|own| own.host.with_port(own.election_port));
+        let election = ElectionPort {
+            hub: hub.clone(),
+            me,
+            own_address: own.unwrap_or_default(),
+            config: self.ensemble.to_text(),
+            is_strict: self.ensemble.strict_membership,
+            connect_timeout: self.ensemble.connect_timeout(),
+            stage: stage.clone(),
+            peers: RefCell::default(),
+        };
+        election.start(self.ports.election, &endpoints, self.votes);
         let taking = Taking { hub: hub.clone(), directory, snapshot, tree, turn: Arc::default() };
         let quorum = Rc::new(Quorum {
             hub: hub.clone(),
             me,
             ensemble: members(&self.ensemble),
-            addresses,
+            is_strict: self.ensemble.strict_membership,
+            endpoints,
             limits,
             taking: Arc::new(taking),
             log_share: self.ensemble.log_share,
         });
         tokio::task::spawn_local(accept_learners(self.ports.quorum, quorum.clone(), stage.clone()));
         tokio::task::spawn_local(run_errands(quorum, self.errands));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A port whose queue is full answers nobody, as a machine does that is gone.
-    #[tokio::test]
-    async fn a_member_that_does_not_answer_is_given_up() {
-        let socket = tokio::net::TcpSocket::new_v4().unwrap();
-        socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
-        let listener = socket.listen(0).unwrap();
-        let address = listener.local_addr().unwrap().to_string();
-        let addresses = Addresses { servers: Arc::default(), patience: Duration::from_millis(100) };
-        let mut connected = Vec::new();
-        let call = || timeout(Duration::from_secs(10), addresses.call(address.clone()));
-        while let Ok(socket) = call().await.expect("the system's own patience is minutes") {
-            connected.push(socket);
-            assert!(connected.len() < 10, "the queue is never full");
-        }
     }
 }

@@ -1,0 +1,214 @@
+//! Opens connections to other members.
+//!
+//! A name is looked up again for each connection, because a member may have moved. If the lookup
+//! fails or is slow, the last good addresses are used. All addresses are tried, in the manner of
+//! Happy Eyeballs (RFC 8305), so that one which drops packets does not hide the others.
+
+use std::cell::{Cell, RefCell};
+use std::io;
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::time::Duration;
+
+use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle, set_tcp_keepintvl};
+use tokio::net::{TcpStream, lookup_host};
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+/// How long a connection waits for a lookup if addresses are already known.
+const LOOKUP_GRACE: Duration = Duration::from_millis(50);
+
+/// How long an attempt runs alone before the next address is tried beside it.
+const ATTEMPT_DELAY: Duration = Duration::from_millis(200);
+
+/// Keepalive probes keep an idle link in a firewall's table, and detect a link that is gone.
+const KEEPALIVE_IDLE: Duration = Duration::from_secs(4);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Sets the socket options of a link between members.
+pub(super) fn configure(socket: &TcpStream) -> io::Result<()> {
+    // A second small packet must not wait 40 ms for the first one's ACK.
+    socket.set_nodelay(true)?;
+    set_socket_keepalive(socket, true)?;
+    set_tcp_keepidle(socket, KEEPALIVE_IDLE)?;
+    Ok(set_tcp_keepintvl(socket, KEEPALIVE_INTERVAL)?)
+}
+
+/// A host as the resolver takes it: an IPv6 address has no brackets.
+pub(super) fn unbracketed(host: &str) -> &str {
+    host.trim_start_matches('[').trim_end_matches(']')
+}
+
+/// A member's host, with the addresses that it last had.
+pub(crate) struct Host {
+    name: String,
+    connect_timeout: Duration,
+    /// In the order in which to try them. The ports are not set.
+    addresses: RefCell<Vec<SocketAddr>>,
+    /// Why the last lookup failed, if it did.
+    lookup_error: RefCell<Option<String>>,
+    /// At most one lookup runs, because each occupies a thread until the resolver gives up.
+    is_looking_up: Cell<bool>,
+    lookup_ended: Notify,
+}
+
+impl Host {
+    pub(super) fn new(name: &str, connect_timeout: Duration) -> Rc<Host> {
+        Rc::new(Host {
+            name: name.to_owned(),
+            connect_timeout,
+            addresses: RefCell::default(),
+            lookup_error: RefCell::default(),
+            is_looking_up: Cell::new(false),
+            lookup_ended: Notify::new(),
+        })
+    }
+
+    /// `host:port`, for the log and for the election greeting.
+    pub(super) fn with_port(&self, port: u16) -> String {
+        format!("{}:{port}", self.name)
+    }
+
+    /// Starts a lookup in the background. Returns false if one is already running.
+    pub(super) fn refresh(self: &Rc<Host>) -> bool {
+        if self.is_looking_up.replace(true) {
+            return false;
+        }
+        let host = self.clone();
+        tokio::task::spawn_local(async move {
+            let found = lookup_host((unbracketed(&host.name), 0)).await;
+            host.record_lookup(found.map(Iterator::collect));
+            host.is_looking_up.set(false);
+            host.lookup_ended.notify_waiters();
+        });
+        true
+    }
+
+    fn record_lookup(&self, found: io::Result<Vec<SocketAddr>>) {
+        let mut known = self.addresses.borrow_mut();
+        match found {
+            Ok(mut addresses) if !addresses.is_empty() => {
+                // The last good address comes first, then IPv4, where members prefer to listen.
+                addresses
+                    .sort_by_key(|address| (known.first() != Some(address), address.is_ipv6()));
+                *known = addresses;
+                self.lookup_error.take();
+            }
+            found => {
+                let error = found.err().map_or_else(|| "no address".into(), |it| it.to_string());
+                if self.lookup_error.replace(Some(error.clone())).is_none() && !known.is_empty() {
+                    tracing::warn!(
+                        host = self.name,
+                        error,
+                        "name lookup failed; using the last known addresses"
+                    );
+                }
+            }
+        }
+    }
+
+    /// Connects to a port of this host.
+    pub(super) async fn connect(self: &Rc<Host>, port: u16) -> io::Result<TcpStream> {
+        let lookup_ended = self.lookup_ended.notified();
+        let is_new_lookup = self.refresh();
+        let is_unknown = self.addresses.borrow().is_empty();
+        if is_unknown || is_new_lookup {
+            let limit = if is_unknown { self.connect_timeout } else { LOOKUP_GRACE };
+            // Either way, whatever addresses there are by then are tried.
+            let _ = timeout(limit, lookup_ended).await;
+        }
+        let addresses = self.addresses.borrow().clone();
+        if addresses.is_empty() {
+            let error = self.lookup_error.borrow().clone();
+            return Err(io::Error::other(
+                error.unwrap_or_else(|| "the name lookup timed out".into()),
+            ));
+        }
+        let (socket, address) = connect_to_any(addresses, port, self.connect_timeout).await?;
+        self.addresses.borrow_mut().sort_by_key(|known| *known != address);
+        configure(&socket)?;
+        Ok(socket)
+    }
+}
+
+/// The first connection that succeeds, and its address as given. Each attempt has its own timeout.
+async fn connect_to_any(
+    addresses: Vec<SocketAddr>,
+    port: u16,
+    limit: Duration,
+) -> io::Result<(TcpStream, SocketAddr)> {
+    let (mut untried, mut attempts) = (addresses.into_iter(), JoinSet::new());
+    let mut first_error = None;
+    loop {
+        if let Some(address) = untried.next() {
+            let mut target = address;
+            target.set_port(port);
+            attempts.spawn(async move {
+                let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "connect timed out");
+                Ok((timeout(limit, TcpStream::connect(target)).await.map_err(timed_out)??, address))
+            });
+        }
+        tokio::select! {
+            ended = attempts.join_next() => match ended {
+                Some(ended) => match ended? {
+                    Ok(connected) => return Ok(connected),
+                    Err(error) => drop(first_error.get_or_insert(error)),
+                },
+                None => return Err(first_error.unwrap_or_else(|| io::ErrorKind::NotFound.into())),
+            },
+            () = sleep(ATTEMPT_DELAY), if untried.len() > 0 => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use rustix::net::sockopt::socket_keepalive;
+    use tokio::net::{TcpListener, TcpSocket};
+    use tokio::task::LocalSet;
+
+    use super::*;
+
+    const LONG: Duration = Duration::from_secs(3600);
+
+    /// A port whose accept queue is full drops packets, as a machine does that is gone.
+    async fn black_hole() -> (TcpListener, Vec<TcpStream>) {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+        let (listener, mut queued) = (socket.listen(0).unwrap(), Vec::new());
+        let address = listener.local_addr().unwrap();
+        let limit = Duration::from_millis(100);
+        while let Ok((socket, _)) = connect_to_any(vec![address], address.port(), limit).await {
+            queued.push(socket);
+            assert!(queued.len() < 10, "the queue is never full");
+        }
+        (listener, queued)
+    }
+
+    #[tokio::test]
+    async fn an_address_that_drops_packets_does_not_hide_the_next() {
+        let (silent, _queued) = black_hole().await;
+        let silent = silent.local_addr().unwrap();
+        let other = TcpListener::bind(("127.0.0.2", silent.port())).await.unwrap();
+        let addresses = vec![silent, other.local_addr().unwrap()];
+        let connecting = connect_to_any(addresses.clone(), silent.port(), LONG);
+        let (_, used) = timeout(Duration::from_secs(30), connecting).await.unwrap().unwrap();
+        assert_eq!(used, addresses[1]);
+    }
+
+    #[tokio::test]
+    async fn a_lookup_that_fails_or_hangs_keeps_the_last_addresses() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+        let (host, port) = (Host::new("127.0.0.1", LONG), listener.local_addr().unwrap().port());
+        let test = async {
+            assert!(socket_keepalive(host.connect(port).await.unwrap()).unwrap());
+            host.record_lookup(Err(io::ErrorKind::NotFound.into()));
+            host.is_looking_up.set(true);
+            timeout(Duration::from_secs(30), host.connect(port)).await.unwrap().unwrap();
+        };
+        LocalSet::new().run_until(test).await;
+    }
+}
