@@ -167,9 +167,17 @@ fn nobody_waits_for_a_member_that_loads() -> Result<()> {
         ensure!(Instant::now() < end, "{}", loading.log_tail());
         thread::sleep(Duration::from_millis(10));
     }
-    for address in ensemble.peer_addrs(0).into_iter().chain([loading.addr()]) {
+    for address in ensemble.peer_addrs(0) {
         ensure!(TcpStream::connect(address).is_err(), "{address} takes calls");
     }
+    // C-045.
+    ensure!(loading.word("ruok")? == "imok");
+    ensure!(loading.word("srvr")?.contains("not currently serving"));
+    let mut client = TcpStream::connect(loading.addr())?;
+    client.set_read_timeout(Some(Duration::from_secs(30)))?;
+    client.write_all(&encoded(&45))?;
+    let closed = client.read(&mut [0]).map_err(|error| error.kind());
+    ensure!(matches!(closed, Ok(0) | Err(std::io::ErrorKind::ConnectionReset)), "{closed:?}");
     ensure!(loading.is_running(), "{}", loading.log_tail());
     Ok(())
 }

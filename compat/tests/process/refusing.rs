@@ -64,7 +64,7 @@ fn a_taken_port_is_named() {
 }
 
 /// Root obeys modes once it has given up the capability not to.
-fn without_privilege(mut settings: Settings) -> Settings {
+pub fn without_privilege(mut settings: Settings) -> Settings {
     if rustix::process::geteuid().is_root() {
         let capabilities = "--bounding-set=-dac_override,-dac_read_search";
         settings.wrapper = ["setpriv", capabilities, "--"].map(String::from).into();

@@ -23,12 +23,14 @@ const REMINDED_EVERY: Duration = Duration::from_secs(1);
 
 /// Does `work`, and sees meanwhile that freed memory goes back to the system: jemalloc thinks of that only while it is asked for more.
 /// With a thread of its own for it, it would no longer give the largest blocks back at once.
-pub(crate) fn giving_back<R>(work: impl FnOnce() -> R) -> R {
+/// The thread that does so also calls `every_second`.
+pub(crate) fn giving_back<R>(every_second: fn(), work: impl FnOnce() -> R) -> R {
     thread::scope(|scope| {
         let (_goes_on, ended) = channel::<()>();
         let remind = move || {
             while ended.recv_timeout(REMINDED_EVERY) == Err(RecvTimeoutError::Timeout) {
                 give_back_what_is_due();
+                every_second();
             }
         };
         if let Err(error) = thread::Builder::new().name("memory".into()).spawn_scoped(scope, remind)

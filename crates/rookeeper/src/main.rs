@@ -4,7 +4,7 @@ mod allocator;
 mod bench;
 mod doctor;
 mod ensemble;
-mod log_file;
+mod logging;
 mod quorum_dump;
 mod recover;
 mod serve;

@@ -1,17 +1,14 @@
 //! `rookeeper server`.
 
-use std::io::{self, IsTerminal};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::Mutex;
 
 use server::config::{CommandLine, ConfigError, Machine, ServerConfig, Weight};
-use server::{End, Server, ServerError};
-use tracing_subscriber::EnvFilter;
-use tracing_subscriber::fmt::writer::BoxMakeWriter;
+use server::{End, Server, ServerError, Signals};
 
 use crate::allocator::giving_back;
-use crate::log_file::LogFile;
+use crate::logging;
 
 /// Where data is kept when no configuration says anything.
 const DEFAULT_DATA_DIR: &str = "rookeeper-data";
@@ -51,25 +48,36 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let (switch, words): (Vec<_>, Vec<_>) =
         arguments.words.iter().cloned().partition(|word| word == "--log-json");
     let json = arguments.log_json || !switch.is_empty();
-    if let Err(error) = begin_log(json, arguments.log_file.as_deref()) {
+    let signals = Signals::install();
+    if let Err(error) = logging::start(json, arguments.log_file.as_deref()) {
         let path = arguments.log_file.as_deref().unwrap_or(Path::new("standard error"));
         eprintln!("no log can be written to {}: {error}", path.display());
         return ExitCode::FAILURE;
     }
-    let config = match configure(&words) {
-        Ok(config) => config,
-        Err(error) => {
-            tracing::error!("{error}");
-            return ExitCode::from(error.exit_code());
-        }
-    };
-    for notice in &config.notices {
-        match notice.weight {
-            Weight::Note => tracing::info!("{}", notice.text),
-            Weight::Warning => tracing::warn!("{}", notice.text),
-        }
+    let code =
+        exit_code(signals.map_err(Failure::of_system).and_then(|signals| serve(signals, words)));
+    logging::finish();
+    code
+}
+
+/// Why the server did not start.
+struct Failure {
+    message: String,
+    exit_code: u8,
+}
+
+impl Failure {
+    fn of_system(error: io::Error) -> Failure {
+        Failure::of_server(&ServerError::from(error))
     }
-    match serve(&config) {
+
+    fn of_server(error: &ServerError) -> Failure {
+        Failure { message: error.to_string(), exit_code: error.exit_code() }
+    }
+}
+
+fn exit_code(end: Result<End, Failure>) -> ExitCode {
+    match end {
         Ok(End::Terminated) => ExitCode::from(ENDED_BY_SIGTERM),
         Ok(End::HungUp) => ExitCode::from(ENDED_BY_SIGHUP),
         Ok(End::Interrupted) => ExitCode::from(ENDED_BY_SIGINT),
@@ -84,33 +92,11 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
             );
             ExitCode::from(DISK_FAILED)
         }
-        Err(error) => {
-            tracing::error!("{error}");
-            ExitCode::from(error.exit_code())
+        Err(Failure { message, exit_code }) => {
+            tracing::error!("{message}");
+            ExitCode::from(exit_code)
         }
     }
-}
-
-/// Readable lines, or JSON, to a file or to whoever sits there; `RUST_LOG` chooses what is logged.
-fn begin_log(json: bool, file: Option<&Path>) -> io::Result<()> {
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info"));
-    let (writer, is_seen) = match file {
-        Some(path) => (BoxMakeWriter::new(Mutex::new(LogFile::open(path)?)), false),
-        None => (BoxMakeWriter::new(io::stderr), io::stderr().is_terminal()),
-    };
-    let subscriber = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(writer)
-        .with_target(false)
-        // It would panic where standard error cannot be written to either.
-        .log_internal_errors(false)
-        .with_ansi(is_seen);
-    if json {
-        subscriber.json().flatten_event(true).init()
-    } else {
-        subscriber.init()
-    }
-    Ok(())
 }
 
 pub(crate) fn configure(words: &[String]) -> Result<ServerConfig, ConfigError> {
@@ -124,8 +110,29 @@ pub(crate) fn configure(words: &[String]) -> Result<ServerConfig, ConfigError> {
     ServerConfig::from_args(&line, &machine)
 }
 
-fn serve(config: &ServerConfig) -> Result<End, ServerError> {
-    let server = Server::start(config)?;
+fn serve(mut signals: Signals, words: Vec<String>) -> Result<End, Failure> {
+    match signals.during_start(move || start(&words)).map_err(Failure::of_system)? {
+        Ok(started) => {
+            let server = started?;
+            Ok(giving_back(logging::report_suppressed, || server.serve(&mut signals)))
+        }
+        Err(end) => {
+            tracing::info!("start interrupted by a signal");
+            Ok(end)
+        }
+    }
+}
+
+fn start(words: &[String]) -> Result<Server, Failure> {
+    let config = configure(words)
+        .map_err(|error| Failure { message: error.to_string(), exit_code: error.exit_code() })?;
+    for notice in &config.notices {
+        match notice.weight {
+            Weight::Note => tracing::info!("{}", notice.text),
+            Weight::Warning => tracing::warn!("{}", notice.text),
+        }
+    }
+    let server = Server::start(&config).map_err(|error| Failure::of_server(&error))?;
     let (version, address) = (server::version::full_version(), server.address());
     let data_dir = config.dirs.data_dir.display();
     match &config.ensemble {
@@ -138,5 +145,5 @@ fn serve(config: &ServerConfig) -> Result<End, ServerError> {
             ensemble.servers.len(),
         ),
     }
-    giving_back(|| server.serve())
+    Ok(server)
 }

@@ -25,20 +25,21 @@ use crate::connection::{Connection, Desk, Service};
 use crate::metrics::Counter;
 use crate::outbox::Outbox;
 use crate::server::Stage;
+use crate::startup_port::Waiting;
 
 /// Length of the queue of connections that wait to be accepted. Java's 50 drops clients that come
 /// back all at once after an outage, each of which then loses a second or more (C-009).
 const BACKLOG: u32 = 4096;
 
 /// How long a failed accept is left alone: the machine is out of something, and waiting is all that helps.
-const ACCEPT_RETRY: Duration = Duration::from_millis(50);
+pub(crate) const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 
 /// How many open files clients leave to the server: it must go on logging whatever they do (C-030).
 const OWN_FILES: u64 = 64;
 
 /// Whether a client may stay with this socket. The system gives out the lowest number that is free, so a high one says
 /// how many files are open.
-fn leaves_files(socket: &impl AsRawFd) -> bool {
+pub(crate) fn leaves_files(socket: &impl AsRawFd) -> bool {
     let Some(limit) = getrlimit(Resource::Nofile).current else { return true };
     let number = u64::try_from(socket.as_raw_fd()).unwrap_or(0);
     number < limit - OWN_FILES.min(limit / 4)
@@ -155,21 +156,25 @@ impl Complaint {
     }
 }
 
-/// Accepts until told to stop.
+/// Admits the connections that have waited during the start, then accepts until told to stop.
 pub(crate) async fn accept(
     listener: TcpListener,
+    waiting: Vec<Waiting>,
     seats: Arc<Seats>,
     service: Arc<Service>,
     desks: Vec<mpsc::Sender<Arrival>>,
     mut stage: watch::Receiver<Stage>,
 ) {
-    let mut next = desks.iter().cycle();
+    let (mut next, mut waiting) = (desks.iter().cycle(), waiting.into_iter());
     let metrics = service.hub.metrics.clone();
     let (mut failure, mut full) = (Complaint::default(), Complaint::default());
     loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
-            _ = stage.wait_for(|stage| *stage >= Stage::Closing) => return,
+        let accepted = match waiting.next() {
+            Some(waiting) => Ok(waiting),
+            None => tokio::select! {
+                accepted = listener.accept() => accepted,
+                _ = stage.wait_for(|stage| *stage >= Stage::Closing) => return,
+            },
         };
         let (socket, peer) = match accepted {
             Ok(accepted) => accepted,

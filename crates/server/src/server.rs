@@ -14,7 +14,6 @@ use node::{Brain, News, Replica, SessionLimits, Settings};
 use storage::{
     DataDirectory, LogOptions, Old, Origin, Recovered, RecoveryOptions, SnapshotOptions,
 };
-use tokio::signal::unix::SignalKind;
 use tokio::sync::{mpsc, watch};
 use tokio::task::LocalSet;
 use tree::{Authenticator, DigestAlgorithm, DigestScheme, Rules, Watches};
@@ -24,17 +23,18 @@ use crate::clock::Clock;
 use crate::config::{self, DigestAlg, ServerConfig};
 use crate::connection::Service;
 use crate::disk_thread::{DiskSettings, DiskThread};
-use crate::end_signal::EndSignal;
-use crate::ensemble::{MemberDisk, TakingOptions, Tasks, membership};
+use crate::ensemble::{MemberDisk, Ports, TakingOptions, Tasks, membership};
 use crate::hub::{Hub, WatchCell};
 use crate::inbox::Message;
 use crate::listening::{listen_to_clients, listen_to_members};
 use crate::lull::Lull;
 use crate::metrics::Metrics;
 use crate::recovery::{is_quarantined, recover, recovery_options};
+use crate::signals::Signals;
+use crate::startup_port::{StartupPort, Waiting};
 use crate::version::full_version;
 use crate::words::{self, Environment, Whitelist};
-use crate::words_desk::{WordsDesk, quorum_conf};
+use crate::words_desk::{WordsDesk, log_status, quorum_conf};
 
 /// A standalone server's id, as its session ids show it.
 const STANDALONE_ID: u8 = 1;
@@ -149,19 +149,15 @@ impl Server {
     pub fn start(config: &ServerConfig) -> Result<Server, ServerError> {
         let clock = Clock::start();
         let metrics = Metrics::new();
-        // The port is opened before anything else, so that a taken one is told at once and no
-        // directory is touched; nobody is listened to until the server serves.
+        // The port is opened first, so that a taken one is reported before any file is touched.
         let runtime = single_threaded()?;
         let listener = runtime.block_on(listen_to_clients(config))?;
-        // A member closes its ports again while it loads: voters and clients would wait for it, and have others to turn to (C-045).
-        let is_alone = runtime.block_on(listen_to_members(config))?.is_none();
-        let listener = is_alone.then_some(listener);
-
-        let directory = Arc::new(DataDirectory::open(&config.dirs.options())?);
-        let mut recovered = recover(config, &directory, &metrics)?;
-        let listener = listener.map_or_else(|| runtime.block_on(listen_to_clients(config)), Ok)?;
-        let (address, ports) =
-            (listener.local_addr()?, runtime.block_on(listen_to_members(config))?);
+        let address = listener.local_addr()?;
+        let port =
+            StartupPort { whitelist: whitelist(config), is_member: config.ensemble.is_some() };
+        let (loaded, waiting) =
+            runtime.block_on(port.serve_during(&listener, load(config, &metrics)));
+        let (directory, mut recovered, ports) = loaded?;
         let seed = recovered.tree.options().hash_seed;
         let brain = brain(config, &directory, &mut recovered, clock.now())?;
         let watches = WatchCell::new(Watches::new(seed));
@@ -191,7 +187,7 @@ impl Server {
         let purge = purge_thread(config, &directory, stage.clone(), is_lost)?;
         let members = tasks.map(|tasks| (tasks, taking_options(config, &directory)));
         let service = Arc::new(service(config, &hub, directory, address));
-        let head = Head { runtime, listener, members };
+        let head = Head { runtime, listener, waiting, members };
         let mut threads = io_threads(config, &service, head, &stage)?;
         threads.extend(purge);
         Ok(Server { address, hub, stages, failed, disk, threads })
@@ -203,29 +199,21 @@ impl Server {
         self.address
     }
 
-    /// Serves until SIGTERM, SIGINT or SIGHUP comes, and ends cleanly then, or until the log cannot
-    /// be written. A signal that was ignored when the process began (`nohup`) is ignored on.
-    ///
-    /// # Errors
-    /// When signals cannot be waited for.
-    pub fn serve(mut self) -> Result<End, ServerError> {
-        let runtime = single_threaded()?;
-        let end = runtime.block_on(async {
-            let mut terminate = EndSignal::new(SignalKind::terminate())?;
-            let mut interrupt = EndSignal::new(SignalKind::interrupt())?;
-            let mut hang_up = EndSignal::new(SignalKind::hangup())?;
-            Ok::<End, std::io::Error>(tokio::select! {
-                () = terminate.comes() => End::Terminated,
-                () = interrupt.comes() => End::Interrupted,
-                () = hang_up.comes() => End::HungUp,
-                Some(error) = self.failed.recv() => End::of_disk(error),
-            })
-        })?;
-        if !matches!(end, End::DiskFailed(_) | End::Outgrown(_)) {
+    /// Serves until SIGTERM, SIGINT or SIGHUP comes, and then stops cleanly, or until the log cannot
+    /// be written.
+    pub fn serve(mut self, signals: &mut Signals) -> End {
+        let failure = async {
+            // The channel closes without an error only when the server is stopped.
+            match self.failed.recv().await {
+                Some(error) => End::of_disk(error),
+                None => std::future::pending().await,
+            }
+        };
+        signals.wait_for(failure, || log_status(&self.hub)).unwrap_or_else(|end| {
             tracing::info!("ending: clients get their replies, the log is closed");
             self.stop();
-        }
-        Ok(end)
+            end
+        })
     }
 
     /// Takes no more clients, makes durable and answers what is under way, then ends.
@@ -252,6 +240,27 @@ impl Server {
         self.stages.send_replace(Stage::Ended);
         self.threads.into_iter().for_each(join);
     }
+}
+
+/// Waits until a member can open its ports, recovers the data, and opens them.
+async fn load(
+    config: &ServerConfig,
+    metrics: &Metrics,
+) -> Result<(Arc<DataDirectory>, Recovered, Option<Ports>), ServerError> {
+    // The ports are closed again during the recovery, or elections would wait for this member.
+    drop(listen_to_members(config).await?);
+    let (owned, metrics) = (config.clone(), metrics.clone());
+    let recovering = tokio::task::spawn_blocking(move || {
+        let directory = Arc::new(DataDirectory::open(&owned.dirs.options())?);
+        if !directory.is_locked() {
+            tracing::warn!(
+                "the data directory cannot be locked; a second server would not be refused"
+            );
+        }
+        recover(&owned, &directory, &metrics).map(|recovered| (directory, recovered))
+    });
+    let (directory, recovered) = recovering.await.map_err(std::io::Error::from)??;
+    Ok((directory, recovered, listen_to_members(config).await?))
 }
 
 /// Clients get what was written for them, and nothing more.
@@ -408,18 +417,21 @@ fn disk_thread(
     }
 }
 
+fn whitelist(config: &ServerConfig) -> Whitelist {
+    match &config.words {
+        config::Words::All => Whitelist::parse(Some("*"), false),
+        config::Words::Listed(names) => {
+            Whitelist::from_names(names.iter().map(String::as_str), config.features.read_only_mode)
+        }
+    }
+}
+
 fn service(
     config: &ServerConfig,
     hub: &Arc<Hub>,
     directory: Arc<DataDirectory>,
     address: SocketAddr,
 ) -> Service {
-    let whitelist = match &config.words {
-        config::Words::All => Whitelist::parse(Some("*"), false),
-        config::Words::Listed(names) => {
-            Whitelist::from_names(names.iter().map(String::as_str), config.features.read_only_mode)
-        }
-    };
     let version_2 = |dir: &std::path::Path| dir.join("version-2");
     let conf = words::ConfView {
         client_port: address.port().into(),
@@ -441,7 +453,7 @@ fn service(
         skip_acl: config.access.skip_acl,
         limits: limits(config),
         words: WordsDesk {
-            whitelist,
+            whitelist: whitelist(config),
             conf,
             environment: Environment::of_process(full_version()),
             directory,
@@ -498,6 +510,7 @@ fn io_thread_count(configured: Option<u32>) -> usize {
 struct Head {
     runtime: tokio::runtime::Runtime,
     listener: tokio::net::TcpListener,
+    waiting: Vec<Waiting>,
     members: Option<(Tasks, TakingOptions)>,
 }
 
@@ -517,8 +530,8 @@ fn io_threads(
         arrivals.push(arriving);
     }
     let seats = Seats::new(config.limits.max_client_cnxns, config.limits.max_cnxns);
-    let Head { runtime, listener, members } = head;
-    let mut first = Some((listener, members, desks));
+    let Head { runtime, listener, waiting, members } = head;
+    let mut first = Some((listener, waiting, members, desks));
     // If one cannot be had, no client has come yet.
     let others = (1..arrivals.len()).map(|_| single_threaded());
     let runtimes = std::iter::once(Ok(runtime)).chain(others).collect::<Result<Vec<_>, _>>()?;
@@ -532,13 +545,13 @@ fn io_threads(
             let hub = service.hub.clone();
             local.spawn_local(async move { hub.attend().await });
             let serving = serve_clients(service.clone(), ids, listen, arriving);
-            if let Some((listener, members, desks)) = head {
+            if let Some((listener, waiting, members, desks)) = head {
                 let hub = service.hub.clone();
                 if let Some((tasks, options)) = members {
                     local.spawn_local(tasks.begin(hub.clone(), options, stage.clone()));
                 }
                 local.spawn_local(tick(hub, stage.clone()));
-                local.spawn_local(accept(listener, seats, service, desks, stage.clone()));
+                local.spawn_local(accept(listener, waiting, seats, service, desks, stage.clone()));
             }
             // Dropping the set ends the connections that are still there.
             let _ended = runtime.block_on(local.run_until(async {

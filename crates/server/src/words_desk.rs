@@ -311,6 +311,30 @@ fn quorum_gauges(core: &Core, now_ms: i64) -> Option<QuorumGauges> {
     Some(QuorumGauges { size: core.brain.voters()? as u64, leader })
 }
 
+/// Logs what a JVM's thread dump would be read for: the answer to SIGQUIT.
+pub(crate) fn log_status(hub: &Hub) {
+    let core = hub.look();
+    let mode = match core.brain.standing() {
+        node::Standing::Alone => "standalone",
+        node::Standing::Looking => "looking",
+        node::Standing::ReadOnly => "read-only",
+        node::Standing::Leading => "leader",
+        node::Standing::Following => "follower",
+        node::Standing::Observing => "observer",
+    };
+    let replica = hub.replica.read();
+    tracing::info!(
+        mode,
+        leader = core.brain.leader().map(|leader| leader.0),
+        zxid = %replica.tree.last_zxid(),
+        znodes = replica.tree.node_count(),
+        sessions = replica.tree.sessions().count(),
+        connections = core.clients.len(),
+        outstanding = outstanding(&core),
+        "status"
+    );
+}
+
 fn outstanding(core: &Core) -> u64 {
     core.clients.values().map(|client| client.gate.under_way() as u64).sum()
 }

@@ -14,9 +14,14 @@ pub(crate) const LOCK_FILE: &str = "rookeeper.lock";
 ///
 /// The file stays once the directory is known to be ours. A start that comes to nothing takes back
 /// the one that it made: it may have looked into somebody else's directory.
+///
+/// A lock needs no more than Java needs. Another user's file is locked without being written, and
+/// a filesystem without locks is used without one. The directory is locked as well, which still
+/// works if the file cannot even be read.
 #[derive(Debug)]
 pub(super) struct Lock {
-    file: File,
+    file: Option<File>,
+    directory: Option<File>,
     path: PathBuf,
     /// Whether this start made the file, and has not found yet that the directory is ours.
     is_tentative: AtomicBool,
@@ -25,22 +30,26 @@ pub(super) struct Lock {
 impl Lock {
     pub(super) fn take(dir: &Path) -> Result<Lock, Error> {
         let path = dir.join(LOCK_FILE);
-        loop {
-            let (mut file, is_new) = open(&path).map_err(Error::io("write", &path))?;
-            match file.try_lock() {
-                Ok(()) => {}
-                Err(TryLockError::WouldBlock) => return Err(held(dir, &mut file)),
-                Err(TryLockError::Error(e)) => return Err(Error::io("lock", &path)(e)),
+        let (file, is_new) = lock_file(dir, &path)?;
+        let mut lock = Lock { file, directory: None, path, is_tentative: AtomicBool::new(is_new) };
+        if let Ok(directory) = File::open(dir) {
+            match directory.try_lock() {
+                Ok(()) => lock.directory = Some(directory),
+                Err(TryLockError::WouldBlock) => return Err(held(dir, None)),
+                // NFS locks only what is open for writing.
+                Err(TryLockError::Error(_)) => {}
             }
-            // Whoever made it may have taken it back since it was opened: then it locks nothing.
-            if !is_at(&file, &path).map_err(Error::io("read", &path))? {
-                continue;
-            }
-            let pid = format!("{}\n", std::process::id());
-            let written = file.set_len(0).and_then(|()| file.write_all(pid.as_bytes()));
-            written.map_err(Error::io("write", &path))?;
-            return Ok(Lock { file, path, is_tentative: AtomicBool::new(is_new) });
         }
+        if let Some(mut file) = lock.file.as_ref() {
+            // The process id only improves an error message, and the file may be read-only.
+            let _ = file.set_len(0).and_then(|()| writeln!(file, "{}", std::process::id()));
+        }
+        Ok(lock)
+    }
+
+    /// False if the filesystem has no locks.
+    pub(super) fn is_effective(&self) -> bool {
+        self.file.is_some() || self.directory.is_some()
     }
 
     /// The directory is ours.
@@ -54,11 +63,49 @@ impl Drop for Lock {
         if *self.is_tentative.get_mut() {
             // If it stays, it does no harm.
             let _ = fs::remove_file(&self.path);
-        } else {
+        } else if let Some(file) = &self.file {
             // Another process may have the number soon. Who holds the directory is told by the lock alone.
-            let _ = self.file.set_len(0);
+            let _ = file.set_len(0);
         }
     }
+}
+
+/// The locked file, unless it cannot be locked, and whether it was not there before.
+fn lock_file(dir: &Path, path: &Path) -> Result<(Option<File>, bool), Error> {
+    loop {
+        let (file, is_new) = match open(path) {
+            Err(e) if e.kind() == io::ErrorKind::PermissionDenied && path.exists() => {
+                // An older server locks only the file.
+                return if is_in_lock_table(path) {
+                    Err(held(dir, None))
+                } else {
+                    Ok((None, false))
+                };
+            }
+            opened => opened.map_err(Error::io("write", path))?,
+        };
+        match file.try_lock() {
+            Ok(()) => {}
+            Err(TryLockError::WouldBlock) => return Err(held(dir, Some(&file))),
+            Err(TryLockError::Error(_)) if is_in_lock_table(path) => {
+                return Err(held(dir, Some(&file)));
+            }
+            Err(TryLockError::Error(_)) => return Ok((None, is_new)),
+        }
+        // Its creator may have removed it since it was opened; the lock would then protect nothing.
+        if is_at(&file, path).map_err(Error::io("read", path))? {
+            return Ok((Some(file), is_new));
+        }
+    }
+}
+
+/// True if the kernel lists a lock on the file, as `MAJOR:MINOR:INODE`.
+fn is_in_lock_table(path: &Path) -> bool {
+    let (Ok(file), Ok(table)) = (fs::metadata(path), fs::read_to_string("/proc/locks")) else {
+        return false;
+    };
+    let (major, minor) = (libc::major(file.dev()), libc::minor(file.dev()));
+    table.contains(&format!(" {major:02x}:{minor:02x}:{} ", file.ino()))
 }
 
 /// The file, and whether it was not there before.
@@ -69,7 +116,11 @@ fn open(path: &Path) -> io::Result<(File, bool)> {
         Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {}
         made => return made.map(|file| (file, true)),
     }
-    options.create(true).truncate(false).open(path).map(|file| (file, false))
+    match options.create(true).truncate(false).open(path) {
+        Err(e) if e.kind() == io::ErrorKind::PermissionDenied => File::open(path),
+        opened => opened,
+    }
+    .map(|file| (file, false))
 }
 
 /// Whether the path still names the file.
@@ -82,9 +133,13 @@ fn is_at(file: &File, path: &Path) -> io::Result<bool> {
     }
 }
 
-fn held(dir: &Path, file: &mut File) -> Error {
-    let mut pid = String::new();
+fn held(dir: &Path, file: Option<&File>) -> Error {
+    let mut text = String::new();
     // Only to name the holder; without it the message is still right.
-    let _ = file.read_to_string(&mut pid);
-    Error::InUse { path: dir.to_owned(), holder: format!("another server, process {}", pid.trim()) }
+    let _ = file.map(|mut file| file.read_to_string(&mut text));
+    let process = text.trim().parse::<u32>().map(|pid| format!(", process {pid}"));
+    Error::InUse {
+        path: dir.to_owned(),
+        holder: format!("another server{}", process.unwrap_or_default()),
+    }
 }

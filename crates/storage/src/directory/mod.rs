@@ -76,6 +76,12 @@ impl DataDirectory {
         Ok(DataDirectory { disk, layout, locks: Vec::new() })
     }
 
+    /// False if the filesystem has no locks, so that another server could open the directories.
+    #[must_use]
+    pub fn is_locked(&self) -> bool {
+        self.locks.iter().all(Lock::is_effective)
+    }
+
     /// Where the files are.
     #[must_use]
     pub fn layout(&self) -> &Layout {

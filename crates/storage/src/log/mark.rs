@@ -78,6 +78,8 @@ impl Synced {
         let path = dir.join(MARK_FILE);
         match disk.open(&path, Access::Read) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+            // Another user's file. Java needs none, and the next write replaces it.
+            Err(e) if e.kind() == io::ErrorKind::PermissionDenied => Ok(None),
             Err(e) => Err(Error::io("open", &path)(e)),
             Ok(file) => Ok(newest(&*file, &path)?.map(|(_, synced)| synced)),
         }

@@ -1,0 +1,86 @@
+//! The server's log: where lines go, and the limits that keep logging from harming the server.
+
+mod file;
+mod queue;
+mod rate_limit;
+
+use std::io::{self, IsTerminal};
+use std::path::Path;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use rustix::fs::{FileType, fstat};
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::writer::BoxMakeWriter;
+use tracing_subscriber::prelude::*;
+
+use self::file::LogFile;
+use self::queue::LogQueue;
+use self::rate_limit::RateLimit;
+
+/// The target of the lines that report lost lines. They are never rate-limited.
+const OWN_TARGET: &str = module_path!();
+
+/// How long the process waits at its exit for queued lines to be written.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+
+static QUEUE: LogQueue = LogQueue::new();
+static RATE_LIMIT: RateLimit = RateLimit::new();
+
+/// Starts logging, as text or JSON, to a file or to standard error. `RUST_LOG` selects the lines.
+pub(crate) fn start(json: bool, file: Option<&Path>) -> io::Result<()> {
+    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info"));
+    let is_file = fstat(io::stderr()).is_ok_and(|it| FileType::from_raw_mode(it.st_mode).is_file());
+    let writer = match file {
+        Some(path) => BoxMakeWriter::new(Mutex::new(LogFile::open(path)?)),
+        // A file has no reader that could block the write, and loses no line to a kill.
+        None if is_file => BoxMakeWriter::new(io::stderr),
+        None => {
+            queue_standard_error()?;
+            BoxMakeWriter::new(|| &QUEUE)
+        }
+    };
+    let subscriber = tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_writer(writer)
+        .with_target(false)
+        // Reporting a failed write would panic if standard error cannot be written either.
+        .log_internal_errors(false)
+        .with_ansi(file.is_none() && io::stderr().is_terminal());
+    if json {
+        subscriber.json().flatten_event(true).finish().with(&RATE_LIMIT).init();
+    } else {
+        subscriber.finish().with(&RATE_LIMIT).init();
+    }
+    Ok(())
+}
+
+fn queue_standard_error() -> io::Result<()> {
+    let write = || {
+        loop {
+            let count = QUEUE.write_batch(&mut io::stderr());
+            if count > 0 {
+                tracing::warn!(target: OWN_TARGET, count, "log lines dropped; standard error is not read fast enough");
+            }
+        }
+    };
+    std::thread::Builder::new().name("stderr".into()).spawn(write)?;
+    // The default hook would block on a full pipe, and the process would never abort.
+    std::panic::set_hook(Box::new(|panic| {
+        let backtrace = std::backtrace::Backtrace::capture();
+        QUEUE.push(format!("{panic}\n{backtrace}\n").as_bytes());
+        QUEUE.wait_until_written(FLUSH_TIMEOUT);
+    }));
+    Ok(())
+}
+
+/// Reports the lines that the rate limit has suppressed, if a report is due.
+pub(crate) fn report_suppressed() {
+    RATE_LIMIT.report(false);
+}
+
+/// Writes what is still pending, as far as that is possible within a second.
+pub(crate) fn finish() {
+    RATE_LIMIT.report(true);
+    QUEUE.wait_until_written(FLUSH_TIMEOUT);
+}

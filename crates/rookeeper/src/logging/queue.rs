@@ -1,0 +1,86 @@
+//! A bounded queue between the threads that log and a writer that may block, such as a full pipe.
+
+use std::io::{self, Write};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// Beyond this many queued bytes, lines are dropped and counted.
+const BYTES_MAX: usize = 256 << 10;
+
+pub(super) struct LogQueue {
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+struct State {
+    bytes: Vec<u8>,
+    dropped: u64,
+    is_writing: bool,
+}
+
+impl LogQueue {
+    pub(super) const fn new() -> LogQueue {
+        let state = State { bytes: Vec::new(), dropped: 0, is_writing: false };
+        LogQueue { state: Mutex::new(state), changed: Condvar::new() }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Queues a whole line, or drops it. Never waits for the writer.
+    pub(super) fn push(&self, line: &[u8]) {
+        let mut state = self.lock();
+        if state.bytes.len() >= BYTES_MAX {
+            state.dropped += 1;
+        } else {
+            state.bytes.extend_from_slice(line);
+            self.changed.notify_all();
+        }
+    }
+
+    /// Waits for lines and writes them. Returns how many were dropped after these.
+    pub(super) fn write_batch(&self, out: &mut impl Write) -> u64 {
+        let waited = self.changed.wait_while(self.lock(), |state| state.bytes.is_empty());
+        let mut state = waited.unwrap_or_else(PoisonError::into_inner);
+        let (bytes, dropped) =
+            (std::mem::take(&mut state.bytes), std::mem::take(&mut state.dropped));
+        state.is_writing = true;
+        drop(state);
+        // There is nowhere to report a failure.
+        let _ = out.write_all(&bytes);
+        self.lock().is_writing = false;
+        self.changed.notify_all();
+        dropped
+    }
+
+    pub(super) fn wait_until_written(&self, limit: Duration) {
+        let is_busy = |state: &mut State| state.is_writing || !state.bytes.is_empty();
+        drop(self.changed.wait_timeout_while(self.lock(), limit, is_busy));
+    }
+}
+
+impl Write for &LogQueue {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        self.push(line);
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_beyond_the_limit_are_dropped_whole_and_counted() {
+        let (queue, mut out) = (LogQueue::new(), Vec::new());
+        (0..BYTES_MAX / 1024 + 3).for_each(|_| queue.push(&[b'x'; 1024]));
+        assert_eq!((queue.write_batch(&mut out), out.len()), (3, BYTES_MAX));
+        queue.push(b"next");
+        assert_eq!((queue.write_batch(&mut out), out.ends_with(b"xnext")), (0, true));
+    }
+}

@@ -1,0 +1,126 @@
+//! Signals, from the first moment of the process to its last.
+//!
+//! Process 1 ignores every signal that has no handler, so the handlers are installed before the
+//! configuration is read, and the start runs on another thread.
+
+use std::io;
+use std::thread;
+
+use tokio::runtime::Runtime;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::oneshot;
+
+use crate::server::{End, single_threaded};
+
+/// The stack of the start thread: as large as the main thread's usually is.
+const STACK_BYTES: usize = 8 << 20;
+
+/// The handlers of SIGTERM, SIGINT and SIGHUP, which end the server, and of SIGQUIT, which does not.
+pub struct Signals {
+    runtime: Runtime,
+    terminate: EndSignal,
+    interrupt: EndSignal,
+    hang_up: EndSignal,
+    quit: Signal,
+}
+
+impl Signals {
+    /// Installs the handlers.
+    ///
+    /// # Errors
+    /// If the system has no resources for them.
+    pub fn install() -> io::Result<Signals> {
+        let runtime = single_threaded()?;
+        let context = runtime.enter();
+        let terminate = EndSignal::new(SignalKind::terminate())?;
+        let interrupt = EndSignal::new(SignalKind::interrupt())?;
+        let hang_up = EndSignal::new(SignalKind::hangup())?;
+        // Like a JVM, this handles SIGQUIT even in a background job, where the shell ignores it.
+        let quit = signal(SignalKind::quit())?;
+        drop(context);
+        Ok(Signals { runtime, terminate, interrupt, hang_up, quit })
+    }
+
+    /// Runs `start` on another thread. If a signal ends the server first, the thread is abandoned,
+    /// and the caller must exit. That is safe, because a start survives a crash at any point.
+    ///
+    /// # Errors
+    /// If no thread can be spawned.
+    pub fn during_start<T: Send + 'static>(
+        &mut self,
+        start: impl FnOnce() -> T + Send + 'static,
+    ) -> io::Result<Result<T, End>> {
+        let (done, result) = oneshot::channel();
+        let thread = thread::Builder::new().name("start".into()).stack_size(STACK_BYTES);
+        thread.spawn(move || drop(done.send(start())))?;
+        match self.wait_for(result, || tracing::info!(mode = "starting", "status")) {
+            Ok(result) => result.map(Ok).map_err(|_| io::Error::other("the start thread panicked")),
+            Err(end) => Ok(Err(end)),
+        }
+    }
+
+    /// Waits for `event`, or for a signal that ends the server. SIGQUIT calls `log_status`.
+    pub(crate) fn wait_for<T>(
+        &mut self,
+        event: impl Future<Output = T>,
+        mut log_status: impl FnMut(),
+    ) -> Result<T, End> {
+        let Signals { runtime, terminate, interrupt, hang_up, quit } = self;
+        runtime.block_on(async {
+            let mut event = std::pin::pin!(event);
+            loop {
+                tokio::select! {
+                    () = terminate.comes() => return Err(End::Terminated),
+                    () = interrupt.comes() => return Err(End::Interrupted),
+                    () = hang_up.comes() => return Err(End::HungUp),
+                    Some(()) = quit.recv() => log_status(),
+                    value = &mut event => return Ok(value),
+                }
+            }
+        })
+    }
+}
+
+/// A signal that ends the server, unless it was ignored when the process started (`nohup`).
+struct EndSignal(Option<Signal>);
+
+impl EndSignal {
+    fn new(kind: SignalKind) -> io::Result<EndSignal> {
+        Ok(EndSignal(if is_heeded(kind.as_raw_value()) { Some(signal(kind)?) } else { None }))
+    }
+
+    async fn comes(&mut self) {
+        match &mut self.0 {
+            Some(signal) => drop(signal.recv().await),
+            None => std::future::pending().await,
+        }
+    }
+}
+
+/// Whether this process does something at a signal: `nohup`, say, has it ignore some.
+#[must_use]
+pub fn is_heeded(signal: i32) -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    !is_ignored(&status, signal)
+}
+
+/// Whether the process ignores the signal, by the system's account of it.
+fn is_ignored(status: &str, number: i32) -> bool {
+    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let ignored = ignored.and_then(|set| u64::from_str_radix(set.trim(), 16).ok()).unwrap_or(0);
+    let bit = u32::try_from(number - 1).ok().and_then(|bit| 1u64.checked_shl(bit));
+    bit.is_some_and(|bit| ignored & bit != 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ignored_signals_are_read_from_the_set() {
+        let status = "Name:\tx\nSigBlk:\tffffffffffffffff\nSigIgn:\t0000000000001001\n";
+        let ignored: Vec<i32> = (1..=64).filter(|number| is_ignored(status, *number)).collect();
+        assert_eq!(ignored, [1, 13]);
+        assert!(!is_ignored("", 1));
+    }
+}

@@ -1,0 +1,106 @@
+//! The client port while the server starts: while it waits for its own name, or loads its data.
+//!
+//! `ruok` is answered, so that a liveness probe passes (C-045). A member says to other words that
+//! it is not serving, and closes sessions at once, because its clients have other servers to try.
+//! A standalone server keeps all other connections waiting until it serves.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use crate::acceptor::{ACCEPT_RETRY, leaves_files};
+use crate::words::{self, Whitelist, Word};
+
+/// Limit for the connections that are being looked at, and again for those that wait.
+const CONNECTIONS_MAX: usize = 4096;
+
+/// How long a connection may take to send its first four bytes.
+const FIRST_BYTES_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How often a connection is looked at again that has sent only a part of them.
+const PARTIAL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// A connection that was accepted during the start. Nothing has been read from it.
+pub(crate) type Waiting = (TcpStream, SocketAddr);
+
+/// How connections are treated during the start.
+#[derive(Clone, Copy)]
+pub(crate) struct StartupPort {
+    pub(crate) whitelist: Whitelist,
+    pub(crate) is_member: bool,
+}
+
+impl StartupPort {
+    /// Answers probes until `start` has ended. Returns its result and the waiting connections.
+    pub(crate) async fn serve_during<T>(
+        self,
+        listener: &TcpListener,
+        start: impl Future<Output = T>,
+    ) -> (T, Vec<Waiting>) {
+        let (mut start, (stop, stopped)) = (std::pin::pin!(start), watch::channel(()));
+        let (mut unclassified, mut waiting) = (JoinSet::new(), Vec::new());
+        let result = loop {
+            tokio::select! {
+                biased;
+                result = &mut start => break result,
+                Some(kept) = unclassified.join_next() => {
+                    waiting.extend(kept.ok().flatten().filter(|_| waiting.len() < CONNECTIONS_MAX));
+                }
+                accepted = listener.accept(), if unclassified.len() < CONNECTIONS_MAX => {
+                    match accepted {
+                        Ok((socket, _)) if !leaves_files(&socket) => {}
+                        Ok(accepted) => drop(unclassified.spawn(self.classify(accepted, stopped.clone()))),
+                        Err(_) => sleep(ACCEPT_RETRY).await,
+                    }
+                }
+            }
+        };
+        drop(stop);
+        waiting.extend(unclassified.join_all().await.into_iter().flatten());
+        (result, waiting)
+    }
+
+    /// Answers or closes a connection, or returns it if it is to wait.
+    async fn classify(
+        self,
+        (mut socket, peer): Waiting,
+        mut stopped: watch::Receiver<()>,
+    ) -> Option<Waiting> {
+        let word = tokio::select! {
+            _ = stopped.changed() => return Some((socket, peer)),
+            word = timeout(FIRST_BYTES_TIMEOUT, peek_code(&socket)) => match word {
+                Ok(code) => Word::from_code(code?),
+                Err(_) => None,
+            },
+        };
+        let answer = match word {
+            Some(Word::Ruok) if self.whitelist.allows(Word::Ruok) => words::IMOK.to_owned(),
+            _ if !self.is_member => return Some((socket, peer)),
+            Some(word) if !self.whitelist.allows(word) => word.not_in_whitelist(),
+            Some(Word::Isro) => words::isro(None).to_owned(),
+            Some(_) => words::NOT_SERVING.to_owned(),
+            None => return None,
+        };
+        // Closing a socket with unread bytes would reset it, and the answer could be lost.
+        socket.read(&mut [0; 64]).await.ok()?;
+        socket.write_all(answer.as_bytes()).await.ok()?;
+        None
+    }
+}
+
+/// The first four bytes, which stay in the socket. `None` if the connection ends before them.
+async fn peek_code(socket: &TcpStream) -> Option<[u8; 4]> {
+    let mut code = [0; 4];
+    loop {
+        match socket.peek(&mut code).await.ok()? {
+            0 => return None,
+            4 => return Some(code),
+            _ => sleep(PARTIAL_INTERVAL).await,
+        }
+    }
+}
