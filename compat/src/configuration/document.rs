@@ -57,6 +57,7 @@ fn here(key: &Key) -> String {
         State::Ensemble => "for members of an ensemble".to_owned(),
         State::Client => "for clients and tools".to_owned(),
         State::Ignored(reason) => format!("ignored: {reason}"),
+        State::Unsupported(reason) => format!("ignored with a warning: {reason}"),
         State::Refused(reason) => format!("refused unless `false`: {reason}"),
     }
 }

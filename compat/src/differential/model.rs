@@ -59,6 +59,14 @@ impl Model {
         self.restricted.iter().nth(n).map(String::as_str)
     }
 
+    /// True if the parent is known, and its ACL restricts no client.
+    #[must_use]
+    pub fn has_open_parent(&self, path: &str) -> bool {
+        let is_open =
+            |parent: &str| self.nodes.contains_key(parent) && !self.restricted.contains(parent);
+        path::split(path).is_none_or(|(parent, _)| is_open(parent) || path == "/zookeeper")
+    }
+
     /// Some ephemeral node.
     pub fn ephemeral(&self, draw: &mut Draw) -> Option<&str> {
         let n = draw.below(self.ephemerals.len());

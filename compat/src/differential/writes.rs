@@ -50,7 +50,12 @@ impl Generator {
     pub(super) fn write(&mut self, op: OpCode) -> Vec<u8> {
         match op {
             OpCode::Multi => self.multi(),
-            OpCode::DeleteContainer => encoded(&PathRequest { path: self.doomed().into() }),
+            OpCode::DeleteContainer => {
+                // Java checks no ACL here and ours does (C-049), so the parent must be open.
+                let path = self.doomed();
+                let is_open = self.model.has_open_parent(&path);
+                encoded(&PathRequest { path: if is_open { path } else { "/none/a".into() }.into() })
+            }
             OpCode::SetAcl => {
                 let path = self.target();
                 let aversion = self.model.node(&path).aversion;

@@ -3,6 +3,7 @@
 
 mod addresses;
 mod digests;
+mod handshakes;
 mod healing;
 mod outages;
 mod peers;

@@ -50,6 +50,8 @@ pub(crate) fn cost(bytes: usize) -> usize {
 pub(crate) struct Service {
     pub(crate) hub: Arc<Hub>,
     pub(crate) schemes: tree::Authenticator,
+    /// See [`crate::config::Access::ensemble_names`].
+    pub(crate) ensemble_names: Option<Vec<String>>,
     pub(crate) skip_acl: bool,
     pub(crate) limits: Limits,
     pub(crate) words: WordsDesk,

@@ -7,6 +7,7 @@ use base::Zxid;
 use rustix::fs::{Access, access};
 use storage::{DataDirectory, Epochs, Error, Origin, Progress, UntouchedDisk};
 
+use crate::auth_gaps;
 use crate::config::ServerConfig;
 use crate::listening::try_ports;
 use crate::recovery::{quarantine_notice, recovery_options};
@@ -55,7 +56,11 @@ impl Examination {
         let found = recovered.notes().map(ToString::to_string);
         let quarantine = directory.quarantine_reason()?.filter(|_| config.ensemble.is_some());
         Ok(Examination {
-            problems: quarantine.iter().map(|reason| quarantine_notice(reason)).collect(),
+            problems: quarantine
+                .iter()
+                .map(|reason| quarantine_notice(reason))
+                .chain(auth_gaps::find(config, tree))
+                .collect(),
             zxid: tree.last_zxid(),
             origin: recovered.origin,
             znodes: tree.node_count(),

@@ -5,6 +5,7 @@
 
 mod acceptor;
 mod admission;
+mod auth_gaps;
 mod buffers;
 mod calendar;
 pub mod capture;

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use storage::{Case, DataDirectory, Epochs, Origin, Progress, Recovered, RecoveryOptions};
 use tree::ExtendedTypes;
 
+use crate::auth_gaps;
 use crate::config::ServerConfig;
 use crate::ensemble::is_spare;
 use crate::memory::Part;
@@ -67,6 +68,7 @@ pub(crate) fn recover(
         recovered => recovered?,
     };
     recovered.notes().for_each(|finding| tracing::warn!("{finding}"));
+    auth_gaps::find(config, &recovered.tree).iter().for_each(|gap| tracing::warn!("{gap}"));
     if recovered.origin == Origin::Unformatted && config.ensemble.is_some() {
         tracing::warn!(
             "this server has no database, and no say among the others before it has got theirs, which it does by itself; damaged files are kept as `replaced.*`"

@@ -147,6 +147,7 @@ impl Server {
     /// # Errors
     /// [`ServerError`], with nothing touched that was not understood.
     pub fn start(config: &ServerConfig) -> Result<Server, ServerError> {
+        config.memory_limit_bytes.into_iter().for_each(crate::memory::configure);
         let clock = Clock::start();
         let metrics = Metrics::new();
         // The port is opened first, so that a taken one is reported before any file is touched.
@@ -328,7 +329,7 @@ fn limits(config: &ServerConfig) -> wire::Limits {
     )
 }
 
-fn schemes(config: &ServerConfig) -> Authenticator {
+pub(crate) fn schemes(config: &ServerConfig) -> Authenticator {
     let access = &config.access;
     let algorithm = match access.digest_alg {
         DigestAlg::Sha1 => DigestAlgorithm::Sha1,
@@ -450,6 +451,7 @@ fn service(
     Service {
         hub: hub.clone(),
         schemes: schemes(config),
+        ensemble_names: config.access.ensemble_names.clone(),
         skip_acl: config.access.skip_acl,
         limits: limits(config),
         words: WordsDesk {

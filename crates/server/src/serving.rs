@@ -237,6 +237,9 @@ impl Connection {
             Err(error) => return self.refuse(&error),
         };
         let scheme = packet.scheme.as_deref().unwrap_or_default();
+        if scheme == "ensemble" && self.service.ensemble_names.is_some() {
+            return self.check_ensemble_name(xid, packet.auth.unwrap_or_default(), &desk.recorder);
+        }
         let mut identities = self.identities.to_vec();
         let peer = self.client.peer.ip();
         let header = |err| ReplyHeader { xid, zxid: base::Zxid::ZERO, err };
@@ -262,6 +265,22 @@ impl Connection {
                 self.end();
             }
         }
+    }
+
+    /// The `ensemble` scheme gives no identity. It keeps a client from using the wrong ensemble.
+    fn check_ensemble_name(&mut self, xid: i32, expected: &[u8], recorder: &Recorder) {
+        let names = self.service.ensemble_names.as_deref().unwrap_or_default();
+        if names.is_empty() || expected.is_empty() {
+            recorder.add(Counter::EnsembleAuthSkip, 1);
+        } else if names.iter().any(|name| name.as_bytes() == expected) {
+            recorder.add(Counter::EnsembleAuthSuccess, 1);
+        } else {
+            recorder.add(Counter::EnsembleAuthFail, 1);
+            tracing::warn!(peer = %self.client.peer, "closing a client that expects another ensemble");
+            // As in Java there is no reply: AuthFailed would stop the client from trying others.
+            return self.end();
+        }
+        self.reply(recorder, ReplyHeader { xid, zxid: base::Zxid::ZERO, err: 0 }, |_| {});
     }
 
     /// The answer of a server without a SASL login: no token, and the client goes on without.

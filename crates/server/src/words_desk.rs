@@ -132,7 +132,11 @@ impl WordsDesk {
             sent: stats.packets_sent,
             connections: core.clients.len() as u64,
             outstanding: outstanding(&core),
-            zxid: replica.tree.last_zxid(),
+            // Only a Java leader shows the start of its epoch before the first transaction.
+            zxid: match core.brain.standing() {
+                node::Standing::Leading => core.brain.newest(&replica.tree),
+                _ => replica.tree.last_zxid(),
+            },
             node_count: replica.tree.node_count() as u64,
             proposal_sizes: core.brain.leadership().map(|leadership| {
                 let size = |place: usize| {

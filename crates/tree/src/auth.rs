@@ -118,6 +118,12 @@ impl Authenticator {
         Ok(())
     }
 
+    /// True if a client can satisfy an ACL entry of this scheme.
+    #[must_use]
+    pub fn can_match(&self, scheme: &str) -> bool {
+        scheme == "world" || self.offers(scheme)
+    }
+
     /// Whether the scheme is one that looks at names.
     pub(crate) fn offers(&self, scheme: &str) -> bool {
         scheme == "ip" || (scheme == "digest" && self.digest.is_some())

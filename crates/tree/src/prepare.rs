@@ -342,7 +342,11 @@ impl Preparation<'_> {
     /// Deletes a container or TTL node whose time has come, if it still is one and childless.
     fn reap<'a>(&self, overlay: &mut Overlay, path: &Text<'a>) -> Result<Txn<'a>, ErrorCode> {
         let parent_path = deletable_parent_of(path)?;
-        overlay.node(self.tree, parent_path)?;
+        let parent = overlay.node(self.tree, parent_path)?;
+        if self.origin.session != SessionId::NONE {
+            // A client can send this request too, and needs the permission of a delete (C-049).
+            self.demand(Perms::DELETE, &parent.acl)?;
+        }
         let node = overlay.node(self.tree, path)?;
         if node.children > 0 {
             return Err(ErrorCode::NotEmpty);

@@ -105,41 +105,51 @@ impl fmt::Display for Limits {
 
 /// The paths that have limits.
 #[derive(Debug)]
-pub(crate) struct LimitedPaths(HashSet<String, FixedState>);
+pub(crate) struct LimitedPaths {
+    paths: HashSet<String, FixedState>,
+    /// How many of the paths have each length. Hashing every ancestor of a deep path would take
+    /// quadratic time, so only those of these lengths are looked up.
+    lengths: alloc::collections::BTreeMap<usize, usize>,
+}
 
 impl LimitedPaths {
     pub(crate) fn new(hash_seed: u64) -> LimitedPaths {
-        LimitedPaths(HashSet::with_hasher(FixedState::with_seed(hash_seed)))
+        LimitedPaths {
+            paths: HashSet::with_hasher(FixedState::with_seed(hash_seed)),
+            lengths: alloc::collections::BTreeMap::new(),
+        }
     }
 
     /// Notes that limits were created for `path`. Limits of the root are ignored, as in Java.
     pub(crate) fn insert(&mut self, path: &str) {
-        if path.len() > 1 {
-            self.0.insert(path.into());
+        if path.len() > 1 && self.paths.insert(path.into()) {
+            *self.lengths.entry(path.len()).or_default() += 1;
         }
     }
 
     pub(crate) fn remove(&mut self, path: &str) {
-        self.0.remove(path);
+        if self.paths.remove(path)
+            && let Some(count) = self.lengths.get_mut(&path.len())
+        {
+            *count -= 1;
+            if *count == 0 {
+                self.lengths.remove(&path.len());
+            }
+        }
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(String::as_str)
+        self.paths.iter().map(String::as_str)
     }
 
     /// The deepest limited path at or above `path`.
     pub(crate) fn covering<'p>(&self, path: &'p str) -> Option<&'p str> {
-        if self.0.is_empty() || path.starts_with("/zookeeper/") {
+        if self.paths.is_empty() || path.starts_with("/zookeeper/") {
             return None;
         }
-        let mut at = path;
-        while !at.is_empty() {
-            if self.0.contains(at) {
-                return Some(at);
-            }
-            at = at.rsplit_once('/').map_or("", |(above, _)| above);
-        }
-        None
+        let lengths = self.lengths.range(..=path.len()).rev().map(|(length, _)| *length);
+        let ends = lengths.filter(|end| matches!(path.as_bytes().get(*end), None | Some(b'/')));
+        ends.map(|end| &path[..end]).find(|ancestor| self.paths.contains(*ancestor))
     }
 }
 
@@ -184,5 +194,8 @@ mod tests {
         assert_eq!(paths.covering("/a"), Some("/a"));
         assert_eq!(paths.covering("/b"), None);
         assert_eq!(paths.covering("/zookeeper/quota/a"), None);
+        paths.insert("/c");
+        ["/a/b", "/c", "/d"].iter().for_each(|path| paths.remove(path));
+        assert_eq!((paths.covering("/a/b/c"), paths.covering("/c")), (Some("/a"), None));
     }
 }

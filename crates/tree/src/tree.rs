@@ -146,6 +146,16 @@ impl Tree {
         self.path_bytes + self.data_bytes
     }
 
+    /// The schemes that the ACLs of this tree use.
+    #[must_use]
+    pub fn acl_schemes(&self) -> alloc::collections::BTreeSet<String> {
+        let mut schemes = alloc::collections::BTreeSet::new();
+        for (_, list) in self.acls.all() {
+            schemes.extend(list.iter().map(|entry| entry.id.scheme().into()));
+        }
+        schemes
+    }
+
     /// Number of ephemeral nodes.
     #[must_use]
     pub fn ephemeral_count(&self) -> usize {

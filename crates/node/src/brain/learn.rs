@@ -28,6 +28,10 @@ impl Brain {
     ) {
         let timeout_ms = self.settings.sessions.negotiate(handshake.timeout_ms);
         if handshake.session == SessionId::NONE {
+            if handshake.last_zxid_seen > self.newest(&replica.tree) {
+                // The client has seen a newer state, and must find another server.
+                return self.end(conn, sink);
+            }
             let session = self.new_session_id(&replica.tree);
             self.attach(conn, session);
             return self.announce(&replica.tree, now, conn, session, timeout_ms);

@@ -186,7 +186,8 @@ impl Brain {
     }
 
     /// The newest state that clients can have seen of this ensemble.
-    pub(super) fn newest(&self, tree: &Tree) -> Zxid {
+    #[must_use]
+    pub fn newest(&self, tree: &Tree) -> Zxid {
         let begin = self.member.as_ref().map_or(Zxid::ZERO, |member| member.begin);
         tree.last_zxid().max(begin)
     }

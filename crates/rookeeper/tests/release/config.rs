@@ -88,7 +88,8 @@ fn check_keys(release: &str, place: Place) -> Result<()> {
 /// Returns every word in the field values of a JSON log that could be a key.
 fn words_in_log(log: &str) -> Result<BTreeSet<String>> {
     let mut words = BTreeSet::new();
-    for line in log.lines() {
+    // A key that is reported as unsupported has been recognized.
+    for line in log.lines().filter(|line| !line.contains("not supported, and ignored")) {
         let fields: BTreeMap<String, Value> = serde_json::from_str(line)?;
         for text in fields.values().filter_map(Value::as_str) {
             let split = text.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c));

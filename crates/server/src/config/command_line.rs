@@ -27,6 +27,8 @@ pub struct CommandLine {
     pub operands: Vec<String>,
     /// Flags of the JVM that were ignored.
     pub notices: Vec<Notice>,
+    /// True if `-Xmx` was among them.
+    pub has_heap_limit: bool,
 }
 
 impl CommandLine {
@@ -67,7 +69,12 @@ impl CommandLine {
                 }
             }
         }
-        self.notices.extend(ignored.notice(&origin));
+        self.record_ignored(ignored, &origin);
+    }
+
+    fn record_ignored(&mut self, ignored: Ignored, origin: &Origin) {
+        self.has_heap_limit |= ignored.0.iter().any(|flag| flag.starts_with("-Xmx"));
+        self.notices.extend(ignored.notice(origin));
     }
 
     fn take_arguments(&mut self, arguments: &[String]) -> Result<(), ConfigError> {
@@ -87,7 +94,7 @@ impl CommandLine {
                 }
             }
         }
-        self.notices.extend(ignored.notice(&origin));
+        self.record_ignored(ignored, &origin);
         Ok(())
     }
 

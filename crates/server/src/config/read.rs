@@ -81,6 +81,11 @@ fn finish(
     notices.extend(settings.into_notices());
     notices.extend(line.notices.iter().cloned());
     notices.extend(remarks);
+    if line.has_heap_limit && config.memory_limit_bytes.is_none() && !crate::memory::is_limited() {
+        notices.push(super::notice::Notice::warning(
+            "-Xmx does not limit this server, and no other limit is set; set rookeeper.memoryLimit",
+        ));
+    }
     config.notices = notices;
     Ok(config)
 }

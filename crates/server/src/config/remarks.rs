@@ -45,6 +45,7 @@ struct Remarks {
     /// Whether the server is a member of an ensemble.
     is_member: bool,
     by_reason: BTreeMap<&'static str, Vec<String>>,
+    unsupported: BTreeMap<&'static str, Vec<String>>,
     mistakes: Vec<Notice>,
 }
 
@@ -61,7 +62,11 @@ impl Remarks {
             State::Ensemble if self.is_member => return Ok(()),
             State::Ensemble => ENSEMBLE,
             State::Client => CLIENT,
-            State::Ignored(reason) => reason,
+            State::Unsupported(reason) if !changes_nothing(key, value) => {
+                self.unsupported.entry(reason).or_default().push(written.to_owned());
+                return Ok(());
+            }
+            State::Ignored(reason) | State::Unsupported(reason) => reason,
             State::Refused(reason) => return refuse(reason, written, value, origin),
         };
         self.by_reason.entry(reason).or_default().push(written.to_owned());
@@ -102,8 +107,18 @@ impl Remarks {
             .by_reason
             .into_iter()
             .map(|(reason, keys)| Notice::note(format!("ignored: {} ({reason})", keys.join(", "))));
-        self.mistakes.into_iter().chain(grouped).collect()
+        let unsupported = self.unsupported.into_iter().map(|(reason, keys)| {
+            Notice::warning(format!("not supported, and ignored: {} ({reason})", keys.join(", ")))
+        });
+        self.mistakes.into_iter().chain(unsupported).chain(grouped).collect()
     }
+}
+
+/// True if the value is a boolean that asks for nothing but what this server does anyway.
+fn changes_nothing(key: &Key, value: &str) -> bool {
+    const ON_BY_DEFAULT: &[&str] =
+        &["syncEnabled", "observer.syncEnabled", "leader.nodelay", "follower.nodelay"];
+    is_boolean(value) && is_true(value) == ON_BY_DEFAULT.contains(&key.name)
 }
 
 /// Only a clear `false` says that no protection is expected.
@@ -165,6 +180,16 @@ mod tests {
             &[],
             &["ignored: initLimit, syncLimit (it matters to the members of an ensemble only)"],
         );
+    }
+
+    #[test]
+    fn a_key_that_would_change_what_java_does_gets_a_warning() {
+        let reason = "(this version does not implement it for ensembles)";
+        let warning =
+            format!("not supported, and ignored: syncEnabled, forceSnapshotSync {reason}");
+        check("syncEnabled=false\nforceSnapshotSync=true", &[], &[&warning]);
+        let note = format!("ignored: syncEnabled, forceSnapshotSync {reason}");
+        check("syncEnabled=true\nforceSnapshotSync=false", &[], &[&note]);
     }
 
     #[test]

@@ -22,6 +22,8 @@ pub struct ServerConfig {
     pub sessions: Sessions,
     /// Caps on connections, frames and requests in flight.
     pub limits: Limits,
+    /// `rookeeper.memoryLimit`: the memory that the process may use, if the system allows more.
+    pub memory_limit_bytes: Option<usize>,
     /// How requests are held back and dropped under load.
     pub request_throttle: RequestThrottle,
     /// How new connections are held back under load.
@@ -56,6 +58,7 @@ impl ServerConfig {
             ensemble: None,
             sessions: Sessions::default(),
             limits: Limits::default(),
+            memory_limit_bytes: None,
             request_throttle: RequestThrottle::default(),
             connection_throttle: ConnectionThrottle::default(),
             dirs: Dirs { data_dir, data_log_dir, autocreate: true },
@@ -347,6 +350,11 @@ pub struct Access {
     pub digest_alg: DigestAlg,
     /// `DigestAuthenticationProvider.superDigest`: `user:hash` whose owner may do everything.
     pub super_digest: Option<Secret>,
+    /// `ensembleAuthName`: the names that clients may expect of this ensemble. `None` if the
+    /// `ensemble` scheme is off, and empty if it accepts every name.
+    pub ensemble_names: Option<Vec<String>>,
+    /// The classes in `authProvider.*` that this server has no counterpart of.
+    pub unsupported_providers: Vec<String>,
 }
 
 impl Default for Access {
@@ -356,6 +364,8 @@ impl Default for Access {
             digest_provider_enabled: true,
             digest_alg: DigestAlg::Sha1,
             super_digest: None,
+            ensemble_names: None,
+            unsupported_providers: Vec::new(),
         }
     }
 }

@@ -4,7 +4,7 @@
 //! state changes (a later version opens the TLS port, say) changes here and there at once.
 
 use Kind::{Bool, Int, Long, Text};
-use State::{Client, Ensemble, Ignored, Implemented, Refused};
+use State::{Client, Ensemble, Ignored, Implemented, Refused, Unsupported};
 
 /// A key and what is made of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,6 +53,9 @@ pub enum State {
     Client,
     /// No effect here, for this reason; a line at start says so.
     Ignored(&'static str),
+    /// No effect here, for this reason, although it changes what Java does. The start logs a
+    /// warning, unless the value is a boolean that asks for what this server does anyway.
+    Unsupported(&'static str),
     /// Anything but `false` keeps the server from starting, for this reason.
     Refused(&'static str),
 }
@@ -95,15 +98,13 @@ const fn define(name: &'static str, state: State) -> Key {
     Key { name, how: How::Define, state }
 }
 
-const LATER: State = Ignored("members of an ensemble do without it in this version");
-const TLS: State = Ignored("this version has no TLS, no TLS port is opened");
-const SASL: State = Ignored("this version has no SASL");
-const PROVIDER: State =
-    Ignored("the schemes are world, auth, digest, ip and super; no other is loaded");
-const ADMIN: State = Ignored("this version has no admin server, no HTTP port is opened");
+const LATER: State = Unsupported("this version does not implement it for ensembles");
+const TLS: State = Unsupported("this version has no TLS, no TLS port is opened");
+const SASL: State = Unsupported("this version has no SASL");
+const ADMIN: State = Unsupported("this version has no admin server, no HTTP port is opened");
 const METRICS: State =
-    Ignored("this version has no metrics port; the word mntr answers with all metrics");
-const AUDIT: State = Ignored("this version writes no audit log");
+    Unsupported("this version has no metrics port; the word mntr answers with all metrics");
+const AUDIT: State = Unsupported("this version writes no audit log");
 const LOGS: State = Ignored(
     "lines go to the file that --log-file names, or else to standard error; RUST_LOG chooses them",
 );
@@ -147,7 +148,7 @@ pub const KEYS: &[Key] = &[
     file("reconfigEnabled", Bool, Implemented),
     file("localSessionsEnabled", Bool, Ensemble),
     file("localSessionsUpgradingEnabled", Bool, Ensemble),
-    file("quorum.cnxn.threads.size", Int, LATER),
+    file("quorum.cnxn.threads.size", Int, INSIDE),
     file("multiAddress.enabled", Bool, LATER),
     file("multiAddress.reachabilityCheckEnabled", Bool, LATER),
     file("multiAddress.reachabilityCheckTimeoutMs", Int, LATER),
@@ -208,6 +209,7 @@ pub const KEYS: &[Key] = &[
     property("largeRequestMaxBytes", Implemented),
     property("largeRequestThreshold", Implemented),
     property("maxCnxns", Implemented),
+    property("rookeeper.memoryLimit", Implemented),
     property("maxResponseCacheSize", CACHE),
     property("maxGetChildrenResponseCacheSize", CACHE),
     property("intBufferStartingSizeBytes", INSIDE),
@@ -228,9 +230,9 @@ pub const KEYS: &[Key] = &[
     define("znode.container.checkIntervalMs", Implemented),
     define("znode.container.maxPerMinute", Implemented),
     define("znode.container.maxNeverUsedIntervalMs", Implemented),
-    property("pathStats.*", Ignored("this version logs no statistics of paths")),
-    property("messageTracker.Enabled", LATER),
-    property("messageTracker.BufferSize", LATER),
+    property("pathStats.*", Unsupported("this version logs no statistics of paths")),
+    property("messageTracker.Enabled", INSIDE),
+    property("messageTracker.BufferSize", INSIDE),
     // Network.
     property(
         "serverCnxnFactory",
@@ -251,10 +253,10 @@ pub const KEYS: &[Key] = &[
     define("leader.nodelay", LATER),
     define("follower.nodelay", LATER),
     // Pipeline and storage.
-    property("commitProcessor.numWorkerThreads", LATER),
-    property("commitProcessor.shutdownTimeout", LATER),
-    property("commitProcessor.maxReadBatchSize", LATER),
-    property("commitProcessor.maxCommitBatchSize", LATER),
+    property("commitProcessor.numWorkerThreads", INSIDE),
+    property("commitProcessor.shutdownTimeout", INSIDE),
+    property("commitProcessor.maxReadBatchSize", INSIDE),
+    property("commitProcessor.maxCommitBatchSize", INSIDE),
     property("flushDelay", GROUPS),
     property("maxWriteQueuePollTime", GROUPS),
     property("maxBatchSize", GROUPS),
@@ -283,17 +285,17 @@ pub const KEYS: &[Key] = &[
     property("leader.maxConcurrentSnapSyncs", LATER),
     property("leader.maxConcurrentDiffSyncs", LATER),
     property("leader.maxTimeToWaitForEpoch", LATER),
-    property("leader.ackLoggingFrequency", LATER),
-    property("leader.closeSocketAsync", LATER),
-    define("leader.closeSocketAsync", LATER),
-    property("learner.closeSocketAsync", LATER),
-    define("learner.closeSocketAsync", LATER),
-    property("learner.asyncSending", LATER),
-    define("learner.asyncSending", LATER),
+    property("leader.ackLoggingFrequency", INSIDE),
+    property("leader.closeSocketAsync", INSIDE),
+    define("leader.closeSocketAsync", INSIDE),
+    property("learner.closeSocketAsync", INSIDE),
+    define("learner.closeSocketAsync", INSIDE),
+    property("learner.asyncSending", INSIDE),
+    define("learner.asyncSending", INSIDE),
     property("leaderConnectDelayDuringRetryMs", LATER),
     property("forceSnapshotSync", LATER),
-    property("follower.skipLearnerRequestToNextProcessor", LATER),
-    property("forward_learner_requests_to_commit_processor_disabled", LATER),
+    property("follower.skipLearnerRequestToNextProcessor", INSIDE),
+    property("forward_learner_requests_to_commit_processor_disabled", INSIDE),
     property("observer.syncEnabled", LATER),
     property("observer.reconnectDelayMs", LATER),
     property("observer.election.DelayMs", LATER),
@@ -308,7 +310,7 @@ pub const KEYS: &[Key] = &[
     define("zookeeper.clientPortAddress", TESTS),
     property("configuration", TESTS),
     // Authentication and TLS.
-    property("authProvider.*", PROVIDER),
+    property("authProvider.*", Implemented),
     property("DigestAuthenticationProvider.enabled", Implemented),
     property("DigestAuthenticationProvider.digestAlg", Implemented),
     property("DigestAuthenticationProvider.superDigest", Implemented),
@@ -318,7 +320,7 @@ pub const KEYS: &[Key] = &[
     property("superUser", SASL),
     property("superUser.*", SASL),
     property("letAnySaslUserDoX", SASL),
-    property("ensembleAuthName", PROVIDER),
+    property("ensembleAuthName", Implemented),
     property("allowSaslFailedClients", SASL),
     property(
         "sessionRequireClientSASLAuth",

@@ -19,6 +19,7 @@ impl ServerConfig {
         self.limits.take(settings)?;
         self.request_throttle.take(settings);
         self.connection_throttle.take(settings)?;
+        self.memory_limit_bytes = memory_limit(settings)?;
         self.txn_log.take(settings);
         self.snapshots.take(settings);
         self.access.take(settings)?;
@@ -26,6 +27,15 @@ impl ServerConfig {
         self.reaper.take(settings);
         if let Some(ensemble) = &mut self.ensemble {
             ensemble.take(settings);
+            // Each follower forwards to the leader, so Java divides the limit among them (C-050).
+            let is_voter = |id| ensemble.servers.get(id).is_some_and(|peer| peer.votes);
+            if settings.property("zookeeper.globalOutstandingLimit").is_some()
+                && is_voter(&ensemble.my_id)
+            {
+                let followers = ensemble.servers.keys().filter(|id| is_voter(id)).count() - 1;
+                let limit = &mut self.limits.global_outstanding_limit;
+                *limit = (*limit / u32::try_from(followers.max(1)).unwrap_or(u32::MAX)).max(1);
+            }
         }
         self.words = words(settings, self.features.read_only_mode);
         Ok(())
@@ -50,6 +60,21 @@ impl Ensemble {
         let factor = settings.read("zookeeper.snapshotSizeFactor", "a number up to 1", factor);
         self.log_share = factor.map_or(self.log_share, thousandths);
     }
+}
+
+/// With less, the server's own buffers would not fit.
+const MEMORY_LIMIT_BYTES_MIN: usize = 32 << 20;
+
+/// A size as `-Xmx` takes it: bytes, or a number with k, m or g.
+fn memory_limit(settings: &Settings) -> Result<Option<usize>, ConfigError> {
+    let Some(given) = settings.property("zookeeper.rookeeper.memoryLimit") else { return Ok(None) };
+    let text = given.value.trim().to_ascii_lowercase();
+    let units = [("k", 1 << 10), ("m", 1 << 20), ("g", 1 << 30), ("", 1)];
+    let bytes = units.into_iter().find_map(|(suffix, unit)| {
+        text.strip_suffix(suffix)?.parse::<usize>().ok()?.checked_mul(unit)
+    });
+    let bytes = bytes.filter(|bytes| *bytes >= MEMORY_LIMIT_BYTES_MIN);
+    bytes.map(Some).ok_or_else(|| given.wrong("write a size of at least 32m, such as 512m or 4g"))
 }
 
 /// None of what is below zero; 0 of nothing else than 0.
@@ -258,7 +283,28 @@ impl Access {
         self.digest_alg = digest_alg(settings)?;
         let super_digest = settings.property("zookeeper.DigestAuthenticationProvider.superDigest");
         self.super_digest = super_digest.map(|given| Secret::new(given.value));
+        self.take_providers(settings);
         Ok(())
+    }
+
+    fn take_providers(&mut self, settings: &Settings) {
+        let names = settings.property("zookeeper.ensembleAuthName");
+        self.ensemble_names =
+            names.map(|given| given.value.split(',').map(|name| name.trim().to_owned()).collect());
+        let properties = settings.properties().iter();
+        for (_, provider) in
+            properties.filter(|(name, _)| name.starts_with("zookeeper.authProvider."))
+        {
+            let class = provider.value.trim();
+            match class.strip_prefix("org.apache.zookeeper.server.auth.") {
+                Some("EnsembleAuthenticationProvider") => {
+                    self.ensemble_names.get_or_insert_default();
+                }
+                Some("DigestAuthenticationProvider") => self.digest_provider_enabled = true,
+                Some("IPAuthenticationProvider") => {}
+                _ => self.unsupported_providers.push(class.to_owned()),
+            }
+        }
     }
 }
 

@@ -3,20 +3,41 @@
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, OnceLock};
 
 use rustix::process::{Resource, getrlimit};
 
 /// The least of all limits, in bytes: of the machine, of each control group that the process is in, and of `ulimit`.
 pub(super) static LIMIT_BYTES: LazyLock<usize> = LazyLock::new(of_process);
 
+/// `rookeeper.memoryLimit`, in bytes.
+static CONFIGURED_BYTES: OnceLock<usize> = OnceLock::new();
+
+/// Adds a limit from the configuration. It counts only if it is set before the first use.
+pub(crate) fn configure(limit_bytes: usize) {
+    CONFIGURED_BYTES.get_or_init(|| limit_bytes);
+}
+
+/// True if the system limits this process to less than the machine's memory.
+pub(crate) fn is_limited() -> bool {
+    of_process() < of_machine().unwrap_or(usize::MAX)
+}
+
+fn of_machine() -> Option<usize> {
+    size(&fs::read_to_string("/proc/meminfo").ok()?, "MemTotal:")
+}
+
 fn of_process() -> usize {
     let read = |path: &Path| fs::read_to_string(path).ok();
-    let machine = read(Path::new("/proc/meminfo")).and_then(|text| size(&text, "MemTotal:"));
     // Linux does nothing about the first: it says what is wanted. The others count addresses, which allocators take well ahead.
     let own = [(Resource::Rss, 1), (Resource::Data, 2), (Resource::As, 2)];
     let own = own.map(|(resource, part)| usize::try_from(getrlimit(resource).current? / part).ok());
-    [machine, of_control_groups(read)].into_iter().chain(own).flatten().min().unwrap_or(usize::MAX)
+    [of_machine(), of_control_groups(read), CONFIGURED_BYTES.get().copied()]
+        .into_iter()
+        .chain(own)
+        .flatten()
+        .min()
+        .unwrap_or(usize::MAX)
 }
 
 /// Of both versions. In a container the path is the host's, and the limit stands at the root.
@@ -24,14 +45,15 @@ fn of_control_groups(read: impl Fn(&Path) -> Option<String>) -> Option<usize> {
     let groups = read(Path::new("/proc/self/cgroup"))?;
     let limits = groups.lines().filter_map(|line| {
         let (controller, group) = line.split_once(':')?.1.split_once(":/")?;
-        let file = match controller {
-            "" => "memory.max",
-            "memory" => "memory.limit_in_bytes",
+        let files: &[&str] = match controller {
+            "" => &["memory.max", "memory.high"],
+            "memory" => &["memory.limit_in_bytes"],
             _ => return None,
         };
         let root = Path::new("/sys/fs/cgroup").join(controller);
-        let limit = |group| read(&root.join(group).join(file))?.trim().parse::<usize>().ok();
-        Path::new(group).ancestors().filter_map(limit).min()
+        let folders = Path::new(group).ancestors().map(|group| root.join(group));
+        let paths = folders.flat_map(|folder| files.iter().map(move |file| folder.join(file)));
+        paths.filter_map(|path| read(&path)?.trim().parse::<usize>().ok()).min()
     });
     limits.min()
 }
@@ -80,6 +102,17 @@ mod tests {
         check("0::/\n", &[("memory.max", "5\n")], Some(5));
         check("0::/a/b\n", &[("a/b/memory.max", "9\n"), ("a/memory.max", "7\n")], Some(7));
         check("4:memory:/docker/1\n1:cpu:/\n", &[("memory/memory.limit_in_bytes", "3\n")], Some(3));
+    }
+
+    #[test]
+    fn memory_high_counts_too() {
+        let read = |path: &Path| match path.to_str()? {
+            "/proc/self/cgroup" => Some("0::/a\n".to_owned()),
+            "/sys/fs/cgroup/a/memory.max" => Some("max\n".to_owned()),
+            "/sys/fs/cgroup/a/memory.high" => Some("4096\n".to_owned()),
+            _ => None,
+        };
+        assert_eq!(of_control_groups(read), Some(4096));
     }
 
     #[test]

@@ -18,6 +18,7 @@ use wire::{CreateMode, Limits, OpCode, WriteRequest};
 pub(crate) use self::arrears::{Arrears, Share};
 pub(crate) use self::intake::{Claim, Intake};
 use self::limit::{Gauge, LIMIT_BYTES};
+pub(crate) use self::limit::{configure, is_limited};
 pub(crate) use self::part::Part;
 
 const MIB: usize = 1 << 20;

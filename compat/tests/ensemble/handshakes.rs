@@ -1,0 +1,38 @@
+//! What each role tells a new client about its zxid.
+
+use anyhow::{Result, ensure};
+use base::{SessionId, Zxid};
+use compat::client::Connection;
+use compat::ensemble::Ensemble;
+use compat::load;
+use wire::{ConnectRequest, PASSWORD_LEN};
+
+use crate::ours;
+
+#[test]
+fn every_role_closes_a_new_client_that_has_seen_a_later_zxid() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ensemble = Ensemble::start_observed(&ours(3), folder.path(), load::settings, 1)?;
+    let request = ConnectRequest {
+        protocol_version: 0,
+        last_zxid_seen: Zxid(99 << 32),
+        timeout_ms: 10_000,
+        session: SessionId::NONE,
+        password: Some(&[0; PASSWORD_LEN]),
+        read_only: Some(false),
+    };
+    for member in 0..3 {
+        let response = Connection::open(ensemble.addr(member))?.handshake(&request)?;
+        ensure!(response.is_none(), "server {} accepts it", member + 1);
+    }
+    Ok(())
+}
+
+#[test]
+fn a_new_leader_shows_its_epoch_in_srvr() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ensemble = Ensemble::start(&ours(2), folder.path())?;
+    let srvr = ensemble.servers[ensemble.leader()?].word("srvr")?;
+    ensure!(srvr.contains("00000000\nMode: leader"), "{srvr}");
+    Ok(())
+}

@@ -1,0 +1,61 @@
+//! The `ensemble` scheme, and authentication that this server lacks.
+
+use std::process::Command;
+
+use compat::client::{Session, encoded};
+use compat::{Kind, Release, Server, workspace};
+use wire::{Acl, AuthPacket, Id, OpCode, Perms, RequestHeader, SetAclRequest};
+
+use crate::{folder, settings, start};
+
+const PACKAGE: &str = "org.apache.zookeeper.server.auth";
+
+/// The error code of the reply, or `None` if the connection is closed without one.
+fn expect_ensemble(server: &Server, name: &str) -> Option<i32> {
+    let mut session = Session::open(server.addr(), 30_000).unwrap();
+    let packet =
+        AuthPacket { kind: 0, scheme: Some("ensemble".into()), auth: Some(name.as_bytes()) };
+    session.connection.queue(RequestHeader { xid: -4, op: OpCode::Auth.code() }, &encoded(&packet));
+    session.connection.flush().unwrap();
+    session.connection.next_frame().unwrap().map(|frame| frame.header.err)
+}
+
+#[test]
+fn the_ensemble_scheme_closes_clients_that_expect_another_name() {
+    for kind in [Kind::Java(Release::V3_9), Kind::under_test()] {
+        let folder = folder();
+        let settings = settings(&folder)
+            .line(format!("authProvider.1={PACKAGE}.EnsembleAuthenticationProvider"))
+            .line("ensembleAuthName=blue, green");
+        let server = Server::start(kind.clone(), &settings).unwrap();
+        let replies = ["green", "", "red"].map(|name| expect_ensemble(&server, name));
+        assert_eq!(replies, [Some(0), Some(0), None], "{kind}");
+        let mntr = server.word("mntr").unwrap();
+        for outcome in ["success", "skip", "fail"] {
+            assert!(
+                mntr.contains(&format!("zk_ensemble_auth_{outcome}\t1\n")),
+                "{kind}: {outcome}"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_doctor_and_the_start_name_providers_and_acl_schemes_that_cannot_work() {
+    let folder = folder();
+    let settings =
+        settings(&folder).line(format!("authProvider.sasl={PACKAGE}.SASLAuthenticationProvider"));
+    let mut server = Server::start(Kind::Java(Release::V3_9), &settings).unwrap();
+    let acl = Some(vec![Acl { perms: Perms::ALL, id: Id::new("sasl", "kafka") }]);
+    let request = encoded(&SetAclRequest { path: "/".into(), acl, version: -1 });
+    let mut session = Session::open(server.addr(), 30_000).unwrap();
+    session.call(OpCode::SetAcl, &request).unwrap().into_body().unwrap();
+    let mut doctor = Command::new(workspace::binary());
+    let doctor = doctor.arg("doctor").arg(folder.path().join("zoo.cfg")).output().unwrap();
+    assert_eq!(doctor.status.code(), Some(1));
+    server.kill9().unwrap();
+    for text in [String::from_utf8(doctor.stdout).unwrap(), start(&settings).log()] {
+        assert!(text.contains("unsupported ACL scheme \"sasl\""), "{text}");
+        assert!(text.contains(&format!("unsupported auth provider \"{PACKAGE}.SASL")), "{text}");
+    }
+}
