@@ -39,13 +39,35 @@ fn variable(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-/// The source folders of the crates that the binary is made of.
-///
-/// Manifests are left out: most of their changes concern tests and would force a relink.
+/// The files that the binary is made of: manifests, and the sources of its crates without tests.
 fn sources() -> Vec<PathBuf> {
-    let crates = fs::read_dir("crates").into_iter().flatten().flatten();
-    let linked = crates.filter(|entry| !TEST_CRATES.iter().any(|name| entry.file_name() == *name));
-    linked.map(|entry| entry.path().join("src")).filter(|path| path.is_dir()).collect()
+    let mut found: Vec<PathBuf> =
+        ["Cargo.lock", "Cargo.toml", "rust-toolchain.toml"].map(PathBuf::from).into();
+    for folder in entries(Path::new("crates")) {
+        if !TEST_CRATES.iter().any(|name| folder.ends_with(name)) {
+            found.push(folder.join("Cargo.toml"));
+            add_files(&folder.join("src"), &mut found);
+        }
+    }
+    // A missing file would make Cargo rerun this script every time.
+    found.retain(|path| path.is_file());
+    found
+}
+
+/// A new file needs no watching: it counts only once a watched file declares it as a module.
+fn add_files(folder: &Path, found: &mut Vec<PathBuf>) {
+    for path in entries(folder).filter(|path| path.file_stem().is_some_and(|stem| stem != "tests"))
+    {
+        if path.is_dir() {
+            add_files(&path, found);
+        } else {
+            found.push(path);
+        }
+    }
+}
+
+fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
 }
 
 /// The commit that `cargo package` recorded.

@@ -16,6 +16,11 @@ static TARGET: LazyLock<Target> = LazyLock::new(|| {
 });
 
 fn begin() {
+    if var_os("ROOKEEPER_FUZZ").is_none() {
+        // `cargo test --all-features` gets here.
+        eprintln!("the feature `campaign` replaces the seeded tests; use `cargo xtask fuzz`");
+        std::process::exit(0);
+    }
     if let Some(folder) = var_os("ROOKEEPER_UNPACK") {
         unpack(&TARGET, Path::new(&folder)).unwrap_or_else(|e| panic!("{}: {e}", folder.display()));
     }

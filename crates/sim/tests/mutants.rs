@@ -114,7 +114,8 @@ fn main() -> std::process::ExitCode {
         a_failure_can_be_read();
         Ok(())
     });
-    let trials = mutants.chain(rules).chain([trace]).collect();
+    // `--all-features` selects this target too, but cannot compile the mutants in.
+    let trials = mutants.chain(rules).chain([trace]).filter(|_| base::HAS_MUTANTS).collect();
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }
 

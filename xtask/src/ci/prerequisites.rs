@@ -85,7 +85,7 @@ pub(super) fn check<'a>(required: impl Iterator<Item = &'a Prerequisite>) -> Res
         let missing = results.filter(|(_, is_present)| !is_present);
         missing.map(|(it, _)| format!("\n  {} ({})", it.what, it.remedy)).collect()
     });
-    ensure!(missing.is_empty(), "missing prerequisites; `cargo test` needs only Rust:{missing}");
+    ensure!(missing.is_empty(), "missing prerequisites:{missing}");
     Ok(())
 }
 

@@ -1,6 +1,7 @@
 //! The result of a run: a table of the steps, a command for each failure, and the test count.
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
@@ -8,6 +9,9 @@ use anyhow::{Result, ensure};
 
 use super::steps::{SUITES, Step};
 use crate::workspace::SEED;
+
+/// A user's credentials, which must not reach a log.
+const AUTH: &str = "ROOKEEPER_AUTH";
 
 /// How a step ended.
 #[derive(PartialEq, Eq, Debug)]
@@ -92,7 +96,10 @@ pub(super) fn print(outcomes: &[Outcome], seed: u64) -> Result<()> {
         let Status::Failed(error) = &outcome.status else { continue };
         println!("\n{} failed: {error}\nTo repeat:", outcome.step.name);
         for arguments in outcome.repeat_arguments() {
-            println!("  {SEED}={seed} cargo xtask ci {arguments}");
+            println!(
+                "  {SEED}={seed} {}cargo xtask ci {arguments}",
+                assignments(std::env::vars_os())
+            );
             failures += 1;
         }
     }
@@ -102,6 +109,16 @@ pub(super) fn print(outcomes: &[Outcome], seed: u64) -> Result<()> {
     println!("\n{} passed, {failures} failed", passed.len());
     ensure!(outcomes.iter().all(|outcome| outcome.status == Status::Passed), "ci failed");
     Ok(())
+}
+
+/// The other `ROOKEEPER_*` variables as shell assignments. They select what is tested.
+fn assignments(variables: impl Iterator<Item = (OsString, OsString)>) -> String {
+    let text =
+        variables.filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    let ours = text.filter(|(name, _)| {
+        name.starts_with("ROOKEEPER_") && ![SEED, AUTH].contains(&name.as_str())
+    });
+    ours.map(|(name, value)| format!("{name}='{}' ", value.replace('\'', r"'\''"))).collect()
 }
 
 fn print_table(outcomes: &[Outcome]) {
@@ -148,6 +165,13 @@ mod tests {
         );
         assert_eq!(repeat("docs", &[("doc", "x", false)]), ["--only docs"]);
         assert_eq!(repeat("lints", &[]), ["--only lints"]);
+    }
+
+    #[test]
+    fn variables_that_select_the_tests_are_repeated() {
+        let set = [("ROOKEEPER_BIN", "it's"), (SEED, "1"), (AUTH, "secret"), ("HOME", "/")];
+        let variables = set.into_iter().map(|(name, value)| (name.into(), value.into()));
+        assert_eq!(assignments(variables), r"ROOKEEPER_BIN='it'\''s' ");
     }
 
     #[test]

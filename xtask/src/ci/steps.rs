@@ -272,7 +272,10 @@ fn simulator(job: &mut Job) -> Result<()> {
         run("binary_id(=rookeeper-sim::programs)", "ROOKEEPER_WORLDS", "200"),
         run("package(=rookeeper-fuzz)", "ROOKEEPER_CASES", "30000"),
     ];
-    nextest::run(job, &runs)
+    nextest::run(job, &runs)?;
+    let has_mutants = job.tests.iter().any(|test| test.binary.ends_with("::mutants"));
+    ensure!(has_mutants || job.options.test.is_some(), "the test build has no mutants");
+    Ok(())
 }
 
 #[cfg(test)]

@@ -117,8 +117,13 @@ fn truncating_keeps_what_is_at_most_the_given_zxid() {
     }
 }
 
+fn seed() -> proptest::test_runner::RngSeed {
+    let seed = std::env::var("ROOKEEPER_SEED").map_or(1, |text| text.parse().expect("a number"));
+    proptest::test_runner::RngSeed::Fixed(seed)
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(200) })]
+    #![proptest_config(ProptestConfig { rng_seed: seed(), failure_persistence: None, ..ProptestConfig::with_cases(200) })]
 
     #[test]
     fn what_is_appended_in_groups_is_read_in_order(
