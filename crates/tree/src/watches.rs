@@ -44,9 +44,32 @@ struct Holder {
     conn: ConnId,
     data: RoaringBitmap,
     child: RoaringBitmap,
+    /// Insertions left until the sets are compacted.
+    until_compaction: u64,
 }
 
+/// The fewest insertions between two compactions.
+const COMPACTION_INTERVAL_MIN: u64 = 32;
+
 impl Holder {
+    fn new(conn: ConnId) -> Holder {
+        let (data, child) = (RoaringBitmap::new(), RoaringBitmap::new());
+        Holder { conn, data, child, until_compaction: COMPACTION_INTERVAL_MIN }
+    }
+
+    /// Znodes that were created in a row have consecutive ids, which compact into runs. Compacting
+    /// and counting both visit every run, so they happen only after as many insertions.
+    fn insert(&mut self, which: Which, subject: Subject) {
+        self.set(which).insert(subject.0);
+        self.until_compaction -= 1;
+        if self.until_compaction == 0 {
+            self.data.optimize();
+            self.child.optimize();
+            self.until_compaction =
+                (self.data.len() + self.child.len()).max(COMPACTION_INTERVAL_MIN);
+        }
+    }
+
     fn set(&mut self, which: Which) -> &mut RoaringBitmap {
         match which {
             Which::Data => &mut self.data,
@@ -338,12 +361,7 @@ impl Watches {
     fn give(&mut self, which: Which, subject: Subject, watcher: Watcher, kinds: WatchKinds) {
         let is_new = self.table(which).add(subject, watcher, kinds);
         if let Some(holder) = self.holders[watcher.0 as usize].as_mut().filter(|_| is_new) {
-            let set = holder.set(which);
-            set.insert(subject.0);
-            // Nodes that were created one after the other have places one behind the other.
-            if set.len() >= 32 && set.len().is_power_of_two() {
-                set.optimize();
-            }
+            holder.insert(which, subject);
         }
     }
 
@@ -374,8 +392,7 @@ impl Watches {
             self.holders.push(None);
             u32::try_from(self.holders.len() - 1).expect("fewer than 2^28 connections")
         });
-        let holder = Holder { conn, data: RoaringBitmap::new(), child: RoaringBitmap::new() };
-        self.holders[number as usize] = Some(holder);
+        self.holders[number as usize] = Some(Holder::new(conn));
         self.numbers.insert(conn, number);
         Watcher(number)
     }
