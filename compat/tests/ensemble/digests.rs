@@ -18,7 +18,7 @@ const MISMATCH: &str = "digest mismatch";
 const RESYNC: &str = "resyncing by snapshot";
 
 /// A learner asks to resync at each ping, which is twice a tick.
-const TICK: Duration = Duration::from_millis(400);
+const TICK: Duration = Duration::from_millis(1000);
 
 fn files(server: &Server) -> PathBuf {
     server.data_dir().join("version-2")
@@ -32,8 +32,10 @@ fn fork(folder: &Path, writes: [usize; 2]) -> Result<Ensemble> {
     let mut ensemble = Ensemble::start_with(&ours(3), folder, settings)?;
     let backup = |server: &Server| server.settings().folder.join("backup");
     let run_epoch = |ensemble: &mut Ensemble, members: usize, path: &str, writes: usize| {
-        ensemble.servers[..members].iter_mut().try_for_each(Server::begin_again)?;
-        (0..members).try_for_each(|member| ensemble.await_write(member))?;
+        // Member 3 joins later. It could otherwise force a second election, and so another epoch.
+        ensemble.servers[..2].iter_mut().try_for_each(Server::begin_again)?;
+        (0..2).try_for_each(|member| ensemble.await_write(member))?;
+        ensemble.servers[2..members].iter_mut().try_for_each(Server::restart)?;
         create(ensemble, 0, path)?;
         (0..=writes).try_for_each(|_| ensemble.await_write(members - 1))?;
         ensemble.servers.iter_mut().try_for_each(Server::kill9)
@@ -72,7 +74,7 @@ fn a_corrupt_leader_replaces_no_tree() -> Result<()> {
     ensemble.await_write(2)?;
     ensemble.servers[0].begin_again()?;
     ensemble.await_write(0)?;
-    thread::sleep(4 * TICK);
+    thread::sleep(3 * TICK);
     for member in 0..2 {
         let log = ensemble.servers[member].log();
         ensure!(log.contains(MISMATCH) && !log.contains(RESYNC), "{log}");

@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
+use std::thread;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use compat::Server;
@@ -85,6 +87,18 @@ fn assert_stays_out(reset: fn(&Path, &Path) -> Result<()>) -> Result<()> {
 
     ensemble.servers[leader].kill9()?;
     ensemble.servers[2].begin_again()?;
+    let log = ensemble.servers[2].log_path();
+    // Its first vote is cast right before it logs that it is looking.
+    let is_looking_again = |log: String| {
+        log.split(QUARANTINED).nth(2).is_some_and(|rest| rest.contains("looking for a leader"))
+    };
+    let end = Instant::now() + Duration::from_secs(60);
+    while !is_looking_again(fs::read_to_string(&log)?) {
+        ensure!(Instant::now() < end, "the quarantine was not restored\n{}", ensemble.logs());
+        thread::sleep(Duration::from_millis(10));
+    }
+    // Long enough for an election, which the member would win if it voted.
+    thread::sleep(Duration::from_secs(1));
     ensemble.await_refusal(&[1 - leader, 2])?;
     ensemble.servers[leader].begin_again()?;
     for member in 0..2 {
@@ -92,7 +106,6 @@ fn assert_stays_out(reset: fn(&Path, &Path) -> Result<()>) -> Result<()> {
         ensure!(tree.contains_key("/acknowledged") && !tree.contains_key("/later-2"));
     }
     ensemble.await_refusal(&[2])?;
-    ensure!(ensemble.servers[2].log().matches(QUARANTINED).count() == 2, "{}", ensemble.logs());
 
     let doctor = rookeeper(&["doctor"], &ensemble.servers[2])?;
     ensure!(!doctor.status.success() && String::from_utf8(doctor.stdout)?.contains(QUARANTINED));

@@ -10,7 +10,7 @@
 //!
 //! A learner resyncs at most once per start, and keeps its old files (C-048).
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 
 use base::{ServerId, Zxid};
 use zab::Quorum;
@@ -85,6 +85,10 @@ impl DigestMonitor {
     /// Earlier comparisons may have been with another leader's tree.
     pub(crate) fn handle_epoch_established(&mut self) {
         (self.status, self.is_catching_up) = (DigestStatus::Unknown, false);
+        if self.resync == Resync::AwaitsSnapshot {
+            // The leader changed first, and the learner has joined the next one with its old tree.
+            self.resync = Resync::Unused;
+        }
     }
 
     pub(crate) fn report(&self) -> DigestReport {
@@ -152,13 +156,14 @@ impl ResyncArbiter {
         let Some(&DigestStatus::Differs(mismatch)) = self.reports.get(&candidate) else {
             return false;
         };
-        let mut voters = learners.filter(|learner| quorum.is_voter(*learner));
+        // A learner that the leader has dropped leaves its report behind.
+        let voters: BTreeSet<ServerId> = learners.filter(|id| quorum.is_voter(*id)).collect();
         let confirms = |server| {
-            let report = self.reports.get(&server);
+            let report = self.reports.get(&server).filter(|_| voters.contains(&server));
             server == leader || matches!(report, Some(DigestStatus::Matches(at)) if *at >= mismatch)
         };
         let is_safe = self.resyncing.is_none()
-            && voters.all(|voter| self.reports.contains_key(&voter))
+            && voters.iter().all(|voter| self.reports.contains_key(voter))
             && quorum.is_met(confirms);
         if is_safe {
             self.resyncing = Some((candidate, false));
@@ -201,6 +206,23 @@ mod tests {
     fn a_voter_that_does_not_report_prevents_a_resync() {
         let reports = [Some(Differs(AT)), Some(Matches(AT)), Some(Matches(AT)), None];
         assert!(!grant(&mut arbiter(&reports), 2, 5));
+    }
+
+    #[test]
+    fn the_report_of_a_voter_that_has_gone_does_not_count() {
+        let mut arbiter = arbiter(&[Some(Differs(AT)), Some(Matches(AT))]);
+        let quorum = Quorum::Majority((1..=3).map(ServerId).collect());
+        assert!(!arbiter.grant(ServerId(2), ServerId(1), &quorum, [ServerId(2)].into_iter()));
+    }
+
+    #[test]
+    fn a_resync_that_a_leader_change_interrupts_is_requested_again() {
+        let mut monitor = DigestMonitor::default();
+        monitor.record(AT, false);
+        assert!(monitor.begin_resync());
+        monitor.handle_epoch_established();
+        monitor.record(AT, false);
+        assert!(monitor.take_request(0).is_some());
     }
 
     #[test]

@@ -65,7 +65,9 @@ fn tell_of_configuration(config: &ServerConfig) {
     }
     tell!("  clients on port {}", config.listen.port);
     if config.access.ensemble_names.is_some() {
-        tell!("  - ensembleAuthName and its authProvider take effect; commit f674c75 ignored them");
+        tell!(
+            "  - ensembleAuthName and its authProvider take effect; earlier releases ignored them"
+        );
     }
     for notice in &config.notices {
         let mark = if notice.weight == Weight::Warning { "!" } else { "-" };

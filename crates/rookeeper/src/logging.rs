@@ -4,7 +4,8 @@ mod file;
 mod queue;
 mod rate_limit;
 
-use std::io::{self, IsTerminal};
+use std::fs::File;
+use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -32,13 +33,13 @@ pub(crate) fn start(json: bool, file: Option<&Path>) -> io::Result<()> {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info"));
     let is_file = fstat(io::stderr()).is_ok_and(|it| FileType::from_raw_mode(it.st_mode).is_file());
     let writer = match file {
+        Some(path) if path.metadata().is_ok_and(|it| !it.is_file()) => {
+            start_queue(File::options().append(true).open(path)?)?
+        }
         Some(path) => BoxMakeWriter::new(Mutex::new(LogFile::open(path)?)),
         // A file has no reader that could block the write, and loses no line to a kill.
         None if is_file => BoxMakeWriter::new(io::stderr),
-        None => {
-            queue_standard_error()?;
-            BoxMakeWriter::new(|| &QUEUE)
-        }
+        None => start_queue(io::stderr())?,
     };
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
@@ -55,23 +56,24 @@ pub(crate) fn start(json: bool, file: Option<&Path>) -> io::Result<()> {
     Ok(())
 }
 
-fn queue_standard_error() -> io::Result<()> {
-    let write = || {
+/// Puts the queue in front of a pipe, a socket or a terminal, whose reader may stop reading.
+fn start_queue(mut out: impl Write + Send + 'static) -> io::Result<BoxMakeWriter> {
+    let write = move || {
         loop {
-            let count = QUEUE.write_batch(&mut io::stderr());
+            let count = QUEUE.write_batch(&mut out);
             if count > 0 {
-                tracing::warn!(target: OWN_TARGET, count, "log lines dropped; standard error is not read fast enough");
+                tracing::warn!(target: OWN_TARGET, count, "log lines dropped; the log is not read fast enough");
             }
         }
     };
-    std::thread::Builder::new().name("stderr".into()).spawn(write)?;
+    std::thread::Builder::new().name("log-lines".into()).spawn(write)?;
     // The default hook would block on a full pipe, and the process would never abort.
     std::panic::set_hook(Box::new(|panic| {
         let backtrace = std::backtrace::Backtrace::capture();
         QUEUE.push(format!("{panic}\n{backtrace}\n").as_bytes());
         QUEUE.wait_until_written(FLUSH_TIMEOUT);
     }));
-    Ok(())
+    Ok(BoxMakeWriter::new(|| &QUEUE))
 }
 
 /// Reports the lines that the rate limit has suppressed, if a report is due.

@@ -78,9 +78,15 @@ pub(crate) fn run(command: &Command) -> ExitCode {
     }
 }
 
-fn accept_restored(_: &ServerConfig, directory: &DataDirectory) -> Outcome {
+fn accept_restored(config: &ServerConfig, directory: &DataDirectory) -> Outcome {
     directory.accept_restored_files()?;
     tell!("The next start accepts the files as they are. `rookeeper doctor` shows what they hold.");
+    if config.ensemble.as_ref().is_some_and(server::is_spare) {
+        tell!(
+            "Warning: this member will vote with older data, which can lose acknowledged writes. \
+             Unless every member was restored, run `rookeeper recover resync` before you start it."
+        );
+    }
     if let Some(reason) = directory.quarantine_reason()? {
         tell!("The server is still quarantined: {reason}. See `rookeeper recover --help`.");
     }
@@ -99,8 +105,10 @@ fn resync(config: &ServerConfig, directory: &DataDirectory) -> Outcome {
 }
 
 fn keep_history(_: &ServerConfig, directory: &DataDirectory) -> Outcome {
-    if directory.quarantine_reason()?.is_none() {
-        return Err("this server is not quarantined; nothing was changed".into());
+    let reason = directory.quarantine_reason()?;
+    let reason = reason.ok_or("this server is not quarantined; nothing was changed")?;
+    if reason == DataDirectory::RESYNC_INTERRUPTED {
+        return Err(format!("{reason}, so the data is incomplete; run it again").into());
     }
     directory.lift_quarantine()?;
     tell!("The quarantine has ended. Give the other members this data before you start them.");

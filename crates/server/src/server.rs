@@ -255,7 +255,7 @@ async fn load(
         let directory = Arc::new(DataDirectory::open(&owned.dirs.options())?);
         if !directory.is_locked() {
             tracing::warn!(
-                "the data directory cannot be locked; a second server would not be refused"
+                "cannot lock rookeeper.lock; a second server on this directory may not be refused"
             );
         }
         recover(&owned, &directory, &metrics).map(|recovered| (directory, recovered))

@@ -52,6 +52,10 @@ const BACKOFF_MIN: Duration = Duration::from_millis(10);
 /// The longest backoff. A new vote or a call from the member ends it early.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
+/// The shortest time between two votes for an unlisted server. If both servers are looking, each
+/// answers every vote of the other: this one because it ignores them, that one to correct it.
+const UNLISTED_VOTE_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Calls that wait for a peer's task.
 const CALLS_MAX: usize = 4;
 
@@ -345,6 +349,9 @@ impl Talk {
                 changed = self.vote.changed() => {
                     changed.map_err(io::Error::other)?;
                     self.say(socket).await?;
+                    if !self.is_listed {
+                        sleep(UNLISTED_VOTE_INTERVAL).await;
+                    }
                 }
                 read = socket.read_buf(&mut received) => {
                     if read? == 0 {

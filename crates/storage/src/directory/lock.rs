@@ -47,9 +47,9 @@ impl Lock {
         Ok(lock)
     }
 
-    /// False if the filesystem has no locks.
+    /// False if the file is not locked. The lock on the directory may not reach other hosts.
     pub(super) fn is_effective(&self) -> bool {
-        self.file.is_some() || self.directory.is_some()
+        self.file.is_some()
     }
 
     /// The directory is ours.
@@ -84,7 +84,12 @@ fn lock_file(dir: &Path, path: &Path) -> Result<(Option<File>, bool), Error> {
             }
             opened => opened.map_err(Error::io("write", path))?,
         };
-        match file.try_lock() {
+        // NFS locks a read-only file only in shared mode, which still conflicts with its owner.
+        let locked = file.try_lock().or_else(|error| match error {
+            TryLockError::WouldBlock => Err(error),
+            TryLockError::Error(_) => file.try_lock_shared(),
+        });
+        match locked {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => return Err(held(dir, Some(&file))),
             Err(TryLockError::Error(_)) if is_in_lock_table(path) => {

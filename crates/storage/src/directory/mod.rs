@@ -76,7 +76,7 @@ impl DataDirectory {
         Ok(DataDirectory { disk, layout, locks: Vec::new() })
     }
 
-    /// False if the filesystem has no locks, so that another server could open the directories.
+    /// False if a lock file could not be locked, so that another server might open the directories.
     #[must_use]
     pub fn is_locked(&self) -> bool {
         self.locks.iter().all(Lock::is_effective)

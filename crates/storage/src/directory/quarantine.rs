@@ -19,6 +19,9 @@ pub(crate) const QUARANTINE_FILE: &str = "rookeeper.quarantine";
 const REASON_BYTES_MAX: usize = 1024;
 
 impl DataDirectory {
+    /// The reason for the quarantine while [`DataDirectory::set_data_aside`] is unfinished.
+    pub const RESYNC_INTERRUPTED: &str = "`rookeeper recover resync` was interrupted";
+
     fn quarantine_path(&self) -> PathBuf {
         self.layout.snap_dir.join(QUARANTINE_FILE)
     }
@@ -73,7 +76,7 @@ impl DataDirectory {
     /// If the disk fails. The member is then quarantined, and the call can be repeated.
     pub fn set_data_aside(&self) -> Result<usize, Error> {
         // With half of its files gone, the member could otherwise vote with an older state.
-        self.quarantine("`rookeeper recover resync` was interrupted")?;
+        self.quarantine(Self::RESYNC_INTERRUPTED)?;
         let mut count = 0;
         for dir in self.layout.dirs() {
             let all = names(&*self.disk, dir)?;

@@ -127,8 +127,8 @@ cases! {
 
     SyncedLost "synced-lost" Refuse
         "transactions are missing that were durable";
-        "restore the log, or the data from another server; if you have restored an older backup on \
-         purpose, accept it with `rookeeper recover accept-restored zoo.cfg`"
+        "restore the log, or the data from another server; if this server is standalone or \
+         every member was restored from the same older backup, give those transactions up with `rookeeper recover accept-restored zoo.cfg`"
 
     LogAbsent "log-absent" Refuse
         "the log that this server began last is not there, nor a newer one";
