@@ -265,9 +265,12 @@ fn fault_21_2201_3531_a_learner_that_does_not_read_holds_nobody_up() -> Result<(
         let packet =
             QuorumPacket { kind: kind as i32, zxid: Zxid(0), data: Some(data), identities: None };
         socket.write_all(&encoded(&packet))?;
-        // The answer's kind, zxid, four bytes of data and no identities.
-        let mut answer = [0; 24];
-        socket.read_exact(&mut answer).map(|()| answer)
+        // The answer's kind, zxid and data length; then the data and an empty identity list.
+        let mut header = [0; 16];
+        socket.read_exact(&mut header)?;
+        let [.., a, b, c, d] = header;
+        let length = usize::try_from(i32::from_be_bytes([a, b, c, d])).unwrap_or(0);
+        socket.read_exact(&mut vec![0; length + 4]).map(|()| header)
     };
     say(PacketKind::FollowerInfo, &encoded(&info))?;
     let answer = say(PacketKind::AckEpoch, &(-1_i32).to_be_bytes())?;

@@ -87,7 +87,7 @@ impl StartupPort {
             None => return None,
         };
         // Closing a socket with unread bytes would reset it, and the answer could be lost.
-        socket.read(&mut [0; 64]).await.ok()?;
+        socket.read(&mut [0; 64]).await.ok().filter(|&length| length > 0)?;
         socket.write_all(answer.as_bytes()).await.ok()?;
         None
     }

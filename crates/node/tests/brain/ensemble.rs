@@ -304,7 +304,11 @@ impl World {
                 disk.epochs.current = epoch;
                 self.tell(id, News::Agreement(Fact::CurrentEpochSaved(epoch)));
             }
-            Chore::StepAside { .. } => process.is_aside = true,
+            Chore::StepAside { is_resync, .. } => {
+                // The repair would hide a divergence from the checks at the end.
+                assert!(!is_resync, "resynced, although no data was corrupted");
+                process.is_aside = true;
+            }
             Chore::Discard(_) => {}
             Chore::Quarantine { .. } => panic!("quarantined, although no quorum has lost data"),
             Chore::Halt => unreachable!("nobody here changes the members"),

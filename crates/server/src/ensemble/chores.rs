@@ -1,7 +1,7 @@
 //! What the disk of a member does besides adding to the log.
 
 use base::Zxid;
-use node::zab::Input;
+use node::zab::{Input, Ticket};
 use node::{Chore, Entry, News, Reread};
 use storage::{Aside, EpochFile, Error, Old, RecoveryOptions, is_all_there_is};
 
@@ -32,25 +32,7 @@ impl DiskThread {
         match chore {
             // The log's own business.
             Chore::Append(_) => {}
-            Chore::Truncate(to, reread) => {
-                if reread == Reread::Wanted {
-                    // The one under way may hold what is taken back; else it may go on.
-                    self.finish_snapshot();
-                }
-                self.log.roll()?;
-                let removed = self.directory.truncate(to.zxid)?;
-                self.begin_log(to.zxid);
-                self.member.last = self.member.last.min(to.zxid);
-                self.hub.persisted(to);
-                tracing::warn!(to = %to.zxid, ?removed, "took back what the ensemble has not decided");
-                if reread == Reread::Wanted {
-                    // Each tree has a seed of its own.
-                    self.member.recovery.tree.hash_seed = random_seed();
-                    self.member.has_other_tree = true;
-                    let recovered = self.directory.recover(&self.member.recovery, &mut |_| {})?;
-                    self.tell(News::Reread(Box::new(recovered.tree)));
-                }
-            }
+            Chore::Truncate(to, reread) => self.truncate(to, reread)?,
             Chore::SaveAcceptedEpoch(epoch) => {
                 self.directory.save_epoch(EpochFile::Accepted, epoch)?;
                 self.report(Input::AcceptedEpochSaved(epoch));
@@ -109,6 +91,28 @@ impl DiskThread {
                 self.member.old = Old::Removed;
                 self.report(Input::CurrentEpochSaved(epoch));
             }
+        }
+        Ok(())
+    }
+
+    /// Removes the transactions after `to` from the log, and reloads the tree if it had applied any.
+    fn truncate(&mut self, to: Ticket, reread: Reread) -> Result<(), Error> {
+        if reread == Reread::Wanted {
+            // The one under way may hold what is taken back; else it may go on.
+            self.finish_snapshot();
+        }
+        self.log.roll()?;
+        let removed = self.directory.truncate(to.zxid)?;
+        self.begin_log(to.zxid);
+        self.member.last = self.member.last.min(to.zxid);
+        self.hub.persisted(to);
+        tracing::warn!(to = %to.zxid, ?removed, "took back what the ensemble has not decided");
+        if reread == Reread::Wanted {
+            // Each tree has a seed of its own.
+            self.member.recovery.tree.hash_seed = random_seed();
+            self.member.has_other_tree = true;
+            let recovered = self.directory.recover(&self.member.recovery, &mut |_| {})?;
+            self.tell(News::Reread(Box::new(recovered.tree)));
         }
         Ok(())
     }
