@@ -2,6 +2,7 @@
 //! more. Arguments, output and exit codes are those of ZooKeeper's toolkits.
 
 pub mod dates;
+mod escape;
 pub mod options;
 mod purge;
 mod records;
@@ -9,6 +10,7 @@ mod snapshot;
 mod terminal;
 mod txnlog;
 
+pub use escape::{escape_field, escape_lines, escape_on_terminal};
 pub use purge::purge;
 pub use snapshot::{compare, show as show_snapshot, summarize};
 pub use terminal::{Colour, Failure, Progress, complain, mention, say};
