@@ -133,7 +133,8 @@ impl Ensemble {
         for (n, kind) in (0..count).zip(kinds) {
             let mut settings = all[usize::from(n)].clone();
             settings.port = Some(first + 3 * n);
-            settings.lines.extend(["initLimit=10", "syncLimit=5"].map(String::from));
+            // First, so that a test can override them.
+            settings.lines.splice(..0, ["initLimit=10", "syncLimit=5"].map(String::from));
             settings.lines.extend((0..count).map(|other| line(n, other)));
             settings.lines.extend(observes(n).then(|| "peerType=observer".to_owned()));
             fs::create_dir_all(&settings.data_dir)?;

@@ -160,6 +160,9 @@ fn assert_unlisted_server_follows(kind: Kind, id: usize, role: &str) -> Result<(
 
     // It has no vote: with the leader it is no quorum.
     let leader = ensemble.leader()?;
+    let kind = if role == "observer" { "observers" } else { "non_voting_followers" };
+    let rows = ensemble.servers[leader].word("mntr")?;
+    ensure!(rows.contains(&format!("zk_synced_{kind}\t1\n")), "{rows}");
     for follower in (0..3).filter(|member| *member != leader) {
         ensemble.servers[follower].kill9()?;
     }

@@ -16,7 +16,7 @@ use compat::shapes::PAUSE_MAX;
 use compat::slow_disk::delaying_syncs;
 use compat::small_disk::SmallDisk;
 use compat::workspace;
-use compat::{Server, Settings};
+use compat::{Kind, Release, Server, Settings};
 use rustix::process::Signal;
 use wire::{CreateMode, LearnerInfo, PacketKind, QuorumPacket};
 
@@ -160,12 +160,62 @@ fn check_slow_disk(slow: usize, leads: bool) -> Result<()> {
     Ok(())
 }
 
-/// Its disk takes longer to write a state down than its leader waits. Each attempt begins when the one before has let go of what it had.
+/// Staging and installing the snapshot take several times `initLimit` (C-052).
+#[test]
+fn a_snapshot_sync_that_outlasts_init_limit_completes() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let settings = |folder: &Path| settings(folder).line("initLimit=4").line(WHOLE_STATES);
+    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let leader = ensemble.leader()?;
+    let (address, lost) = (ensemble.addr(leader), (leader + 1) % 3);
+    ensemble.servers[lost].kill9()?;
+    let mut load = Load::begin(address, WORKERS, workspace::seed()?)?;
+    load.burst(address, 3000, End::Answered, || Ok(()))?;
+    let settings = delaying_syncs(ensemble.servers[lost].settings().clone(), 1_100_000);
+    let mut slow = Server::begin(ensemble.servers[lost].kind().clone(), &settings)?;
+    slow.wait_until_it_serves()?;
+    let sent = ensemble.servers[leader].log().matches("whole state was sent").count();
+    ensure!(sent == 1, "{sent} snapshots were sent\n{}", slow.log_tail());
+    Ok(())
+}
+
+/// The follower stops reading from the leader, whose pings then wait behind the proposals.
+#[test]
+fn a_follower_with_a_stalled_disk_keeps_its_sessions_alive() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    // With this limit, the follower stops reading at 1 MiB of unwritten proposals.
+    let settings =
+        |folder: &Path| settings(folder).line("syncLimit=60").line("rookeeper.memoryLimit=64m");
+    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let leader = ensemble.leader()?;
+    let stalled = (leader + 1) % 3;
+    ensemble.servers[stalled].kill9()?;
+    let settings = delaying_syncs(ensemble.servers[stalled].settings().clone(), 1_500_000);
+    let mut slow = Server::begin(ensemble.servers[stalled].kind().clone(), &settings)?;
+    slow.wait_until_it_serves()?;
+    let mut holder = Session::open(slow.addr(), 2000)?;
+    holder.create("/lock", b"", CreateMode::Ephemeral)?;
+    let mut writer = Session::open(ensemble.addr(leader), 30_000)?;
+    writer.create("/data", b"", CreateMode::Persistent)?;
+    for _ in 0..50 {
+        writer.set_data("/data", &vec![7; 100_000])?;
+        holder.ping()?;
+    }
+    while holder.exists("/data", false)?.is_none_or(|stat| stat.version < 50) {
+        ensure!(writer.exists("/lock", false)?.is_some(), "the session has expired");
+    }
+    ensure!(writer.exists("/lock", false)?.is_some(), "the session has expired");
+    Ok(())
+}
+
+/// A Java leader gives up after `initLimit`, however far the member is. Each attempt must free what
+/// the one before has staged.
 #[test]
 fn states_that_are_taken_in_vain_do_not_pile_up() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = |folder: &Path| load::settings(folder).line("tickTime=400").line(WHOLE_STATES);
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let kinds = vec![Kind::Java(Release::V3_9); 3];
+    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings)?;
     let leader = ensemble.leader()?;
     let address = ensemble.addr(leader);
     let lost = (leader + 1) % 3;
@@ -174,10 +224,10 @@ fn states_that_are_taken_in_vain_do_not_pile_up() -> Result<()> {
     // More transactions than are kept for others.
     load.burst(address, 3000, End::Answered, || Ok(()))?;
     let settings = delaying_syncs(ensemble.servers[lost].settings().clone(), 5_000_000);
-    let mut slow = Server::begin(ensemble.servers[lost].kind().clone(), &settings)?;
+    let mut slow = Server::begin(Kind::under_test(), &settings)?;
     let deadline = Instant::now() + Duration::from_secs(240);
     let mut crowded = 0;
-    while ensemble.servers[leader].log().matches("whole state was sent").count() < 6 {
+    while ensemble.servers[leader].log().matches("Sending snapshot").count() < 3 {
         ensure!(slow.is_running() && Instant::now() < deadline, "{}", slow.log_tail());
         let (threads, files) =
             (takers(&slow)?, names(&slow.data_dir().join("version-2"), "taken.")?);

@@ -118,6 +118,31 @@ fn fault_26_3471_2725_3113_a_session_becomes_global_while_it_writes_and_ends() -
     Ok(())
 }
 
+/// The bucket holds two global sessions, or six local ones, and is never refilled.
+#[test]
+fn the_connection_throttle_is_spent_only_on_sessions_and_by_their_weight() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let throttled = |folder: &Path| {
+        let settings = locally(folder).line("connection_throttle_tokens=2");
+        let settings = settings.line("connection_throttle_weight_enabled=true");
+        settings.line("connection_throttle_fill_time=3600000")
+    };
+    let mut ensemble = Ensemble::start_with(&ours(2), folder.path(), throttled)?;
+    ensemble.servers[1].kill9()?;
+    ensemble.servers[0].kill9()?;
+    ensemble.servers[0].begin_again()?;
+    crate::await_said(&ensemble.servers[0], "looking for a leader")?;
+    for _ in 0..10 {
+        ensure!(Session::open(ensemble.addr(0), 30_000).is_err(), "it serves without a quorum");
+    }
+    ensemble.servers[1].begin_again()?;
+    ensemble.leader()?;
+    crate::await_said(&ensemble.servers[0], "serves clients")?;
+    let admitted = (0..10).filter(|_| Session::open(ensemble.addr(0), 30_000).is_ok()).count();
+    ensure!(admitted == 6, "{admitted} sessions were admitted");
+    Ok(())
+}
+
 fn locally(folder: &Path) -> Settings {
     let settings = load::settings(folder).line("localSessionsEnabled=true");
     settings.line("localSessionsUpgradingEnabled=true")

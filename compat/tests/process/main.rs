@@ -8,6 +8,7 @@ mod containers;
 mod disk;
 mod ending;
 mod frames;
+mod growth;
 mod memory;
 mod ordering;
 mod refusing;

@@ -113,6 +113,7 @@ mutants! {
     OldEpochJoined "a leader counts epochs by its log alone, and learners go back to that one (582)"
     ClientsOutliveLeader "clients keep their connections when their server loses its leader"
     ShownBeforeSynced "a sync does not wait for what was proposed before it"
+    AheadMemberDeposes "a member that is ahead of a restored quorum deposes its leader"
     // The client library, as programs that use recipes meet it.
     LostCreateMadeAgain "what may have been created is created again, and nobody looks for the first"
     DeletionTriedOnce "what could not be deleted stays for as long as its session"

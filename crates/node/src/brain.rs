@@ -1,4 +1,5 @@
 mod apply;
+mod closing;
 mod handshake;
 mod lead;
 mod learn;
@@ -17,6 +18,7 @@ use tree::{ConnId, Origin, Overlay, Rules, SessionTracker, Tree};
 use wire::{DecodeError, ErrorCode, Id, Limits, OpCode, PathRequest, WriteRequest};
 use zab::Ticket;
 
+use self::closing::ClosingSessions;
 use crate::flight::{Append, Flight};
 use crate::gate::ReadGate;
 use crate::lane::{Ask, Asked, Backlog, Lane, Queued};
@@ -149,6 +151,7 @@ pub struct Brain {
     /// Renewed sessions whose connections wait until these transactions are applied.
     renewals: VecDeque<(Zxid, ConnId)>,
     reaper: Reaper,
+    closing: ClosingSessions,
     /// Its part in an ensemble; none if it stands alone.
     member: Option<Member>,
 }
@@ -159,7 +162,7 @@ impl Brain {
     #[must_use]
     pub fn new(settings: Settings, tree: &Tree, now: Now) -> Brain {
         let hasher = || FixedState::with_seed(tree.options().hash_seed);
-        Brain {
+        let mut brain = Brain {
             overlay: Overlay::new(tree),
             flight: Flight::new(tree.last_zxid()),
             tracker: sessions_of(tree, settings.tick_ms, now),
@@ -170,9 +173,12 @@ impl Brain {
             backlog: Backlog::default(),
             renewals: VecDeque::new(),
             reaper: Reaper::new(&settings, now),
+            closing: ClosingSessions::default(),
             settings,
             member: None,
-        }
+        };
+        brain.resume_closing(tree);
+        brain
     }
 
     /// The brain of a member of an ensemble, over the tree that it has recovered. It serves nobody before it has a leader.
@@ -313,7 +319,8 @@ impl Brain {
     #[must_use]
     pub fn poll_timeout(&self) -> Option<i64> {
         let agreement = self.member.as_ref().and_then(|member| member.peer.poll_timeout());
-        let own = self.decides().then(|| self.reaper.deadline());
+        let own_ms = || if self.closing.is_due() { 0 } else { self.reaper.deadline() };
+        let own = self.decides().then(own_ms);
         let session = self.tracker.next_deadline();
         let shows = self.member.as_ref().and_then(Member::shows_at_ms);
         let local = self.locals.next_deadline();
@@ -337,6 +344,7 @@ impl Brain {
         {
             member.tell_peer(now, zab::Input::TimePassed);
         }
+        self.continue_closing(tree, now);
         if is_deaf {
             return expired_locals;
         }
@@ -350,8 +358,7 @@ impl Brain {
         let heard_ms = |session| sink.heard_ms(*by_session.get(&session)?);
         let expired = self.tracker.expire(now.mono_ms, heard_ms);
         for session in &expired {
-            self.tracker.set_closing(*session);
-            self.prepare(tree, now, &Caller::server(*session), &WriteRequest::CloseSession);
+            self.close_session(tree, now, &Caller::server(*session));
         }
         self.reap(tree, now);
         expired_locals + expired.len()
@@ -430,6 +437,7 @@ impl Brain {
         request: Option<&WriteRequest<'_>>,
     ) {
         match request {
+            Some(WriteRequest::CloseSession) => self.close_session(tree, now, caller),
             Some(request) => self.prepare(tree, now, caller, request),
             None => self.prepare_error(now, caller, ErrorCode::MarshallingError),
         }

@@ -18,6 +18,9 @@ use crate::relay::Relay;
 use crate::said::{Entry, Introduction, Said};
 use crate::wards::{Asker, Wards};
 
+/// The shortest interval between sync heartbeats, in milliseconds.
+const SYNC_HEARTBEAT_MS: i64 = 100;
+
 /// What a member of an ensemble is told at its birth.
 #[derive(Clone, Debug)]
 pub struct Membership {
@@ -66,6 +69,8 @@ pub enum News {
     StateTaken(Ticket, Box<Tree>),
     /// The tree is made again from the files ([`Reread::Wanted`]).
     Reread(Box<Tree>),
+    /// The link to the leader is not being read, because the disk is behind.
+    Backpressure,
 }
 
 /// What a server is among others.
@@ -92,8 +97,6 @@ pub struct Leadership {
     pub learners: usize,
     /// Voters among them that hold the history.
     pub synced_followers: usize,
-    /// Observers among them that do.
-    pub synced_observers: usize,
     /// Syncs that are not answered yet.
     pub pending_syncs: usize,
     /// Since when it leads, on the monotonic clock, in milliseconds.
@@ -141,6 +144,9 @@ pub enum Chore {
     /// Cuts the log behind a transaction; to be reported as an append is. If the tree has more it is to be made again from what is
     /// left, and to be reported, too.
     Truncate(Ticket, Reread),
+    /// Builds the tree from the files again, and reports it with [`News::Reread`]. It was freed
+    /// for a snapshot that did not arrive.
+    Reload,
     /// Keeps `acceptedEpoch`; to be reported.
     SaveAcceptedEpoch(i64),
     /// Keeps `currentEpoch`; to be reported.
@@ -199,6 +205,7 @@ pub(crate) enum Step {
     Commit(Zxid),
     SendState(ServerId, Option<Zxid>),
     Truncate(Ticket),
+    TakeState(Ticket),
     SaveCurrentEpoch(i64),
     Confirmed(Question),
     /// The leader has answered the oldest sync.
@@ -220,6 +227,10 @@ pub(crate) struct Member {
     pub(crate) taken: Option<Box<Tree>>,
     /// A tree that is being made again; nothing is done to the state before it is there.
     pub(crate) reread: Option<Rereading>,
+    /// The last zxid of the tree, while that is freed to make room for its replacement.
+    pub(crate) unloaded: Option<Zxid>,
+    /// When the next [`Said::SyncHeartbeat`] may be sent, on the monotonic clock.
+    next_heartbeat_ms: i64,
     /// Bytes that were proposed and are not applied.
     pub(crate) proposed_bytes: usize,
     /// The begin of the epoch in which it serves. Java's servers tell clients of it as of a transaction.
@@ -259,6 +270,8 @@ impl Member {
             digests: DigestMonitor::default(),
             taken: None,
             reread: None,
+            unloaded: None,
+            next_heartbeat_ms: 0,
             proposed_bytes: 0,
             begin: Zxid::ZERO,
             leader_serves: membership.leader_serves,
@@ -289,7 +302,7 @@ impl Member {
         let shows = matches!(self.role, Role::Idle)
             && self.peer.is_looking()
             && !self.peer.is_quarantined()
-            && self.reread.is_none()
+            && self.unloaded.is_none()
             && !self.peer.history().is_lost();
         self.shows_after_ms.filter(|_| shows).map(|after_ms| self.idle_since_ms + after_ms)
     }
@@ -305,6 +318,17 @@ impl Member {
         }
         self.peer.handle(now.mono_ms, input);
         self.collect();
+        self.send_sync_heartbeat(now);
+    }
+
+    /// Keeps the leader from giving up a sync that takes longer than `initLimit`.
+    fn send_sync_heartbeat(&mut self, now: Now) {
+        if let Some(leader) = self.peer.syncs_with()
+            && now.mono_ms >= self.next_heartbeat_ms
+        {
+            self.next_heartbeat_ms = now.mono_ms + SYNC_HEARTBEAT_MS;
+            self.order(Order::Tell(leader, Said::SyncHeartbeat));
+        }
     }
 
     /// A link has ended, or another has taken its place: what was meant for it would go out on the next.
@@ -349,11 +373,8 @@ impl Member {
         };
         for (learner, is_synced) in self.peer.learners() {
             leadership.learners += 1;
-            let of_kind = match self.peer.ensemble().quorum.is_voter(learner) {
-                true => &mut leadership.synced_followers,
-                false => &mut leadership.synced_observers,
-            };
-            *of_kind += usize::from(is_synced);
+            let votes = self.peer.ensemble().quorum.is_voter(learner);
+            leadership.synced_followers += usize::from(is_synced && votes);
         }
         Some(leadership)
     }
@@ -372,6 +393,7 @@ impl Member {
                 Effect::Commit(zxid) => Step::Commit(zxid),
                 Effect::SendState { to, since, .. } => Step::SendState(to, since),
                 Effect::Truncate(to) => Step::Truncate(to),
+                Effect::TakeState(ticket) => Step::TakeState(ticket),
                 Effect::SaveCurrentEpoch(epoch) => Step::SaveCurrentEpoch(epoch),
                 Effect::Confirmed(question) => Step::Confirmed(question),
                 Effect::Established(epoch) => Step::Established(epoch),
@@ -381,7 +403,6 @@ impl Member {
                 | Effect::Send(..)
                 | Effect::HangUp(..)
                 | Effect::Append(..)
-                | Effect::TakeState(_)
                 | Effect::SaveAcceptedEpoch(_)) => Step::Other(other),
             });
         }
@@ -439,12 +460,12 @@ impl Member {
             }
             Effect::HangUp(on, why) => Order::HangUp(on, why),
             Effect::Append(ticket, entry) => return self.log(ticket, &entry),
-            Effect::TakeState(ticket) => Order::TakeState(ticket),
             Effect::SaveAcceptedEpoch(epoch) => {
                 return self.do_chore(Chore::SaveAcceptedEpoch(epoch));
             }
             Effect::SendState { .. }
             | Effect::Truncate(_)
+            | Effect::TakeState(_)
             | Effect::SaveCurrentEpoch(_)
             | Effect::Commit(_)
             | Effect::Confirmed(_)

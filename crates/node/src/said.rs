@@ -62,6 +62,9 @@ pub enum Said {
     DigestQuery,
     /// Leader to learner: a quorum has the leader's digest, so the learner may take a snapshot.
     Resync,
+    /// Learner to leader: the sync is still in progress. It is sent as an empty PING, which a Java
+    /// leader would mistake for the acknowledgement of NEWLEADER (C-052).
+    SyncHeartbeat,
 }
 
 /// Epochs stand for the transaction before their first.
@@ -87,6 +90,7 @@ impl Said {
                 | Said::DigestReport(_)
                 | Said::DigestQuery
                 | Said::Resync
+                | Said::SyncHeartbeat
         )
     }
 
@@ -95,6 +99,7 @@ impl Said {
         match self {
             Said::Zab(packet) => write_packet(packet, me, out),
             Said::Pong(question, touched) => write_pong(*question, touched, out),
+            Said::SyncHeartbeat => write_pong(0, &[], out),
             Said::Request(errand) => {
                 let mut data = Vec::with_capacity(16 + errand.body.len());
                 errand.session.write(&mut data);

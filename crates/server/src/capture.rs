@@ -273,6 +273,7 @@ fn tell(said: &Said, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         },
         Said::DigestQuery => write!(f, "DIGESTQUERY"),
         Said::Resync => write!(f, "RESYNC"),
+        Said::SyncHeartbeat => write!(f, "PING"),
     }
 }
 

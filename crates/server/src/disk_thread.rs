@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use base::{Prng, Zxid};
 use storage::{
     DataDirectory, Error, LogOptions, LogWriter, Pace, PieceDone, Shared, SnapshotFile,
-    SnapshotOptions, SnapshotPolicy, Step, frame_entry,
+    SnapshotOptions, SnapshotPolicy, State, Step, frame_entry,
 };
 
 use crate::ensemble::{Live, MemberDisk};
@@ -213,8 +213,9 @@ impl DiskThread {
     fn begin_snapshot(&mut self) -> Result<(), Error> {
         self.log.roll()?;
         let state = Live::now(&self.hub);
-        if self.hub.log.has_chores() {
-            // The tree may be a leader's already, whose place is not among these files: that is ordered before it is so.
+        if self.hub.log.has_chores() || state.view().last_zxid() == Zxid::ZERO {
+            // The tree may not belong to these files. A leader's snapshot replaces it only after a
+            // chore was queued, and the empty tree that stands in meanwhile has zxid 0.
             return Ok(());
         }
         self.since_snapshot = (0, 0);

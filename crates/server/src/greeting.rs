@@ -75,10 +75,12 @@ impl Connection {
 
     fn is_admitted(&self, handshake: &Handshake, recorder: &Recorder) -> bool {
         let is_new = handshake.session == base::SessionId::NONE;
-        let errand = if is_new { Errand::New } else { Errand::Renew };
         let hub = &self.service.hub;
         let mut turnstile = hub.turnstile.lock();
-        if !turnstile.admits(errand, hub.clock.mono_ms()) {
+        let errand = if is_new { turnstile.new_session } else { Errand::Renew };
+        // Attempts during an election are refused anyway. They must not use up the tokens that
+        // the same clients need once there is a leader.
+        if !hub.is_looking() && !turnstile.admits(errand, hub.clock.mono_ms()) {
             recorder.add(Counter::ConnectionRejected, 1);
             return false;
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use base::{Now, Prng};
-use node::{Brain, Chore, Input, News, Replica, Ticket, WatchLock};
+use node::{Brain, Chore, Input, LocalSessions, News, Order, Replica, Standing, Ticket, WatchLock};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use tokio::sync::Notify;
 use tree::{ConnId, Tree, Watches};
@@ -81,6 +81,8 @@ pub(crate) struct Core {
 pub(crate) struct Turnstile {
     pub(crate) throttle: ConnectionThrottle,
     pub(crate) prng: Prng,
+    /// What a client without a session gets here.
+    pub(crate) new_session: Errand,
 }
 
 impl Turnstile {
@@ -146,6 +148,8 @@ pub(crate) struct Hub {
     pub(crate) hurry: Notify,
     /// Whether a [`Message::Tick`] waits for the brain.
     has_ticked: AtomicBool,
+    /// True while this member has no leader and accepts no session.
+    is_looking: AtomicBool,
     /// The connections to other members of an ensemble.
     pub(crate) links: Option<Links>,
 }
@@ -170,7 +174,10 @@ impl Hub {
             held: VecDeque::new(),
             messages: Vec::new(),
         };
+        let has_local_sessions =
+            config.ensemble.as_ref().is_some_and(|it| it.local_sessions != LocalSessions::Never);
         let turnstile = Turnstile {
+            new_session: if has_local_sessions { Errand::NewLocal } else { Errand::New },
             throttle: ConnectionThrottle::new(config.connection_throttle, clock.mono_ms()),
             prng: Prng::new(clock.now().wall_ms.cast_unsigned()),
         };
@@ -191,8 +198,13 @@ impl Hub {
             next_timeout_ms: AtomicI64::new(0),
             hurry: Notify::new(),
             has_ticked: AtomicBool::new(false),
+            is_looking: AtomicBool::new(links.is_some()),
             links,
         }
+    }
+
+    pub(crate) fn is_looking(&self) -> bool {
+        self.is_looking.load(Ordering::Relaxed)
     }
 
     /// Whether all requests must wait in their sockets.
@@ -388,6 +400,10 @@ impl Hub {
         }
         let Some(links) = &self.links else { return };
         while let Some(order) = core.brain.poll_order(now) {
+            if matches!(order, Order::Look(_) | Order::Serve(..)) {
+                let is_looking = core.brain.standing() == Standing::Looking;
+                self.is_looking.store(is_looking, Ordering::Relaxed);
+            }
             core.measures.note_order(&order, now.mono_ms, &core.recorder);
             if let Some(chore) = links.carry_out(order) {
                 self.have_done(core, chore);

@@ -101,13 +101,18 @@ impl LogQueue {
         self.state.lock().bytes()
     }
 
+    /// True if the disk keeps up.
+    pub(crate) fn has_room(&self) -> bool {
+        self.bytes() <= Part::CROWDED.bytes()
+    }
+
     /// Waits until the disk keeps up.
     pub(crate) async fn room(&self) {
         loop {
             let mut rung = pin!(self.has_room.notified());
             // From now on no ringing is missed.
             rung.as_mut().enable();
-            if self.bytes() <= Part::CROWDED.bytes() {
+            if self.has_room() {
                 return;
             }
             rung.await;

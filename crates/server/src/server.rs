@@ -28,6 +28,7 @@ use crate::hub::{Hub, WatchCell};
 use crate::inbox::Message;
 use crate::listening::{listen_to_clients, listen_to_members};
 use crate::lull::Lull;
+use crate::memory::Compactor;
 use crate::metrics::Metrics;
 use crate::recovery::{is_quarantined, recover, recovery_options};
 use crate::signals::Signals;
@@ -185,12 +186,11 @@ impl Server {
             }
         })?;
         let (stages, stage) = watch::channel(Stage::Serving);
-        let purge = purge_thread(config, &directory, stage.clone(), is_lost)?;
+        spawn_purge(config, &directory, stage.clone(), is_lost)?;
         let members = tasks.map(|tasks| (tasks, taking_options(config, &directory)));
         let service = Arc::new(service(config, &hub, directory, address));
         let head = Head { runtime, listener, waiting, members };
-        let mut threads = io_threads(config, &service, head, &stage)?;
-        threads.extend(purge);
+        let threads = io_threads(config, &service, head, &stage)?;
         Ok(Server { address, hub, stages, failed, disk, threads })
     }
 
@@ -465,14 +465,15 @@ fn service(
     }
 }
 
-/// Removes old snapshots and logs now and then, if the configuration says so.
-fn purge_thread(
+/// Removes old snapshots and logs now and then, if the configuration says so. A stop does not wait
+/// for this thread: it may be reading a large snapshot, and a purge is safe to interrupt.
+fn spawn_purge(
     config: &ServerConfig,
     directory: &Arc<DataDirectory>,
     mut stage: watch::Receiver<Stage>,
     mut waits: bool,
-) -> std::io::Result<Option<JoinHandle<()>>> {
-    let Some(hours) = config.purge.interval_hours else { return Ok(None) };
+) -> std::io::Result<()> {
+    let Some(hours) = config.purge.interval_hours else { return Ok(()) };
     let interval = Duration::from_secs(u64::from(hours) * 3600);
     let retain = config.purge.snap_retain_count as usize;
     let directory = directory.clone();
@@ -489,7 +490,7 @@ fn purge_thread(
         }
     };
     let purge = move || runtime.block_on(purging);
-    thread::Builder::new().name("purge".into()).spawn(purge).map(Some)
+    thread::Builder::new().name("purge".into()).spawn(purge).map(drop)
 }
 
 fn purge(directory: &DataDirectory, retain: usize) {
@@ -587,6 +588,7 @@ async fn sleep_well(mut wait: Duration) {
 
 /// Tells the brain when time has come for something.
 async fn tick(hub: Arc<Hub>, mut stage: watch::Receiver<Stage>) {
+    let mut compactor = Compactor::new();
     loop {
         let due_ms = hub.next_timeout_ms() - hub.clock.mono_ms();
         let wait = Duration::from_millis(u64::try_from(due_ms).unwrap_or(0).max(1)).min(TICK_MAX);
@@ -597,5 +599,6 @@ async fn tick(hub: Arc<Hub>, mut stage: watch::Receiver<Stage>) {
         }
         hub.tick();
         hub.see_to_memory();
+        compactor.check(&hub);
     }
 }

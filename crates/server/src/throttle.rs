@@ -5,6 +5,8 @@ use crate::config::ConnectionThrottle as Settings;
 pub(crate) enum Errand {
     /// A session.
     New,
+    /// A session that only this server will know.
+    NewLocal,
     /// The session that it has.
     Renew,
 }
@@ -69,6 +71,7 @@ impl ConnectionThrottle {
     fn cost(&self, errand: Errand) -> u64 {
         let cost = self.settings.weights.map_or(1, |weights| match errand {
             Errand::New => weights.global_session,
+            Errand::NewLocal => weights.local_session,
             Errand::Renew => weights.renew_session,
         });
         cost.into()

@@ -177,7 +177,7 @@ impl WordsDesk {
             },
             files,
             quotas: tree.quotas().filter_map(quota_gauge).collect(),
-            quorum: quorum_gauges(&core, hub.clock.mono_ms()),
+            quorum: quorum_gauges(hub, &core, hub.clock.mono_ms()),
         }
     }
 
@@ -303,11 +303,15 @@ pub(crate) fn quorum_conf(ensemble: &Ensemble) -> Option<words::QuorumConf> {
     })
 }
 
-fn quorum_gauges(core: &Core, now_ms: i64) -> Option<QuorumGauges> {
+fn quorum_gauges(hub: &Hub, core: &Core, now_ms: i64) -> Option<QuorumGauges> {
+    let links = hub.links.as_ref()?;
+    let (followers, observers): (Vec<_>, Vec<_>) =
+        core.brain.synced_non_voters().partition(|learner| links.is_follower(*learner));
     let leader = core.brain.leadership().map(|leadership| LeaderGauges {
         learners: leadership.learners as u64,
         synced_followers: leadership.synced_followers as u64,
-        synced_observers: leadership.synced_observers as u64,
+        synced_non_voting_followers: followers.len() as u64,
+        synced_observers: observers.len() as u64,
         pending_syncs: leadership.pending_syncs as u64,
         uptime_ms: u64::try_from(now_ms - leadership.since_ms).unwrap_or(0),
         proposal_bytes: leadership.proposal_bytes.map(|bytes| bytes.map(|bytes| bytes as u64)),

@@ -23,7 +23,12 @@ struct Epoch {
 
 /// All established epochs.
 #[derive(Debug, Default)]
-pub(crate) struct Deliveries(BTreeMap<i64, Epoch>);
+pub(crate) struct Deliveries {
+    epochs: BTreeMap<i64, Epoch>,
+    /// The end of the history that came from a backup. It is unknown, and so unbounded, until the
+    /// first leader serves.
+    restored: Zxid,
+}
 
 fn epoch_of(zxid: Zxid) -> i64 {
     i64::from(zxid.epoch().0)
@@ -35,14 +40,23 @@ fn hold(is_kept: bool, invariant: &str, what: impl FnOnce() -> String) -> Result
 }
 
 impl Deliveries {
+    pub(crate) fn after_restore() -> Deliveries {
+        Deliveries { epochs: BTreeMap::new(), restored: Zxid(i64::MAX) }
+    }
+
+    /// True if the transaction is from before a restore, and so was not seen being broadcast.
+    pub(crate) fn is_restored(&self, zxid: Zxid) -> bool {
+        zxid <= self.restored
+    }
+
     /// The newest epoch that was established.
     pub(crate) fn newest(&self) -> Option<i64> {
-        self.0.keys().next_back().copied()
+        self.epochs.keys().next_back().copied()
     }
 
     /// The end of the history with which the epoch of this transaction began.
     pub(crate) fn before_epoch_of(&self, zxid: Zxid) -> Zxid {
-        self.0.get(&epoch_of(zxid)).map_or(Zxid::ZERO, |epoch| epoch.initial)
+        self.epochs.get(&epoch_of(zxid)).map_or(Zxid::ZERO, |epoch| epoch.initial)
     }
 
     /// A server begins to lead an epoch, with everything up to `initial`.
@@ -52,12 +66,16 @@ impl Deliveries {
         epoch: i64,
         initial: Zxid,
     ) -> Result<(), Violation> {
+        if self.epochs.is_empty() {
+            self.restored = self.restored.min(initial);
+        }
         let new = Epoch { leader, initial, broadcast: Zxid::ZERO, delivered: Zxid::ZERO };
-        let other = self.0.insert(epoch, new).map(|other| other.leader);
+        let other = self.epochs.insert(epoch, new).map(|other| other.leader);
         hold(other.is_none(), "I-1, primary uniqueness", || {
             format!("leads epoch {epoch}, as server {} did", other.unwrap_or(leader))
         })?;
-        let earlier = self.0.range(..epoch).map(|(_, it)| it.delivered).fold(Zxid::ZERO, Zxid::max);
+        let earlier =
+            self.epochs.range(..epoch).map(|(_, it)| it.delivered).fold(Zxid::ZERO, Zxid::max);
         hold(earlier <= initial, "I-7, primary integrity", || {
             format!("leads epoch {epoch} with {initial}, and {earlier} was delivered")
         })?;
@@ -68,7 +86,7 @@ impl Deliveries {
     pub(crate) fn see_learner(&mut self, epoch: i64, last: Zxid) -> Result<(), Violation> {
         // Its leader may have gone in the moment in which it would have served.
         let is_of_it = |it: &Epoch| it.initial == last || epoch_of(last) == epoch;
-        hold(self.0.get(&epoch).is_none_or(is_of_it), "I-10, history consistency", || {
+        hold(self.epochs.get(&epoch).is_none_or(is_of_it), "I-10, history consistency", || {
             format!("serves in epoch {epoch} with {last}, which is not its leader's history")
         })?;
         if last == Zxid::ZERO { Ok(()) } else { self.see_delivery(None, last) }
@@ -76,7 +94,7 @@ impl Deliveries {
 
     /// A server logs a transaction: if it leads the epoch, it broadcasts it.
     pub(crate) fn see_logged(&mut self, server: usize, zxid: Zxid) {
-        if let Some(epoch) = self.0.get_mut(&epoch_of(zxid)).filter(|it| it.leader == server) {
+        if let Some(epoch) = self.epochs.get_mut(&epoch_of(zxid)).filter(|it| it.leader == server) {
             epoch.broadcast = epoch.broadcast.max(zxid);
         }
     }
@@ -87,12 +105,15 @@ impl Deliveries {
         before: Option<Zxid>,
         zxid: Zxid,
     ) -> Result<(), Violation> {
-        let own = self.0.get_mut(&epoch_of(zxid)).filter(|epoch| zxid <= epoch.broadcast);
+        if self.is_restored(zxid) {
+            return Ok(());
+        }
+        let own = self.epochs.get_mut(&epoch_of(zxid)).filter(|epoch| zxid <= epoch.broadcast);
         hold(own.is_some(), "I-2, integrity", || {
             format!("delivers {zxid}, which no leader broadcast")
         })?;
         own.into_iter().for_each(|epoch| epoch.delivered = epoch.delivered.max(zxid));
-        let later = self.0.range(epoch_of(zxid) + 1..).find(|(_, later)| later.initial < zxid);
+        let later = self.epochs.range(epoch_of(zxid) + 1..).find(|(_, later)| later.initial < zxid);
         hold(later.is_none(), "I-3, agreement", || {
             format!("delivers {zxid}, and epoch {} began without it", later.map_or(0, |it| *it.0))
         })?;

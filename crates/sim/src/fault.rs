@@ -5,6 +5,7 @@ use storage::Lie;
 
 use crate::conduct::Milestone;
 use crate::shape::Shape;
+use crate::world::Action;
 
 /// Something that goes wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -116,6 +117,8 @@ pub enum Fault {
     Blackout,
     /// Something goes wrong at a chosen moment of the next synchronisation.
     Ambush(Ambush),
+    /// An operator works on the servers' files.
+    Operator(Action),
     /// Its disk does nothing for a while.
     DiskStands {
         /// In microseconds.
@@ -261,6 +264,7 @@ impl fmt::Display for Fault {
                 write!(f, "all leave their leader, unnoticed for {for_us} us")
             }
             Fault::Stop => write!(f, "it is told to end"),
+            Fault::Operator(action) => action.fmt(f),
             Fault::Blackout => write!(f, "power is cut everywhere"),
             Fault::DiskStands { for_us } => write!(f, "its disk does nothing for {for_us} us"),
             Fault::Standstill { for_us } => write!(f, "it stands still for {for_us} us"),

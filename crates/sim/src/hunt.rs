@@ -35,6 +35,7 @@ pub fn with_mutant<R>(mutant: Mutant, work: impl FnOnce() -> R) -> R {
 pub fn haunt(mutant: Mutant, seed: u64) -> Plan {
     match OF_PROGRAMS.iter().find(|(of_programs, _)| *of_programs == mutant) {
         Some((_, recipe)) => Plan::of_recipe(seed, *recipe),
+        None if mutant == Mutant::AheadMemberDeposes => Plan::of_restore(seed),
         None => Plan::drawn(seed),
     }
 }

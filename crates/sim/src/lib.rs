@@ -41,4 +41,4 @@ pub use shape::Shape;
 pub use shrink::shrink;
 pub use trace::Trace;
 pub use user::{Happening, User, Wish};
-pub use world::{Report, run};
+pub use world::{Action, Report, run};

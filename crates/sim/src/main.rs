@@ -28,6 +28,9 @@ struct Arguments {
     /// Have clients use a recipe together, on the client library: this one, or each in turn
     #[arg(long, value_name = "NAME", num_args = 0..=1)]
     recipe: Option<Option<Recipe>>,
+    /// Have an operator restore or wipe a majority, and then return the stale members
+    #[arg(long, conflicts_with_all = ["recipe", "voters", "clients"])]
+    restore: bool,
     /// Run no worlds but those with so many servers that vote, seven at most
     #[arg(long, value_name = "COUNT", value_parser = within(1..=7))]
     voters: Option<usize>,
@@ -57,6 +60,7 @@ fn mutants(name: &str) -> Result<Chosen, String> {
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let draw = |seed| match arguments.recipe {
+        None if arguments.restore => Plan::of_restore(seed),
         None => Plan::drawn(seed),
         Some(None) => Plan::of_any_recipe(seed),
         Some(Some(recipe)) => Plan::of_recipe(seed, recipe),

@@ -6,6 +6,7 @@ use clap::ValueEnum;
 use crate::fault::{Ambush, Fault};
 use crate::process::Place;
 use crate::programs::Recipe;
+use crate::world::{Action, RETURN_US_MAX};
 
 /// Seconds without faults at the end, for everything to come right again.
 const QUIET_S: u64 = 20;
@@ -125,6 +126,51 @@ impl Plan {
         Plan { seconds, recipe: Some(recipe), ..plan }
     }
 
+    /// A run in which an operator restores or wipes a majority, and later starts the other members.
+    ///
+    /// No fault strikes until those have met the new leader: before that, a stale member can win
+    /// an election.
+    #[must_use]
+    pub fn of_restore(seed: u64) -> Plan {
+        const SECOND_US: u64 = 1_000_000;
+        const RESTORE_US: u64 = 45 * SECOND_US;
+        const SETTLED_US: u64 = RESTORE_US + RETURN_US_MAX + 10 * SECOND_US;
+        let mut prng = Prng::new(seed ^ 0x7265_7374);
+        let restarts = [Fault::Kill, Fault::PowerCut, Fault::Blackout, Fault::Reset];
+        let rolling = Fault::Rolling(&Fault::Kill);
+        let mut faults = vec![(RESTORE_US, Fault::Operator(Action::Restore))];
+        if !prng.one_in(3) {
+            faults.push((prng.below(RESTORE_US), Fault::Operator(Action::Backup)));
+        }
+        for _ in 0..prng.below(8) {
+            faults.push((prng.below(RESTORE_US), restarts[prng.pick(restarts.len())]));
+        }
+        if prng.one_in(2) {
+            faults.push((SETTLED_US - SECOND_US, Fault::Operator(Action::Resync)));
+        }
+        faults.push((SETTLED_US + prng.below(8 * SECOND_US), rolling));
+        for _ in 0..4 {
+            let at_us = SETTLED_US + prng.below(20 * SECOND_US);
+            faults.push((at_us, restarts[prng.pick(restarts.len())]));
+        }
+        faults.sort_by_key(|(at_us, _)| *at_us);
+        Plan {
+            seed,
+            voters: [3, 3, 5][prng.pick(3)],
+            observers: prng.pick(2),
+            clients: 2,
+            seconds: SETTLED_US / SECOND_US + 20 + QUIET_S,
+            rate: 12,
+            recipe: None,
+            faults,
+            is_traced: false,
+        }
+    }
+
+    fn has_restore(&self) -> bool {
+        self.faults.iter().any(|(_, fault)| *fault == Fault::Operator(Action::Restore))
+    }
+
     /// How many servers there are.
     pub(crate) fn servers(&self) -> usize {
         self.voters + self.observers
@@ -145,6 +191,7 @@ impl Plan {
     /// In some ensembles not all votes are equal. Each can do without any one server.
     fn groups(&self) -> &'static [&'static [u32]] {
         match self.voters {
+            _ if self.has_restore() => &[],
             _ if !Prng::new(self.seed ^ 0x6772_6f75).one_in(3) => &[],
             4 => &[&[1, 1, 1, 0]],
             5 => &[&[3, 2, 2, 1, 1]],
@@ -158,7 +205,11 @@ impl Plan {
     fn epoch_txns_max(&self) -> u32 {
         let mut prng = Prng::new(self.seed ^ 0x6570_6f63);
         let few = 300 + prng.below(2000);
-        if prng.one_in(4) { u32::try_from(few).unwrap_or(u32::MAX) } else { u32::MAX }
+        if prng.one_in(4) && !self.has_restore() {
+            u32::try_from(few).unwrap_or(u32::MAX)
+        } else {
+            u32::MAX
+        }
     }
 
     /// By how many thousandths a server's clock is fast: more than any quartz.

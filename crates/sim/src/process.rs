@@ -101,6 +101,16 @@ fn settings() -> Settings {
     }
 }
 
+/// Opens the data directory of a simulated host.
+pub(crate) fn open_directory(disk: &FakeDisk) -> Result<DataDirectory, Error> {
+    let options = DirectoryOptions {
+        data_dir: "/data".into(),
+        data_log_dir: "/data".into(),
+        autocreate: true,
+    };
+    DataDirectory::open_on(Arc::new(disk.clone()), &options)
+}
+
 impl Process {
     /// Recovers what the disk holds.
     ///
@@ -112,12 +122,7 @@ impl Process {
         prng: &mut Prng,
         place: Option<&Place>,
     ) -> Result<Process, Error> {
-        let options = DirectoryOptions {
-            data_dir: "/data".into(),
-            data_log_dir: "/data".into(),
-            autocreate: true,
-        };
-        let directory = DataDirectory::open_on(Arc::new(disk.clone()), &options)?;
+        let directory = open_directory(disk)?;
         let hash_seed = prng.bits();
         let types = ExtendedTypes { enabled: true, ..ExtendedTypes::default() };
         let tree = tree::Options { hash_seed, types, ..tree::Options::default() };
@@ -140,9 +145,10 @@ impl Process {
         if let Some(finding) = recovered.findings.iter().find(|finding| is_wrong(finding.case)) {
             return Err(finding.clone().into());
         }
+        let is_quarantined = place.is_some() && directory.quarantine_reason()?.is_some();
         let brain = match place {
             None => Brain::new(settings(), &recovered.tree, now),
-            Some(place) => place.brain(&mut recovered, now),
+            Some(place) => place.brain(&mut recovered, is_quarantined, now),
         };
         let watches = WatchCell(RefCell::new(Watches::new(hash_seed)));
         let last = recovered.tree.last_zxid();
@@ -159,6 +165,7 @@ impl Process {
             member: MemberDisk {
                 recovery: RecoveryOptions { is_running: true, ..options },
                 is_lost: recovered.origin == Origin::Unformatted,
+                is_quarantined,
                 ..MemberDisk::default()
             },
             deeds: VecDeque::new(),
@@ -466,7 +473,8 @@ impl Process {
         }
         self.brain.persisted(now, ticket);
         self.take_orders(now);
-        if self.member.aside.is_some() || self.member.has_other_tree {
+        let is_unloaded = self.last_zxid() == Zxid::ZERO;
+        if self.member.aside.is_some() || self.member.has_other_tree || is_unloaded {
             return Ok(());
         }
         if self.policy.is_due(self.since_snapshot.0, self.since_snapshot.1) {

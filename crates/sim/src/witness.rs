@@ -60,6 +60,8 @@ fn is_over(heard_us: u64, now_us: u64) -> bool {
 /// Sees what servers do.
 pub(crate) struct Witness {
     is_alone: bool,
+    /// True if it has seen only what happened since a majority was restored.
+    pub(crate) is_restored: bool,
     /// The payload of each transaction that was logged anywhere; of one server, what it lost is replaced.
     log: BTreeMap<Zxid, Vec<u8>>,
     pub(crate) deliveries: Deliveries,
@@ -77,6 +79,7 @@ impl Witness {
     pub(crate) fn new(servers: usize) -> Witness {
         Witness {
             is_alone: servers == 1,
+            is_restored: false,
             log: BTreeMap::new(),
             deliveries: Deliveries::default(),
             heard: BTreeMap::new(),
@@ -85,6 +88,12 @@ impl Witness {
             conduct: Conduct::default(),
             violation: None,
         }
+    }
+
+    /// For an ensemble that starts from restored files.
+    pub(crate) fn after_restore(servers: usize) -> Witness {
+        let deliveries = Deliveries::after_restore();
+        Witness { is_restored: true, deliveries, ..Witness::new(servers) }
     }
 
     /// What must not happen has happened.
@@ -153,7 +162,7 @@ impl Witness {
             return;
         }
         let epoch = i64::from(header.zxid.epoch().0);
-        if self.deliveries.newest() > Some(epoch) {
+        if self.deliveries.newest() > Some(epoch) || self.deliveries.is_restored(header.zxid) {
             // Nothing comes of what a leader does whom nobody follows any more.
             return;
         }

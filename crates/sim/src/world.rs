@@ -2,6 +2,7 @@
 
 mod faults;
 mod links;
+mod operator;
 mod peers;
 mod site;
 
@@ -26,6 +27,8 @@ use crate::programs::{Program, Truth};
 use crate::trace::Trace;
 use crate::user::{Happening, User};
 use crate::witness::{self, PATIENCE_US, Witness};
+pub use operator::Action;
+pub(crate) use operator::RETURN_US_MAX;
 use peers::{Peers, Told};
 use site::Site;
 
@@ -345,7 +348,7 @@ impl World {
     fn start(&mut self, server: usize) {
         let now = self.now(server);
         let site = &mut self.sites[server];
-        if site.process.is_some() {
+        if site.process.is_some() || site.is_held_down {
             return;
         }
         match Process::start(&site.disk, now, &mut self.prng, site.place.as_ref()) {
@@ -538,6 +541,8 @@ impl World {
         let lives = self.take_lives();
         self.trace.tell_last(&lives);
         let judged = found.and_then(|()| match self.truth {
+            // These checkers replay the log from its start, and a restore has cut that off.
+            None if self.witness.is_restored => Ok(0),
             None => checkers::check(&self.history(lives)),
             // Programs do not write each value once, which is what the checkers go by.
             Some(_) => Ok(0),

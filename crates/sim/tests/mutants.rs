@@ -77,6 +77,7 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::OldEpochJoined, 2),
     (Mutant::ClientsOutliveLeader, 2),
     (Mutant::ShownBeforeSynced, 80),
+    (Mutant::AheadMemberDeposes, 1),
     (Mutant::LostCreateMadeAgain, 2),
     (Mutant::DeletionTriedOnce, 4),
     (Mutant::LossOverlooked, 85),

@@ -68,6 +68,14 @@ fn whatever_goes_wrong_an_ensemble_keeps_its_promises() {
 }
 
 #[test]
+fn serving_members_have_one_history_after_a_majority_is_restored() {
+    let tally = run_many(Plan::of_restore, seeds(worlds() / 2));
+    if let Some((seed, violation)) = tally.failed.first() {
+        panic!("{violation}\nread what happened: cargo xtask sim --restore --seed {seed}");
+    }
+}
+
+#[test]
 fn what_has_failed_once_does_not_again() {
     live(PAST.to_vec());
 }

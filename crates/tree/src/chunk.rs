@@ -33,6 +33,18 @@ pub(crate) struct Content<'a> {
 /// and leave holes where they were.
 const SPARE_BYTES: usize = 4 * 28;
 
+/// From this size on an allocation has pages of its own, so moving it frees nothing.
+const OWN_PAGES_BYTES: usize = 16 << 10;
+
+/// Allocations that a step of compaction has replaced.
+#[derive(Default)]
+pub(crate) struct Retired {
+    heaps: Vec<Vec<u8>>,
+    values: Vec<Arc<[u8]>>,
+    /// Their size, plus a cache line for each chunk visited.
+    pub(crate) bytes: usize,
+}
+
 /// The place of a record that is not there.
 const FREE: u16 = u16::MAX;
 
@@ -181,6 +193,24 @@ impl Chunk {
         self.places[slot] = FREE;
         if self.heap.is_empty() {
             *self = Chunk::new();
+        }
+    }
+
+    /// Moves the records and large values to new, tight allocations. The old ones go to `retired`,
+    /// so that the allocator cannot hand them out again for the next chunk.
+    pub(crate) fn relocate(&mut self, retired: &mut Retired) {
+        retired.bytes += CACHE_LINE + self.heap.capacity();
+        if !self.heap.is_empty() {
+            let tight = size_class(self.heap.len() + SPARE_BYTES).min(self.heap.capacity());
+            let mut heap = Vec::with_capacity(tight);
+            heap.extend_from_slice(&self.heap);
+            retired.heaps.push(core::mem::replace(&mut self.heap, heap));
+        }
+        let values = self.large.iter_mut().flat_map(|large| &mut large.0).flatten();
+        for value in values.filter(|value| value.len() < OWN_PAGES_BYTES) {
+            retired.bytes += value.len();
+            let copy = Arc::from(&value[..]);
+            retired.values.push(core::mem::replace(value, copy));
         }
     }
 
@@ -398,6 +428,24 @@ mod tests {
             }
             check(&chunk, &model);
         }
+    }
+
+    #[test]
+    fn relocation_keeps_the_nodes_and_frees_the_room_of_deleted_ones() {
+        let mut chunk = Chunk::roomy();
+        let mut model: Vec<Option<Told>> = vec![None; CHUNK];
+        for slot in 0..CHUNK {
+            let (data, stat) = (vec![1; if slot == 5 { 2000 } else { 100 }], Default::default());
+            let content =
+                Content { name: "n", data: Some(&data), stat, acl: AclId::OPEN, digest_prefix: 0 };
+            chunk.insert(slot, &content, Links::NONE);
+            model[slot] = (slot % 5 == 0).then(|| ("n".into(), Some(data), stat));
+        }
+        (0..CHUNK).filter(|slot| slot % 5 != 0).for_each(|slot| chunk.remove(slot));
+        let before = chunk.heap.capacity();
+        chunk.relocate(&mut Retired::default());
+        check(&chunk, &model);
+        assert!(chunk.heap.capacity() < before / 3, "{} of {before}", chunk.heap.capacity());
     }
 
     /// What a change needs least: the same size again.

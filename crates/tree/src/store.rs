@@ -113,6 +113,11 @@ impl Store {
         self.chunks[id.chunk()].node(id.slot())
     }
 
+    /// The chunk with this number, for changes that leave its nodes as they are.
+    pub(crate) fn chunk_to_relocate(&mut self, number: usize) -> Option<&mut Chunk> {
+        (number < self.chunks.len()).then(|| &mut self.chunks[number])
+    }
+
     /// From now on nodes are kept as they are for a view.
     pub(crate) fn begin_view(&mut self) -> ViewId {
         let view = self.next_view;

@@ -143,6 +143,11 @@ impl<P: Clone> History<P> {
         self.applied
     }
 
+    /// The state is discarded. If it is needed again, it is rebuilt from the whole log.
+    pub(crate) fn discard_state(&mut self) {
+        self.applied = self.last();
+    }
+
     /// The last transaction.
     #[must_use]
     pub fn last(&self) -> Zxid {

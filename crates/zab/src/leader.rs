@@ -261,6 +261,9 @@ impl Leader {
         if self.is_leading() && accepted > self.epoch && orders.ensemble.quorum.is_voter(from) {
             let end = self.end(history);
             match vote {
+                Some(_) if is_planted(Mutant::AheadMemberDeposes) => {
+                    return Err(Abdication::Outdated(from));
+                }
                 Some(vote) if is_ahead(vote.epoch, vote.zxid, end) => {
                     self.reject(from, end, true, orders);
                 }

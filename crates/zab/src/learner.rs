@@ -133,6 +133,7 @@ impl Learner {
             (Phase::Promised, Packet::Snap(at)) => {
                 let ticket = Ticket { generation: orders.next_generation(), zxid: at };
                 self.phase = Phase::Copying(ticket);
+                history.discard_state();
                 orders.effects.push_back(Effect::TakeState(ticket));
             }
             (Phase::Catching, Packet::NewLeader(epoch))
@@ -145,6 +146,11 @@ impl Learner {
                 self.persisted(history, orders);
             }
             (Phase::Ready, Packet::UpToDate) => return self.serve(history, orders).map(Some),
+            (Phase::Catching, Packet::Proposal(zxid, _))
+                if !history.holds(zxid) && !history.continues_with(zxid) =>
+            {
+                return Err(Departure::Gap);
+            }
             (phase, Packet::Proposal(zxid, txn)) if phase.hears_transactions() => {
                 self.owed.add(zxid);
                 log(zxid, txn, history, orders)?;
@@ -204,6 +210,14 @@ impl Learner {
     /// What it says that it holds. In a new epoch that is the truth, whatever was before: it counts for who may lead.
     fn last<P: Clone>(&self, history: &History<P>) -> Zxid {
         if self.stranded == Some(self.tie.epoch) { Zxid::NONE } else { history.last() }
+    }
+
+    /// True from the leader's DIFF, TRUNC or SNAP until NEWLEADER is acknowledged.
+    pub(crate) fn is_syncing(&self) -> bool {
+        match self.phase {
+            Phase::Copying(_) | Phase::Catching | Phase::Logging(_) | Phase::Adopting => true,
+            Phase::Greeting | Phase::Promising | Phase::Promised | Phase::Ready => false,
+        }
     }
 
     /// Whether this is the state that is on its way.

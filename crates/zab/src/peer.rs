@@ -114,6 +114,7 @@ pub enum Effect<P> {
     Truncate(Ticket),
     /// Takes the whole state from the link to the leader, and keeps it and what is appended behind it aside until
     /// [`Effect::SaveCurrentEpoch`]. Nothing else is read from the link before [`Input::StateTaken`].
+    /// The old state is discarded. If [`Effect::Looking`] comes first, it is rebuilt from the whole log.
     TakeState(Ticket),
     /// Makes `acceptedEpoch` durable.
     SaveAcceptedEpoch(i64),
@@ -315,6 +316,13 @@ impl<P: Clone> Peer<P> {
     #[must_use]
     pub fn follows(&self) -> Option<ServerId> {
         self.role.served_tie().map(|tie| tie.leader)
+    }
+
+    /// The leader whose history this server is receiving or making durable.
+    #[must_use]
+    pub fn syncs_with(&self) -> Option<ServerId> {
+        let Role::Learning(learner) = &self.role else { return None };
+        learner.is_syncing().then_some(learner.tie.leader)
     }
 
     /// Whether it knows of no leader to be.
@@ -524,6 +532,10 @@ impl<P: Clone> Peer<P> {
                 self.stranded = Some(epoch);
                 self.effects.push_back(Effect::HangUp(leader, None));
                 self.connect(now_ms, leader);
+            }
+            Some(Tie { epoch, .. }) if why == Ending::Learned(Departure::Gap) => {
+                self.stranded = Some(epoch);
+                self.look(now_ms, Some(why));
             }
             Some(_) | None => self.look(now_ms, Some(why)),
         }

@@ -24,6 +24,9 @@ pub enum Departure {
     Ahead(Zxid),
     /// It has told this server to replace its tree: see [`Input::Resync`](crate::Input::Resync).
     Resync,
+    /// The leader's DIFF skips a transaction, as Java's can before 3.9.4 (ZOOKEEPER-4925). The next
+    /// attempt asks for a snapshot.
+    Gap,
     /// It said what no leader says now.
     Nonsense,
 }

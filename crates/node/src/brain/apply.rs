@@ -57,6 +57,7 @@ impl Brain {
     /// Everything up to there is applied.
     pub(super) fn catch_up(&mut self, applied: Zxid, sink: &mut dyn Sink) {
         self.overlay.caught_up(applied);
+        self.closing.handle_applied(applied);
         self.renew_waiting(applied, sink);
     }
 

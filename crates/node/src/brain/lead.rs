@@ -49,9 +49,6 @@ impl Brain {
                 if let Some(code) = refusal {
                     return self.prepare_error(now, &caller, code);
                 }
-                if op == OpCode::CloseSession {
-                    self.tracker.set_closing(session);
-                }
                 self.prepare_decoded(tree, now, &caller, request);
             }
             Some(_) | None => self.prepare_error(now, &caller, ErrorCode::Unimplemented),

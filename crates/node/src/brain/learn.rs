@@ -185,6 +185,18 @@ impl Brain {
         }
     }
 
+    /// Reports live sessions without being asked. The leader's pings wait behind proposals that
+    /// are not read yet, and it would expire the sessions of clients that are being served here.
+    pub(super) fn report_touches(&mut self, now: Now, sink: &dyn Sink) {
+        self.note_touched(now, sink);
+        let Some(Role::Learns(relay)) = self.role_mut() else { return };
+        let touched = relay.take_touched();
+        if !touched.is_empty() {
+            // Ping number 0 confirms nothing.
+            self.tell_leader(Said::Pong(0, touched));
+        }
+    }
+
     /// The connection that a session had on this server has ended: the leader is told with the next answer that it was there.
     pub(super) fn note_left(&mut self, session: SessionId, heard_ms: i64) {
         let Some(tracked) = self.tracker.session(session).copied() else { return };

@@ -10,6 +10,7 @@ use tree::{ConnId, Overlay, SessionTracker, Tree};
 use wire::{LogEntry, OpCode, Txn, TxnHeader};
 use zab::{Departure, Ending, Ensemble, Input, Offence, Packet};
 
+use super::closing::ClosingSessions;
 use super::{Brain, sessions_of};
 use crate::flight::Flight;
 use crate::lane::Backlog;
@@ -34,6 +35,15 @@ impl Brain {
     #[must_use]
     pub fn leadership(&self) -> Option<Leadership> {
         self.member.as_ref()?.leadership()
+    }
+
+    /// The learners without a vote that hold this leader's history.
+    pub fn synced_non_voters(&self) -> impl Iterator<Item = ServerId> {
+        self.member.iter().flat_map(|member| {
+            let quorum = &member.peer.ensemble().quorum;
+            let synced = member.peer.learners().filter(|(_, is_synced)| *is_synced);
+            synced.map(|(learner, _)| learner).filter(|learner| !quorum.is_voter(*learner))
+        })
     }
 
     /// Whom this server follows or observes.
@@ -114,7 +124,7 @@ impl Brain {
                 member.tell_peer(now, Input::StateTaken(ticket));
                 if member.peer.history().ticket(ticket.zxid) == ticket {
                     member.taken = Some(tree);
-                    let own = replica.tree.last_zxid();
+                    let own = member.unloaded.unwrap_or(replica.tree.last_zxid());
                     let is_resync = member.digests.is_resyncing();
                     member.do_chore(Chore::StepAside { state: ticket, own, is_resync });
                 } else {
@@ -123,6 +133,7 @@ impl Brain {
                 }
             }
             News::Reread(tree) => member.reread = Some(Rereading::Done(tree)),
+            News::Backpressure => self.report_touches(now, sink),
         }
     }
 
@@ -153,9 +164,17 @@ impl Brain {
             Said::Pong(question, touched) => {
                 if self.is_followed_by(from) {
                     self.touch(now, &touched);
+                } else {
+                    // A sync heartbeat is an empty PING on the wire.
+                    self.listen(replica, now, from, Said::SyncHeartbeat, sink);
                 }
                 if let Some(member) = &mut self.member {
                     member.tell_peer(now, Input::Received(from, Packet::Pong(question)));
+                }
+            }
+            Said::SyncHeartbeat => {
+                if let Some(member) = &mut self.member {
+                    member.tell_peer(now, Input::StateMoves(from));
                 }
             }
             Said::Request(_) | Said::Revalidate(_) | Said::DigestReport(_)
@@ -281,9 +300,19 @@ impl Brain {
             Step::Truncate(to) => {
                 let knows_more =
                     replica.tree.last_zxid() > to.zxid && !is_planted(Mutant::CutTreeStays);
-                member.reread = knows_more.then_some(Rereading::UnderWay);
+                if knows_more {
+                    member.unload(replica);
+                    member.reread = Some(Rereading::UnderWay);
+                }
                 let reread = if knows_more { Reread::Wanted } else { Reread::Needless };
                 member.do_chore(Chore::Truncate(to, reread));
+            }
+            Step::TakeState(ticket) => {
+                // A member without a database has an empty tree, and no files to reload it from.
+                if !member.peer.history().is_lost() {
+                    member.unload(replica);
+                }
+                member.order(Order::TakeState(ticket));
             }
             Step::SaveCurrentEpoch(epoch) => match member.taken.take() {
                 Some(tree) => {
@@ -310,6 +339,10 @@ impl Brain {
                     member.do_chore(Chore::Quarantine { own, leader });
                 }
                 member.order(Order::Look(why));
+                if member.unloaded.is_some() && why != Some(Ending::Left) {
+                    member.reread = Some(Rereading::UnderWay);
+                    member.do_chore(Chore::Reload);
+                }
                 self.dismiss_all(replica, sink);
                 self.serve_nobody(&replica.tree, now);
             }
@@ -335,6 +368,9 @@ impl Brain {
             return;
         }
         member.order(Order::Serve(member.standing(), epoch));
+        if self.decides() {
+            self.resume_closing(tree);
+        }
     }
 
     fn dismiss_all<L: WatchLock>(&self, replica: &mut Replica<L>, sink: &mut dyn Sink) {
@@ -353,6 +389,7 @@ impl Brain {
         self.by_session.clear();
         self.backlog = Backlog::default();
         self.renewals.clear();
+        self.closing = ClosingSessions::default();
         self.overlay = Overlay::new(tree);
         self.flight = Flight::new(tree.last_zxid());
         self.tracker = SessionTracker::new(self.settings.tick_ms, seed);
@@ -369,7 +406,19 @@ impl Member {
     fn replace<L>(&mut self, replica: &mut Replica<L>, now: Now, mut tree: Box<Tree>) {
         tree.show_members(&self.members, now.wall_ms);
         mem::swap(&mut replica.tree, &mut *tree);
+        self.unloaded = None;
         self.order(Order::Retire(tree));
+    }
+
+    /// Frees the tree before its replacement is built, so that memory never holds two. The empty
+    /// tree in its place has zxid 0, of which no snapshot is taken.
+    fn unload<L>(&mut self, replica: &mut Replica<L>) {
+        let options = *replica.tree.options();
+        // Views recognize their tree by its seed.
+        let empty = Tree::new(tree::Options { hash_seed: !options.hash_seed, ..options });
+        let old = mem::replace(&mut replica.tree, empty);
+        self.unloaded = Some(old.last_zxid());
+        self.order(Order::Retire(Box::new(old)));
     }
 }
 

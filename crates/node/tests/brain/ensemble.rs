@@ -309,6 +309,10 @@ impl World {
                 assert!(!is_resync, "resynced, although no data was corrupted");
                 process.is_aside = true;
             }
+            Chore::Reload => {
+                let tree = Box::new(replay(&disk.log));
+                self.tell(id, News::Reread(tree));
+            }
             Chore::Discard(_) => {}
             Chore::Quarantine { .. } => panic!("quarantined, although no quorum has lost data"),
             Chore::Halt => unreachable!("nobody here changes the members"),

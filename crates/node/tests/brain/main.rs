@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod ask;
+mod closing;
 mod command;
 mod ensemble;
 mod model;

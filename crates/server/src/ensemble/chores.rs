@@ -33,6 +33,12 @@ impl DiskThread {
             // The log's own business.
             Chore::Append(_) => {}
             Chore::Truncate(to, reread) => self.truncate(to, reread)?,
+            Chore::Reload => {
+                self.finish_snapshot();
+                self.log.roll()?;
+                self.begin_log(self.member.last);
+                self.reload()?;
+            }
             Chore::SaveAcceptedEpoch(epoch) => {
                 self.directory.save_epoch(EpochFile::Accepted, epoch)?;
                 self.report(Input::AcceptedEpochSaved(epoch));
@@ -107,13 +113,20 @@ impl DiskThread {
         self.member.last = self.member.last.min(to.zxid);
         self.hub.persisted(to);
         tracing::warn!(to = %to.zxid, ?removed, "took back what the ensemble has not decided");
-        if reread == Reread::Wanted {
-            // Each tree has a seed of its own.
-            self.member.recovery.tree.hash_seed = random_seed();
-            self.member.has_other_tree = true;
-            let recovered = self.directory.recover(&self.member.recovery, &mut |_| {})?;
-            self.tell(News::Reread(Box::new(recovered.tree)));
+        if reread == Reread::Wanted { self.reload() } else { Ok(()) }
+    }
+
+    /// Builds the tree from the files. No log file may be open.
+    fn reload(&mut self) -> Result<(), Error> {
+        // An abandoned snapshot transfer must free its tree first.
+        if let Some(links) = &self.hub.links {
+            drop(links.transfer.blocking_lock());
         }
+        // Each tree has a seed of its own.
+        self.member.recovery.tree.hash_seed = random_seed();
+        self.member.has_other_tree = true;
+        let recovered = self.directory.recover(&self.member.recovery, &mut |_| {})?;
+        self.tell(News::Reread(Box::new(recovered.tree)));
         Ok(())
     }
 

@@ -46,6 +46,8 @@ pub(crate) struct Links {
     errands: mpsc::UnboundedSender<Errand>,
     /// States that were taken, for the log's thread to go on with.
     pub(crate) asides: Mutex<Asides<Ticket>>,
+    /// Held while a snapshot is received. The number names its staged files.
+    pub(super) transfer: Arc<tokio::sync::Mutex<u64>>,
 }
 
 #[derive(Default)]
@@ -71,6 +73,7 @@ impl Links {
             votes: Mutex::new(votes),
             errands,
             asides: Mutex::default(),
+            transfer: Arc::default(),
         }
     }
 
@@ -92,6 +95,11 @@ impl Links {
     pub(super) fn count(&self, is_counted: impl Fn(ServerId) -> bool) -> usize {
         let current = self.current.lock();
         current.links.keys().chain(current.arriving.keys()).filter(|id| is_counted(**id)).count()
+    }
+
+    /// True if the server has connected to this leader as a follower, not as an observer.
+    pub(crate) fn is_follower(&self, server: ServerId) -> bool {
+        self.to(server).is_some_and(|link| link.is_to_follower())
     }
 
     /// Does what the brain wants of others. What concerns the disk is handed back.
@@ -317,6 +325,9 @@ fn note_end(why: Option<Ending>) {
             "resyncing by snapshot, because a quorum has confirmed the leader's digest; the old \
              files are kept as `replaced.*`"
         ),
+        Some(Ending::Learned(Departure::Gap)) => {
+            tracing::warn!("the leader's DIFF skips a transaction; asking for a snapshot");
+        }
         // Logged once the quarantine is durable.
         Some(Ending::Learned(Departure::Ahead(_))) => {}
         Some(why) => tracing::warn!(?why, "looking for a leader again; clients have to wait"),

@@ -19,7 +19,7 @@ use super::dialer::configure;
 use super::link::Link;
 use super::links::{Attempt, Errand};
 use super::setup::{Endpoint, UNLISTED_MAX};
-use super::state::{Live, Taking};
+use super::state::{Live, REPORT_INTERVAL, Taking};
 use super::strangers::{Strangers, has_left};
 use super::supply::Source;
 use crate::foreign::Foreign;
@@ -272,10 +272,18 @@ async fn read(
         }
         if other == Other::Leader {
             // Learners' acknowledgements have to be heard while this server's own disk is slow; what they pass on they bound themselves.
-            quorum.hub.log.room().await;
+            wait_for_disk(&quorum.hub, link).await;
         }
         let more = read_more(&link.socket, &mut received).await;
         more.map_err(|error| Foreign::of(&received).map_or(error, io::Error::other))?;
+    }
+}
+
+/// Waits until the log has room. Meanwhile the core is told that the leader's pings go unread.
+async fn wait_for_disk(hub: &Hub, link: &Arc<Link>) {
+    while !hub.log.has_room() && hub.hear(link, [News::Backpressure]) {
+        // A timeout only repeats the report.
+        let _ = timeout(REPORT_INTERVAL, hub.log.room()).await;
     }
 }
 

@@ -214,7 +214,7 @@ impl Tasks {
             peers: RefCell::default(),
         };
         election.start(self.ports.election, &endpoints, self.votes);
-        let taking = Taking { hub: hub.clone(), directory, snapshot, tree, turn: Arc::default() };
+        let taking = Taking { hub: hub.clone(), directory, snapshot, tree };
         let quorum = Rc::new(Quorum {
             hub: hub.clone(),
             me,

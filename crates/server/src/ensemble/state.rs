@@ -11,7 +11,7 @@ use node::zab::Input;
 use node::{News, Ticket};
 use storage::{AtRest, DataDirectory, Error, SnapshotOptions, State, receive_state};
 use tokio::io::Interest;
-use tokio::sync::{Mutex, OwnedMutexGuard, mpsc, oneshot};
+use tokio::sync::{OwnedMutexGuard, mpsc, oneshot};
 use tree::{NodeView, View};
 
 use super::link::Link;
@@ -107,8 +107,6 @@ pub(crate) struct Taking {
     pub(crate) directory: Arc<DataDirectory>,
     pub(crate) snapshot: SnapshotOptions,
     pub(crate) tree: tree::Options,
-    /// One state is taken at a time. The number tells it from others while it lies aside.
-    pub(crate) turn: Arc<Mutex<u64>>,
 }
 
 /// What is left when a state was taken: what was read behind it, and what comes.
@@ -166,7 +164,8 @@ impl Taking {
         ticket: Ticket,
         mut pieces: Pieces,
     ) -> io::Result<Behind> {
-        let turn = self.turn.clone().lock_owned().await;
+        let links = self.hub.links.as_ref().ok_or(io::ErrorKind::NotConnected)?;
+        let turn = links.transfer.clone().lock_owned().await;
         let (done, is_done) = oneshot::channel();
         std::thread::Builder::new().name("take-state".into()).spawn(move || {
             let mut behind =

@@ -5,6 +5,7 @@
 //! on. The alternative is the system's, which kills the process, and every other member for the same znodes.
 
 mod arrears;
+mod compactor;
 mod intake;
 mod limit;
 mod part;
@@ -16,6 +17,7 @@ use tree::Tree;
 use wire::{CreateMode, Limits, OpCode, WriteRequest};
 
 pub(crate) use self::arrears::{Arrears, Share};
+pub(crate) use self::compactor::Compactor;
 pub(crate) use self::intake::{Claim, Intake};
 use self::limit::{Gauge, LIMIT_BYTES};
 pub(crate) use self::limit::{configure, is_limited};
@@ -57,6 +59,10 @@ impl Memory {
         }
     }
 
+    fn is_short(&self) -> bool {
+        self.is_short.load(Ordering::Relaxed)
+    }
+
     /// Looks how much is used.
     fn measure(&self) {
         if let Some(used_bytes) = self.gauge.used_bytes() {
@@ -65,7 +71,7 @@ impl Memory {
     }
 
     fn note(&self, used_bytes: usize) {
-        let was_short = self.is_short.load(Ordering::Relaxed);
+        let was_short = self.is_short();
         let percent = if was_short { ENOUGH_PERCENT } else { SHORT_PERCENT };
         let is_short = used_bytes > self.limit_bytes / 100 * percent;
         if is_short == was_short || self.is_short.swap(is_short, Ordering::Relaxed) == is_short {
@@ -85,7 +91,7 @@ impl Memory {
     pub(crate) fn refuses(&self, op: OpCode, body: &[u8], tree: &Tree) -> bool {
         // Its frame has bounded it; whether its fields are too long the brain says.
         let limits = || Limits::new(u32::try_from(body.len()).unwrap_or(u32::MAX), 0);
-        self.is_short.load(Ordering::Relaxed)
+        self.is_short()
             && op.is_write()
             && WriteRequest::decode(op, body, limits()).is_ok_and(|write| adds_to(tree, &write))
     }

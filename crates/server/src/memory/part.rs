@@ -26,6 +26,10 @@ impl Part {
     pub(crate) const LINK: Part = Part(4, 512);
     /// What may come from clients between two looks at the memory: a flood does not wait for a tick.
     pub(crate) const UNMEASURED: Part = Part(512, ANY);
+    /// How much the tree must shrink before it is compacted again.
+    pub(crate) const COMPACTION_GAIN: Part = Part(64, ANY);
+    /// How much of the tree is copied under one hold of the lock.
+    pub(crate) const COMPACTION_STEP: Part = Part(64, 4);
 
     pub(crate) fn bytes(self) -> usize {
         (*LIMIT_BYTES / self.0).min(self.1 * MIB)

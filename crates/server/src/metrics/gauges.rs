@@ -38,6 +38,8 @@ pub struct LeaderGauges {
     pub learners: u64,
     /// Voters among them that are up to date.
     pub synced_followers: u64,
+    /// Followers without a vote among them that are.
+    pub synced_non_voting_followers: u64,
     /// Observers among them that are.
     pub synced_observers: u64,
     /// Syncs that are not answered yet.
@@ -59,7 +61,7 @@ impl QuorumGauges {
             named.extend([
                 ("learners", leader.learners.into()),
                 ("synced_followers", leader.synced_followers.into()),
-                ("synced_non_voting_followers", Value::Integer(0)),
+                ("synced_non_voting_followers", leader.synced_non_voting_followers.into()),
                 ("synced_observers", leader.synced_observers.into()),
                 ("pending_syncs", leader.pending_syncs.into()),
                 ("leader_uptime", leader.uptime_ms.into()),

@@ -51,7 +51,7 @@ impl Place {
         Quorum::Hierarchical(voters.zip(members).collect())
     }
 
-    pub(super) fn brain(&self, recovered: &mut Recovered, now: Now) -> Brain {
+    pub(super) fn brain(&self, recovered: &mut Recovered, is_quarantined: bool, now: Now) -> Brain {
         let observers = (1..=self.observers).map(|number| ServerId(self.voters + number));
         let ensemble = Ensemble { quorum: self.quorum(), observers: observers.collect() };
         let timing = Timing {
@@ -66,7 +66,7 @@ impl Place {
         let entries = kept.entries.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
         let limits = Kept { count: ENTRIES_KEPT, bytes: KEPT_BYTES };
         let membership = Membership {
-            is_quarantined: false,
+            is_quarantined,
             members: String::new(),
             me: self.me,
             ensemble,
@@ -98,6 +98,8 @@ pub(crate) struct MemberDisk {
     pub(super) states: u64,
     /// Whether its files were damaged, and no leader's state has taken their place yet.
     pub(super) is_lost: bool,
+    /// True if a quarantine is recorded in its files.
+    pub(crate) is_quarantined: bool,
     /// Whether one has just done so.
     pub(crate) is_healed: bool,
     /// Whether the tree is not what the files hold.
@@ -176,11 +178,14 @@ impl Process {
                 self.brain.persisted(now, to);
                 self.take_orders(now);
                 if reread == Reread::Wanted {
-                    self.member.recovery.tree.hash_seed = prng.bits();
-                    self.member.has_other_tree = true;
-                    let recovered = self.directory.recover(&self.member.recovery, &mut |_| {})?;
-                    self.hear(News::Reread(Box::new(recovered.tree)));
+                    self.reload(prng)?;
                 }
+            }
+            Chore::Reload => {
+                self.end_snapshot();
+                self.log.roll()?;
+                self.log = self.directory.log_writer(LOG).behind(self.durable);
+                self.reload(prng)?;
             }
             Chore::SaveAcceptedEpoch(epoch) => {
                 self.directory.save_epoch(EpochFile::Accepted, epoch)?;
@@ -195,7 +200,10 @@ impl Process {
                 self.member.aside = self.member.taken.choose(&state)?;
                 self.written = state.zxid;
             }
-            Chore::Quarantine { .. } => panic!("quarantined, although no quorum has lost data"),
+            Chore::Quarantine { .. } => {
+                self.directory.quarantine("ahead of the leader")?;
+                self.member.is_quarantined = true;
+            }
             // Only strangers here say that there are other members.
             Chore::Halt => {
                 let (path, what) = ("/data".into(), "there are other members".to_owned());
@@ -219,6 +227,14 @@ impl Process {
                 self.saved(EpochFile::Current, epoch);
             }
         }
+        Ok(())
+    }
+
+    fn reload(&mut self, prng: &mut Prng) -> Result<(), Error> {
+        self.member.recovery.tree.hash_seed = prng.bits();
+        self.member.has_other_tree = true;
+        let recovered = self.directory.recover(&self.member.recovery, &mut |_| {})?;
+        self.hear(News::Reread(Box::new(recovered.tree)));
         Ok(())
     }
 

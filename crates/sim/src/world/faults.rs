@@ -122,6 +122,7 @@ impl World {
                 }
             }
             Fault::Stop => self.dismiss(server),
+            Fault::Operator(action) => self.operate(server, action),
             Fault::Blackout => (0..self.sites.len()).for_each(|server| self.cut_power(server)),
             other => unreachable!("{other} happens to one server"),
         }

@@ -157,11 +157,11 @@ impl World {
             for (before, zxid) in process.connections.delivered.drain(..) {
                 self.witness.see_delivery(server, before, zxid);
             }
-            if let Some(zxid) = process.connections.differs.take() {
-                let what = format!("server {server} has another tree at {zxid} than its leader");
-                self.witness.accuse("agreement", what);
+            let (differs, deed) = (process.connections.differs.take(), process.deeds.pop_front());
+            if let Some(zxid) = differs {
+                self.check_may_diverge(server, &format!("differs from its leader at {zxid}"));
             }
-            match process.deeds.pop_front() {
+            match deed {
                 Some(Deed::Order(order)) => self.carry_out(server, order),
                 Some(Deed::Admit(learner)) => {
                     let ends = (server, number(learner));
@@ -205,7 +205,16 @@ impl World {
             }
             Order::SendState { to, since, view } => self.supply(server, number(to), since, view),
             Order::Look(why) => {
-                if why == Some(Ending::Learned(Departure::Nonsense)) {
+                match why {
+                    Some(Ending::Learned(Departure::Resync)) => {
+                        self.check_may_diverge(server, "resyncs");
+                    }
+                    Some(Ending::Learned(Departure::Ahead(_))) => {
+                        self.check_may_diverge(server, "is quarantined");
+                    }
+                    _ => {}
+                }
+                if matches!(why, Some(Ending::Learned(Departure::Nonsense | Departure::Gap))) {
                     let what = format!("server {server} was told what no leader says then");
                     self.witness.accuse("protocol", what);
                 }
@@ -235,6 +244,9 @@ impl World {
         let Some(last) = self.sites[server].process.as_ref().map(Process::last_zxid) else {
             return;
         };
+        if self.sites[server].is_quarantined() {
+            self.witness.accuse("agreement", format!("server {server} serves in quarantine"));
+        }
         if standing == Standing::Leading {
             self.witness.see_leader(server, epoch, last, self.now_us);
         } else {
@@ -431,10 +443,11 @@ impl World {
         }
     }
 
-    /// In the end all serve, and wherever two trees can be compared they are equal.
+    /// In the end all serve that are not quarantined, and wherever two trees can be compared they are equal.
     pub(super) fn check_agreement(&self) -> Result<(), Violation> {
         let mut digests: BTreeMap<Zxid, BTreeSet<u64>> = BTreeMap::new();
-        for (number, site) in self.sites.iter().enumerate() {
+        let sites = self.sites.iter().enumerate();
+        for (number, site) in sites.filter(|(_, site)| !site.is_quarantined()) {
             let standing = site.process.as_ref().map(|process| process.standing());
             if matches!(standing, None | Some(Standing::Looking)) {
                 let what = format!("server {number} does not serve in quiet times");

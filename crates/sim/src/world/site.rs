@@ -10,6 +10,11 @@ pub(super) struct Site {
     /// The server's place in an ensemble; none if it is alone.
     pub(super) place: Option<Place>,
     pub(super) disk: FakeDisk,
+    pub(super) backup: Option<FakeDisk>,
+    /// True if it kept its files when a majority was restored.
+    pub(super) is_stale: bool,
+    /// True while the operator does not start it.
+    pub(super) is_held_down: bool,
     pub(super) process: Option<Process>,
     /// The last transaction that its disk keeps, whatever happens to the process.
     pub(super) durable: Zxid,
@@ -41,6 +46,9 @@ impl Site {
             drift,
             place,
             disk: FakeDisk::new(),
+            backup: None,
+            is_stale: false,
+            is_held_down: false,
             process: None,
             durable: Zxid::ZERO,
             generation: 0,
@@ -59,6 +67,10 @@ impl Site {
     /// What its clock shows that knows no jumps.
     pub(super) fn mono_ms(&self, now_us: u64) -> i64 {
         ms(now_us) + ms(now_us) * self.drift / 1000
+    }
+
+    pub(super) fn is_quarantined(&self) -> bool {
+        self.process.as_ref().is_some_and(|process| process.member.is_quarantined)
     }
 
     pub(super) fn votes(&self) -> bool {

@@ -18,11 +18,16 @@ fn learner(last: Zxid) -> Peer<u32> {
     let history = History::recovered(last, [], Zxid::ZERO, Kept { count: 9, bytes: 99 });
     let epochs = Epochs { accepted: 5, current: 5 };
     let mut peer = Peer::new(ServerId(1), ensemble, TIMING, epochs, history, 0);
+    join(&mut peer);
+    peer
+}
+
+/// Two servers report that [`LEADER`] leads.
+fn join(peer: &mut Peer<u32>) {
     let vote = Vote { epoch: 6, zxid: Zxid(6 << 32), leader: LEADER };
     for (from, state) in [(ServerId(2), State::Following), (LEADER, State::Leading)] {
-        tell(&mut peer, Input::Notified(from, Notification { state, vote, round: 9 }));
+        tell(peer, Input::Notified(from, Notification { state, vote, round: 9 }));
     }
-    peer
 }
 
 /// Has the peer hear something, with a disk that appends when it is told to, and does all else at once.
@@ -73,6 +78,20 @@ fn a_leader_that_is_idle_can_be_joined() {
         assert_eq!(peer.follows(), Some(LEADER));
         assert_eq!(peer.history().committed(), Zxid(last + missing));
     }
+}
+
+#[test]
+fn a_gap_in_a_diff_makes_the_learner_ask_for_a_snapshot() {
+    let last = 5 << 32 | 12;
+    let mut peer = learner(Zxid(last));
+    hear(&mut peer, Packet::NewEpoch(6));
+    hear(&mut peer, Packet::Diff(Zxid(last + 2)));
+    hear(&mut peer, Packet::Proposal(Zxid(last + 2), 7));
+    join(&mut peer);
+    peer.handle(TIMING.rest_ms_max + 1, Input::TimePassed);
+    tell(&mut peer, Input::Connected(LEADER));
+    let empty = Packet::Promise { current: None, last: Zxid::NONE };
+    assert_eq!(hear(&mut peer, Packet::NewEpoch(6)), [Effect::Send(LEADER, empty)]);
 }
 
 /// Proposals may come faster than a disk syncs: what is there when the history ends is what has to be durable.

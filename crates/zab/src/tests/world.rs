@@ -376,8 +376,9 @@ impl World {
                 Effect::Confirmed(_) => {}
                 Effect::Established(epoch) => self.established(id, epoch),
                 Effect::Looking(why) => {
-                    let nonsense = Some(Ending::Learned(Departure::Nonsense));
-                    assert_ne!(why, nonsense, "{id:?} was told what no leader says then");
+                    for fault in [Departure::Nonsense, Departure::Gap] {
+                        assert_ne!(why, Some(Ending::Learned(fault)), "{id:?} got a wrong packet");
+                    }
                     if let Some(Ending::Learned(Departure::Ahead(_))) = why {
                         assert!(self.was_restored, "{id:?} is quarantined, but no data was lost");
                         server.is_quarantined = true;

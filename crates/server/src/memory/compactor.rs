@@ -1,0 +1,59 @@
+//! Decides when the tree is defragmented, and does it in the background.
+
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use tree::{Compaction, Tree};
+
+use super::Part;
+use crate::hub::Hub;
+
+/// About what a znode takes apart from its path and data, in bytes.
+const ZNODE_BYTES: usize = 64;
+
+/// The pause between two steps, in which requests get the lock.
+const PAUSE: Duration = Duration::from_millis(2);
+
+/// Starts a compaction when memory is short and the tree has shrunk since the last one.
+pub(crate) struct Compactor {
+    /// The tree's largest size since the last compaction. Unknown at first, because the log that
+    /// was replayed may have deleted much.
+    peak_bytes: usize,
+    running: Option<JoinHandle<()>>,
+}
+
+impl Compactor {
+    pub(crate) fn new() -> Compactor {
+        Compactor { peak_bytes: usize::MAX, running: None }
+    }
+
+    /// Call it regularly, with no lock held.
+    pub(crate) fn check(&mut self, hub: &Arc<Hub>) {
+        let bytes = size(&hub.replica.read().tree);
+        self.peak_bytes = self.peak_bytes.max(bytes);
+        let has_shrunk = self.peak_bytes - bytes > Part::COMPACTION_GAIN.bytes();
+        let is_idle = self.running.as_ref().is_none_or(JoinHandle::is_finished);
+        if !(hub.memory.is_short() && has_shrunk && is_idle) {
+            return;
+        }
+        self.peak_bytes = bytes;
+        let hub = hub.clone();
+        match thread::Builder::new().name("compaction".into()).spawn(move || compact(&hub)) {
+            Ok(running) => self.running = Some(running),
+            Err(error) => tracing::error!(%error, "failed to spawn the compaction thread"),
+        }
+    }
+}
+
+fn size(tree: &Tree) -> usize {
+    tree.data_size() + tree.node_count() * ZNODE_BYTES
+}
+
+fn compact(hub: &Hub) {
+    let (started, mut compaction) = (Instant::now(), Compaction::default());
+    while compaction.step(&mut hub.replica.write().tree, Part::COMPACTION_STEP.bytes()) {
+        thread::sleep(PAUSE);
+    }
+    tracing::info!(took_ms = started.elapsed().as_millis(), "compacted the tree's memory");
+}
