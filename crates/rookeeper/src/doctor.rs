@@ -5,13 +5,16 @@ use std::process::ExitCode;
 
 use server::config::{ServerConfig, Weight};
 use server::{Examination, Origin, Progress};
-use tools::tell;
+use tools::{escape_field, escape_lines, tell};
 
 use crate::serve::configure;
 
 #[derive(clap::Args)]
+#[command(after_help = "Examples:
+  rookeeper doctor conf/zoo.cfg
+  rookeeper doctor -Djute.maxbuffer=4194304 /etc/zookeeper/zoo.cfg")]
 pub(crate) struct Arguments {
-    /// The configuration, as `rookeeper server` takes it: a zoo.cfg file, and properties.
+    /// The arguments of `rookeeper server`: a zoo.cfg file and any -Dname=value properties.
     #[arg(
         value_name = "ZOO.CFG",
         required = true,
@@ -25,13 +28,13 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let config = match configure(&arguments.words) {
         Ok(config) => config,
         Err(error) => {
-            tell!("configuration\n  refused: {error}");
+            tell!("configuration\n  refused: {}", escape_lines(&error.to_string()));
             tell!("\nRookeeper does not start with this configuration.");
             return ExitCode::from(error.exit_code());
         }
     };
     tell_of_configuration(&config);
-    tell!("\ndata in {}", config.dirs.data_dir.display());
+    tell!("\ndata in {}", escape_field(&config.dirs.data_dir.to_string_lossy()));
     let examined = Examination::take(&config, &mut show_progress);
     if std::io::stderr().is_terminal() {
         eprint!("\r\x1b[K");
@@ -64,14 +67,12 @@ fn tell_of_configuration(config: &ServerConfig) {
         None => tell!("  a server alone"),
     }
     tell!("  clients on port {}", config.listen.port);
-    if config.access.ensemble_names.is_some() {
-        tell!(
-            "  - ensembleAuthName and its authProvider take effect; earlier releases ignored them"
-        );
+    for note in &config.upgrade_notes {
+        tell!("  ! {note}");
     }
     for notice in &config.notices {
         let mark = if notice.weight == Weight::Warning { "!" } else { "-" };
-        tell!("  {mark} {}", notice.text);
+        tell!("  {mark} {}", escape_field(&notice.text));
     }
 }
 

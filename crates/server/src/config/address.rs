@@ -1,14 +1,12 @@
 //! Where clients connect: by the keys of `zoo.cfg`, or by the client part of this server's line.
 
-use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
-use std::path::Path;
 
 use super::ensemble::Ensemble;
 use super::error::ConfigError;
 use super::members::{Member, Mode, members, mode, multi_address};
+use super::myid::read_myid;
 use super::notice::Notice;
-use super::origin::Origin;
 use super::server_config::{Dirs, Listen};
 use super::settings::{Given, Settings};
 use super::surroundings::{Surroundings, read_file};
@@ -127,7 +125,7 @@ fn by_server_lines(
     let members = members(&entries, multi_address(settings))?;
     let several = members.iter().filter(|member| member.given.value.contains('|'));
     notices.extend(several.map(|member| member.given.warning("only its first address is used")));
-    let my_id = my_id(&dirs.data_dir, on)?;
+    let my_id = read_myid(&dirs.data_dir, on, notices)?;
     let ensemble = match mode(&members, settings)? {
         Mode::Ensemble => Some(Ensemble::read(settings, &members, my_id, &entries)?),
         Mode::Standalone => None,
@@ -186,32 +184,4 @@ fn entries_of_members(
 
 fn is_of_members(key: &str) -> bool {
     key.starts_with("server.") || key.starts_with("group") || key.starts_with("weight")
-}
-
-/// The number in `dataDir/myid`; a server alone needs none, but a wrong one is a mistake.
-fn my_id(data_dir: &Path, on: &impl Surroundings) -> Result<Option<i64>, ConfigError> {
-    let path = data_dir.join("myid");
-    let bytes = match on.read(&path) {
-        Ok(bytes) => bytes,
-        Err(error)
-            if matches!(
-                error.kind(),
-                ErrorKind::NotFound | ErrorKind::IsADirectory | ErrorKind::NotADirectory
-            ) =>
-        {
-            return Ok(None);
-        }
-        Err(error) => return Err(ConfigError::Unreadable { path, error }),
-    };
-    let text = String::from_utf8_lossy(&bytes);
-    let first = text.lines().next().unwrap_or_default();
-    let given = Given {
-        key: "myid".into(),
-        value: first.into(),
-        origin: Origin::Line { file: path, line: 1 },
-    };
-    let id = first
-        .parse()
-        .map_err(|_| given.wrong("write the number of this server, without spaces"))?;
-    Ok(Some(id))
 }

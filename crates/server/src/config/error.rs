@@ -29,6 +29,21 @@ pub enum ConfigError {
         /// The line.
         origin: Origin,
     },
+    /// A configuration file is in UTF-16, which Java cannot read either.
+    #[error("{}: the file is saved as UTF-16; save it as ASCII or ISO-8859-1", path.display())]
+    Utf16 {
+        /// The file.
+        path: PathBuf,
+    },
+    /// `myid` holds no text. The usual cause is `echo 1>myid`, where the digit names a stream.
+    #[error(
+        "{file} is empty; write this server's number into it, with a space before >: echo 1 > {file}",
+        file = path.display()
+    )]
+    EmptyMyid {
+        /// The file.
+        path: PathBuf,
+    },
     /// A key that must be given is not.
     #[error("{origin}: {key} is not set; {wanted}")]
     Missing {

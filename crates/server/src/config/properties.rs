@@ -11,6 +11,8 @@ pub struct Entry {
     pub key: String,
     /// The value without the white space around it.
     pub value: String,
+    /// The bytes of the value as written, before escapes are resolved.
+    pub raw_value: Vec<u8>,
     /// The number of the line on which the entry begins, from 1.
     pub line: usize,
 }
@@ -78,7 +80,12 @@ impl LogicalLine {
     fn entry(&self) -> Result<Entry, MalformedEscape> {
         let (key, value) = split_key(&self.bytes);
         let text = |raw| unescape(raw).ok_or(MalformedEscape { line: self.number });
-        Ok(Entry { key: trimmed(&text(key)?), value: trimmed(&text(value)?), line: self.number })
+        Ok(Entry {
+            key: trimmed(&text(key)?),
+            value: trimmed(&text(value)?),
+            raw_value: value.to_vec(),
+            line: self.number,
+        })
     }
 }
 

@@ -11,6 +11,7 @@ use super::remarks::remarks;
 use super::server_config::{Dirs, Listen, Purge, ServerConfig, Sessions};
 use super::settings::{Given, Settings};
 use super::surroundings::{Surroundings, read_file};
+use super::upgrade::upgrade_notes;
 
 /// Hours between two purges where no `zoo.cfg` says anything: whoever writes one decides himself.
 const DEFAULT_PURGE_INTERVAL_HOURS: u32 = 24;
@@ -77,17 +78,26 @@ fn finish(
 ) -> Result<ServerConfig, ConfigError> {
     let remarks = remarks(&settings, config.ensemble.is_some())?;
     config.take_properties(&mut settings)?;
+    config.upgrade_notes = upgrade_notes(&settings, &config);
     let mut notices = std::mem::take(&mut config.notices);
     notices.extend(settings.into_notices());
     notices.extend(line.notices.iter().cloned());
     notices.extend(remarks);
-    if line.has_heap_limit && config.memory_limit_bytes.is_none() && !crate::memory::is_limited() {
-        notices.push(super::notice::Notice::warning(
-            "-Xmx does not limit this server, and no other limit is set; set rookeeper.memoryLimit",
-        ));
-    }
+    notices.extend(heap_limit_warning(line, &config, crate::memory::is_limited));
     config.notices = notices;
     Ok(config)
+}
+
+/// Warns an operator who relies on `-Xmx`, unless a key or the system limits the memory.
+fn heap_limit_warning(
+    line: &CommandLine,
+    config: &ServerConfig,
+    has_system_limit: impl FnOnce() -> bool,
+) -> Option<Notice> {
+    const TEXT: &str =
+        "-Xmx does not limit this server, and no other limit is set; set rookeeper.memoryLimit";
+    (line.has_heap_limit && config.memory_limit_bytes.is_none() && !has_system_limit())
+        .then(|| Notice::warning(TEXT))
 }
 
 fn from_words(
@@ -317,6 +327,20 @@ mod tests {
         assert_eq!(config.purge.interval_hours, Some(DEFAULT_PURGE_INTERVAL_HOURS));
         assert_eq!((config.listen.port, config.limits.max_client_cnxns), (2181, 60));
         assert_eq!(read("dataDir=/data\nclientPort=2181").purge.interval_hours, None);
+    }
+
+    #[test]
+    fn xmx_gets_a_warning_unless_another_limit_is_set() {
+        let warns = |flags: &str, has_system_limit: bool| {
+            let variable = |name: &str| (name == "JVMFLAGS").then(|| flags.to_owned());
+            let line = CommandLine::read(&[], variable).expect("known flags");
+            let config = ServerConfig::default_for(Path::new("data"), &line, &OneFile(""));
+            heap_limit_warning(&line, &config.expect("good"), || has_system_limit).is_some()
+        };
+        assert!(warns("-Xmx1g", false));
+        assert!(!warns("-Xmx1g", true));
+        assert!(!warns("-Xmx1g -Dzookeeper.rookeeper.memoryLimit=1g", false));
+        assert!(!warns("-Xms1g", false));
     }
 
     #[test]

@@ -79,6 +79,8 @@ impl Remarks {
             "the file begins with a byte order mark; save it without".to_owned()
         } else if let Some(rest) = key.strip_prefix("zookeeper.") {
             format!("in this file the prefix is left out: write {rest}")
+        } else if let Some(id) = misspelled_server_id(key) {
+            format!("this line adds no member; write server.{id}, in lower case")
         } else if table::find_property(key).is_some() {
             format!("it works as -D{key} only, not in this file")
         } else {
@@ -132,6 +134,12 @@ fn refuse(reason: &str, key: &str, value: &str, origin: &Origin) -> Result<(), C
         value: shown(key, value).to_owned(),
         reason: reason.to_owned(),
     })
+}
+
+/// The number in a key such as `Server.1`, `server1` or `server_1`.
+fn misspelled_server_id(key: &str) -> Option<u64> {
+    let key = key.to_ascii_lowercase();
+    key.strip_prefix("server")?.trim_start_matches(['s', '.', '_', '-']).parse().ok()
 }
 
 /// The known key that differs only by case, or by one letter too many, too few or other.

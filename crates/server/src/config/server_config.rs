@@ -46,6 +46,8 @@ pub struct ServerConfig {
     pub words: Words,
     /// Lines to log at start: keys that have no effect here, odd values, what was chosen instead.
     pub notices: Vec<Notice>,
+    /// One line for each key in use whose effect has changed since the last release.
+    pub upgrade_notes: Vec<String>,
 }
 
 impl ServerConfig {
@@ -70,6 +72,7 @@ impl ServerConfig {
             reaper: Reaper::default(),
             words: Words::default(),
             notices: Vec::new(),
+            upgrade_notes: Vec::new(),
         }
     }
 }

@@ -9,6 +9,7 @@ use super::error::{ConfigError, shown};
 use super::notice::Notice;
 use super::number::{decode, is_boolean, is_true};
 use super::origin::Origin;
+use super::pitfalls;
 use super::properties::{Entry, Properties};
 use super::system::SystemProperties;
 use super::table::{self, How, Kind};
@@ -35,7 +36,7 @@ impl Given {
             origin: self.origin.clone(),
             key: self.key.clone(),
             value: shown(&self.key, &self.value).to_owned(),
-            wanted: wanted.into(),
+            wanted: wanted.into() + comment_hint(&self.value),
         }
     }
 
@@ -78,6 +79,9 @@ impl Settings {
         mut properties: SystemProperties,
     ) -> Result<Self, ConfigError> {
         let at = |line| Origin::Line { file: path.to_owned(), line };
+        if matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, _, 0, ..] | [_, 0, _, 0, ..]) {
+            return Err(ConfigError::Utf16 { path: path.to_owned() });
+        }
         let file = Properties::parse(bytes)
             .map_err(|bad| ConfigError::Malformed { origin: at(bad.line) })?;
         for entry in file.entries() {
@@ -90,7 +94,9 @@ impl Settings {
                 ),
             }
         }
-        let notices = file.shadowed().iter().map(|old| shadow_notice(&at(old.line), old)).collect();
+        let shadowed = file.shadowed().iter().map(|old| shadow_notice(&at(old.line), old));
+        let check = |entry| pitfalls::check_entry(entry, &given(entry, at(entry.line)));
+        let notices = shadowed.chain(file.entries().iter().flat_map(check)).collect();
         Ok(Self { place: Origin::File(path.to_owned()), file, properties, notices })
     }
 
@@ -270,7 +276,7 @@ fn check_kind(kind: Kind, given: &Given) -> Result<(), ConfigError> {
         Kind::Bool => (is_boolean(&given.value), "write true or false"),
         Kind::Text => (true, ""),
     };
-    if fits { Ok(()) } else { Err(given.wrong(format!("{wanted}{}", comment_hint(&given.value)))) }
+    if fits { Ok(()) } else { Err(given.wrong(wanted)) }
 }
 
 /// The most common reason why a value is not what it should be.
@@ -325,6 +331,14 @@ mod tests {
             error.expect_err("not a number").to_string(),
             "zoo.cfg, line 2: clientPort=1 # x: write a whole number in decimal digits, without a unit, at most 2147483647; a comment needs a line of its own"
         );
+    }
+
+    #[test]
+    fn utf16_is_named_as_the_cause() {
+        for bytes in [&b"\xff\xfea\0=\x001\0"[..], b"\xfe\xff\0a", b"a\0=\x001\0"] {
+            let read = Settings::of_file(Path::new("zoo.cfg"), bytes, SystemProperties::default());
+            assert!(read.unwrap_err().to_string().contains("saved as UTF-16"), "{bytes:?}");
+        }
     }
 
     #[test]

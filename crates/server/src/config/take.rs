@@ -2,6 +2,7 @@
 
 use super::ensemble::Ensemble;
 use super::error::ConfigError;
+use super::pitfalls::check_whitelist;
 use super::server_config::{
     Access, Compression, ConnectionThrottle, ConnectionWeights, DigestAlg, Features, Limits,
     Listen, Reaper, RequestThrottle, Secret, ServerConfig, Snapshots, TxnLog, Words,
@@ -370,13 +371,16 @@ impl Reaper {
     }
 }
 
-fn words(settings: &Settings, read_only_mode: bool) -> Words {
+fn words(settings: &mut Settings, read_only_mode: bool) -> Words {
     let Words::Listed(mut words) = default_words(read_only_mode) else {
         return Words::All;
     };
     let Some(given) = settings.property("zookeeper.4lw.commands.whitelist") else {
         return Words::Listed(words);
     };
+    for warning in check_whitelist(&given) {
+        settings.note(warning);
+    }
     let listed = given.value.split(',').map(str::trim);
     words.extend(listed.filter(|word| !word.is_empty()).map(str::to_owned));
     if words.contains("*") { Words::All } else { Words::Listed(words) }
@@ -441,6 +445,22 @@ mod tests {
         );
         let off = take("snapSizeLimitInKb=0\nforceSync=false", &[]).expect("good");
         assert_eq!((off.snapshots.size_limit_kb, off.txn_log.force_sync), (None, true));
+    }
+
+    #[test]
+    fn the_memory_limit_is_a_size_as_for_xmx() {
+        let limit = |size: &str| {
+            let config = take(&format!("rookeeper.memoryLimit={size}"), &[]);
+            config.map(|config| config.memory_limit_bytes).map_err(|error| error.to_string())
+        };
+        for (size, bytes) in
+            [("2G", 2 << 30), ("512m", 512 << 20), ("65536k", 64 << 20), ("33554432", 32 << 20)]
+        {
+            assert_eq!(limit(size), Ok(Some(bytes)), "{size}");
+        }
+        for size in ["31m", "512", "", "lots", "1.5g", "-1g", "99999999999999g"] {
+            assert!(limit(size).is_err_and(|error| error.contains("at least 32m")), "{size}");
+        }
     }
 
     #[test]

@@ -1,0 +1,97 @@
+//! Keys whose effect has changed since the release at commit f674c75. `doctor` lists those in use.
+
+use super::server_config::ServerConfig;
+use super::settings::{Given, Settings};
+
+const WAS_IGNORED: &str = "earlier releases ignored it";
+
+/// Returns one line for each such key that is set.
+pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> {
+    let note = |(name, _): (&str, _)| {
+        let given = settings.property(name)?;
+        let change = describe_change(name.strip_prefix("zookeeper.")?, &given, config)?;
+        Some(format!("{}: {} {change}", given.origin, given.key))
+    };
+    settings.properties().iter().filter_map(note).collect()
+}
+
+fn describe_change(key: &str, given: &Given, config: &ServerConfig) -> Option<String> {
+    let is_provider = |class: &str| {
+        let name = given.value.trim().strip_prefix("org.apache.zookeeper.server.auth.");
+        key.starts_with("authProvider.") && name == Some(class)
+    };
+    let is_member = config.ensemble.is_some();
+    let effect = match key {
+        "ensembleAuthName" => "clients that name another ensemble are disconnected",
+        _ if is_provider("EnsembleAuthenticationProvider") => "it enables the ensemble scheme",
+        _ if is_provider("DigestAuthenticationProvider") => "it enables the digest scheme",
+        "rookeeper.memoryLimit" => "the server keeps within this much memory",
+        "rookeeper.strictMembership" if is_member => "if true, unlisted servers are refused",
+        "tcpKeepAlive" if is_member => "links between members use keepalive, whatever the value",
+        "globalOutstandingLimit" if is_member => {
+            let limit = config.limits.global_outstanding_limit;
+            return Some(format!("is now divided among the voters: this server allows {limit}"));
+        }
+        _ => return None,
+    };
+    Some(format!("now takes effect: {effect}; {WAS_IGNORED}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use crate::config::{CommandLine, Machine, ServerConfig};
+
+    /// Reads the configuration of server `id` among four voters and the observer 5.
+    fn read_member(id: u8, lines: &str) -> ServerConfig {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("zoo.cfg");
+        let voters: String = (1..=4).map(|n| format!("server.{n}=host{n}:2888:3888\n")).collect();
+        let text = format!(
+            "dataDir={}\nclientPort=2181\ninitLimit=5\nsyncLimit=2\n{voters}\
+             server.5=host5:2888:3888:observer\n{lines}",
+            folder.path().display()
+        );
+        std::fs::write(&file, text).unwrap();
+        std::fs::write(folder.path().join("myid"), id.to_string()).unwrap();
+        let machine = Machine::here().unwrap();
+        ServerConfig::from_file(Path::new(&file), &CommandLine::default(), &machine).unwrap()
+    }
+
+    #[test]
+    fn each_key_with_a_new_effect_is_named() {
+        for line in [
+            "ensembleAuthName=production",
+            "authProvider.1=org.apache.zookeeper.server.auth.EnsembleAuthenticationProvider",
+            "authProvider.x=org.apache.zookeeper.server.auth.DigestAuthenticationProvider",
+            "tcpKeepAlive=true",
+            "rookeeper.memoryLimit=1g",
+            "rookeeper.strictMembership=true",
+            "globalOutstandingLimit=900",
+        ] {
+            let (key, _) = line.split_once('=').unwrap();
+            let notes = read_member(1, line).upgrade_notes;
+            assert!(
+                notes.len() == 1 && notes[0].contains(&format!("line 10: {key} ")),
+                "{notes:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn other_keys_are_not_named() {
+        let lines = "snapCount=5\nauthProvider.1=com.example.Provider";
+        assert_eq!(read_member(1, lines).upgrade_notes, [""; 0]);
+    }
+
+    /// C-050
+    #[test]
+    fn a_set_outstanding_limit_is_divided_among_the_followers() {
+        let limit = |id, lines| read_member(id, lines).limits.global_outstanding_limit;
+        assert_eq!(limit(1, "globalOutstandingLimit=900"), 300);
+        assert_eq!(limit(1, "globalOutstandingLimit=2"), 1);
+        assert_eq!(limit(5, "globalOutstandingLimit=900"), 900, "observers keep the whole limit");
+        assert_eq!(limit(1, ""), 1000, "the default is not divided");
+    }
+}
