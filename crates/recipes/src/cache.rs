@@ -5,9 +5,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::StreamExt;
 use futures_util::stream;
-use rookeeper_client::{Event, EventKind, Failure, Pending, SessionEnd, Stat};
+use rookeeper_client::{Failure, Pending, SessionEnd, Stat};
 use tokio::sync::{broadcast, watch};
 
+use crate::backlog::{Backlog, Stale};
 use crate::error::{At, Error};
 use crate::reader::{Read, Reader};
 use crate::sessions::{Access, Sessions};
@@ -233,7 +234,7 @@ impl Follower {
 
     /// Keeps it up to date with one session.
     async fn follow(self: Arc<Follower>, access: Access) -> Result<(), Error> {
-        let followed = self.keep_up(access).await;
+        let followed = self.clone().keep_up(access).await;
         if let Err(error) = &followed
             && !error.is_transient()
             && !error.has_expired()
@@ -243,17 +244,18 @@ impl Follower {
         followed
     }
 
-    async fn keep_up(&self, access: Access) -> Result<(), Error> {
+    async fn keep_up(self: Arc<Follower>, access: Access) -> Result<(), Error> {
+        let (client, follower) = (access.client.clone(), self.clone());
         let (reader, events) = Reader::begin(access, &self.shared.root, self.depth).await?;
-        let mut events = events.ready_chunks(CHANGES_MAX);
+        let is_wanted = move |path: &str| follower.depth.holds(follower.levels(path));
+        let backlog = Backlog::collect(&client, events, is_wanted);
         self.read_all(&reader).await?;
         self.complete();
         let _end = Unfollowed(&self.progress);
-        while let Some(events) = events.next().await {
-            if events.iter().any(|event| event.kind == EventKind::Missed) {
-                self.read_all(&reader).await?;
-            } else {
-                self.read_changed(&reader, events).await?;
+        while let Some(stale) = backlog.next().await {
+            match stale {
+                Stale::Everything => self.read_all(&reader).await?,
+                Stale::Paths(paths) => self.read_changed(&reader, paths).await?,
             }
         }
         Ok(())
@@ -288,13 +290,7 @@ impl Follower {
     }
 
     /// Reads what events tell of.
-    async fn read_changed(&self, reader: &Reader, events: Vec<Event>) -> Result<(), Error> {
-        let mut paths: Vec<String> = Vec::new();
-        for Event { path, .. } in events {
-            if self.depth.holds(self.levels(&path)) && !paths.contains(&path) {
-                paths.push(path);
-            }
-        }
+    async fn read_changed(&self, reader: &Reader, mut paths: Vec<String>) -> Result<(), Error> {
         while !paths.is_empty() {
             // With watches that fire once only the parent tells of new ones.
             let below = self.read(reader, &paths).await?;

@@ -1,4 +1,4 @@
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
@@ -161,7 +161,7 @@ impl Configuration {
     /// # Errors
     /// When they cannot be changed; with [`Failure::ConnectionLost`] they may have been.
     pub async fn publish(&self, part: &str, changes: &[(&str, Option<&str>)]) -> Result<(), Error> {
-        self.change(part, changes, true).await
+        self.change(part, changes, true).await.map(drop)
     }
 
     /// Has a part say this and nothing else, in one step.
@@ -169,16 +169,39 @@ impl Configuration {
     /// # Errors
     /// As [`Configuration::publish`].
     pub async fn replace(&self, part: &str, settings: &[(&str, &str)]) -> Result<(), Error> {
-        let settings: Vec<_> = settings.iter().map(|(key, value)| (*key, Some(*value))).collect();
-        self.change(part, &settings, false).await
+        self.apply(part, settings, true).await.map(drop)
     }
 
+    /// Sets these settings of a part in one transaction, and returns what changed, sorted by key.
+    /// With `prune`, all other settings of the part are deleted.
+    ///
+    /// # Errors
+    /// As [`Configuration::publish`].
+    pub async fn apply(
+        &self,
+        part: &str,
+        settings: &[(&str, &str)],
+        prune: bool,
+    ) -> Result<Vec<SettingChange>, Error> {
+        let changes: Vec<_> = settings.iter().map(|(key, value)| (*key, Some(*value))).collect();
+        let before = self.change(part, &changes, !prune).await?.values;
+        let mut after = if prune { BTreeMap::new() } else { before.clone() };
+        after.extend(settings.iter().map(|(key, value)| (key.replace('/', "."), (*value).into())));
+        let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+        let compare = |key: &String| {
+            let (old, new) = (before.get(key).cloned(), after.get(key).cloned());
+            (old != new).then(|| SettingChange { key: key.clone(), old, new })
+        };
+        Ok(keys.into_iter().filter_map(compare).collect())
+    }
+
+    /// Returns the settings that the part had just before the change.
     async fn change(
         &self,
         part: &str,
         changes: &[(&str, Option<&str>)],
         others_stay: bool,
-    ) -> Result<(), Error> {
+    ) -> Result<Settings, Error> {
         let context = join(&self.root, part);
         let access = self.sessions.access();
         let mut attempts = 0;
@@ -194,7 +217,10 @@ impl Configuration {
                 // Somebody else has changed something meanwhile.
                 Err(MultiError::Part { code, .. })
                     if CONFLICTS.contains(&code) && attempts < ATTEMPTS_MAX => {}
-                published => return published.at(&context),
+                published => {
+                    published.at(&context)?;
+                    return Ok(Settings::of(&[context], &there));
+                }
             }
         }
     }
@@ -303,6 +329,17 @@ fn version_of(nodes: &BTreeMap<String, Node>) -> Zxid {
 fn key_of(context: &str, path: &str) -> String {
     let below = path.strip_prefix(context).unwrap_or_default();
     below.trim_start_matches('/').replace('/', ".")
+}
+
+/// A setting that [`Configuration::apply`] added, changed or deleted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SettingChange {
+    /// The key.
+    pub key: String,
+    /// The previous value; `None` if the setting was added.
+    pub old: Option<String>,
+    /// The new value; `None` if the setting was deleted.
+    pub new: Option<String>,
 }
 
 /// Settings as they are at a moment.

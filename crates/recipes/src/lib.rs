@@ -24,6 +24,7 @@
 //! # When a future is dropped
 //! Whoever waits leaves the line, and what was just taken is given back. So any of them may stand in a `select!` or under a timeout.
 
+mod backlog;
 mod barrier;
 mod cache;
 mod configuration;
@@ -53,7 +54,7 @@ mod value;
 
 pub use barrier::{Barrier, DoubleBarrier, Inside};
 pub use cache::{Cache, Change, Changes, Entry};
-pub use configuration::{Configuration, Settings, SettingsWatch};
+pub use configuration::{Configuration, SettingChange, Settings, SettingsWatch};
 pub use counter::{Counter, Numbers};
 pub use discovery::{
     InstanceChange, InstanceChanges, Instances, OUT_OF_SERVICE, Provider, Registration,

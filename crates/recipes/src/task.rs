@@ -1,6 +1,7 @@
 use std::future::Future;
 use std::time::Duration;
 
+use rookeeper_client::Client;
 use tokio::sync::oneshot;
 
 use crate::error::Error;
@@ -23,8 +24,15 @@ impl Task {
         sessions: &Sessions,
         work: impl Future<Output = ()> + Send + 'static,
     ) -> Task {
+        Task::spawn_on(&sessions.client(), work)
+    }
+
+    pub(crate) fn spawn_on(
+        client: &Client,
+        work: impl Future<Output = ()> + Send + 'static,
+    ) -> Task {
         let (owner, gone) = oneshot::channel();
-        sessions.client().runtime().spawn(Box::pin(async move {
+        client.runtime().spawn(Box::pin(async move {
             tokio::select! {
                 biased;
                 _ = gone => {}

@@ -1,13 +1,18 @@
 //! Queues: what one puts, one other takes.
 
 mod envelope;
+mod listing;
 mod order;
 mod taken;
 
+use std::collections::HashSet;
 use std::marker::PhantomData;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use rookeeper_client::{Create, CreateError, Done, ErrorCode, Failure, MultiError, ReadError, Set};
+use rookeeper_client::{
+    Children, Create, CreateError, Done, ErrorCode, Failure, MultiError, Node, ReadError, Set,
+};
 
 use crate::error::{At, Error};
 use crate::sessions::{Access, Sessions, join, name_of};
@@ -15,6 +20,7 @@ use crate::sessions::{Access, Sessions, join, name_of};
 pub use order::{Arrival, ByDue, ById, ByPriority, Kazoo, Order, Plain};
 pub use taken::Taken;
 
+use listing::Listing;
 use order::{in_order, since_1970_ms};
 
 /// A thousand years.
@@ -34,6 +40,10 @@ const FAR: Duration = Duration::from_secs(1000 * 365 * 24 * 60 * 60);
 /// All items are in the memory of all servers, and their names must fit into one answer (1 MiB by default, some 30,000 items): a queue that may grow needs
 /// [`items_max`](Queue::items_max).
 ///
+/// # Long queues
+/// A `Queue` and its clones keep the sorted names between takes, so keep one for all takes. Queues
+/// that are ordered by priority or time list the names again after each put.
+///
 /// # When an item is lost
 /// [`Taken::done`] says [`Error::Lost`] if somebody else has it now: what was done with it will be done once more.
 #[derive(Clone, Debug)]
@@ -45,6 +55,7 @@ pub struct Queue<O = Arrival> {
     aside: String,
     items_max: i32,
     attempts_max: i32,
+    listing: Arc<Mutex<Listing>>,
     order: PhantomData<O>,
 }
 
@@ -68,6 +79,7 @@ impl<O: Order> Queue<O> {
             aside: format!("{path}-aside"),
             items_max: i32::MAX,
             attempts_max: i32::MAX,
+            listing: Arc::default(),
             order: PhantomData,
         }
     }
@@ -183,14 +195,21 @@ impl<O: Order> Queue<O> {
                 }
                 claims => claims.at(&self.claims)?,
             };
+            let claimed: HashSet<String> = claims.names.into_iter().collect();
+            if let Some(taken) = self.take_listed(&access, claimed.clone()).await? {
+                return Ok(Some(taken));
+            }
             let looked = self.look(&access).await?;
+            let items = in_order::<O>(&looked.children.names);
+            *self.listing() = Listing::new(&items, &looked.children.stat);
             let mut next_ms = i64::MAX;
             let now_ms = since_1970_ms(client.runtime().time_of_day());
-            for (rank, name) in in_order::<O>(&looked.names) {
+            for (rank, name) in items {
                 if O::due_ms(rank) > now_ms {
                     next_ms = next_ms.min(O::due_ms(rank));
-                } else if !claims.names.iter().any(|claim| claim == name)
-                    && let Some(taken) = self.claim(&access, name).await?
+                } else if !claimed.contains(name)
+                    && let Some(node) = access.get(&join(&self.folder, name)).await?
+                    && let Some(taken) = self.claim(&access, name, node).await?
                 {
                     return Ok(Some(taken));
                 }
@@ -208,6 +227,37 @@ impl<O: Order> Queue<O> {
         }
     }
 
+    /// Takes an item from the kept listing. Returns `None` if the queue has to be listed again.
+    async fn take_listed(
+        &self,
+        access: &Access,
+        mut skipped: HashSet<String>,
+    ) -> Result<Option<Taken>, Error> {
+        if self.listing().is_empty() {
+            return Ok(None);
+        }
+        let stat = access.steadily(|| access.client.exists(&self.folder)).await.at(&self.folder)?;
+        if !stat.is_some_and(|stat| self.listing().is_usable::<O>(&stat)) {
+            return Ok(None);
+        }
+        let now_ms = since_1970_ms(access.client.runtime().time_of_day());
+        loop {
+            let Some(name) = self.listing().first::<O>(now_ms, &skipped) else { return Ok(None) };
+            let Some(node) = access.get(&join(&self.folder, &name)).await? else {
+                self.listing().remove(&name);
+                continue;
+            };
+            if let Some(taken) = self.claim(access, &name, node).await? {
+                return Ok(Some(taken));
+            }
+            skipped.insert(name);
+        }
+    }
+
+    fn listing(&self) -> MutexGuard<'_, Listing> {
+        self.listing.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// The names of all items, and what tells of the next change.
     async fn look(&self, access: &Access) -> Result<Looked, Error> {
         loop {
@@ -215,16 +265,15 @@ impl<O: Order> Queue<O> {
                 Err(ReadError::NoNode) => self.make(access).await?,
                 looked => {
                     let (children, change) = looked.at(&self.folder)?;
-                    return Ok(Looked { names: children.names, change });
+                    return Ok(Looked { children, change });
                 }
             }
         }
     }
 
     /// Takes this item, unless somebody else has been faster. Its version tells how often it was taken.
-    async fn claim(&self, access: &Access, name: &str) -> Result<Option<Taken>, Error> {
+    async fn claim(&self, access: &Access, name: &str, node: Node) -> Result<Option<Taken>, Error> {
         let path = join(&self.folder, name);
-        let Some(node) = access.get(&path).await? else { return Ok(None) };
         let claim = join(&self.claims, name);
         // Others may have a znode of this name later: this says whose it is.
         let mark = format!("{} {:016x}", access.name, access.client.runtime().random());
@@ -307,7 +356,7 @@ async fn put_behind(taken: Taken, folder: &str, sets: &[Set<'_>]) -> Result<(), 
 }
 
 struct Looked {
-    names: Vec<String>,
+    children: Children,
     change: rookeeper_client::Watch,
 }
 

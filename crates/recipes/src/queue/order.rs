@@ -10,6 +10,9 @@ pub(super) mod sealed {
         /// Whether what an item holds stands in Curator's envelope.
         const HAS_ENVELOPE: bool = true;
 
+        /// True if a new item is always taken after all existing ones.
+        const IS_FIFO: bool = false;
+
         /// What an item's name says: what it is sorted by first, and its number. None if it is not an item of this queue.
         fn rank(name: &str) -> Option<(i64, i32)>;
 
@@ -54,12 +57,15 @@ impl Order for Plain {}
 impl Order for Kazoo {}
 
 impl Sealed for Arrival {
+    const IS_FIFO: bool = true;
+
     fn rank(name: &str) -> Option<(i64, i32)> {
         Some((0, name.strip_prefix("queue-")?.parse().ok()?))
     }
 }
 
 impl Sealed for Plain {
+    const IS_FIFO: bool = true;
     const HAS_ENVELOPE: bool = false;
 
     fn rank(name: &str) -> Option<(i64, i32)> {
@@ -68,6 +74,8 @@ impl Sealed for Plain {
 }
 
 impl Sealed for ById {
+    const IS_FIFO: bool = true;
+
     fn rank(name: &str) -> Option<(i64, i32)> {
         Some((0, name.strip_prefix("queue-|")?.rsplit_once('|')?.1.parse().ok()?))
     }

@@ -2,4 +2,5 @@
 
 mod behavior;
 mod examples;
+mod scale;
 mod support;
