@@ -12,14 +12,14 @@ use rustix::process::Signal;
 use crate::{block_on, expect, sessions, start, within};
 
 /// `rookeeper` with these arguments, for this server.
-fn begin(server: &Server, arguments: &[&str]) -> Result<Dialogue> {
+pub fn begin(server: &Server, arguments: &[&str]) -> Result<Dialogue> {
     let mut command = Command::new(workspace::binary());
     command.args(arguments).env("ROOKEEPER_SERVER", server.addr().to_string());
     Dialogue::start(&mut command)
 }
 
 /// What it says and what it ends with.
-fn run(server: &Server, arguments: &[&str]) -> Result<(String, Option<i32>)> {
+pub fn run(server: &Server, arguments: &[&str]) -> Result<(String, Option<i32>)> {
     let (status, said) = begin(server, arguments)?.finish()?;
     Ok((said, status.code()))
 }
@@ -37,7 +37,7 @@ fn until(server: &Server, arguments: &[&str], is_right: impl Fn(&str) -> bool) -
 }
 
 /// Runs it, and has it say just this and end well.
-fn says(server: &Server, arguments: &[&str], expected: &str) -> Result<()> {
+pub fn says(server: &Server, arguments: &[&str], expected: &str) -> Result<()> {
     expect(&arguments.join(" "), &run(server, arguments)?, &(expected.to_owned(), Some(0)))
 }
 
@@ -98,7 +98,8 @@ fn configuration_is_applied_and_versioned() -> Result<()> {
     let file = folder.path().join("orders.properties");
     std::fs::write(&file, "pool.size=20\ntext=a\\nb\n")?;
     says(&server, &["config", "set", "orders", "pool.size=1", "old=x"], "")?;
-    says(&server, &["config", "apply", "orders", &file.to_string_lossy(), "--prune"], "")?;
+    let apply = ["config", "apply", "orders", &file.to_string_lossy(), "--prune"];
+    says(&server, &apply, "-\told\n~\tpool.size\n+\ttext")?;
     says(&server, &["config", "get", "orders"], "pool.size=20\ntext=a\\nb")?;
 
     let (versioned, _) = run(&server, &["config", "get", "orders", "--with-version"])?;
@@ -215,7 +216,7 @@ fn numbered_instances_may_have_one_id() -> Result<()> {
 }
 
 /// A command that prints `here` and then runs until it is killed.
-const HOLD: [&str; 4] = ["--", "sh", "-c", "echo here; exec sleep 1000"];
+pub const HOLD: [&str; 4] = ["--", "sh", "-c", "echo here; exec sleep 1000"];
 
 #[test]
 fn readers_share_a_lock_and_exclude_a_writer() -> Result<()> {

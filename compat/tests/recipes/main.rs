@@ -11,5 +11,6 @@ mod sharing;
 mod spring;
 #[path = "../../../crates/rookeeper/tests/library/recipes/support.rs"]
 mod support;
+mod usability;
 
 use support::{block_on, expect, sessions, start, within};

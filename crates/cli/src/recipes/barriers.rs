@@ -11,18 +11,24 @@ use super::{Connection, Outcome, TOO_LATE, own_name, said};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
-    /// Have everybody wait from now on.
+    /// Set the barrier, so that `barrier wait` blocks.
+    #[command(after_help = "Example:
+  rookeeper barrier set /maintenance")]
     Set(Place),
 
-    /// Let everybody go on.
+    /// Remove the barrier, and release all waiting processes.
+    #[command(after_help = "Example:
+  rookeeper barrier remove /maintenance")]
     Remove(Place),
 
-    /// Wait for as long as the barrier is set.
+    /// Wait until the barrier is removed.
+    #[command(after_help = "Example:
+  rookeeper barrier wait /maintenance --wait 60")]
     Wait(Wait),
 
-    /// Run a command once so many are here that want to, and end when all of theirs have ended.
-    ///
-    /// `rookeeper barrier meet /load-test 3 -- ./send-requests` on three machines starts all three at once.
+    /// Run a command once COUNT processes have arrived, and exit when all have finished.
+    #[command(after_help = "Example:
+  rookeeper barrier meet /load-test 3 -- ./send-requests")]
     Meet(Meet),
 }
 
@@ -31,7 +37,7 @@ pub struct Place {
     #[command(flatten)]
     connection: Connection,
 
-    /// The barrier.
+    /// Path of the barrier.
     #[arg(value_parser = super::path)]
     path: String,
 }
@@ -41,7 +47,7 @@ pub struct Wait {
     #[command(flatten)]
     place: Place,
 
-    /// Seconds to wait; 0 only says whether it is free.
+    /// Seconds to wait; 0 only checks. Exits with 124 if the barrier is still set.
     #[arg(long, value_name = "SECONDS")]
     wait: Option<u64>,
 }
@@ -51,14 +57,14 @@ pub struct Meet {
     #[command(flatten)]
     place: Place,
 
-    /// How many there are.
+    /// Number of participants.
     count: usize,
 
-    /// What this one is called; the machine's name and this process's number if it is not said.
+    /// Name of this participant [default: host:pid].
     #[arg(long)]
     id: Option<String>,
 
-    /// The command with its arguments.
+    /// The command to run, with its arguments.
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
 }

@@ -7,27 +7,40 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use rookeeper_client::Zxid;
-use rookeeper_recipes::{Configuration, Error, Settings};
-use tools::{complain, say};
+use rookeeper_recipes::{Configuration, Error, SettingChange, Settings};
+use tools::{escape_on_terminal, mention, say};
 
 use super::guard::{Talk, Work};
 use super::here::{Errand, Here};
+use super::output::{report, row};
+use super::settings_file::{self, Format};
 use super::{Connection, FAILED, NOT_THERE, Outcome, input, said, said_of};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
-    /// Print all settings that an application finds, or the value of one.
+    /// Print an application's settings as Java properties, or the value of one.
+    #[command(after_help = "Examples:
+  rookeeper config get orders,production
+  rookeeper config get orders pool.size")]
     Get(Get),
 
-    /// Change settings in one step: all who follow see all of them, or none.
+    /// Set and remove settings in one transaction.
+    #[command(after_help = "Example:
+  rookeeper config set orders pool.size=20 --remove pool.idle")]
     Set(Set),
 
-    /// Print all settings whenever they have changed, or give them to a command.
+    /// Print all settings after each change, or pass them to a command.
+    #[command(after_help = "Example:
+  rookeeper config watch orders -- ./reload.sh")]
     Watch(Watch),
 
-    /// Have an application, or what all share, say what a file says, in one step.
+    /// Apply a properties, YAML or JSON file in one transaction.
     ///
-    /// The file has lines like those that `get` prints.
+    /// Nested keys are flattened as in Spring: server.hosts[0]. Prints each key that was
+    /// added (+), changed (~) or deleted (-).
+    #[command(after_help = "Examples:
+  rookeeper config apply orders application.properties
+  rookeeper config apply orders,production application-production.yml --prune")]
     Apply(Apply),
 }
 
@@ -36,11 +49,11 @@ struct Target {
     #[command(flatten)]
     connection: Connection,
 
-    /// Where all configuration is.
+    /// Root path of all configuration.
     #[arg(long, default_value = "/config", value_name = "PATH", value_parser = super::path)]
     root: String,
 
-    /// An application, and its profiles: orders,production. What all applications share is called application.
+    /// Application and profiles: orders,production. The name `application` holds shared settings.
     application: String,
 }
 
@@ -66,7 +79,7 @@ pub struct Get {
     #[command(flatten)]
     target: Target,
 
-    /// The setting whose value is printed, as it is.
+    /// Print only the value of this key.
     key: Option<String>,
 
     /// Begin with a line `# version N`, for --since.
@@ -85,10 +98,10 @@ impl Get {
             return Ok(0);
         };
         let Some(value) = settings.get(key) else {
-            complain(&format!("rookeeper: {} has no setting {key}", self.target.application));
+            report(&format!("{} has no setting {key}", self.target.application));
             return Ok(NOT_THERE);
         };
-        say(value);
+        say(&escape_on_terminal(value));
         Ok(0)
     }
 }
@@ -98,11 +111,11 @@ pub struct Set {
     #[command(flatten)]
     target: Target,
 
-    /// Settings that are set: key=value.
+    /// The settings to set.
     #[arg(value_name = "KEY=VALUE", value_parser = super::setting, required_unless_present = "remove")]
     settings: Vec<(String, String)>,
 
-    /// A setting that is deleted.
+    /// Delete this setting. May be repeated.
     #[arg(long, value_name = "KEY")]
     remove: Vec<String>,
 
@@ -113,7 +126,7 @@ pub struct Set {
 /// What a change was made for.
 #[derive(clap::Args)]
 struct Basis {
-    /// Change nothing, and end with 1, if somebody has changed it since this version.
+    /// Exit with 1 and change nothing if the settings changed after this version.
     #[arg(long, value_name = "VERSION")]
     since: Option<i64>,
 }
@@ -131,7 +144,7 @@ impl Basis {
 fn outcome(published: Result<(), Error>, length: usize) -> Outcome {
     match published {
         Err(error @ Error::Changed { .. }) => {
-            complain(&format!("rookeeper: {error}"));
+            report(&error.to_string());
             Ok(NOT_THERE)
         }
         published => published.map(|()| 0).map_err(|error| said_of(error, length)),
@@ -139,6 +152,13 @@ fn outcome(published: Result<(), Error>, length: usize) -> Outcome {
 }
 
 impl Set {
+    fn check(&self) -> Result<(), String> {
+        match self.settings.iter().find(|(key, _)| self.remove.contains(key)) {
+            Some((key, _)) => Err(format!("{key} is both set and removed")),
+            None => self.target.part().map(drop),
+        }
+    }
+
     async fn run(&self, configuration: Configuration) -> Outcome {
         let set = self.settings.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())));
         let removed = self.remove.iter().map(|key| (key.as_str(), None));
@@ -154,11 +174,11 @@ pub struct Watch {
     #[command(flatten)]
     target: Target,
 
-    /// Keep the settings in this file, and take them from there when no server answers at first.
+    /// Cache the settings in this file, and use it if no server answers at startup.
     #[arg(long, value_name = "FILE")]
     keep: Option<PathBuf>,
 
-    /// A command that gets all settings on its standard input, each time.
+    /// Run this command after each change, with all settings on stdin.
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
 }
@@ -171,7 +191,7 @@ impl Watch {
         let mut states = configuration.follow();
         while let Some(settings) = states.next().await.map_err(said)? {
             if let (Some(file), Some(why)) = (&self.keep, settings.not_kept()) {
-                complain(&format!("rookeeper: {} does not have them: {why}", file.display()));
+                report(&format!("{} does not have them: {why}", file.display()));
             }
             if self.command.is_empty() {
                 print(&settings);
@@ -195,8 +215,12 @@ pub struct Apply {
     #[command(flatten)]
     target: Target,
 
-    /// The file; - is standard input.
+    /// The file; - is stdin.
     file: PathBuf,
+
+    /// Format of the file [default: from its extension or content].
+    #[arg(long)]
+    format: Option<Format>,
 
     /// Delete settings that the file does not name.
     #[arg(long)]
@@ -208,29 +232,38 @@ pub struct Apply {
 
 impl Apply {
     async fn run(&self, configuration: Configuration) -> Outcome {
-        let configuration = self.basis.of(configuration);
-        let failed = |error: io::Error| format!("{}: {error}", self.file.display());
-        let text = read(&self.file).await.map_err(failed)?;
-        let settings = parse(&text).map_err(|what| format!("{}: {what}", self.file.display()))?;
+        let name = self.file.display();
+        let bytes = read(&self.file).await.map_err(|error| format!("{name}: {error}"))?;
+        let file = settings_file::parse(&self.file, &bytes, self.format);
+        let file = file.map_err(|error| format!("{name}: {error}"))?;
+        for warning in &file.warnings {
+            report(&format!("{name}: {warning}"));
+        }
         let settings: Vec<_> =
-            settings.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
-        let part = self.target.part()?;
-        let applied = if self.prune {
-            configuration.replace(part, &settings).await
-        } else {
-            let changes: Vec<_> =
-                settings.iter().map(|(key, value)| (*key, Some(*value))).collect();
-            configuration.publish(part, &changes).await
-        };
-        outcome(applied, text.len())
+            file.settings.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+        let configuration = self.basis.of(configuration);
+        let changes = configuration.apply(self.target.part()?, &settings, self.prune).await;
+        outcome(changes.map(|changes| print_changes(&changes)), bytes.len())
     }
 }
 
-async fn read(file: &Path) -> io::Result<String> {
-    if file != Path::new("-") {
-        return fs::read_to_string(file);
+/// Values are left out, because they may be secrets and this output often goes to a log.
+fn print_changes(changes: &[SettingChange]) {
+    for change in changes {
+        let mark = match change {
+            SettingChange { old: None, .. } => "+",
+            SettingChange { new: None, .. } => "-",
+            SettingChange { .. } => "~",
+        };
+        say(&row(&[mark, &change.key]));
     }
-    String::from_utf8(input::whole().await?).map_err(io::Error::other)
+    if changes.is_empty() {
+        mention("no changes");
+    }
+}
+
+async fn read(file: &Path) -> io::Result<Vec<u8>> {
+    if file == Path::new("-") { input::whole().await } else { fs::read(file) }
 }
 
 fn print(settings: &Settings) {
@@ -239,51 +272,8 @@ fn print(settings: &Settings) {
     }
 }
 
-/// A line for each setting: `key=value`, and a value of several lines on one.
 fn lines(settings: &Settings) -> Vec<String> {
-    let line = |(key, value): (&String, &String)| {
-        let key = escaped(key).replace('=', "\\=");
-        let first = if key.starts_with('#') { "\\" } else { "" };
-        format!("{first}{key}={}", escaped(value))
-    };
-    settings.all().iter().map(line).collect()
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('\\', "\\\\").replace('\n', "\\n")
-}
-
-/// Reads what [`lines`] writes; empty lines and those that begin with `#` say nothing.
-fn parse(text: &str) -> Result<Vec<(String, String)>, String> {
-    let lines = text.lines().enumerate();
-    let lines = lines.filter(|(_, line)| !line.trim().is_empty() && !line.starts_with('#'));
-    let settings = lines.map(|(index, line)| {
-        let (key, value) = plain(line);
-        let setting = value.map(|value| (key.trim().to_owned(), value));
-        setting.ok_or_else(|| format!("line {} does not have the form key=value", index + 1))
-    });
-    settings.collect()
-}
-
-/// What stands before and behind the first `=` that is not escaped.
-fn plain(line: &str) -> (String, Option<String>) {
-    let (mut key, mut value) = (String::new(), None);
-    let mut rest = line.chars();
-    while let Some(letter) = rest.next() {
-        let letter = match letter {
-            '=' if value.is_none() => {
-                value = Some(String::new());
-                continue;
-            }
-            '\\' => match rest.next() {
-                Some('n') => '\n',
-                other => other.unwrap_or('\\'),
-            },
-            letter => letter,
-        };
-        value.as_mut().unwrap_or(&mut key).push(letter);
-    }
-    (key, value)
+    settings.all().iter().map(|(key, value)| settings_file::format_line(key, value)).collect()
 }
 
 impl Command {
@@ -303,7 +293,8 @@ impl Errand for Command {
 
     fn check(&self) -> Result<(), String> {
         match self {
-            Command::Set(_) | Command::Apply(_) => self.target().part().map(drop),
+            Command::Set(set) => set.check(),
+            Command::Apply(_) => self.target().part().map(drop),
             Command::Get(_) | Command::Watch(_) => Ok(()),
         }
     }
@@ -320,19 +311,5 @@ impl Errand for Command {
             Command::Watch(watch) => watch.run(here, configuration).await,
             Command::Apply(apply) => apply.run(configuration).await,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn files_say_what_get_prints() {
-        let text = "# pool\n\npool.size=20\nurl = a=b\\\\c\\nd\n\\#a\\=b=\n";
-        let expected = [("pool.size", "20"), ("url", " a=b\\c\nd"), ("#a=b", "")];
-        let expected = expected.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        assert_eq!(parse(text), Ok(expected.to_vec()));
-        assert!(parse("a=1\nb\n").is_err_and(|what| what.contains("line 2")));
     }
 }

@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tools::complain;
 
 use super::here::Here;
-use super::{FAILED, Outcome, said};
+use super::{FAILED, Outcome, reject_options, said};
 
 /// What a shell ends with when it cannot start a command, and when there is none of this name.
 pub(super) const NOT_STARTED: u8 = 126;
@@ -35,21 +35,24 @@ const BURIAL: Duration = Duration::from_secs(1);
 /// Between two looks whether what a command has started has ended.
 const PAUSE: Duration = Duration::from_millis(20);
 
+/// The default of `--grace`.
+const GRACE: Duration = Duration::from_secs(10);
+
 /// So much of a line is told.
 const LINE_BYTES_MAX: usize = 4096;
 
 /// What to run, and what becomes of it when it may run no more.
 #[derive(clap::Args)]
 pub(super) struct Work {
-    /// Seconds that the command has to end by itself when it may run no more: it gets SIGTERM, and SIGKILL after them.
-    #[arg(long, default_value_t = 10, value_name = "SECONDS")]
-    grace: u64,
+    /// Seconds between SIGTERM and SIGKILL when the lock, leadership or item is lost [default: 10].
+    #[arg(long, value_name = "SECONDS")]
+    grace: Option<u64>,
 
-    /// Only say that it may run no more, and leave it running.
+    /// On such a loss, only print a warning and leave the command running.
     #[arg(long)]
     warn: bool,
 
-    /// The command with its arguments.
+    /// The command to run, with its arguments.
     #[arg(last = true, value_name = "COMMAND")]
     pub(super) command: Vec<OsString>,
 }
@@ -95,15 +98,28 @@ impl End {
 impl Work {
     /// A command that nothing ends.
     pub(super) fn of(command: &[OsString]) -> Work {
-        Work { grace: 0, warn: true, command: command.to_vec() }
+        Work { grace: None, warn: true, command: command.to_vec() }
     }
 
     /// Sees that there is a command, behind these words.
     pub(super) fn check(&self, words: &str) -> Result<(), String> {
         match self.command.is_empty() {
             true => Err(format!("nothing to run: {words} -- COMMAND")),
-            false => Ok(()),
+            false => self.check_options(),
         }
+    }
+
+    /// Refuses `--grace` and `--warn` without a command. Both together only get a warning, because
+    /// released scripts pass both.
+    pub(super) fn check_options(&self) -> Result<(), String> {
+        if self.command.is_empty() {
+            let options = [("--grace", self.grace.is_some()), ("--warn", self.warn)];
+            return reject_options(&options, "without a command after --");
+        }
+        if self.warn && self.grace.is_some() {
+            complain("rookeeper: --grace has no effect with --warn");
+        }
+        Ok(())
     }
 
     /// Runs the command, or waits until a signal ends this program if there is none; returns what to end with.
@@ -152,7 +168,8 @@ impl Work {
                     complain(&format!("rookeeper: {why}"));
                     if !self.warn {
                         running.tell(Signal::TERM);
-                        patience = Some(Instant::now() + Duration::from_secs(self.grace));
+                        let grace = self.grace.map_or(GRACE, Duration::from_secs);
+                        patience = Instant::now().checked_add(grace);
                     }
                 }
                 () = out_of_patience => {

@@ -5,14 +5,14 @@ use std::future::{Future, pending};
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
-use rookeeper_client::{ErrorCode, Failure, State};
+use rookeeper_client::{Client, ErrorCode, Failure, State};
 use rookeeper_recipes::{Error, Sessions};
 use rustix::process::Signal;
 use tokio::signal::unix::{self as signal, SignalKind};
 use tokio::sync::mpsc;
-use tools::complain;
 
 use super::guard::{NOT_FOUND, NOT_STARTED};
+use super::output::report;
 use super::{Connection, FAILED, Outcome, WRONGLY_ASKED, said};
 
 /// After something has failed for the first time, and after it has failed often.
@@ -23,6 +23,12 @@ const FAREWELL: Duration = Duration::from_secs(2);
 
 /// How long no server serves the session before people are told.
 const SILENCE: Duration = Duration::from_secs(2);
+
+/// How long a command waits for its first connection, unless it has `--wait`.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How long a command waits silently before it reports what it is waiting for.
+const NOTICE_DELAY: Duration = Duration::from_millis(500);
 
 /// Something that a subcommand does with a session.
 pub(super) trait Errand {
@@ -59,24 +65,21 @@ pub(super) struct Here {
 /// Carries out an errand. However it ends, its session is closed, and gives back all that it has.
 pub(super) async fn perform(errand: &impl Errand, heeds_hangup: bool) -> Outcome {
     if let Err(complaint) = errand.check() {
-        complain(&format!("rookeeper: {complaint}"));
+        report(&complaint);
         return Ok(WRONGLY_ASKED);
     }
     let mut signals = Signals::listen(heeds_hangup)?;
     let connection = errand.connection();
-    let mut connect = connection.connect();
-    if let Some(seconds) = errand.patience() {
-        connect = connect.patience(Duration::from_secs(seconds.max(1)));
-    }
-    let failed = |error: &dyn std::error::Error| format!("{}: {error}", connection.server);
-    let sessions = if errand.has_time() {
-        Sessions::start(connect).map_err(|error| failed(&error))?
-    } else {
+    let timeout = errand.patience().map_or(CONNECT_TIMEOUT, |it| Duration::from_secs(it.max(1)));
+    let sessions = Sessions::start(connection.connect().patience(timeout));
+    let sessions = sessions.map_err(|error| format!("{}: {error}", connection.server))?;
+    if !errand.has_time() {
+        let client = sessions.client();
         tokio::select! {
-            sessions = Sessions::open(connect) => sessions.map_err(|error| failed(&error))?,
+            connected = wait_until_connected(&client, &connection.server, timeout) => connected?,
             signal = signals.next() => return Ok(ended_by(signal)),
         }
-    };
+    }
     let sessions = sessions.with_acl(&crate::acl::parse(&connection.acl));
     let server = connection.server.clone();
     let here = Here { sessions, server, command: RefCell::default(), is_told: Cell::default() };
@@ -97,6 +100,58 @@ pub(super) async fn perform(errand: &impl Errand, heeds_hangup: bool) -> Outcome
     // Where no server hears of it the session ends by itself.
     let _ = tokio::time::timeout(FAREWELL, here.sessions.close()).await;
     outcome
+}
+
+/// Waits for the first connection. A delay is reported at once, with its cause.
+async fn wait_until_connected(
+    client: &Client,
+    server: &str,
+    timeout: Duration,
+) -> Result<(), String> {
+    let cause = || match client.trouble() {
+        Some(trouble) => trouble.trim_start_matches(&format!("{server}: ")).to_owned(),
+        None => "no answer".to_owned(),
+    };
+    let seconds = timeout.as_secs();
+    let connected = async {
+        client.status_watch().wait_for(|it| it.state == State::Connected).await;
+        // The first reply shows whether the credentials were accepted.
+        client.sync("/").await
+    };
+    let notice = async {
+        if client.status().state != State::Connected {
+            report(&format!("cannot connect to {server}: {}; trying for {seconds} s", cause()));
+        }
+    };
+    match tokio::time::timeout(timeout, with_notice(connected, notice)).await {
+        Ok(_) if client.status().state == State::AuthFailed => {
+            Err(format!("{server} refused the credentials; check --auth or ROOKEEPER_AUTH"))
+        }
+        Ok(Err(error)) if client.status().state.is_over() => Err(format!("{server}: {error}")),
+        Ok(_) => Ok(()),
+        Err(_) => Err(format!(
+            "failed to connect to {server} within {seconds} s: {}; \
+             check --server or ROOKEEPER_SERVER",
+            cause()
+        )),
+    }
+}
+
+/// Awaits `work`, and also runs `notice` if that takes more than a moment.
+pub(super) async fn with_notice<T>(
+    work: impl Future<Output = T>,
+    notice: impl Future<Output = ()>,
+) -> T {
+    let delayed = async {
+        tokio::time::sleep(NOTICE_DELAY).await;
+        notice.await;
+        pending().await
+    };
+    tokio::select! {
+        biased;
+        result = work => result,
+        never = delayed => never,
+    }
 }
 
 /// What a shell says of a program that a signal has ended.
@@ -151,7 +206,7 @@ impl Here {
                 State::Expired => tokio::task::yield_now().await,
                 state if state.is_over() => return pending().await,
                 State::Connected => {
-                    complain(&format!("rookeeper: {} answers again", self.server));
+                    report(&format!("{} answers again", self.server));
                     is_told = false;
                 }
                 _ => {
@@ -159,7 +214,7 @@ impl Here {
                     if tokio::time::timeout(SILENCE, served).await.is_err() {
                         let trouble = self.sessions.client().trouble();
                         let trouble = trouble.unwrap_or_else(|| self.server.clone());
-                        complain(&format!("rookeeper: no server answers; {trouble}"));
+                        report(&format!("no server answers; {trouble}"));
                         is_told = true;
                     }
                 }
@@ -221,7 +276,7 @@ impl Round {
         if !passes {
             return Err(said(error));
         }
-        complain(&format!("rookeeper: {error}"));
+        report(&error.to_string());
         Ok(Round::Done(FAILED))
     }
 }

@@ -8,18 +8,21 @@ use rookeeper_client::Zxid;
 use rookeeper_recipes::{
     Error, Held, Layout, LeaderSelector, Mutex, ReadWriteLock, Semaphore, Sessions, acquire_all,
 };
-use tools::{complain, mention, say};
+use tools::{mention, say};
 
 use super::guard::{End, LOST, Talk, Work};
-use super::here::{Errand, Here, Round};
-use super::{Connection, NOT_THERE, Outcome, TOO_LATE, fence, own_name, said};
+use super::here::{Errand, Here, Round, with_notice};
+use super::output::{report, row};
+use super::{
+    Connection, NOT_THERE, Outcome, TOO_LATE, fence, holders, own_name, reject_options, said,
+};
 
 #[derive(clap::Args)]
 pub struct Lock {
     #[command(flatten)]
     connection: Connection,
 
-    /// The lock: a path that is used for nothing else.
+    /// Path of the lock. Use it for nothing else.
     #[arg(value_parser = super::path)]
     path: String,
 
@@ -27,7 +30,7 @@ pub struct Lock {
     #[arg(long, value_name = "SECONDS")]
     wait: Option<u64>,
 
-    /// Another lock that the command needs as well: it runs once all of them are there. May be repeated. ROOKEEPER_FENCE is that of the first.
+    /// Also hold this lock. May be repeated. ROOKEEPER_FENCE belongs to the first lock.
     #[arg(long = "and", value_name = "PATH", value_parser = super::path, conflicts_with_all = ["read", "write", "at_most"])]
     others: Vec<String>,
 
@@ -37,12 +40,12 @@ pub struct Lock {
     #[command(flatten)]
     partners: Partners,
 
-    /// End the command when somebody asks for the lock with --revoke, as if it was lost.
+    /// Stop the command when another process runs `lock --revoke`.
     #[arg(long)]
     revocable: bool,
 
-    /// Run nothing, and ask whoever has the lock to give it back: Curator's `Revoker`.
-    #[arg(long, conflicts_with_all = ["others", "read", "write", "at_most", "revocable", "command"])]
+    /// Ask the holder to release the lock, as Curator's `Revoker` does. Runs no command.
+    #[arg(long, conflicts_with_all = ["others", "read", "write", "at_most", "revocable", "command", "wait", "grace", "warn"])]
     revoke: bool,
 
     #[command(flatten)]
@@ -52,7 +55,7 @@ pub struct Lock {
 /// Who else uses what is held.
 #[derive(clap::Args)]
 struct Partners {
-    /// Share it with programs on kazoo, which name their znodes otherwise than Curator does.
+    /// Use kazoo's znode names instead of Curator's, to share the path with kazoo programs.
     #[arg(long)]
     kazoo: bool,
 }
@@ -67,15 +70,15 @@ impl Partners {
 #[derive(clap::Args)]
 #[group(multiple = false)]
 struct Kind {
-    /// Share the lock with others that read; who writes says --write.
+    /// Take the shared side of a read-write lock.
     #[arg(long)]
     read: bool,
 
-    /// Have the lock alone, among those who read and write.
+    /// Take the exclusive side of a read-write lock.
     #[arg(long)]
     write: bool,
 
-    /// Share the lock with so many others that all in all COUNT have it; all have to say the same.
+    /// Allow up to COUNT holders (a semaphore). All must pass the same COUNT.
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
     at_most: Option<u16>,
 }
@@ -97,16 +100,23 @@ impl Errand for Lock {
     }
 
     async fn carry_out(&self, here: &Here) -> Outcome {
-        let sessions = &here.sessions;
+        // Waiting processes show this name.
+        let sessions = &here.sessions.clone().named(&own_name());
         if self.revoke {
             return self.ask_back(sessions).await;
         }
         let (held, free) = (self.acquire(sessions), self.try_acquire(sessions));
-        let held = here.in_time(self.wait, held, free).await;
+        let notice = async {
+            if let Some(holders) = self.describe_holders(sessions).await {
+                report(&format!("waiting: {holders}"));
+            }
+        };
+        let held = here.in_time(self.wait, with_notice(held, notice), free).await;
         let Some(held) = held.map_err(said)? else {
             let paths: Vec<&str> =
                 [&self.path].into_iter().chain(&self.others).map(String::as_str).collect();
-            complain(&format!("rookeeper: others have {}", paths.join(" or ")));
+            let holders = self.describe_holders(sessions).await;
+            report(&holders.unwrap_or_else(|| format!("{} is not free", paths.join(" or "))));
             return Ok(TOO_LATE);
         };
         let lost = select_all(held.iter().map(|held| Box::pin(held.lost())));
@@ -126,10 +136,25 @@ impl Errand for Lock {
 }
 
 impl Lock {
+    /// Says who holds the first of the locks that is taken.
+    async fn describe_holders(&self, sessions: &Sessions) -> Option<String> {
+        let (client, leases) = (sessions.client(), self.kind.at_most.map_or(1, usize::from));
+        for path in [&self.path].into_iter().chain(&self.others) {
+            let folder = match self.kind.at_most.is_some() && !self.partners.kazoo {
+                true => format!("{}/leases", path.trim_end_matches('/')),
+                false => path.clone(),
+            };
+            if let Some(holders) = holders::describe(&client, &folder, leases).await {
+                return Some(format!("{path} is held by {holders}"));
+            }
+        }
+        None
+    }
+
     async fn ask_back(&self, sessions: &Sessions) -> Outcome {
         let mutex = Mutex::new(sessions, &self.path).layout(self.partners.layout());
         let Some(holder) = mutex.participants().await.map_err(said)?.into_iter().next() else {
-            complain(&format!("rookeeper: nobody has {}", self.path));
+            report(&format!("nobody has {}", self.path));
             return Ok(NOT_THERE);
         };
         mutex.revoke(&holder).await.map_err(said)?;
@@ -189,15 +214,15 @@ pub struct Elect {
     #[command(flatten)]
     connection: Connection,
 
-    /// The office: a path that is used for nothing else.
+    /// Path of the election. Use it for nothing else.
     #[arg(value_parser = super::path)]
     path: String,
 
-    /// What this candidate is called; the machine's name and this process's number if it is not said.
+    /// Name of this candidate [default: host:pid].
     #[arg(long)]
     id: Option<String>,
 
-    /// Goes before those with a lower one when the office is free. Nobody who leads has to go.
+    /// The highest priority wins the next election. A current leader is not displaced.
     #[arg(long, default_value_t = 0, value_name = "NUMBER")]
     priority: u32,
 
@@ -211,6 +236,14 @@ pub struct Elect {
 impl Errand for Elect {
     fn connection(&self) -> &Connection {
         &self.connection
+    }
+
+    fn check(&self) -> Result<(), String> {
+        if self.work.command.is_empty() {
+            let options = [("--id", self.id.is_some()), ("--priority", self.priority != 0)];
+            reject_options(&options, "without a command after --")?;
+        }
+        self.work.check_options()
     }
 
     async fn carry_out(&self, here: &Here) -> Outcome {
@@ -247,7 +280,7 @@ impl Elect {
         let candidates = self.selector(sessions, "").candidates().await;
         for candidate in candidates.map_err(said)? {
             let role = if candidate.leads { "leads" } else { "waits" };
-            say(&format!("{role}\t{}", candidate.id));
+            say(&row(&[role, &candidate.id]));
         }
         Ok(0)
     }

@@ -10,6 +10,7 @@ use tools::say;
 
 use super::guard::{End, LOST, Talk, Work};
 use super::here::{Errand, Here, Round};
+use super::output::{self, row};
 use super::{Connection, Outcome, TOO_LATE, fence, said};
 
 /// Before a report is tried again that came too soon behind another.
@@ -17,23 +18,33 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 #[derive(clap::Subcommand)]
 pub enum Command {
-    /// Hand a job out. Of each name there is one; handing it out again changes nothing.
+    /// Add a job. If a job of this name exists, nothing changes.
+    #[command(after_help = "Example:
+  rookeeper job assign /jobs book-7 book-7.pdf")]
     Assign(Assign),
 
-    /// Have a command do a job that nobody has.
+    /// Take a waiting job, and run a command on it.
     ///
-    /// `rookeeper job work /jobs --forever -- ./convert` on each worker: the command gets the work on its standard input, and the job's name in
-    /// ROOKEEPER_JOB. A line like `40% page 12` says how far it is; its last line is the result. If this machine dies, another
-    /// worker gets the job; if the command fails, whoever takes it when all other jobs have had their turn.
+    /// The command gets the job's input on stdin and its name in ROOKEEPER_JOB. An output line such
+    /// as `40% page 12` reports progress, and the last line is the result. If the worker dies,
+    /// another one gets the job. If the command fails, the job moves to the end of the queue.
+    #[command(after_help = "Example:
+  rookeeper job work /jobs --forever -- ./convert")]
     Work(Do),
 
-    /// List all jobs: state, percent, name, worker, and what that one has said last.
+    /// List all jobs: state, percent, name, worker and last message.
+    #[command(after_help = "Example:
+  rookeeper job list /jobs")]
     List(Place),
 
-    /// Tell how far jobs are whenever that changes.
+    /// Print each change of a job's state or progress.
+    #[command(after_help = "Example:
+  rookeeper job watch /jobs")]
     Watch(Place),
 
-    /// Forget a job. One that is not done is called off: nobody will do it, and what its worker has done does not count.
+    /// Delete a job. An unfinished one is canceled.
+    #[command(after_help = "Example:
+  rookeeper job forget /jobs book-7")]
     Forget(Name),
 }
 
@@ -42,7 +53,7 @@ pub struct Place {
     #[command(flatten)]
     connection: Connection,
 
-    /// Where the jobs are.
+    /// Path of the jobs.
     #[arg(value_parser = super::path)]
     path: String,
 }
@@ -52,7 +63,7 @@ pub struct Name {
     #[command(flatten)]
     place: Place,
 
-    /// What the job is called.
+    /// Name of the job.
     id: String,
 }
 
@@ -61,7 +72,7 @@ pub struct Assign {
     #[command(flatten)]
     name: Name,
 
-    /// What is to be done.
+    /// Input for the worker's command.
     #[arg(default_value = "")]
     work: String,
 }
@@ -71,11 +82,11 @@ pub struct Do {
     #[command(flatten)]
     place: Place,
 
-    /// Seconds to wait for a job; 0 takes one only if it is there.
+    /// Seconds to wait for a job; 0 takes one only if it is ready.
     #[arg(long, value_name = "SECONDS")]
     wait: Option<u64>,
 
-    /// Do one job after the other. While they fail the rests between them grow.
+    /// Keep taking jobs, with a growing backoff after failures.
     #[arg(long)]
     forever: bool,
 
@@ -161,7 +172,7 @@ fn line(id: &str, report: &Report) -> String {
         JobState::Running => "running",
         JobState::Done => "done",
     };
-    format!("{state}\t{}%\t{id}\t{}\t{}", report.percent, report.worker, report.text)
+    row(&[state, &format!("{}%", report.percent), id, &report.worker, &report.text])
 }
 
 impl Errand for Command {
@@ -189,7 +200,9 @@ impl Errand for Command {
         let jobs = Jobs::new(&here.sessions, &self.place().path);
         match self {
             Command::Assign(Assign { name, work }) => {
-                jobs.assign(&name.id, work.as_bytes()).await.map_err(said)?;
+                if !jobs.assign(&name.id, work.as_bytes()).await.map_err(said)? {
+                    output::report(&format!("job {} already exists and is unchanged", name.id));
+                }
             }
             Command::Work(work) => return work.run(here, &jobs).await,
             Command::List(_) => {

@@ -9,17 +9,24 @@ use tools::say;
 
 use super::guard::Work;
 use super::here::{Errand, Here};
+use super::output::row;
 use super::{Connection, Outcome, own_name, said};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
-    /// Belong to a group for as long as a command runs, or this one.
+    /// Join a group while a command runs, or else until a signal arrives.
+    #[command(after_help = "Example:
+  rookeeper member join /cluster 10.0.0.7 --id node-7 -- ./server")]
     Join(Join),
 
-    /// List who belongs to a group, and what each says about itself.
+    /// List the members of a group with their data.
+    #[command(after_help = "Example:
+  rookeeper member list /cluster")]
     List(Group),
 
-    /// Tell who is there, and who comes (+), changes (~), goes (-), is not heard for a while (?) and is heard again (!).
+    /// Print members that join (+), change (~), leave (-), go silent (?) and recover (!).
+    #[command(after_help = "Example:
+  rookeeper member watch /cluster")]
     Watch(Watch),
 }
 
@@ -28,7 +35,7 @@ pub struct Group {
     #[command(flatten)]
     connection: Connection,
 
-    /// The group: a path that is used for nothing else.
+    /// Path of the group. Use it for nothing else.
     #[arg(value_parser = super::path)]
     path: String,
 }
@@ -38,19 +45,19 @@ pub struct Join {
     #[command(flatten)]
     group: Group,
 
-    /// What the others find with this member: its address, say.
+    /// This member's data, such as its address.
     #[arg(default_value = "")]
     data: String,
 
-    /// What the member is called; the machine's name and this process's number if it is not said.
+    /// Name of this member [default: host:pid].
     #[arg(long)]
     id: Option<String>,
 
-    /// Seconds after which it says again that it is alive.
+    /// Seconds between heartbeats.
     #[arg(long, default_value_t = 5, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     beat: u64,
 
-    /// The command with its arguments.
+    /// The command to run, with its arguments.
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
 }
@@ -69,7 +76,7 @@ pub struct Watch {
     #[command(flatten)]
     group: Group,
 
-    /// Seconds without a word after which a member is suspected: three times what it says with --beat.
+    /// Seconds without a heartbeat until a member counts as silent. Use three times its --beat.
     #[arg(long, default_value_t = 15, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     silence: u64,
 }
@@ -83,9 +90,9 @@ impl Watch {
             say(&match change {
                 MemberChange::Joined(id, data) => format!("+\t{}", line(&id, &data)),
                 MemberChange::Updated(id, data) => format!("~\t{}", line(&id, &data)),
-                MemberChange::Left(id) => format!("-\t{id}"),
-                MemberChange::Suspected(id) => format!("?\t{id}"),
-                MemberChange::Recovered(id) => format!("!\t{id}"),
+                MemberChange::Left(id) => row(&["-", &id]),
+                MemberChange::Suspected(id) => row(&["?", &id]),
+                MemberChange::Recovered(id) => row(&["!", &id]),
             });
         }
         Err("the session is over".into())
@@ -94,7 +101,7 @@ impl Watch {
 
 /// What one reads of a member.
 fn line(id: &str, data: &[u8]) -> String {
-    format!("{id}\t{}", String::from_utf8_lossy(data))
+    row(&[id, &String::from_utf8_lossy(data)])
 }
 
 impl Group {

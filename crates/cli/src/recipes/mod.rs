@@ -4,23 +4,26 @@ mod barriers;
 mod configuration;
 mod guard;
 mod here;
+mod holders;
 mod holding;
 mod input;
 mod jobs;
 mod members;
 mod naming;
+mod output;
 mod queues;
 mod services;
+mod settings_file;
 
 use std::fmt::Display;
 use std::time::Duration;
 
 use rookeeper_client::{Client, Connect, Zxid, validate_path};
 use rustix::system::uname;
-use tools::complain;
 
 pub use guard::Guarded;
 use here::perform;
+use output::report;
 
 /// What was asked for is not there.
 const NOT_THERE: u8 = 1;
@@ -34,62 +37,109 @@ const FAILED: u8 = 125;
 /// What was waited for did not come in time.
 const TOO_LATE: u8 = 124;
 
+/// Limit for one reply. It fits the names of a queue with two million items.
+const RESPONSE_BYTES_MAX: u32 = 64 << 20;
+
 /// What a subcommand ends with, or why it was of no use.
 type Outcome = Result<u8, String>;
 
 /// What people do with a coordination service from a script.
 #[derive(clap::Subcommand)]
 pub enum Command {
-    /// Run a command while nobody else runs one under the same lock.
+    /// Run a command while holding a distributed lock.
     ///
-    /// `rookeeper lock /locks/report -- ./write-report.sh` ends as the command does; with 124 if the lock is not to be had in time, and with
-    /// 125 if no server answers or the lock is lost before the command ends. The command finds in ROOKEEPER_FENCE a number greater than
-    /// that of everybody who had the lock before. All who use a lock have to use it in the same way: with none of --read, --write and
-    /// --at-most, with the first two, or with the same --at-most.
+    /// Exits with the command's exit code, with 124 if --wait runs out, and with 125 if no server
+    /// answers or the lock is lost. ROOKEEPER_FENCE gives the command a fencing token, which is
+    /// greater than that of every earlier holder. All users of a path must use the same kind of
+    /// lock: plain, --read and --write, or the same --at-most.
+    #[command(after_help = "Examples:
+  rookeeper lock /locks/report -- ./write-report.sh
+  rookeeper lock /locks/db --read --wait 30 -- ./backup.sh")]
     Lock(holding::Lock),
 
-    /// Run a command on one of several machines, and on another once that one is gone.
+    /// Run a command on one elected leader; another candidate takes over if it fails.
     ///
-    /// `rookeeper elect /scheduler -- ./scheduler` on each of them: one runs, the others wait. It ends as the command does; if the office is lost
-    /// meanwhile the command is ended, and this machine stands again. Without a command it tells who stands, the leader first.
+    /// Exits with the command's exit code. If leadership is lost, the command is stopped and this
+    /// process becomes a candidate again. Without a command, lists the candidates, leader first.
+    #[command(after_help = "Examples:
+  rookeeper elect /scheduler -- ./scheduler
+  rookeeper elect /scheduler")]
     Elect(holding::Elect),
 
-    /// Register services, and find them: those of Spring Cloud and Curator, too.
-    #[command(subcommand)]
+    /// Register and discover services, compatibly with Spring Cloud and Curator.
+    #[command(
+        subcommand,
+        after_help = "Examples:
+  rookeeper service register orders 10.0.0.5:8080 -- ./orders
+  rookeeper service list orders"
+    )]
     Service(services::Command),
 
-    /// Read and publish the configuration of applications, as Spring Cloud finds it.
-    #[command(subcommand)]
+    /// Read and publish application settings in Spring Cloud's layout.
+    #[command(
+        subcommand,
+        after_help = "Examples:
+  rookeeper config apply orders application.yml
+  rookeeper config get orders,production"
+    )]
     Config(configuration::Command),
 
-    /// Put items into a queue, and take them out of it.
-    #[command(subcommand)]
+    /// Put items into a distributed queue, and take them out.
+    #[command(
+        subcommand,
+        after_help = "Examples:
+  rookeeper queue put /mails hello
+  rookeeper queue take /mails"
+    )]
     Queue(queues::Command),
 
-    /// Hand out jobs, do them, and see how far they are.
-    #[command(subcommand)]
+    /// Assign jobs to workers, run them, and track their progress.
+    #[command(
+        subcommand,
+        after_help = "Examples:
+  rookeeper job assign /jobs book-7 book-7.pdf
+  rookeeper job work /jobs --forever -- ./convert"
+    )]
     Job(jobs::Command),
 
-    /// Belong to a group, and see who else does.
-    #[command(subcommand)]
+    /// Join a group, and list or watch its members.
+    #[command(
+        subcommand,
+        after_help = "Examples:
+  rookeeper member join /cluster 10.0.0.7 -- ./server
+  rookeeper member list /cluster"
+    )]
     Member(members::Command),
 
-    /// Hold programs up until something is done, or all are there.
-    #[command(subcommand)]
+    /// Block processes until a barrier is removed, or until all have arrived.
+    #[command(
+        subcommand,
+        after_help = "Examples:
+  rookeeper barrier set /maintenance
+  rookeeper barrier wait /maintenance"
+    )]
     Barrier(barriers::Command),
 
-    /// Bind names to addresses, and look them up.
-    #[command(subcommand)]
+    /// Bind names to addresses, and resolve them.
+    #[command(
+        subcommand,
+        after_help = "Examples:
+  rookeeper name bind shop/db 10.0.0.1:5432
+  rookeeper name resolve shop/db"
+    )]
     Name(naming::Command),
 
-    /// Add to a number that all share, and print it.
+    /// Add to a shared counter, and print its value.
+    #[command(after_help = "Examples:
+  rookeeper count /orders 1
+  rookeeper count /orders")]
     Count(naming::Count),
 }
 
 /// The servers, and how to deal with them.
 #[derive(clap::Args)]
 struct Connection {
-    /// Servers, and a path that stands for the root: a:2181,b:2181/app.
+    /// Servers, with an optional chroot: a:2181,b:2181/app.
     #[arg(
         long,
         env = "ROOKEEPER_SERVER",
@@ -98,23 +148,24 @@ struct Connection {
     )]
     server: String,
 
-    /// Seconds without a word from here after which others may take over.
+    /// Session timeout in seconds.
     #[arg(long, default_value_t = 10, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     timeout: u64,
 
-    /// Who this is, as the shell's addauth takes it: digest:user:password.
+    /// Credentials, such as digest:user:password.
     #[arg(long, env = "ROOKEEPER_AUTH", hide_env_values = true, value_name = "SCHEME:ID", value_parser = credentials)]
     auth: Option<(String, String)>,
 
-    /// Who may do what with all that is created, as the shell's setAcl takes it.
+    /// ACL of the znodes that the command creates: scheme:id:cdrwa,...
     #[arg(long, default_value = "world:anyone:cdrwa", value_parser = acl)]
     acl: String,
 }
 
 impl Connection {
     fn connect(&self) -> Connect {
-        let connect =
-            Client::connect(&self.server).session_timeout(Duration::from_secs(self.timeout));
+        let connect = Client::connect(&self.server)
+            .session_timeout(Duration::from_secs(self.timeout))
+            .response_bytes_max(RESPONSE_BYTES_MAX);
         match &self.auth {
             Some((scheme, id)) => connect.credentials(scheme, id.as_bytes()),
             None => connect,
@@ -145,7 +196,7 @@ pub fn run(command: &Command, heeds_hangup: bool) -> u8 {
         Err(error) => Err(format!("no event loop can be started: {error}")),
     };
     outcome.unwrap_or_else(|complaint| {
-        complain(&format!("rookeeper: {complaint}"));
+        report(&complaint);
         FAILED
     })
 }
@@ -191,9 +242,21 @@ fn credentials(text: &str) -> Result<(String, String), String> {
 
 /// Reads who may do what, as far as that can be seen here.
 fn acl(text: &str) -> Result<String, String> {
-    match crate::acl::parse(text).len() == text.split(',').count() {
+    let is_valid = |entry: &str| {
+        let perms = entry.split_once(':').and_then(|(_, rest)| rest.rsplit_once(':'));
+        perms.is_some_and(|(_, perms)| perms.chars().all(|letter| "cdrwa".contains(letter)))
+    };
+    match text.split(',').all(is_valid) {
         true => Ok(text.to_owned()),
         false => Err("it does not have the form scheme:id:cdrwa,...".to_owned()),
+    }
+}
+
+/// Fails if one of the options is given, because it has no effect `when`.
+fn reject_options(options: &[(&str, bool)], when: &str) -> Result<(), String> {
+    match options.iter().find(|(_, is_given)| *is_given) {
+        Some((option, _)) => Err(format!("{option} has no effect {when}")),
+        None => Ok(()),
     }
 }
 
@@ -202,4 +265,39 @@ fn setting(text: &str) -> Result<(String, String), String> {
     let parts = text.split_once('=').filter(|(key, _)| !key.is_empty());
     let (key, value) = parts.ok_or("it does not have the form key=value")?;
     Ok((key.to_owned(), value.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Subcommand;
+
+    use super::*;
+
+    fn root() -> clap::Command {
+        Command::augment_subcommands(clap::Command::new("rookeeper"))
+    }
+
+    /// Checks the help and the connection options of all subcommands below `parent`.
+    fn check_subcommands(parent: &clap::Command, prefix: &str) {
+        for command in parent.get_subcommands() {
+            let name = format!("{prefix} {}", command.get_name());
+            let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+            assert!(help.starts_with("Example") && help.contains(&name), "{name}: {help}");
+            for example in help.lines().skip(1) {
+                let parsed = root().try_get_matches_from(example.split_whitespace());
+                assert!(parsed.is_ok(), "{example}: {parsed:?}");
+            }
+            for (option, variable) in [("server", "ROOKEEPER_SERVER"), ("auth", "ROOKEEPER_AUTH")] {
+                let argument = command.get_arguments().find(|it| it.get_long() == Some(option));
+                let has_option = argument.is_some_and(|it| it.get_env() == Some(variable.as_ref()));
+                assert!(has_option || command.has_subcommands(), "{name} lacks --{option}");
+            }
+            check_subcommands(command, &name);
+        }
+    }
+
+    #[test]
+    fn every_subcommand_has_valid_examples_and_the_connection_options() {
+        check_subcommands(&root(), "rookeeper");
+    }
 }

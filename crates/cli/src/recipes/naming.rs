@@ -1,9 +1,10 @@
 //! `rookeeper name`.
 
 use rookeeper_recipes::{Counter, Names, Target};
-use tools::{complain, say};
+use tools::say;
 
 use super::here::{Errand, Here};
+use super::output::{report, row};
 use super::{Connection, NOT_THERE, Outcome, said};
 
 #[derive(clap::Args)]
@@ -11,57 +12,78 @@ pub struct Directory {
     #[command(flatten)]
     connection: Connection,
 
-    /// Where the names are.
+    /// Root path of all names.
     #[arg(long, default_value = "/names", value_name = "PATH", value_parser = super::path)]
     root: String,
 
-    /// A name; it may have several parts: shop/database.
+    /// The name. It may have several parts: shop/database.
     #[arg(default_value = "")]
     name: String,
 }
 
 #[derive(clap::Subcommand)]
 pub enum Command {
-    /// Say what a name stands for.
+    /// Bind a name to addresses, or to another name.
+    #[command(after_help = "Examples:
+  rookeeper name bind shop/db 10.0.0.1:5432 --metadata role=primary
+  rookeeper name bind db --alias shop/db")]
     Bind {
         #[command(flatten)]
         directory: Directory,
-        /// Addresses that it stands for.
+        /// The addresses.
         #[arg(value_name = "ADDRESS", required_unless_present_any = ["alias", "metadata"])]
         addresses: Vec<String>,
-        /// Another name that it stands for.
-        #[arg(long, value_name = "NAME", conflicts_with = "addresses")]
+        /// Make the name an alias of this one.
+        #[arg(long, value_name = "NAME", conflicts_with_all = ["addresses", "metadata"])]
         alias: Option<String>,
-        /// What else is to be known: key=value.
+        /// Metadata to store with the name. May be repeated.
         #[arg(long, value_name = "KEY=VALUE", value_parser = super::setting)]
         metadata: Vec<(String, String)>,
     },
 
-    /// Forget a name.
+    /// Remove a name.
+    #[command(after_help = "Example:
+  rookeeper name unbind shop/db")]
     Unbind(Directory),
 
-    /// Print the addresses that a name stands for.
+    /// Print the addresses of a name, following aliases.
+    #[command(after_help = "Example:
+  rookeeper name resolve shop/db")]
     Resolve {
         #[command(flatten)]
         directory: Directory,
-        /// Print what else is known of it: key=value, a line each.
+        /// Print the metadata instead, one key=value per line.
         #[arg(long)]
         metadata: bool,
     },
 
-    /// List the names below a name, or all.
+    /// List the names below a name, or at the top level.
+    #[command(after_help = "Example:
+  rookeeper name list shop")]
     List(Directory),
 
-    /// Tell what names stand for (+), and whenever that changes; - is one that stands for nothing any more.
+    /// Print names as they are bound (+) and unbound (-).
+    #[command(after_help = "Example:
+  rookeeper name watch shop")]
     Watch(Directory),
 
-    /// Print a number that nobody else gets for this name.
+    /// Print the next unique number for a name.
+    #[command(after_help = "Example:
+  rookeeper name number invoices")]
     Number(Directory),
 }
 
 impl Errand for Command {
     fn connection(&self) -> &Connection {
         &self.directory().connection
+    }
+
+    fn check(&self) -> Result<(), String> {
+        let is_optional = matches!(self, Command::List(_) | Command::Watch(_));
+        match !is_optional && self.directory().name.trim_matches('/').is_empty() {
+            true => Err("a NAME is required".to_owned()),
+            false => Ok(()),
+        }
     }
 
     async fn carry_out(&self, here: &Here) -> Outcome {
@@ -83,7 +105,7 @@ impl Errand for Command {
                 Some(target) if *metadata => settings(&target),
                 Some(target) => target.addresses,
                 None => {
-                    complain(&format!("rookeeper: {name} stands for nothing"));
+                    report(&format!("{name} stands for nothing"));
                     return Ok(NOT_THERE);
                 }
             },
@@ -91,7 +113,7 @@ impl Errand for Command {
             Command::List(_) => names.list(name).await.map_err(said)?,
             Command::Number(_) => vec![names.next_number(name).await.map_err(said)?.to_string()],
         };
-        lines.iter().for_each(|line| say(line));
+        lines.iter().for_each(|line| say(&row(&[line])));
         Ok(0)
     }
 }
@@ -115,9 +137,9 @@ async fn watch(names: &Names, name: &str) -> Outcome {
             Some((other, Some(target))) if is_meant(&other) => {
                 let known = [target.addresses.clone(), settings(&target)].concat();
                 let stands_for = target.alias.unwrap_or_else(|| known.join(" "));
-                say(&format!("+\t{other}\t{stands_for}"));
+                say(&row(&["+", &other, &stands_for]));
             }
-            Some((other, None)) if is_meant(&other) => say(&format!("-\t{other}")),
+            Some((other, None)) if is_meant(&other) => say(&row(&["-", &other])),
             _ => {}
         }
     }
@@ -141,11 +163,11 @@ pub struct Count {
     #[command(flatten)]
     connection: Connection,
 
-    /// The number: Curator's `DistributedAtomicLong`.
+    /// Path of the counter, compatible with Curator's `DistributedAtomicLong`.
     #[arg(value_parser = super::path)]
     path: String,
 
-    /// What is added to it.
+    /// The amount to add; may be negative.
     #[arg(default_value_t = 0, allow_negative_numbers = true)]
     difference: i64,
 }

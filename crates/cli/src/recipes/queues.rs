@@ -1,44 +1,73 @@
 //! `rookeeper queue`.
 
-use std::io::{self, Write};
+use std::cell::Cell;
+use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
+use clap::ValueEnum;
 use futures_util::FutureExt;
+use rookeeper_client::State;
 use rookeeper_recipes::{
     Arrival, ByDue, ById, ByPriority, Error, Kazoo, Order, Plain, Queue, Sessions, Taken,
 };
+use tools::escape_lines;
 
 use super::guard::{LOST, Talk, Work};
-use super::here::{Errand, Here, Round};
-use super::{Connection, Outcome, TOO_LATE, fence, input, said, said_of};
+use super::here::{Errand, Here, Round, with_notice};
+use super::output::report;
+use super::{Connection, Outcome, TOO_LATE, fence, input, reject_options, said, said_of};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
-    /// Put items into a queue: the arguments, or each line of standard input.
+    /// Put items into a queue: the arguments, or else each line of stdin.
+    #[command(after_help = "Examples:
+  rookeeper queue put /mails first second
+  rookeeper queue put /reminders --kind delay --delay 3600 call-back")]
     Put(Put),
 
-    /// Take an item out of a queue, and print it or give it to a command.
+    /// Take an item, and print it or pass it to a command.
     ///
-    /// `rookeeper queue take /mails --forever -- ./send-mail`: the command gets an item on its standard input, and has done its work when it
-    /// ends with 0. If it does not, or this machine dies, somebody gets the item again.
+    /// The command gets the item on stdin. The item is removed when the command exits with 0. If
+    /// the command fails or this process dies, the item is delivered again.
+    #[command(after_help = "Examples:
+  rookeeper queue take /mails --forever -- ./send-mail
+  rookeeper queue take /reminders --kind delay --wait 0")]
     Take(Take),
 }
 
-/// How the items of a queue are ordered and written, and who else knows them.
-#[derive(Clone, Copy, clap::ValueEnum)]
+/// The order and the znode layout of a queue's items.
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 enum Kind {
-    /// First come, first served: Curator's `DistributedQueue`.
+    /// First in, first out (Curator's `DistributedQueue`).
     Arrival,
-    /// The lowest priority first: Curator's `DistributedPriorityQueue`.
+    /// Lowest priority number first (Curator's `DistributedPriorityQueue`).
     Priority,
-    /// When their time has come: Curator's `DistributedDelayQueue`.
+    /// Each item after its delay (Curator's `DistributedDelayQueue`).
     Delay,
-    /// Items with names: Curator's `DistributedIdQueue`.
+    /// First in, first out, with ids (Curator's `DistributedIdQueue`).
     Id,
-    /// Nothing but their bytes: Curator's `SimpleDistributedQueue`.
+    /// First in, first out, raw bytes (Curator's `SimpleDistributedQueue`).
     Plain,
-    /// Nothing but their bytes, the lowest priority first: kazoo's `Queue`.
+    /// Lowest priority number first, raw bytes (kazoo's `Queue`).
     Kazoo,
+}
+
+impl Kind {
+    /// Recognizes the kind from the name of an item's znode.
+    fn of_item(name: &str) -> Option<Kind> {
+        let (prefix, rest) = name.split_once('-')?;
+        // A due time in milliseconds has 11 hexadecimal digits, and a sequence number has 10 digits.
+        let is_time = |text: &str| text.len() == 11 && i64::from_str_radix(text, 16).is_ok();
+        match (prefix, rest.split('|').nth(1)) {
+            ("qn", _) => Some(Kind::Plain),
+            ("entry", _) => Some(Kind::Kazoo),
+            ("queue", Some(label)) if is_time(label) => Some(Kind::Delay),
+            ("queue", Some(_)) => Some(Kind::Id),
+            ("queue", None) if rest.len() > 11 => Some(Kind::Priority),
+            ("queue", None) => Some(Kind::Arrival),
+            _ => None,
+        }
+    }
 }
 
 #[derive(clap::Args)]
@@ -46,39 +75,56 @@ pub struct Put {
     #[command(flatten)]
     connection: Connection,
 
-    /// The queue.
+    /// Path of the queue.
     #[arg(value_parser = super::path)]
     path: String,
 
     /// The items.
     items: Vec<String>,
 
-    /// All of standard input is one item.
+    /// Put all of stdin as one item.
     #[arg(long, conflicts_with = "items")]
     whole: bool,
 
-    /// What kind of queue it is. All who use it have to say the same.
+    /// Kind of the queue. Producers and consumers must pass the same one.
     #[arg(long, default_value = "arrival")]
     kind: Kind,
 
-    /// The lower, the earlier it is taken.
+    /// Lower numbers are taken first. Needs --kind priority, or --kind kazoo (0 to 999).
     #[arg(long, default_value_t = 0, allow_negative_numbers = true, value_name = "NUMBER")]
     priority: i32,
 
-    /// Seconds before which nobody takes it.
+    /// Seconds until the item can be taken. Needs --kind delay.
     #[arg(long, default_value_t = 0, value_name = "SECONDS")]
     delay: u64,
 
-    /// What the items are called.
+    /// Id of the items. Needs --kind id.
     #[arg(long, default_value = "")]
     id: String,
 
-    /// Wait while there are so many items.
-    #[arg(long, value_name = "COUNT", default_value_t = u32::MAX, value_parser = clap::value_parser!(u32).range(1..))]
+    /// Block while the queue holds this many items.
+    #[arg(long, value_name = "COUNT", default_value_t = u32::MAX, hide_default_value = true, value_parser = clap::value_parser!(u32).range(1..))]
     at_most: u32,
 }
 
 impl Put {
+    /// The kind is never implied, because consumers of another kind would not see the item.
+    fn check(&self) -> Result<(), String> {
+        let has_priorities = matches!(self.kind, Kind::Priority | Kind::Kazoo);
+        for (option, kind, is_ignored) in [
+            ("--priority", "priority", self.priority != 0 && !has_priorities),
+            ("--delay", "delay", self.delay != 0 && self.kind != Kind::Delay),
+            ("--id", "id", !self.id.is_empty() && self.kind != Kind::Id),
+        ] {
+            let when = format!("without --kind {kind}; pass that to both put and take");
+            reject_options(&[(option, is_ignored)], &when)?;
+        }
+        match self.kind == Kind::Kazoo && !(0..=999).contains(&self.priority) {
+            true => Err("--priority must be from 0 to 999 with --kind kazoo".to_owned()),
+            false => Ok(()),
+        }
+    }
+
     async fn run(&self, sessions: &Sessions) -> Outcome {
         for item in &self.items {
             self.put(sessions, item.as_bytes()).await?;
@@ -115,7 +161,7 @@ impl Put {
                 self.queue::<ByDue>(sessions).put(delay, item).await
             }
             Kind::Kazoo => {
-                let priority = u16::try_from(self.priority.clamp(0, 999)).unwrap_or(0);
+                let priority = u16::try_from(self.priority).unwrap_or(0);
                 self.queue::<Kazoo>(sessions).put(priority, item).await
             }
         }
@@ -131,23 +177,23 @@ pub struct Take {
     #[command(flatten)]
     connection: Connection,
 
-    /// The queue.
+    /// Path of the queue.
     #[arg(value_parser = super::path)]
     path: String,
 
-    /// What kind of queue it is.
+    /// Kind of the queue, as passed to `queue put`.
     #[arg(long, default_value = "arrival")]
     kind: Kind,
 
-    /// Seconds to wait for an item; 0 takes one only if it is there.
+    /// Seconds to wait for an item; 0 takes one only if it is ready.
     #[arg(long, value_name = "SECONDS")]
     wait: Option<u64>,
 
-    /// Take one item after the other. While they fail the rests between them grow.
+    /// Keep taking items, with a growing backoff after failures.
     #[arg(long)]
     forever: bool,
 
-    /// How often an item is given to somebody who does not get it done; then it is put aside, to the queue PATH-aside.
+    /// Failed deliveries after which an item moves to the queue PATH-aside.
     #[arg(long, value_name = "COUNT", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
     attempts: u32,
 
@@ -169,12 +215,33 @@ impl Take {
 
     async fn take_all<O: Order>(&self, here: &Here) -> Outcome {
         let queue = Queue::<O>::ordered(&here.sessions, &self.path).attempts_max(self.attempts);
-        let take = async || match here.in_time(self.wait, queue.take(), queue.try_take()).await {
-            Ok(Some(taken)) => self.use_up(here, taken).await,
-            Ok(None) => Ok(Round::Last(TOO_LATE)),
-            Err(error) => Round::failed(error),
+        let is_checked = Cell::new(false);
+        let take = async || {
+            let item = with_notice(queue.take(), self.report_other_kind(here, &is_checked));
+            match here.in_time(self.wait, item, queue.try_take()).await {
+                Ok(Some(taken)) => self.use_up(here, taken).await,
+                Ok(None) => {
+                    self.report_other_kind(here, &is_checked).await;
+                    Ok(Round::Last(TOO_LATE))
+                }
+                Err(error) => Round::failed(error),
+            }
         };
         here.repeat(self.forever, take).await
+    }
+
+    /// Warns once if the queue holds items that this kind of consumer never takes.
+    async fn report_other_kind(&self, here: &Here, is_checked: &Cell<bool>) {
+        let client = here.sessions.client();
+        if is_checked.replace(true) || client.status().state != State::Connected {
+            return;
+        }
+        let Ok(children) = client.children(&self.path).await else { return };
+        let mut kinds = children.names.iter().filter_map(|name| Kind::of_item(name));
+        let other = kinds.find(|kind| *kind != self.kind).and_then(|it| it.to_possible_value());
+        if let Some(kind) = other {
+            report(&format!("{} has items that need --kind {}", self.path, kind.get_name()));
+        }
     }
 
     /// Prints what was taken, or has the command do its work with it. Unless that succeeds, others get it.
@@ -182,7 +249,10 @@ impl Take {
         for item in taken.items() {
             if self.work.command.is_empty() {
                 let mut out = io::stdout().lock();
-                let written = out.write_all(item).and_then(|()| out.write_all(b"\n"));
+                let written = match out.is_terminal() {
+                    true => writeln!(out, "{}", escape_lines(&String::from_utf8_lossy(item))),
+                    false => out.write_all(item).and_then(|()| out.write_all(b"\n")),
+                };
                 written.and_then(|()| out.flush()).map_err(said)?;
                 continue;
             }
@@ -200,6 +270,13 @@ impl Errand for Command {
     fn connection(&self) -> &Connection {
         let (Command::Put(Put { connection, .. }) | Command::Take(Take { connection, .. })) = self;
         connection
+    }
+
+    fn check(&self) -> Result<(), String> {
+        match self {
+            Command::Put(put) => put.check(),
+            Command::Take(take) => take.work.check_options(),
+        }
     }
 
     fn patience(&self) -> Option<u64> {

@@ -4,29 +4,39 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 
 use rookeeper_recipes::{InstanceChange, ServiceInstance, ServiceType, Services, Strategy};
-use tools::{complain, say};
+use tools::say;
 
 use super::guard::Work;
 use super::here::{Errand, Here};
+use super::output::{json_line, report, row};
 use super::{Connection, NOT_THERE, Outcome, said};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
-    /// Register an instance for as long as a command runs, or this one.
-    ///
-    /// `rookeeper service register orders 10.0.0.5:8080 -- ./orders`
+    /// Register an instance while a command runs, or else until a signal arrives.
+    #[command(after_help = "Example:
+  rookeeper service register orders 10.0.0.5:8080 --metadata zone=a -- ./orders")]
     Register(Register),
 
-    /// List all services, or the instances of one: address, status, id.
+    /// List all services, or the instances of one: address, status and id.
+    #[command(after_help = "Examples:
+  rookeeper service list
+  rookeeper service list orders --json")]
     List(List),
 
-    /// Print one instance that takes requests, any of them.
+    /// Print a random instance that accepts requests.
+    #[command(after_help = "Example:
+  rookeeper service pick orders")]
     Pick(Pick),
 
-    /// Tell who is there of a service, and who comes (+), changes (~) and goes (-).
+    /// Print the instances of a service as they appear (+), change (~) and go (-).
+    #[command(after_help = "Example:
+  rookeeper service watch orders")]
     Watch(Watch),
 
-    /// Say whether an instance takes requests: UP, `OUT_OF_SERVICE`, or what its clients understand.
+    /// Set the status of an instance.
+    #[command(after_help = "Example:
+  rookeeper service status orders 10.0.0.5:8080 OUT_OF_SERVICE")]
     Status(Status),
 }
 
@@ -35,7 +45,7 @@ struct Directory {
     #[command(flatten)]
     connection: Connection,
 
-    /// Where the services are.
+    /// Root path of all services.
     #[arg(long, default_value = "/services", value_name = "PATH", value_parser = super::path)]
     root: String,
 }
@@ -48,18 +58,18 @@ pub struct Register {
     /// The service.
     name: String,
 
-    /// Where this instance is to be found: host:port.
+    /// Address of this instance: host:port.
     address: String,
 
-    /// What the instance is called; its address if it is not said.
+    /// Id of this instance [default: its address].
     #[arg(long)]
     id: Option<String>,
 
-    /// What else clients may want to know: key=value.
+    /// Metadata for clients. May be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = super::setting)]
     metadata: Vec<(String, String)>,
 
-    /// The command with its arguments.
+    /// The command to run, with its arguments.
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
 }
@@ -93,24 +103,22 @@ pub struct List {
     /// The service whose instances are listed.
     name: Option<String>,
 
-    /// Tell all that is known of an instance, as the JSON that it is registered with.
+    /// Print one JSON object per line: the full record of an instance, or the name of a service.
     #[arg(long)]
     json: bool,
 }
 
 impl List {
     async fn run(&self, services: &Services) -> Outcome {
-        let lines = match &self.name {
-            None => services.names().await,
-            Some(name) => services.instances(name).await.map(|instances| {
-                let lines = instances
-                    .iter()
-                    .map(|instance| if self.json { instance.to_json() } else { line(instance) });
-                lines.collect()
-            }),
+        let Some(name) = &self.name else {
+            for name in services.names().await.map_err(said)? {
+                let json = || json_line(&serde_json::json!({ "name": name }).to_string());
+                say(&if self.json { json() } else { row(&[&name]) });
+            }
+            return Ok(0);
         };
-        for line in lines.map_err(said)? {
-            say(&line);
+        for instance in services.instances(name).await.map_err(said)? {
+            say(&if self.json { json_line(&instance.to_json()) } else { line(&instance) });
         }
         Ok(0)
     }
@@ -127,7 +135,7 @@ fn line(instance: &ServiceInstance) -> String {
     let address = instance.address.as_deref().unwrap_or("-");
     let port = instance.port.or(instance.ssl_port);
     let port = port.map(|port| format!(":{port}")).unwrap_or_default();
-    format!("{address}{port}\t{}\t{}", instance.status(), instance.id)
+    row(&[&format!("{address}{port}"), &instance.status(), &instance.id])
 }
 
 #[derive(clap::Args)]
@@ -143,7 +151,7 @@ impl Pick {
     async fn run(&self, services: &Services) -> Outcome {
         let provider = services.provider(&self.name, Strategy::Random).await.map_err(said)?;
         let Some(instance) = provider.pick() else {
-            complain(&format!("rookeeper: {} has no instance that takes requests", self.name));
+            report(&format!("{} has no instance that takes requests", self.name));
             return Ok(NOT_THERE);
         };
         say(&line(&instance));
@@ -204,10 +212,10 @@ pub struct Status {
     /// The service.
     name: String,
 
-    /// The instance, as it is listed.
+    /// Id of the instance.
     id: String,
 
-    /// The status.
+    /// The new status: UP, `OUT_OF_SERVICE`, or any text that your clients understand.
     status: String,
 }
 
@@ -216,7 +224,7 @@ impl Status {
         let change = |instance: ServiceInstance| instance.with_status(&self.status);
         let is_there = services.update(&self.name, &self.id, change).await;
         if !is_there.map_err(said)? {
-            complain(&format!("rookeeper: {} has no instance {}", self.name, self.id));
+            report(&format!("{} has no instance {}", self.name, self.id));
             return Ok(NOT_THERE);
         }
         Ok(0)

@@ -1,0 +1,49 @@
+//! Finds out who holds a lock, for the messages of a waiting `rookeeper lock`.
+
+use std::time::Duration;
+
+use rookeeper_client::Client;
+
+/// Limit for a lookup, which only improves a message.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Holders that are named at most.
+const NAMED_MAX: usize = 5;
+
+/// Characters of a holder's name that are shown at most.
+const NAME_LENGTH_MAX: usize = 100;
+
+/// Describes the other sessions that hold the lock whose znodes are in `folder`. A semaphore has
+/// `leases` holders; a lock has one, or all readers at the head of its queue.
+///
+/// Returns `None` if no other session holds it, or if that cannot be read.
+pub(super) async fn describe(client: &Client, folder: &str, leases: usize) -> Option<String> {
+    tokio::time::timeout(TIMEOUT, read_holders(client, folder, leases)).await.ok()?
+}
+
+async fn read_holders(client: &Client, folder: &str, leases: usize) -> Option<String> {
+    let names = client.children(folder).await.ok()?.names;
+    let mut queue: Vec<(u32, &String)> =
+        names.iter().filter_map(|name| Some((sequence_number(name)?, name))).collect();
+    queue.sort_unstable();
+    let is_reader = |name: &str| name.contains("__READ__") || name.contains("__rlock__");
+    let count = queue.iter().take_while(|(_, name)| is_reader(name)).count().max(leases);
+    let own_session = client.status().session.map(|session| session.0);
+    let mut holders = Vec::new();
+    for (_, name) in queue.iter().take(count.min(NAMED_MAX)) {
+        let path = format!("{}/{name}", folder.trim_end_matches('/'));
+        let Ok(node) = client.get(&path).await else { continue };
+        let session = node.stat.ephemeral_owner;
+        if Some(session) != own_session {
+            let name: String =
+                String::from_utf8_lossy(&node.data).chars().take(NAME_LENGTH_MAX).collect();
+            holders.push(format!("{name} (session {session:#x})").trim_start().to_owned());
+        }
+    }
+    let more = if count.min(queue.len()) > NAMED_MAX { " and others" } else { "" };
+    (!holders.is_empty()).then(|| holders.join(", ") + more)
+}
+
+fn sequence_number(name: &str) -> Option<u32> {
+    name.get(name.len().checked_sub(10)?..)?.parse().ok()
+}

@@ -1,0 +1,46 @@
+//! Output of stored text, which must neither control a terminal nor forge a row.
+
+use std::borrow::Cow;
+
+use tools::{complain, escape_field};
+
+/// Joins the fields with tabs, and escapes control characters in them.
+pub(super) fn row(fields: &[&str]) -> String {
+    fields.iter().map(|field| escape_field(field)).collect::<Vec<_>>().join("\t")
+}
+
+/// Returns the same JSON value on one line, without control characters.
+pub(super) fn json_line(json: &str) -> String {
+    // Valid JSON has these three only as white space, and other control characters only in strings.
+    unicode_escaped(&json.replace(['\n', '\r', '\t'], " "))
+}
+
+/// Replaces control characters by `\uXXXX`, which JSON and Java properties both read.
+pub(super) fn unicode_escaped(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        match escape_field(character.encode_utf8(&mut [0; 4])) {
+            Cow::Borrowed(safe) => escaped.push_str(safe),
+            Cow::Owned(_) => escaped.push_str(&format!("\\u{:04x}", u32::from(character))),
+        }
+    }
+    escaped
+}
+
+/// Prints one line to stderr.
+pub(super) fn report(text: &str) {
+    complain(&format!("rookeeper: {}", escape_field(text)));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_keeps_its_value() {
+        let json = "{\n\t\"a\": \"\u{9b}\u{202e}é\\n\"\r\n}";
+        let parse = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap();
+        assert_eq!(json_line(json), r#"{  "a": "\u009b\u202eé\n"  }"#);
+        assert_eq!(parse(&json_line(json)), parse(json));
+    }
+}

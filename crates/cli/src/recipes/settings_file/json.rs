@@ -1,0 +1,50 @@
+//! JSON settings. Numbers keep their spelling, so `1.10` does not become `1.1`.
+
+use std::fmt;
+
+use serde::Deserializer;
+use serde::de::{MapAccess, Visitor};
+use serde_json::value::RawValue;
+
+use super::tree::{DEPTH_MAX, Value};
+
+pub(super) fn parse(text: &str) -> Result<Vec<(String, String)>, String> {
+    let value = serde_json::from_str(text).and_then(|raw| convert(raw, 0));
+    value.map_err(|error| format!("invalid JSON: {error}"))?.flatten()
+}
+
+fn convert(raw: &RawValue, depth: usize) -> serde_json::Result<Value> {
+    if depth > DEPTH_MAX {
+        return Err(serde::de::Error::custom("nested too deeply"));
+    }
+    let text = raw.get();
+    Ok(match text.as_bytes().first() {
+        Some(b'{') => {
+            let entries = serde_json::Deserializer::from_str(text).deserialize_map(Entries)?;
+            let convert = |(key, raw)| Ok((key, convert(raw, depth + 1)?));
+            Value::Map(entries.into_iter().map(convert).collect::<serde_json::Result<_>>()?)
+        }
+        Some(b'[') => {
+            let items = serde_json::from_str::<Vec<&RawValue>>(text)?.into_iter();
+            Value::List(items.map(|raw| convert(raw, depth + 1)).collect::<Result<_, _>>()?)
+        }
+        Some(b'"') => Value::Text(serde_json::from_str(text)?),
+        Some(b'n') => Value::Text(String::new()),
+        _ => Value::Text(text.to_owned()),
+    })
+}
+
+/// Collects the entries of an object, duplicates included, which a map would hide.
+struct Entries;
+
+impl<'de> Visitor<'de> for Entries {
+    type Value = Vec<(String, &'de RawValue)>;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        std::iter::from_fn(|| map.next_entry().transpose()).collect()
+    }
+}

@@ -1,0 +1,151 @@
+use super::*;
+
+/// Returns the settings as `key=value` without escapes, and all warnings as one text.
+fn read(name: &str, bytes: impl AsRef<[u8]>) -> (Vec<String>, String) {
+    let file = parse(Path::new(name), bytes.as_ref(), None).unwrap();
+    let settings = file.settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
+    (settings, file.warnings.join("\n"))
+}
+
+#[track_caller]
+fn check(name: &str, bytes: impl AsRef<[u8]>, expected: &[&str]) {
+    let (settings, warnings) = read(name, bytes);
+    assert_eq!(settings, expected);
+    assert_eq!(warnings, "");
+}
+
+#[test]
+fn properties_are_read_as_java_reads_them() {
+    let text = "db.password = s3cret\ngreeting=\\u4f60\\u597d\\ud83d\\ude00\nsep=a\\tb\n  # old=5\n\
+                ! other=1\nlist=a,\\\n  b=c\nurl: http://h?a=b\nname value # kept \nempty=";
+    let expected = [
+        "db.password=s3cret",
+        "greeting=你好😀",
+        "sep=a\tb",
+        "list=a,b=c",
+        "url=http://h?a=b",
+        "name=value # kept ",
+        "empty=",
+    ];
+    check("app.properties", text, &expected);
+}
+
+#[test]
+fn encodings_and_line_endings_give_the_same_settings() {
+    for (name, text) in [
+        ("a.properties", "a=你好\nb=2\n"),
+        ("a.yml", "a: 你好\nb: 2\n"),
+        ("a.json", "{\"a\": \"你好\",\n\"b\": 2}\n"),
+    ] {
+        let marked = format!("\u{feff}{text}");
+        let utf16 = |bytes: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(bytes).collect();
+        let forms: [Vec<u8>; 5] = [
+            text.replace('\n', "\r\n").into(),
+            text.replace('\n', "\r").into(),
+            marked.clone().into(),
+            utf16(u16::to_le_bytes),
+            utf16(u16::to_be_bytes),
+        ];
+        for bytes in forms {
+            check(name, bytes, &["a=你好", "b=2"]);
+        }
+    }
+}
+
+#[test]
+fn printed_lines_read_back() {
+    let texts =
+        [" a b ", "#a=b:c", "!", "a\\n\\", "\r\n\t\x0c\x1b[2J\u{2028}", "{\"你好", "\\u0041"];
+    for text in texts {
+        let line = format_line(text, text);
+        assert!(!line.contains(char::is_control), "{line:?}");
+        let file = parse(Path::new("-"), line.as_bytes(), Some(Format::Properties)).unwrap();
+        assert_eq!(file.settings, [(text.to_owned(), text.to_owned())]);
+    }
+}
+
+#[test]
+fn keys_that_the_last_release_printed_read_back() {
+    let text = "# version 7\n\\#a\\=b=c\\\\d\\ne\nhost:port=1\nmy key=2\n";
+    let file = parse(Path::new("saved"), text.as_bytes(), None).unwrap();
+    let expected = [("#a=b", "c\\d\ne"), ("host:port", "1"), ("my key", "2")];
+    assert_eq!(file.settings, expected.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    assert_eq!(file.warnings.len(), 2, "{:?}", file.warnings);
+}
+
+#[test]
+fn doubtful_properties_get_a_warning() {
+    let cases: [(&[u8], &str, &str); 5] = [
+        (b"a=\"b\"", "a=\"b\"", "line 1: the quotes are part of the value"),
+        (b"\xc2\xa0a=1", "\u{a0}a=1", "contains a non-ASCII space"),
+        (b"a=1\na=2", "a=2", "line 2: a replaces the value of line 1"),
+        (b"dir=C:\\data", "dir=C:data", "line 1: a single backslash is dropped"),
+        (b"\na=caf\xe9", "a=café", "line 2 is not UTF-8"),
+    ];
+    for (bytes, setting, warning) in cases {
+        let (settings, warnings) = read("a.properties", bytes);
+        assert_eq!(settings.last().unwrap(), setting);
+        assert!(warnings.contains(warning), "{warnings}");
+    }
+}
+
+#[test]
+fn yaml_is_flattened_as_in_spring() {
+    let text = "base: &base {size: 5, idle: 1}\npool:\n  <<: *base\n  size: 007\n\
+                hosts:\n- a\n- {name: b}\nnone: ~\nempty: []\nerrors:\n  404: 'null'\n  \
+                '[a.b]': 1.10\ntext: |\n  x\n";
+    let expected = [
+        "base.size=5",
+        "base.idle=1",
+        "pool.size=007",
+        "pool.idle=1",
+        "hosts[0]=a",
+        "hosts[1].name=b",
+        "none=",
+        "empty=",
+        "errors[404]=null",
+        "errors[a.b]=1.10",
+        "text=x\n",
+    ];
+    check("app.YAML", text, &expected);
+    check("-", text, &expected);
+    check("app.yml", "a: 1\n---\na: 2\n---\n", &["a=1", "a=2"]);
+}
+
+#[test]
+fn json_is_flattened_as_in_spring() {
+    let text = r#"{"a": {"b": [1.10, true, {"c": "\ud83d\ude00"}]}, "none": null}"#;
+    let expected = ["a.b[0]=1.10", "a.b[1]=true", "a.b[2].c=😀", "none="];
+    check("app.json", text, &expected);
+    check("-", text, &expected);
+}
+
+#[test]
+fn bad_files_are_refused_with_the_cause() {
+    let deep = format!("{{\"a\": {}{}}}", "[".repeat(100), "]".repeat(100));
+    let doubled = |n: usize| format!("a{0}: &a{0} [*a{n}, *a{n}]\n", n + 1);
+    let bomb =
+        format!("a0: &a0 {}\n{}", "x".repeat(1 << 16), (0..40).map(doubled).collect::<String>());
+    let cases: [(&str, &[u8], &str); 16] = [
+        ("a.properties", b"a=1\nb\n", "line 2: expected key=value"),
+        ("a.properties", b"a=C:\\users", "line 1: \\u needs four"),
+        ("a.properties", b"a=\\ud83d", "half of a surrogate pair"),
+        ("a.properties", b"a=\xc4\xe3\xba\xc3", "save the file as UTF-8"),
+        ("a.properties", b"a\0=\x001\0", "UTF-16 without a byte order mark"),
+        ("a.properties", b"a=1\n#---\nspring.config.activate.on-profile=x", "several documents"),
+        ("a.yml", b"a: 1\n---\nspring.config.activate.on-profile: x", "several documents"),
+        ("a.yml", b"a: 1\na: 2", "line 2: a is set twice"),
+        ("a.yml", b"a.b: 1\na: {b: 2}", "a.b is set twice"),
+        ("a.yml", b"a: [1", "invalid YAML"),
+        ("a.yml", b"password: !secret", "unknown tag"),
+        ("a.yml", b"a=1", "at the top level"),
+        ("a.yml", bomb.as_bytes(), "too much data"),
+        ("a.json", br#"{"a": 1, "a": 2}"#, "a is set twice"),
+        ("a.json", b"{\"a\": 1,\n}", "line 2"),
+        ("a.json", deep.as_bytes(), "nested too deeply"),
+    ];
+    for (name, bytes, cause) in cases {
+        let error = parse(Path::new(name), bytes, None).unwrap_err();
+        assert!(error.contains(cause), "{cause}: {error}");
+    }
+}
