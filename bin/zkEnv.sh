@@ -7,7 +7,17 @@ if [ "$1" = --config ] && [ $# -gt 1 ]; then
     ZOOCFGDIR="$2"
     shift 2
 fi
+# Packages keep the configuration in etc/zookeeper.
+if [ -z "$ZOOCFGDIR" ] && [ -d "$ZOOBINDIR/../etc/zookeeper" ]; then
+    if [ ! -e "$ZOOBINDIR/../conf" ] ||
+        { [ ! -e "$ZOOBINDIR/../conf/${ZOOCFG:-zoo.cfg}" ] && [ -e "$ZOOBINDIR/../etc/zookeeper/${ZOOCFG:-zoo.cfg}" ]; }; then
+        ZOOCFGDIR="$ZOOBINDIR/../etc/zookeeper"
+    fi
+fi
 ZOOCFGDIR="${ZOOCFGDIR:-$ZOOBINDIR/../conf}"
+
+{ grep -ls $'\r' "$ZOOCFGDIR/zookeeper-env.sh" "$ZOOCFGDIR/java.env" || true; } |
+    sed 's/.*/Warning: & has Windows line endings, which become part of its values; save it with LF./' >&2
 
 [ -f "$ZOOCFGDIR/zookeeper-env.sh" ] && . "$ZOOCFGDIR/zookeeper-env.sh"
 
@@ -26,5 +36,6 @@ fi
 
 # The last value of a key in a configuration file.
 setting() {
-    sed -n "s/^[[:space:]]*$1[[:space:]]*=[[:space:]]*//p" "$2" 2> /dev/null | sed 's/[[:space:]]*$//' | tail -n 1
+    tr '\r' '\n' 2> /dev/null < "$2" |
+        sed -nE "s/^[[:space:]]*$1([[:space:]]*[=:]|[[:space:]])[[:space:]]*//p" | sed 's/[[:space:]]*$//' | tail -n 1
 }

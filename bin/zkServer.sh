@@ -40,27 +40,58 @@ prepare() {
     server=("$ROOKEEPER" server --log-file "$log" $autocreate "$ZOOCFG")
 }
 
+# Succeeds if the pid file names a running server, and sets pid. The number in a stale file may
+# belong to another program by now, or to another server on this machine.
+is_running() {
+    local words config
+    pid="$(cat "$ZOOPIDFILE" 2> /dev/null)"
+    pid="${pid//[[:space:]]/}"
+    [[ "$pid" =~ ^[0-9]+$ ]] || return 1
+    words="$(tr '\0' '\n' 2> /dev/null < "/proc/$pid/cmdline")"
+    case "${words//$'\n'/ } " in
+        *rookeeper*' server '* | *' server --log-file '* | *zkServer.sh*' start-foreground '*) ;;
+        *' org.apache.zookeeper.server.'*) ;;
+        *) return 1 ;;
+    esac
+    [ "$ZOOPIDFILE" = "$data_dir/zookeeper_server.pid" ] || return 0
+    config="${words##*$'\n'}"
+    [[ "$config" = /* ]] || config="/proc/$pid/cwd/$config"
+    config="$(setting dataDir "$config")"
+    [ -z "$config" ] || [ "$config" = "$data_dir" ] || [ "$config" -ef "$data_dir" ]
+}
+
 start() {
     printf 'Starting zookeeper ... '
-    if [ -f "$ZOOPIDFILE" ] && kill -0 "$(cat "$ZOOPIDFILE")" 2> /dev/null; then
-        echo "already running as process $(cat "$ZOOPIDFILE")."
+    if is_running; then
+        echo "already running as process $pid."
         exit 1
     fi
     touch "$log"
     lines="$(wc -l < "$log")"
-    nohup "${server[@]}" > "$out" 2>&1 < /dev/null &
+    ready="$ZOOPIDFILE.ready"
+    rm -f "$ready"
+    ROOKEEPER_READY_FILE="$ready" nohup "${server[@]}" > "$out" 2>&1 < /dev/null &
     if ! printf %s $! > "$ZOOPIDFILE"; then
         echo FAILED TO WRITE PID
         exit 1
     fi
     sleep 1
+    # Loading the data and opening the ports can fail much later.
+    deadline=$((SECONDS + ${ZOO_START_TIMEOUT:-60}))
+    while [ ! -e "$ready" ] && [ $SECONDS -lt $deadline ] && kill -0 $! 2> /dev/null; do
+        sleep 0.1
+    done
     if ! kill -0 $! 2> /dev/null; then
+        rm -f "$ZOOPIDFILE" "$ready"
         echo FAILED TO START
         # Its log says why.
         tail -n "+$((lines + 1))" "$log" | tail -n 3 >&2
+        tail -n 3 "$out" >&2
         exit 1
     fi
     echo STARTED
+    [ -e "$ready" ] || echo "The server is still starting, and may yet fail; see $log" >&2
+    rm -f "$ready"
 }
 
 stop() {
@@ -69,8 +100,16 @@ stop() {
         echo "no zookeeper to stop (could not find file $ZOOPIDFILE)"
         return
     fi
-    pid="$(cat "$ZOOPIDFILE")"
-    kill "$pid"
+    if ! is_running; then
+        rm "$ZOOPIDFILE"
+        echo STOPPED
+        echo "The server was not running: process '$pid' is not this server. Removed the stale $ZOOPIDFILE" >&2
+        return
+    fi
+    if ! kill "$pid"; then
+        echo "still running as process $pid."
+        exit 1
+    fi
     # It finishes its log and its snapshot first.
     for _ in $(seq 600); do
         if ! kill -0 "$pid" 2> /dev/null; then
@@ -89,7 +128,7 @@ status() {
     port="$(setting clientPort "$ZOOCFG")"
     if [ -z "$port" ]; then
         # It may stand behind the server's own line: server.1=host:2888:3888;address:2181
-        line="server\\.$(cat "$data_dir/myid" 2> /dev/null)"
+        line="server\\.$(tr -cd '0-9\n' 2> /dev/null < "$data_dir/myid" | grep -m 1 .)"
         client="$(setting "$line" "$ZOOCFG")"
         if [ "${client#*;}" = "$client" ]; then
             echo "Client port not found in static config file. Looking in dynamic config file."
@@ -107,15 +146,21 @@ status() {
     echo "Client port found: $port. Client address: $address. Client SSL: false."
     # Brackets are for those who write a port behind them.
     address="${address#[}"
-    mode="$(
+    answer="$(
         exec 2> /dev/null 3<> "/dev/tcp/${address%]}/$port" || exit
         printf srvr >&3
         while IFS= read -r -t 10 line <&3; do
-            case "$line" in Mode:*) echo "$line" ;; esac
+            echo "$line"
         done
     )"
+    mode="$(grep '^Mode:' <<< "$answer")"
     if [ -z "$mode" ]; then
         echo "Error contacting service. It is probably not running."
+        if [[ "$answer" = *'not currently serving requests'* ]]; then
+            echo "The server is running, but not serving: it has no quorum, or is still loading or syncing. See $log" >&2
+        elif is_running; then
+            echo "The server is running as process $pid, but does not answer; it may still be loading. See $log" >&2
+        fi
         exit 1
     fi
     echo "$mode"

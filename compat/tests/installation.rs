@@ -1,5 +1,10 @@
 //! The first steps of any ZooKeeper guide, typed as they stand there, on what users unpack.
 
+#[path = "installation/local_ensemble.rs"]
+mod local_ensemble;
+#[path = "installation/server_script.rs"]
+mod server_script;
+
 use std::fs;
 use std::path::Path;
 use std::process::Command;

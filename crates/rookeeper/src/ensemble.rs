@@ -1,40 +1,50 @@
 //! `rookeeper ensemble`: several servers on one machine, for trying out what an ensemble does.
 
+mod control;
+mod member;
+mod supervisor;
+
 use std::ffi::OsString;
 use std::fs;
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io;
+use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitCode, Stdio};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
+use std::process::ExitCode;
 
-use rustix::process::{Pid, Signal, kill_process};
-use tools::tell;
+use tools::{complain, tell};
+
+use control::Control;
+use member::Member;
 
 /// How far the ports are apart by which servers reach each other: ZooKeeper's usual 2181, 2888 and 3888, nearly.
 const QUORUM_PORTS: u16 = 707;
 const ELECTION_PORTS: u16 = 1707;
 
 #[derive(clap::Args)]
+#[command(after_help = "Examples:
+  rookeeper ensemble
+  rookeeper ensemble --servers 5 --observers 1 --port 12181 --dir /tmp/trial
+
+While it runs, type `kill 2`, `stop 2`, `start 2` or `restart 2`. From another terminal:
+  echo start 2 > rookeeper-ensemble/control")]
 pub(crate) struct Arguments {
-    /// Servers that vote.
+    /// Number of voting servers.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
     servers: u16,
 
-    /// Servers that follow and do not vote.
+    /// Number of observers, which follow without a vote.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(..=100))]
     observers: u16,
 
-    /// Client port of the first server; the others have the next ones.
+    /// Client port of the first server; the others use the following ports.
     #[arg(long, default_value_t = 2181, value_parser = clap::value_parser!(u16).range(1..=60000))]
     port: u16,
 
-    /// Where the servers keep configuration and data; what is there is used again.
+    /// Directory for configuration and data. Existing data is reused.
     #[arg(long, value_name = "DIR", default_value = "rookeeper-ensemble")]
     dir: PathBuf,
 
-    /// Have Apache's server run the last one that votes: DIR is an unpacked Apache ZooKeeper.
+    /// Run the last voter on the Apache ZooKeeper that is unpacked in DIR.
     #[arg(long, value_name = "DIR")]
     java: Option<PathBuf>,
 }
@@ -43,7 +53,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     match serve(arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("the ensemble does not run: {error}");
+            complain(&format!("rookeeper ensemble: {error}"));
             ExitCode::FAILURE
         }
     }
@@ -51,47 +61,43 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 
 fn serve(arguments: &Arguments) -> io::Result<()> {
     let ids = 1..=arguments.servers + arguments.observers;
+    ids.clone().try_for_each(|id| check_ports(arguments, id))?;
     let lines: String = ids.clone().map(|id| server_line(arguments, id)).collect();
-    let mut commands = Vec::new();
+    let binary = std::env::current_exe()?;
+    let in_dir = |error| io::Error::other(format!("{}: {error}", arguments.dir.display()));
+    let mut members = Vec::new();
     for id in ids.clone() {
-        let config = configure(arguments, id, &lines)?;
-        let is_java = id == arguments.servers;
-        let command = match arguments.java.as_deref().filter(|_| is_java) {
+        let config = configure(arguments, id, &lines).map_err(in_dir)?;
+        let command = match arguments.java.as_deref().filter(|_| id == arguments.servers) {
             Some(home) => java(home, &config),
-            None => {
-                let mut command = Command::new(std::env::current_exe()?);
-                command.arg("server").arg(config);
-                command
-            }
+            None => vec![binary.clone().into(), "server".into(), config.into()],
         };
-        commands.push((id, command));
+        members.push(Member::new(id, &binary, &command));
     }
+    let control = Control::open(&arguments.dir.join("control"))?;
     let addresses: Vec<String> =
         ids.map(|id| format!("127.0.0.1:{}", arguments.port + id - 1)).collect();
     tell!("clients connect to {}; Ctrl-C ends all servers", addresses.join(","));
-    // What they say comes behind that, however fast they are.
-    let start = |(id, mut command)| Member::start(id, &mut command);
-    let members = commands.into_iter().map(start).collect::<io::Result<Vec<_>>>()?;
-    let pids: Vec<Pid> = members.iter().map(|member| Pid::from_child(&member.child)).collect();
-    let is_asked = Arc::new(AtomicBool::new(false));
-    let asked = is_asked.clone();
-    let end = move || {
-        asked.store(true, Ordering::Relaxed);
-        for pid in &pids {
-            // It may have ended already.
-            let _ = kill_process(*pid, Signal::TERM);
-        }
-    };
-    ctrlc::set_handler(end).map_err(io::Error::other)?;
-    thread::scope(|scope| {
-        for member in members {
-            scope.spawn(|| member.wait());
-        }
-    });
-    match is_asked.load(Ordering::Relaxed) {
-        true => Ok(()),
-        false => Err(io::Error::other("all servers have ended; what each said last is above")),
+    tell!("{}", control::USAGE);
+    supervisor::supervise(&mut members, &control)
+}
+
+/// Fails if a port of this server is taken, before any file is written.
+fn check_ports(arguments: &Arguments, id: u16) -> io::Result<()> {
+    let client = arguments.port + id - 1;
+    for (role, ip, port) in [
+        ("client", Ipv4Addr::UNSPECIFIED, client),
+        ("quorum", Ipv4Addr::LOCALHOST, client + QUORUM_PORTS),
+        ("election", Ipv4Addr::LOCALHOST, client + ELECTION_PORTS),
+    ] {
+        TcpListener::bind((ip, port)).map_err(|error| {
+            io::Error::other(format!(
+                "cannot use port {port} as the {role} port of server {id}: {error}; \
+                 choose other ports with --port"
+            ))
+        })?;
     }
+    Ok(())
 }
 
 fn server_line(arguments: &Arguments, id: u16) -> String {
@@ -122,58 +128,10 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<PathBuf>
     Ok(config)
 }
 
-fn java(home: &Path, config: &Path) -> Command {
+fn java(home: &Path, config: &Path) -> Vec<OsString> {
     let mut classes = OsString::from(home.join("lib/*"));
     classes.push(":");
     classes.push(home.join("conf"));
-    let mut command = Command::new("java");
-    command.arg("-cp").arg(classes);
-    command.arg("org.apache.zookeeper.server.quorum.QuorumPeerMain").arg(config);
-    command
-}
-
-/// A server that runs, and whose lines are shown with its number.
-struct Member {
-    id: u16,
-    child: Child,
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        // If another does not start, this one is of no use. It may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-impl Member {
-    fn start(id: u16, command: &mut Command) -> io::Result<Member> {
-        let mut child =
-            command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-        tell!("server {id} is process {}", child.id());
-        if let Some(output) = child.stdout.take() {
-            show(id, output);
-        }
-        if let Some(output) = child.stderr.take() {
-            show(id, output);
-        }
-        Ok(Member { id, child })
-    }
-
-    fn wait(mut self) {
-        match self.child.wait() {
-            Ok(status) => tell!("server {} has ended: {status}", self.id),
-            Err(error) => tell!("server {} cannot be waited for: {error}", self.id),
-        }
-    }
-}
-
-/// Shows what a server says, until it has ended.
-fn show(id: u16, output: impl Read + Send + 'static) {
-    thread::spawn(move || {
-        for line in BufReader::new(output).lines().map_while(Result::ok) {
-            // Nobody may be there to read it.
-            let _ = writeln!(io::stdout(), "server {id} | {line}");
-        }
-    });
+    let main_class = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
+    vec!["java".into(), "-cp".into(), classes, main_class.into(), config.into()]
 }

@@ -22,21 +22,29 @@ const ENDED_BY_SIGTERM: u8 = 143;
 const DISK_FAILED: u8 = 10;
 
 #[derive(clap::Args)]
+#[command(after_help = "Examples:
+  rookeeper server
+  rookeeper server conf/zoo.cfg
+  rookeeper server -Dzookeeper.4lw.commands.whitelist=ruok,mntr 2181 /var/lib/zookeeper")]
 pub(crate) struct Arguments {
     /// Write log lines as JSON objects.
     #[arg(long)]
     log_json: bool,
 
-    /// Write log lines to a file, and begin another one when it is full; ten are kept.
+    /// Write the log to this file. It is rotated when full, and ten files are kept.
     #[arg(long, value_name = "FILE")]
     log_file: Option<PathBuf>,
+
+    /// Create this file once the data is loaded and all ports are open.
+    #[arg(long, env = "ROOKEEPER_READY_FILE", value_name = "FILE")]
+    ready_file: Option<PathBuf>,
 
     /// A configuration file, or a port and a directory; and properties.
     #[arg(
         value_name = "ZOO.CFG | PORT DATADIR [TICKTIME] [MAXCNXNS]",
         help = "A zoo.cfg file, or: port dataDir [tickTime] [maxClientCnxns]",
         long_help = "A zoo.cfg file, or: port dataDir [tickTime] [maxClientCnxns]\n\n\
-            -Dzookeeper.name=value sets a property, as for a Java server; flags of the JVM are ignored.",
+            -Dzookeeper.name=value sets a property, as for a Java server; JVM flags are ignored.",
         trailing_var_arg = true,
         allow_hyphen_values = true
     )]
@@ -54,8 +62,8 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         eprintln!("no log can be written to {}: {error}", path.display());
         return ExitCode::FAILURE;
     }
-    let code =
-        exit_code(signals.map_err(Failure::of_system).and_then(|signals| serve(signals, words)));
+    let serve = |signals| serve(signals, words, arguments.ready_file.as_deref());
+    let code = exit_code(signals.map_err(Failure::of_system).and_then(serve));
     logging::finish();
     code
 }
@@ -110,10 +118,19 @@ pub(crate) fn configure(words: &[String]) -> Result<ServerConfig, ConfigError> {
     ServerConfig::from_args(&line, &machine)
 }
 
-fn serve(mut signals: Signals, words: Vec<String>) -> Result<End, Failure> {
+fn serve(
+    mut signals: Signals,
+    words: Vec<String>,
+    ready_file: Option<&Path>,
+) -> Result<End, Failure> {
     match signals.during_start(move || start(&words)).map_err(Failure::of_system)? {
         Ok(started) => {
             let server = started?;
+            if let Some(path) = ready_file
+                && let Err(error) = std::fs::write(path, "")
+            {
+                tracing::warn!(path = %path.display(), %error, "failed to create the ready file");
+            }
             Ok(giving_back(logging::report_suppressed, || server.serve(&mut signals)))
         }
         Err(end) => {

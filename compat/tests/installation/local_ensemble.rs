@@ -1,0 +1,80 @@
+//! `rookeeper ensemble` stops on a failed start, restarts members, and leaves no server behind.
+
+use std::fs;
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::Path;
+use std::process::Command;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use compat::{Dialogue, ports, workspace};
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::PATIENCE;
+
+/// Distances from a client port to the quorum and election ports.
+const OFFSETS: [u16; 2] = [707, 1707];
+
+fn start(port: u16, dir: &Path) -> Result<Dialogue> {
+    let mut command = Command::new(workspace::binary());
+    command.args(["ensemble", "--servers", "2", "--port", &port.to_string(), "--dir"]);
+    Dialogue::start(command.arg(dir))
+}
+
+fn await_pid(ensemble: &mut Dialogue, id: u8) -> Result<Pid> {
+    let line = ensemble.hear(&format!("server {id} is process "))?;
+    line.rsplit(' ').next().and_then(|pid| Pid::from_raw(pid.parse().ok()?)).context(line)
+}
+
+/// A zombie has an empty command line.
+fn is_running(pid: Pid) -> bool {
+    fs::read(format!("/proc/{}/cmdline", pid.as_raw_nonzero())).is_ok_and(|line| !line.is_empty())
+}
+
+#[test]
+fn a_taken_port_stops_it_before_anything_starts() -> Result<()> {
+    let (folder, port) = (tempfile::tempdir()?, ports::free_with(2, &OFFSETS));
+    for taken in [port + 1, port + OFFSETS[0], port + OFFSETS[1]] {
+        let _listener = TcpListener::bind((Ipv4Addr::LOCALHOST, taken))?;
+        let (status, output) = start(port, folder.path())?.finish()?;
+        ensure!(status.code() == Some(1) && output.contains(&format!("port {taken}")), "{output}");
+        ensure!(fs::read_dir(folder.path())?.next().is_none(), "files were written");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_member_that_fails_to_start_stops_the_others() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    fs::create_dir_all(folder.path().join("server-2/data"))?;
+    fs::write(folder.path().join("server-2/data/version-2"), "not a directory")?;
+    let (status, output) = start(ports::free_with(2, &OFFSETS), folder.path())?.finish()?;
+    ensure!(status.code() == Some(1) && output.contains("server 2 failed to start"), "{output}");
+    ensure!(output.contains("server 1 has ended"), "{output}");
+    Ok(())
+}
+
+#[test]
+fn members_restart_on_request_and_do_not_outlive_it() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut ensemble = start(ports::free_with(2, &OFFSETS), folder.path())?;
+    kill_process(await_pid(&mut ensemble, 2)?, Signal::KILL)?;
+    ensemble.hear("type: start 2")?;
+    ensemble.say("start 2")?;
+    let second = await_pid(&mut ensemble, 2)?;
+    ensemble.hear("is server 2 of 2")?;
+    ensemble.ask("start 3", "no server 3")?;
+
+    fs::write(folder.path().join("control"), "restart 1\n")?;
+    let first = await_pid(&mut ensemble, 1)?;
+    ensemble.hear("is server 1 of 2")?;
+
+    ensemble.signal(Signal::KILL)?;
+    let deadline = Instant::now() + PATIENCE;
+    while is_running(first) || is_running(second) {
+        ensure!(Instant::now() < deadline, "a server is still running");
+        thread::sleep(Duration::from_millis(10));
+    }
+    Ok(())
+}

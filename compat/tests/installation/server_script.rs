@@ -1,0 +1,97 @@
+//! `zkServer.sh` and `doctor` report what is true, also when something is wrong.
+
+use std::fs;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use compat::{Dialogue, ports};
+
+use crate::Installation;
+
+impl Installation {
+    /// Writes a configuration with the data directory `data` and a free client port.
+    fn configure(&self, file: &str, lines: &str) -> Result<()> {
+        let text = format!("dataDir=./data\nclientPort={}\n{lines}", ports::free(1));
+        Ok(fs::write(self.path().join(file), text)?)
+    }
+
+    /// Configures server 1 of two.
+    fn configure_member(&self, own_host: &str) -> Result<()> {
+        let port = ports::free(4);
+        let own = format!("server.1={own_host}:{port}:{}", port + 1);
+        let other = format!("server.2=127.0.0.1:{}:{}", port + 2, port + 3);
+        self.configure("conf/zoo.cfg", &format!("initLimit=5\nsyncLimit=2\n{own}\n{other}\n"))?;
+        self.types("mkdir data; echo 1 > data/myid", "")
+    }
+
+    fn fails(&self, line: &str, expected: &[&str]) -> Result<()> {
+        let (output, succeeds) = self.try_typing(line)?;
+        ensure!(!succeeds && expected.iter().all(|it| output.contains(it)), "{line}: {output}");
+        Ok(())
+    }
+}
+
+/// The member tries for two seconds to bind an address that is reserved for documentation.
+#[test]
+fn start_reports_a_late_failure() -> Result<()> {
+    let here = Installation::new()?;
+    here.configure_member("192.0.2.1")?;
+    here.fails("bin/zkServer.sh start", &["FAILED TO START", "cannot listen on"])?;
+    here.types("test ! -e data/zookeeper_server.pid", "")
+}
+
+#[test]
+fn status_tells_a_missing_quorum_from_a_stopped_server() -> Result<()> {
+    let here = Installation::new()?;
+    here.configure_member("127.0.0.1")?;
+    here.types("bin/zkServer.sh start", "STARTED")?;
+    here.fails("bin/zkServer.sh status", &["It is probably not running.", "no quorum"])
+}
+
+#[test]
+fn a_stale_pid_file_harms_no_other_program() -> Result<()> {
+    let here = Installation::new()?;
+    here.configure("conf/zoo.cfg", "")?;
+    let mut bystander = Dialogue::start(Command::new("sh").args(["-c", "echo $$; exec cat"]))?;
+    let plant = format!("mkdir -p data; echo {} > data/zookeeper_server.pid", bystander.hear("")?);
+    here.types(&plant, "")?;
+    here.types("bin/zkServer.sh stop", "stale")?;
+    bystander.ask("alive", "alive")?;
+    here.types(&plant, "")?;
+    here.types("bin/zkServer.sh start", "STARTED")?;
+
+    // The stale file of a second server names this one.
+    here.types("sed 's/data$/other/' conf/zoo.cfg > conf/other.cfg", "")?;
+    here.types("mkdir other; cp data/zookeeper_server.pid other", "")?;
+    here.types("bin/zkServer.sh stop other.cfg", "stale")?;
+    here.types("bin/zkServer.sh status", "Mode: standalone")
+}
+
+#[test]
+fn the_configuration_is_found_in_etc_zookeeper() -> Result<()> {
+    let here = Installation::new()?;
+    here.types("mkdir -p etc/zookeeper", "")?;
+    here.configure("etc/zookeeper/zoo.cfg", "")?;
+    here.types("bin/zkServer.sh print-cmd", "/etc/zookeeper/zoo.cfg")?;
+    here.configure("conf/zoo.cfg", "")?;
+    here.types("bin/zkServer.sh print-cmd", "/conf/zoo.cfg")
+}
+
+#[test]
+fn the_scripts_read_every_separator_and_line_ending() -> Result<()> {
+    let here = Installation::new()?;
+    fs::write(here.path().join("a.cfg"), "a: 1\r\nb 2\rc = 3\nab=4\n")?;
+    let read = ". bin/zkEnv.sh; for key in a b c; do setting $key a.cfg; done | xargs";
+    here.types(read, "1 2 3\n")
+}
+
+#[test]
+fn doctor_names_pitfalls_and_keys_with_a_new_effect() -> Result<()> {
+    let here = Installation::new()?;
+    here.configure("zoo.cfg", "dataLogDir=./log # fast disk\nensembleAuthName=live\n")?;
+    here.types(
+        "bin/rookeeper doctor zoo.cfg",
+        "line 3: dataLogDir=./log # fast disk: the comment",
+    )?;
+    here.types("bin/rookeeper doctor zoo.cfg", "line 4: ensembleAuthName now takes effect")
+}

@@ -1,0 +1,132 @@
+//! Requests to a running `rookeeper ensemble`: lines from stdin or a named pipe, and signals.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, IsTerminal, Read};
+use std::os::unix::fs::FileTypeExt;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{self, Receiver, SyncSender};
+use std::thread;
+use std::time::Duration;
+
+use rustix::fs::{CWD, Mode, mkfifoat};
+use rustix::io::ioctl_fionread;
+use rustix::process::getpgrp;
+use rustix::termios::tcgetpgrp;
+use tools::complain;
+
+pub(super) const USAGE: &str = "commands: start N, stop N, kill N, restart N";
+
+/// Requests that may wait; further senders block.
+const REQUESTS_MAX: usize = 16;
+
+/// How often the terminal is checked for a typed line.
+const TERMINAL_INTERVAL: Duration = Duration::from_millis(50);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    Start,
+    Stop,
+    Kill,
+    Restart,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Request {
+    /// An action on the server with this id.
+    Member(Action, u16),
+    /// SIGINT, SIGTERM or SIGHUP.
+    Shutdown,
+}
+
+/// The source of requests. Dropping it removes the named pipe.
+pub(super) struct Control {
+    requests: Receiver<Request>,
+    pipe: Option<PathBuf>,
+}
+
+impl Control {
+    pub(super) fn open(pipe: &Path) -> io::Result<Control> {
+        let (sender, requests) = mpsc::sync_channel(REQUESTS_MAX);
+        let signals = sender.clone();
+        // A send fails only while the program exits.
+        let on_signal = move || signals.send(Request::Shutdown).unwrap_or(());
+        ctrlc::set_handler(on_signal).map_err(io::Error::other)?;
+        if io::stdin().is_terminal() {
+            forward_lines(ForegroundTerminal, sender.clone());
+        } else {
+            forward_lines(io::stdin(), sender.clone());
+        }
+        let opened = open_pipe(pipe).map(|file| forward_lines(file, sender));
+        if let Err(error) = &opened {
+            complain(&format!("{}: {error}; commands are read from stdin only", pipe.display()));
+        }
+        Ok(Control { requests, pipe: opened.is_ok().then(|| pipe.to_owned()) })
+    }
+
+    pub(super) fn next(&self, timeout: Duration) -> Option<Request> {
+        self.requests.recv_timeout(timeout).ok()
+    }
+}
+
+impl Drop for Control {
+    fn drop(&mut self) {
+        if let Some(pipe) = &self.pipe {
+            // A pipe that stays behind is replaced by the next run.
+            let _ = fs::remove_file(pipe);
+        }
+    }
+}
+
+fn open_pipe(path: &Path) -> io::Result<File> {
+    // `echo start 1 > control` without a running ensemble leaves a regular file.
+    let is_file = fs::metadata(path).is_ok_and(|file| file.is_file());
+    if is_file && fs::read_to_string(path).is_ok_and(|text| parse(&text).is_some()) {
+        fs::remove_file(path)?;
+    }
+    if !fs::metadata(path).is_ok_and(|file| file.file_type().is_fifo()) {
+        mkfifoat(CWD, path, Mode::RUSR | Mode::WUSR)?;
+    }
+    // With a writer of its own, the pipe does not reach its end after each request.
+    File::options().read(true).write(true).open(path)
+}
+
+fn forward_lines(input: impl Read + Send + 'static, requests: SyncSender<Request>) {
+    thread::spawn(move || {
+        for line in BufReader::new(input).split(b'\n').map_while(Result::ok) {
+            let line = String::from_utf8_lossy(&line);
+            match parse(&line) {
+                Some(request) if requests.send(request).is_err() => return,
+                None if !line.trim().is_empty() => {
+                    complain(&format!("unknown command {:?}; {USAGE}", line.trim()));
+                }
+                _ => {}
+            }
+        }
+    });
+}
+
+fn parse(line: &str) -> Option<Request> {
+    let (action, id) = line.trim().split_once(char::is_whitespace)?;
+    let action = match action {
+        "start" => Action::Start,
+        "stop" => Action::Stop,
+        "kill" => Action::Kill,
+        "restart" => Action::Restart,
+        _ => return None,
+    };
+    Some(Request::Member(action, id.trim().parse().ok()?))
+}
+
+/// Reads stdin only while this program is the terminal's foreground job. A read in the background
+/// would stop the program with SIGTTIN.
+struct ForegroundTerminal;
+
+impl Read for ForegroundTerminal {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let stdin = io::stdin();
+        while tcgetpgrp(&stdin)? != getpgrp() || ioctl_fionread(&stdin)? == 0 {
+            thread::sleep(TERMINAL_INTERVAL);
+        }
+        Ok(rustix::io::read(&stdin, buffer)?)
+    }
+}

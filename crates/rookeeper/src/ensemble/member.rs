@@ -1,0 +1,111 @@
+//! One server process of `rookeeper ensemble`.
+
+use std::ffi::OsString;
+use std::io::{self, BufRead, BufReader, Write};
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::mpsc::{self, Receiver};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, Signal, kill_process};
+use tools::tell;
+
+/// How long a server may take to exit after SIGTERM before it is killed.
+const STOP_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long to wait for the last output of a server that has exited.
+const OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A server that can be started and stopped repeatedly. Dropping it kills the process.
+pub(super) struct Member {
+    pub(super) id: u16,
+    /// Number of times that it was started.
+    pub(super) starts: u32,
+    /// True if it is to start again as soon as it has exited.
+    pub(super) is_restarting: bool,
+    command: Command,
+    process: Option<Process>,
+}
+
+struct Process {
+    child: Child,
+    /// Disconnects when all output has been printed.
+    output_end: Receiver<()>,
+    kill_at: Option<Instant>,
+}
+
+impl Member {
+    /// Prepares `command` to run under `rookeeper guarded`, so that the kernel kills the server
+    /// even if this program is killed with SIGKILL.
+    pub(super) fn new(id: u16, rookeeper: &Path, command: &[OsString]) -> Member {
+        let mut guarded = Command::new(rookeeper);
+        guarded.args(["guarded", &std::process::id().to_string(), "--"]).args(command);
+        // In its own process group, the server gets Ctrl-C only through this program.
+        guarded.stdin(Stdio::null()).process_group(0);
+        Member { id, starts: 0, is_restarting: false, command: guarded, process: None }
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.process.is_some()
+    }
+
+    pub(super) fn is_stopping(&self) -> bool {
+        self.process.as_ref().is_some_and(|process| process.kill_at.is_some())
+    }
+
+    /// Call this on the main thread only: the server dies with the thread that started it.
+    pub(super) fn start(&mut self) -> io::Result<()> {
+        let (output, input) = io::pipe()?;
+        let spawned = self.command.stdout(input.try_clone()?).stderr(input).spawn();
+        // The pipe reaches its end only when no copy of the write end is left here.
+        self.command.stdout(Stdio::null()).stderr(Stdio::null());
+        let (child, id) = (spawned?, self.id);
+        tell!("server {id} is process {}", child.id());
+        let (open, output_end) = mpsc::sync_channel(0);
+        self.process = Some(Process { child, output_end, kill_at: None });
+        self.starts += 1;
+        thread::spawn(move || {
+            let _open = open;
+            for line in BufReader::new(output).split(b'\n').map_while(Result::ok) {
+                // Keep reading if stdout is closed, so that the server does not block.
+                let _ = writeln!(io::stdout(), "server {id} | {}", String::from_utf8_lossy(&line));
+            }
+        });
+        Ok(())
+    }
+
+    /// Sends a signal that ends the server. SIGKILL follows if it does not exit in time.
+    pub(super) fn stop(&mut self, signal: Signal) {
+        self.is_restarting = false;
+        if let Some(process) = &mut self.process {
+            // The child is not reaped yet, so its id is still valid.
+            let _ = kill_process(Pid::from_child(&process.child), signal);
+            process.kill_at.get_or_insert(Instant::now() + STOP_TIMEOUT);
+        }
+    }
+
+    /// Returns the exit status once, after the process has exited.
+    pub(super) fn reap(&mut self) -> io::Result<Option<ExitStatus>> {
+        let Some(process) = &mut self.process else { return Ok(None) };
+        if process.kill_at.is_some_and(|deadline| Instant::now() >= deadline) {
+            process.child.kill()?;
+        }
+        let Some(status) = process.child.try_wait()? else { return Ok(None) };
+        let _ = process.output_end.recv_timeout(OUTPUT_TIMEOUT);
+        self.process = None;
+        tell!("server {} has ended: {status}", self.id);
+        Ok(Some(status))
+    }
+}
+
+impl Drop for Member {
+    fn drop(&mut self) {
+        if let Some(process) = &mut self.process {
+            // An error means that the process is already gone.
+            let _ = process.child.kill();
+            let _ = process.child.wait();
+        }
+    }
+}
