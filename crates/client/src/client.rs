@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Zxid;
-use session::{Input, Request, Watching};
+use session::{Input, OversizedReply, Request, Watching};
 use wire::{OpCode, PathRequest, Record, path};
 
 use crate::connect::Connect;
@@ -69,6 +69,16 @@ impl Client {
     #[must_use]
     pub fn response_bytes_max(&self) -> u32 {
         self.shared().core().session.limits().frame_bytes_max
+    }
+
+    /// Returns and clears the path, size and limit of the last reply that caused
+    /// [`Failure::TooLong`]. Such a reply also closes the connection, so other requests in flight
+    /// fail with [`Failure::ConnectionLost`].
+    #[must_use]
+    pub fn take_oversized_reply(&self) -> Option<OversizedReply> {
+        let mut reply = self.shared().core().session.take_oversized_reply()?;
+        reply.path = reply.path.map(|path| self.shared().chroot.to_client(&path).to_owned());
+        Some(reply)
     }
 
     /// The newest transaction that any answer has shown to this session. It never sees an older state, at whatever server.

@@ -5,12 +5,16 @@ use std::time::Duration;
 use session::{Session, Settings};
 use wire::Limits;
 
-use crate::address::{self, AddressError};
+use crate::address::{self, AddressError, Server};
 use crate::client::Client;
 use crate::driver::Driver;
 use crate::error::{Failure, SessionEnd};
 use crate::runtime::{Pending, Runtime, Tokio};
 use crate::shared::Shared;
+
+/// The default size limit of a reply. It fits the names of about ten million children. The input
+/// buffer grows only with the bytes received, so a high limit costs no memory.
+const RESPONSE_BYTES_MAX: u32 = 256 << 20;
 
 /// Why there is no session.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -70,7 +74,7 @@ impl Connect {
             patience: Duration::from_secs(15),
             requests_max: 10_000,
             may_be_read_only: false,
-            response_bytes_max: Limits::DEFAULT_MAX_BUFFER,
+            response_bytes_max: RESPONSE_BYTES_MAX,
             credentials: Vec::new(),
             runtime: Arc::new(Tokio::default()),
         }
@@ -101,7 +105,8 @@ impl Connect {
         self
     }
 
-    /// The longest response that is taken, in bytes: what `jute.maxbuffer` is to ZooKeeper's Java client. 1 MiB if this is not said.
+    /// The size limit of a reply in bytes, like `jute.maxbuffer` in ZooKeeper's Java client. The
+    /// default is 256 MiB.
     pub fn response_bytes_max(mut self, bytes: u32) -> Connect {
         self.response_bytes_max = bytes;
         self
@@ -117,6 +122,14 @@ impl Connect {
     pub fn runtime(mut self, runtime: Arc<dyn Runtime>) -> Connect {
         self.runtime = runtime;
         self
+    }
+
+    /// The servers that the connect string names.
+    ///
+    /// # Errors
+    /// When the connect string is invalid.
+    pub fn servers(&self) -> Result<Vec<Server>, AddressError> {
+        address::parse(&self.servers).map(|(servers, _)| servers)
     }
 
     /// The client, without waiting for a server.

@@ -26,8 +26,8 @@ pub enum Failure {
     #[error("the connection was lost, and nobody knows whether the request was carried out")]
     ConnectionLost,
     /// The server has answered with more than [`response_bytes_max`](crate::Connect::response_bytes_max) allows. Nobody knows whether it has carried the request
-    /// out, and asking again gives the same.
-    #[error("the answer is longer than response_bytes_max")]
+    /// out, and asking again gives the same. [`Client::take_oversized_reply`](crate::Client::take_oversized_reply) has the details.
+    #[error("the reply exceeds the client's size limit (response_bytes_max)")]
     TooLong,
     /// No server served the session for as long as requests wait; it was not carried out.
     #[error("no server could be reached in time")]

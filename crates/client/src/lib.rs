@@ -58,6 +58,7 @@ pub use operations::{
 };
 pub use retry::{Retry, Transient};
 pub use runtime::{Pending, Runtime, Tokio, Transport};
+pub use session::OversizedReply;
 pub use status::{State, Status, StatusWatch};
 pub use watch::{Event, EventKind, Watch};
 pub use wire::path::{PathError, validate as validate_path};

@@ -1,5 +1,6 @@
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::fmt;
 
 use base::Zxid;
 use wire::{OpCode, WatchedKind};
@@ -42,6 +43,28 @@ pub struct Reply {
     pub err: i32,
     /// What follows the header.
     pub body: Vec<u8>,
+}
+
+/// A reply that was dropped because it exceeded the size limit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OversizedReply {
+    /// The znode that was read, if the request named exactly one.
+    pub path: Option<String>,
+    /// The size of the reply.
+    pub bytes: u32,
+    /// The limit that it exceeded.
+    pub bytes_max: u32,
+}
+
+impl fmt::Display for OversizedReply {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the reply")?;
+        if let Some(path) = &self.path {
+            write!(f, " for {path}")?;
+        }
+        write!(f, " has {} bytes, and the limit is {} bytes", self.bytes, self.bytes_max)
+    }
 }
 
 /// What has become of a request.

@@ -13,12 +13,12 @@ use alloc::vec::Vec;
 use base::{Mutant, Prng, SessionId, Zxid, is_planted};
 use wire::{
     AuthPacket, ConnectRequest, ConnectResponse, ErrorCode, EventType, FrameError, Frames, Limits,
-    OpCode, PASSWORD_LEN, Reader, Record, ReplyHeader, RequestHeader, WatcherEvent, begin_frame,
-    end_frame,
+    OpCode, PASSWORD_LEN, PathRequest, Reader, Record, ReplyHeader, RequestHeader, WatcherEvent,
+    begin_frame, end_frame,
 };
 
 use crate::effect::{Effect, State, WatchEvent};
-use crate::request::{Outcome, Reply, Request, Ticket, Watching};
+use crate::request::{Outcome, OversizedReply, Reply, Request, Ticket, Watching};
 use crate::servers::Servers;
 use crate::watches::{Watch, WatchKind, Watches};
 
@@ -96,6 +96,8 @@ struct Sent {
     ticket: Option<Ticket>,
     watching: Watching,
     sent_ms: i64,
+    /// The body of a read, which starts with its path. Kept to name an oversized reply.
+    read_body: Option<Vec<u8>>,
 }
 
 /// A session of a client, over any number of connections.
@@ -131,6 +133,7 @@ pub struct Session {
     /// When messages were sent that have no number of their own and no answer yet, by what stands for it.
     unnumbered_ms: BTreeMap<i32, VecDeque<i64>>,
     distrusted: usize,
+    oversized_reply: Option<OversizedReply>,
     /// Whether the session's end was asked for.
     is_closing: bool,
     /// Whether more than one server knows of the session.
@@ -167,6 +170,7 @@ impl Session {
             spoke_ms: now_ms,
             unnumbered_ms: BTreeMap::new(),
             distrusted: 0,
+            oversized_reply: None,
             is_closing: false,
             is_known: false,
             probe: (now_ms, PROBE_MS_MIN),
@@ -197,6 +201,11 @@ impl Session {
     #[must_use]
     pub fn distrusted(&self) -> usize {
         self.distrusted
+    }
+
+    /// Returns and clears the details of the last [`Outcome::TooLong`].
+    pub fn take_oversized_reply(&mut self) -> Option<OversizedReply> {
+        self.oversized_reply.take()
     }
 
     /// Takes a request; its outcome comes as [`Effect::Done`].
@@ -448,8 +457,8 @@ impl Session {
                 let xid = self.next_xid();
                 let op = OpCode::CloseSession;
                 self.send(now_ms, xid, op, &[]);
-                let watching = Watching::Unchanged;
-                self.sent.push_back(Sent { xid, op, ticket: None, watching, sent_ms: now_ms });
+                let (ticket, watching, read_body) = (None, Watching::Unchanged, None);
+                self.sent.push_back(Sent { xid, op, ticket, watching, sent_ms: now_ms, read_body });
             }
             Link::Over => {}
             // The server will find out by itself.
@@ -482,7 +491,12 @@ impl Session {
         while let Some((ticket, Request { op, body, watching }, _)) = self.waiting.pop_front() {
             let xid = self.next_xid();
             self.send(now_ms, xid, op, &body);
-            self.sent.push_back(Sent { xid, op, ticket: Some(ticket), watching, sent_ms: now_ms });
+            let is_read = matches!(
+                op,
+                OpCode::GetData | OpCode::GetChildren | OpCode::GetChildren2 | OpCode::GetAcl
+            );
+            let (ticket, read_body) = (Some(ticket), is_read.then_some(body));
+            self.sent.push_back(Sent { xid, op, ticket, watching, sent_ms: now_ms, read_body });
         }
     }
 
@@ -523,9 +537,16 @@ impl Session {
         if self.link != Link::Up || length < 0 {
             return;
         }
-        if let Some(ticket) = self.sent.pop_front().and_then(|sent| sent.ticket) {
-            self.effects.push_back(Effect::Done(ticket, Outcome::TooLong));
-        }
+        let Some(Sent { ticket: Some(ticket), read_body, .. }) = self.sent.pop_front() else {
+            return;
+        };
+        let path = read_body.and_then(|body| {
+            let request: PathRequest<'_> = Reader::new(&body, Limits::default()).read().ok()?;
+            Some(request.path.into_owned())
+        });
+        let (bytes, bytes_max) = (length.unsigned_abs(), self.settings.limits.frame_bytes_max);
+        self.oversized_reply = Some(OversizedReply { path, bytes, bytes_max });
+        self.effects.push_back(Effect::Done(ticket, Outcome::TooLong));
     }
 
     fn listens(&self) -> bool {

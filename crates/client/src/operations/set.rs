@@ -32,6 +32,12 @@ impl<'a, C> Set<'a, C> {
         self
     }
 
+    /// Sets the data to null, which ZooKeeper distinguishes from empty data.
+    pub fn without_data(mut self) -> Self {
+        self.data = None;
+        self
+    }
+
     pub(super) fn request<'r>(&self, client: &Client) -> Result<WriteRequest<'r>, Failure>
     where
         'a: 'r,

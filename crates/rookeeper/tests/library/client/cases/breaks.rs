@@ -238,6 +238,8 @@ pub fn what_is_too_long_is_told(scene: &mut Scene) -> Result<()> {
         let narrow = scene.connect().response_bytes_max(10_000).await?;
         let read = Retry::exponential().run(&narrow, || narrow.get("/long")).await;
         expect(&read, &Err(Failure::TooLong.into()))?;
+        let reply = narrow.take_oversized_reply().map(|it| (it.path, it.bytes, it.bytes_max));
+        expect(&reply, &Some((Some("/long".to_owned()), 100_088, 10_000)))?;
         expect(&narrow.exists("/long").await?.map(|stat| stat.data_length), &Some(100_000))?;
         // More than a server takes: it hangs up without a word.
         let data = vec![b'x'; 2 << 20];
