@@ -104,7 +104,7 @@ fn what_cannot_be_done_is_said() -> Result<()> {
     };
     let (said, code) =
         shell("", b"create /app one\nset /app \xff\ncreate /app/k two\nset /app \xff")?;
-    ensure!(said.contains("a line cannot be read") && code == Some(1), "{code:?}: {said}");
+    ensure!(said.contains("line 4 is not valid UTF-8") && code == Some(1), "{code:?}: {said}");
     let (said, _) = shell("/app", b"get /k\nconfig -w\nsetquota -n 1 /k")?;
     ensure!(said.contains("two") && !said.contains("Node does not exist"), "{said}");
     ensure!(said.contains("quotas are kept outside of /app"), "{said}");

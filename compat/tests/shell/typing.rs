@@ -30,6 +30,10 @@ struct Terminal {
 
 impl Terminal {
     fn open(server: &Server, home: &std::path::Path) -> Result<Terminal> {
+        Terminal::run(&["shell", "-server", &server.addr().to_string()], home)
+    }
+
+    fn run(arguments: &[&str], home: &std::path::Path) -> Result<Terminal> {
         let controller = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY)?;
         grantpt(&controller)?;
         unlockpt(&controller)?;
@@ -37,7 +41,7 @@ impl Terminal {
         let path = std::ffi::OsStr::from_bytes(name.as_bytes());
         let terminal = || OpenOptions::new().read(true).write(true).open(path);
         let mut shell = Command::new(workspace::binary());
-        shell.args(["shell", "-server", &server.addr().to_string()]);
+        shell.args(arguments);
         shell.env("TERM", "xterm").env("HOME", home);
         shell.env("EDITOR", format!("sh {}", home.join("editor").display()));
         let shell = shell.stdin(terminal()?).stdout(terminal()?).stderr(terminal()?).spawn()?;
@@ -129,6 +133,25 @@ fn what_is_typed_stays_below_what_comes_meanwhile() -> Result<()> {
     terminal.types("", "set /app thr")?;
     terminal.types("e\r", "2] ")?;
     ensure!(others.get_data("/app", false)?.0.as_deref() == Some(b"three"), "another line is sent");
+    Ok(())
+}
+
+#[test]
+fn stored_control_characters_are_escaped() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let server = super::start(&folder)?;
+    let mut others = Session::open(server.addr(), 30_000)?;
+    others.create("/app", b"a\x1b]0;title\x07\nb", CreateMode::Persistent)?;
+    let address = server.addr().to_string();
+    let log = server.data_dir().join("version-2/log.1").display().to_string();
+    let lines = "a\\u{1b}]0;title\\u{7}\r\nb";
+    for (arguments, expected) in [
+        (&["shell", "--server", &address, "get", "/app"][..], lines),
+        (&["get", "--server", &address, "/app"], lines),
+        (&["txnlog", &log], r"/app,a\u{1b}]0;title\u{7}\nb,"),
+    ] {
+        Terminal::run(arguments, folder.path())?.types("", expected)?;
+    }
     Ok(())
 }
 

@@ -10,6 +10,7 @@ use crate::encoder::Encoder;
 use crate::error::BenchError;
 use crate::frame::{EVENT_XID, PING_XID, REPLY_HEADER_BYTES, code, opcode};
 use crate::input::{Input, READ_BYTES_MAX};
+use crate::target::Target;
 
 /// Asked of the server; far longer than any pause of a busy connection, so that it needs no pings.
 const SESSION_TIMEOUT_MS: i32 = 30_000;
@@ -67,6 +68,8 @@ pub(crate) struct Connection<T, S = TcpStream> {
     last_xid: i32,
     last_zxid: i64,
     session_timeout: Duration,
+    /// True if the handshake includes credentials.
+    authenticates: bool,
     end: End,
 }
 
@@ -80,20 +83,20 @@ enum End {
 }
 
 impl<T> Connection<T, std::net::TcpStream> {
-    /// Connects and opens a session, blocking for at most `patience` per step.
-    pub(crate) fn open(server: SocketAddr, patience: Duration) -> Result<Self, BenchError> {
+    /// Connects and opens a session, blocking for at most the target's timeout per step.
+    pub(crate) fn open(target: &Target, index: usize) -> Result<Self, BenchError> {
+        let (server, patience) = (target.server(index), target.patience);
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{server}: {error}"));
         let socket = std::net::TcpStream::connect_timeout(&server, patience).map_err(named)?;
         socket.set_nodelay(true)?;
         socket.set_read_timeout(Some(patience))?;
         socket.set_write_timeout(Some(patience))?;
         let mut connection = Self::over(socket, READ_BYTES_MAX);
-        connection.greet();
+        connection.greet(target);
         connection.flush()?;
         let begun = Instant::now();
         while begun.elapsed() < patience {
-            connection.receive()?;
-            if connection.granted()? {
+            if connection.receive_grant()? {
                 return Ok(connection);
             }
         }
@@ -111,6 +114,7 @@ impl<T> Connection<T, std::net::TcpStream> {
             last_xid: self.last_xid,
             last_zxid: self.last_zxid,
             session_timeout: self.session_timeout,
+            authenticates: self.authenticates,
             end: self.end,
         })
     }
@@ -133,6 +137,7 @@ impl<T, S: Read + Write> Connection<T, S> {
             last_xid: 0,
             last_zxid: 0,
             session_timeout: Duration::ZERO,
+            authenticates: false,
             end: End::Far,
         }
     }
@@ -151,19 +156,37 @@ impl<T, S: Read + Write> Connection<T, S> {
         self.session_timeout
     }
 
-    /// Queues the request for a session.
-    pub(crate) fn greet(&mut self) {
+    /// Queues the request for a session, and the target's credentials.
+    pub(crate) fn greet(&mut self, target: &Target) {
         Encoder::new(&mut self.output).connect(SESSION_TIMEOUT_MS);
+        if let Some((scheme, id)) = &target.credentials {
+            Encoder::new(&mut self.output).auth(scheme, id);
+            self.authenticates = true;
+        }
     }
 
-    /// Whether the answer to [`greet`](Self::greet) has come.
-    pub(crate) fn granted(&mut self) -> Result<bool, BenchError> {
-        let Some(payload) = self.input.next_frame()? else {
-            return Ok(false);
-        };
-        let timeout_ms = Decoder::new(payload, "connect response").connect_response()?;
-        self.session_timeout = Duration::from_millis(timeout_ms.into());
-        Ok(true)
+    /// Reads from the socket. Returns true once all replies to [`greet`](Self::greet) have come.
+    pub(crate) fn receive_grant(&mut self) -> Result<bool, BenchError> {
+        // A server disconnects after it rejects credentials, so its replies are checked first.
+        let received = self.receive();
+        let is_granted = self.is_granted()?;
+        received.map(|()| is_granted)
+    }
+
+    fn is_granted(&mut self) -> Result<bool, BenchError> {
+        if self.session_timeout.is_zero() {
+            let Some(payload) = self.input.next_frame()? else { return Ok(false) };
+            let timeout_ms = Decoder::new(payload, "connect response").connect_response()?;
+            self.session_timeout = Duration::from_millis(timeout_ms.into());
+        }
+        if !self.authenticates {
+            return Ok(true);
+        }
+        let Some(payload) = self.input.next_frame()? else { return Ok(false) };
+        match Decoder::new(payload, "auth reply").reply_header()?.code {
+            code::OK => Ok(true),
+            _ => Err(BenchError::AuthFailed),
+        }
     }
 
     /// Queues a request; `body` writes what follows its header.

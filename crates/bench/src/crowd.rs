@@ -114,7 +114,7 @@ impl Crowd {
             patience: target.patience,
         };
         let opened = Opened { elapsed: Duration::ZERO, latency_us: new_histogram(), refused: 0 };
-        let mut opening = Opening { opened, begun, in_flight: 0, told: 0, watch };
+        let mut opening = Opening { opened, begun, in_flight: 0, told: 0, count, watch };
         let mut last_progress = begun;
         while opening.done() < count {
             while opening.in_flight < in_flight && crowd.members.len() < count {
@@ -125,7 +125,7 @@ impl Crowd {
             crowd.wait()?;
             let events = std::mem::replace(&mut crowd.events, Events::with_capacity(0));
             for event in &events {
-                crowd.advance(event.token().0, &mut opening)?;
+                crowd.advance(target, event.token().0, &mut opening)?;
             }
             crowd.events = events;
             opening.tell();
@@ -229,13 +229,18 @@ impl Crowd {
     }
 
     /// One step of a session that opens.
-    fn advance(&mut self, index: usize, opening: &mut Opening<'_>) -> Result<(), BenchError> {
+    fn advance(
+        &mut self,
+        target: &Target,
+        index: usize,
+        opening: &mut Opening<'_>,
+    ) -> Result<(), BenchError> {
         let member = &mut self.members[index];
         let State::Opening(since) = member.state else {
             // Open sessions are only pinged meanwhile.
             return self.take(index, &mut Resting).map(drop);
         };
-        match member.step() {
+        match member.step(target) {
             Ok(false) => {}
             Ok(true) => {
                 let now = Instant::now();
@@ -323,7 +328,7 @@ impl Crowd {
 
 impl Member {
     /// Goes on with connecting; `true` once the session is granted.
-    fn step(&mut self) -> Result<bool, BenchError> {
+    fn step(&mut self, target: &Target) -> Result<bool, BenchError> {
         let socket = self.connection.socket();
         if let Some(error) = socket.take_error()? {
             return Err(error.into());
@@ -335,11 +340,10 @@ impl Member {
             };
             socket.set_nodelay(true)?;
             self.greeted = true;
-            self.connection.greet();
+            self.connection.greet(target);
         }
         self.connection.flush()?;
-        self.connection.receive()?;
-        self.connection.granted()
+        self.connection.receive_grant()
     }
 }
 
@@ -347,6 +351,7 @@ impl Member {
 struct Opening<'a> {
     opened: Opened,
     begun: Instant,
+    count: usize,
     in_flight: usize,
     told: u64,
     watch: Watch<'a>,
@@ -373,7 +378,9 @@ impl Opening<'_> {
         if elapsed.as_secs() > self.told {
             self.told = elapsed.as_secs();
             let latency_us = &self.opened.latency_us;
+            let progress = Some((self.done() as u64, self.count as u64));
             (self.watch)(&Moment {
+                progress,
                 stage: "opening sessions",
                 elapsed,
                 operations_per_second: latency_us.len() / self.told,

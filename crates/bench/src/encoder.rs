@@ -1,4 +1,4 @@
-use crate::frame::{PING_XID, opcode};
+use crate::frame::{AUTH_XID, PING_XID, opcode};
 
 const PASSWORD_BYTES: usize = 16;
 
@@ -29,6 +29,14 @@ impl<'a> Encoder<'a> {
             e.long(0);
             e.buffer(&[0; PASSWORD_BYTES]);
             e.flag(false);
+        });
+    }
+
+    pub(crate) fn auth(&mut self, scheme: &str, id: &str) {
+        self.request(AUTH_XID, opcode::AUTH, |e| {
+            e.int(0);
+            e.buffer(scheme.as_bytes());
+            e.buffer(id.as_bytes());
         });
     }
 

@@ -23,6 +23,9 @@ pub enum BenchError {
     /// The server refused the session: its timeout came back as zero.
     #[error("server refused the session")]
     Refused,
+    /// The server rejected the credentials.
+    #[error("server rejected the credentials")]
+    AuthFailed,
     /// No reply came on any connection for the time that the load allows.
     #[error("no reply for {0:?} with requests outstanding")]
     Silent(Duration),

@@ -143,6 +143,7 @@ fn measure(fan_out: &FanOut, root: &str, watch: Watch<'_>) -> Result<FanOutRepor
         let spread = change(&mut crowd, &mut writer, &path, fan_out.watchers)?;
         prober.ignore();
         watch(&Moment {
+            progress: Some((number as u64 + 1, fan_out.events as u64)),
             stage: "changing",
             elapsed: begun.elapsed(),
             operations_per_second: 0,

@@ -10,6 +10,9 @@ pub(crate) const REPLY_HEADER_BYTES: usize = 16;
 /// bytes that come in, a false length costs nothing.
 const FRAME_BYTES_MAX: usize = 1 << 30;
 
+/// The xid of credentials and of their reply.
+pub(crate) const AUTH_XID: i32 = -4;
+
 /// The numbers of requests on the wire.
 pub(crate) mod opcode {
     pub(crate) const CREATE: i32 = 1;
@@ -25,6 +28,7 @@ pub(crate) mod opcode {
     pub(crate) const MULTI: i32 = 14;
     pub(crate) const CREATE2: i32 = 15;
     pub(crate) const MULTI_READ: i32 = 22;
+    pub(crate) const AUTH: i32 = 100;
     pub(crate) const ADD_WATCH: i32 = 106;
     pub(crate) const CLOSE: i32 = -11;
 }

@@ -21,6 +21,8 @@ pub struct Moment {
     pub operations_per_second: u64,
     /// 99th percentile of the last second's latencies, in microseconds.
     pub p99_us: u64,
+    /// How much of the stage is done, and its total, if that is known.
+    pub progress: Option<(u64, u64)>,
 }
 
 /// Told every [`Moment`] of a run.
@@ -63,6 +65,8 @@ pub(crate) struct Measure<'a> {
     warm: bool,
     cpu_before: Duration,
     stage: &'static str,
+    /// The number of operations of the stage; `u64::MAX` if it is not known.
+    budget: u64,
     watch: Watch<'a>,
 }
 
@@ -84,8 +88,13 @@ impl<'a> Measure<'a> {
             warm: false,
             cpu_before: cpu(),
             stage,
+            budget: u64::MAX,
             watch,
         }
+    }
+
+    pub(crate) fn with_budget(self, budget: u64) -> Self {
+        Self { budget, ..self }
     }
 
     /// Whether the time is over.
@@ -132,7 +141,16 @@ impl<'a> Measure<'a> {
             return;
         }
         let second = self.fold();
+        let progress = match self.end {
+            Some(end) => Some((second.second + 1, (end - self.begin).as_secs())),
+            None if self.budget == u64::MAX => None,
+            None => {
+                let before: u64 = self.timeline.iter().map(|second| second.operations).sum();
+                Some((before + second.operations, self.budget))
+            }
+        };
         (self.watch)(&Moment {
+            progress,
             stage: self.stage,
             elapsed: Duration::from_secs(second.second + 1),
             operations_per_second: second.operations,

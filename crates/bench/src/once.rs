@@ -18,10 +18,7 @@ pub(crate) struct Once {
 
 impl Once {
     pub(crate) fn open(target: &Target) -> Result<Self, BenchError> {
-        Ok(Self {
-            connection: Connection::open(target.server(0), target.patience)?,
-            patience: target.patience,
-        })
+        Ok(Self { connection: Connection::open(target, 0)?, patience: target.patience })
     }
 
     /// Creates a znode; returns the name that the server gave it.

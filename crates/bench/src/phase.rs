@@ -114,9 +114,7 @@ impl<'a, P: Plan> Phase<'a, P> {
         watch: Watch<'a>,
     ) -> Result<Self, BenchError> {
         let connections = (0..extent.connections)
-            .map(|index| {
-                Connection::open(target.server(index), target.patience)?.into_nonblocking()
-            })
+            .map(|index| Connection::open(target, index)?.into_nonblocking())
             .collect::<Result<Vec<_>, _>>()?;
         let poll = Poll::new()?;
         let now = Instant::now();
@@ -140,7 +138,7 @@ impl<'a, P: Plan> Phase<'a, P> {
             end,
             last_heard: now,
             patience: target.patience,
-            measure: Measure::new(extent.stage, begin, end, watch),
+            measure: Measure::new(extent.stage, begin, end, watch).with_budget(budget),
         })
     }
 

@@ -1,6 +1,8 @@
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
+const DEFAULT_PORT: u16 = 2181;
+
 /// The servers that are measured, and how long they may be silent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
@@ -8,13 +10,15 @@ pub struct Target {
     pub servers: Vec<SocketAddr>,
     /// How long a server may be silent with requests outstanding before the run fails.
     pub patience: Duration,
+    /// The scheme and id that every session authenticates with.
+    pub credentials: Option<(String, String)>,
 }
 
 impl Target {
     /// One server.
     #[must_use]
     pub fn one(server: SocketAddr) -> Self {
-        Self { servers: vec![server], patience: Duration::from_secs(10) }
+        Self { servers: vec![server], patience: Duration::from_secs(10), credentials: None }
     }
 
     /// The server of connection number `index`.
@@ -25,21 +29,31 @@ impl Target {
 
 impl Default for Target {
     fn default() -> Self {
-        Self::one(SocketAddr::from(([127, 0, 0, 1], 2181)))
+        Self::one(SocketAddr::from(([127, 0, 0, 1], DEFAULT_PORT)))
     }
 }
 
-/// Reads `HOST:PORT,HOST:PORT…`. Of a host with several addresses the first IPv4 address is taken, or else the first.
+/// Reads `HOST:PORT,HOST:PORT…`; the default port is 2181. Of a host with several addresses the first IPv4 address is taken, or else the first.
 ///
 /// # Errors
 /// Says which part is no address.
 pub fn parse_servers(text: &str) -> Result<Vec<SocketAddr>, String> {
-    text.split(',').map(|part| parse_server(part.trim())).collect()
+    if text.trim_end_matches('/').contains('/') {
+        return Err(format!("`{text}`: bench does not support a chroot"));
+    }
+    let parts =
+        text.trim_end_matches('/').split(',').map(str::trim).filter(|part| !part.is_empty());
+    let servers = parts.map(parse_server).collect::<Result<Vec<_>, _>>()?;
+    if servers.is_empty() { Err(format!("`{text}` names no server")) } else { Ok(servers) }
 }
 
 fn parse_server(text: &str) -> Result<SocketAddr, String> {
-    let found: Vec<_> =
-        text.to_socket_addrs().map_err(|error| format!("`{text}`: {error}"))?.collect();
+    let has_port = text.contains("]:") || text.matches(':').count() == 1;
+    let found = match has_port {
+        true => text.to_socket_addrs(),
+        false => (text.trim_matches(['[', ']']), DEFAULT_PORT).to_socket_addrs(),
+    };
+    let found: Vec<_> = found.map_err(|error| format!("`{text}`: {error}"))?.collect();
     let v4 = found.iter().find(|address| address.is_ipv4());
     v4.or(found.first()).copied().ok_or_else(|| format!("`{text}` has no address"))
 }
@@ -50,7 +64,7 @@ mod tests {
 
     #[test]
     fn connections_are_spread_over_the_list() {
-        let servers = parse_servers("127.0.0.1:2181, 127.0.0.1:2182").unwrap();
+        let servers = parse_servers("127.0.0.1, 127.0.0.1:2182,").unwrap();
         let target = Target { servers, ..Target::default() };
         let ports: Vec<_> = (0..3).map(|index| target.server(index).port()).collect();
         assert_eq!(ports, [2181, 2182, 2181]);
@@ -58,7 +72,7 @@ mod tests {
 
     #[test]
     fn what_is_no_address_is_refused() {
-        for text in ["", "127.0.0.1", "127.0.0.1:2181,", "127.0.0.1:x"] {
+        for text in ["", ",", "127.0.0.1:2181/app", "127.0.0.1:x"] {
             assert!(parse_servers(text).is_err(), "{text}");
         }
     }

@@ -15,6 +15,20 @@ pub(crate) fn parse(text: &str) -> Vec<Acl<'static>> {
     text.split(',').filter_map(parse_entry).collect()
 }
 
+/// Reads one entry, and refuses what [`parse`] would skip.
+pub(crate) fn parse_entry_strictly(text: &str) -> Result<Acl<'static>, String> {
+    let letters = text.rsplit(':').next().unwrap_or_default();
+    let is_known = |letter| LETTERS.iter().any(|(known, _)| *known == letter);
+    let is_valid = text.matches(':').count() >= 2 && letters.chars().all(is_known);
+    let entry = if is_valid { parse_entry(text) } else { None };
+    entry.ok_or_else(|| format!("the ACL entry {text:?} does not have the form scheme:id:cdrwa"))
+}
+
+/// Reads `scheme:id:cdrwa,...`, and refuses what [`parse`] would skip.
+pub(crate) fn parse_strictly(text: &str) -> Result<Vec<Acl<'static>>, String> {
+    text.split(',').map(parse_entry_strictly).collect()
+}
+
 pub(crate) fn parse_entry(text: &str) -> Option<Acl<'static>> {
     // The id may have colons of its own.
     let parts =

@@ -2,11 +2,11 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use rookeeper_client::Stat;
+use rookeeper_client::{Node, Stat};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use tools::{escape_field, escape_json, say};
 
-use crate::complaint::Complaint;
 use crate::dump;
 
 /// What a command has to say.
@@ -33,6 +33,19 @@ impl Answer {
         Answer { lines, value: Value::Array(values) }
     }
 
+    /// Like [`list`](Self::list), but escapes each line so that stored text cannot forge a row.
+    pub(crate) fn rows(all: impl IntoIterator<Item = (String, Value)>) -> Answer {
+        Answer::list(all.into_iter().map(|(row, value)| (escape_field(&row).into_owned(), value)))
+    }
+
+    pub(crate) fn print(&self, as_json: bool) {
+        if as_json {
+            say(&escape_json(&self.value.to_string()));
+        } else if !self.lines.is_empty() {
+            say(&self.lines.join("\n"));
+        }
+    }
+
     /// With what is known of the znode. People see it if they want to.
     pub(crate) fn with_stat(mut self, stat: &Stat, is_wanted: bool) -> Answer {
         if is_wanted {
@@ -56,46 +69,51 @@ impl Answer {
     }
 }
 
-/// Data as text, or as base64 where it is none.
+/// A path and its data: as text, or as base64 if it is not text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Data {
-    Text(String),
-    Base64(String),
-}
-
-impl Data {
-    pub(crate) fn of(bytes: &[u8]) -> Data {
-        match std::str::from_utf8(bytes) {
-            Ok(text) if !text.contains('\0') => Data::Text(text.to_owned()),
-            _ => Data::Base64(BASE64.encode(bytes)),
-        }
-    }
-
-    pub(crate) fn bytes(&self) -> Result<Vec<u8>, Complaint> {
-        match self {
-            Data::Text(text) => Ok(text.clone().into_bytes()),
-            Data::Base64(text) => BASE64
-                .decode(text)
-                .map_err(|error| Complaint::new(format!("data that is not base64: {error}"))),
-        }
-    }
-}
-
-/// A path, and the data there.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(crate) struct Content {
     pub(crate) path: String,
-    /// Who may do what, as it is typed in the shell; nothing if that is all for everybody.
+    /// ACL entries as they are typed in the shell. Empty for the open ACL.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) acl: Vec<String>,
-    #[serde(flatten)]
-    pub(crate) data: Data,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    text: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    base64: Option<String>,
+    /// Null data has this flag beside an empty `text`, which readers of older exports expect.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    null: bool,
 }
 
 impl Content {
-    pub(crate) fn new(path: &str, data: &[u8]) -> Content {
-        Content { path: path.to_owned(), acl: Vec::new(), data: Data::of(data) }
+    pub(crate) fn new(path: &str, data: Option<&[u8]>) -> Content {
+        let bytes = data.unwrap_or_default();
+        let text = std::str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+        Content {
+            path: path.to_owned(),
+            acl: Vec::new(),
+            text: text.map(str::to_owned),
+            base64: text.is_none().then(|| BASE64.encode(bytes)),
+            null: data.is_none(),
+        }
+    }
+
+    pub(crate) fn of(path: &str, node: &Node) -> Content {
+        Content::new(path, (!node.is_null).then_some(&node.data))
+    }
+
+    /// Decodes the data. `None` is null data.
+    pub(crate) fn data(&self) -> Result<Option<Vec<u8>>, String> {
+        match (self.text.as_deref(), &self.base64, self.null) {
+            (None | Some(""), None, true) => Ok(None),
+            (_, _, true) => Err("it has both data and \"null\"".to_owned()),
+            (Some(text), None, _) => Ok(Some(text.into())),
+            (None, Some(base64), _) => {
+                BASE64.decode(base64).map(Some).map_err(|error| format!("invalid base64: {error}"))
+            }
+            _ => Err("it needs exactly one of \"text\" and \"base64\"".to_owned()),
+        }
     }
 }
 
@@ -105,12 +123,12 @@ mod tests {
 
     #[test]
     fn content_can_be_read_and_taken_back() {
-        let all = [Content::new("", b"plain"), Content::new("/a", &[0, 255])];
+        let all = [Content::new("", Some(b"plain")), Content::new("/a", Some(&[0, 255]))];
         let text = serde_json::to_string(&all).unwrap();
         assert_eq!(text, r#"[{"path":"","text":"plain"},{"path":"/a","base64":"AP8="}]"#);
         let back: Vec<Content> = serde_json::from_str(&text).unwrap();
         assert_eq!(back, all);
-        assert_eq!(back[1].data.bytes().unwrap(), [0, 255]);
+        assert_eq!(back[1].data(), Ok(Some(vec![0, 255])));
     }
 
     #[test]

@@ -7,19 +7,28 @@ use rookeeper_client::{ErrorCode, PathError, validate_path};
 pub(crate) struct Complaint {
     pub(crate) text: String,
     pub(crate) exit_code: i32,
+    /// The error code of the request that failed, if one did.
+    pub(crate) code: Option<ErrorCode>,
 }
 
 impl Complaint {
+    /// The arguments are invalid.
+    pub(crate) const USAGE: i32 = 2;
+
     /// Command not found, as shells have it.
     pub(crate) const UNKNOWN: i32 = 127;
 
     pub(crate) fn new(text: impl Into<String>) -> Complaint {
-        Complaint { text: text.into(), exit_code: 1 }
+        Complaint { text: text.into(), exit_code: 1, code: None }
+    }
+
+    pub(crate) fn with_exit_code(self, exit_code: i32) -> Complaint {
+        Complaint { exit_code, ..self }
     }
 
     /// Somebody has pressed Ctrl-C.
     pub(crate) fn interrupted() -> Complaint {
-        Complaint { text: "Interrupted".to_owned(), exit_code: 130 }
+        Complaint::new("Interrupted").with_exit_code(130)
     }
 
     /// A server's refusal of something about a path, or the lack of an answer.
@@ -85,7 +94,10 @@ macro_rules! about {
     ($($error:ident)*) => {$(
         impl<T> About<T> for Result<T, rookeeper_client::$error> {
             fn about(self, path: &str) -> Result<T, Complaint> {
-                self.map_err(|error| Complaint::refused(error.code(), &error, path))
+                self.map_err(|error| {
+                    let code = error.code();
+                    Complaint { code, ..Complaint::refused(code, &error, path) }
+                })
             }
         }
     )*};

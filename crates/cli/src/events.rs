@@ -12,6 +12,7 @@ use tools::say;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Printing {
     is_off: Arc<AtomicBool>,
+    hides_close: Arc<AtomicBool>,
     pub(crate) typed: Typed,
 }
 
@@ -22,6 +23,11 @@ impl Printing {
 
     pub(crate) fn turn(&self, on: bool) {
         self.is_off.store(!on, Ordering::Relaxed);
+    }
+
+    /// Leaves out the `Closed` event from now on.
+    pub(crate) fn hide_close(&self) {
+        self.hides_close.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn print(&self, state: &str, kind: &str, path: &str, zxid: i64) {
@@ -61,7 +67,7 @@ impl Printing {
                 State::Suspended => "Disconnected",
                 State::Expired => "Expired",
                 State::AuthFailed => "AuthFailed",
-                State::Closed => "Closed",
+                State::Closed if !self.hides_close.load(Ordering::Relaxed) => "Closed",
                 _ => continue,
             };
             self.print(state, "None", "null", -1);

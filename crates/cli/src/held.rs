@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rookeeper_client::{Acl, Client, CreateError, Id, Node, Perms, ReadError};
+use rookeeper_client::{Acl, Client, CreateError, Id, Node, Perms, ReadError, SetError};
 
 use crate::complaint::{About, Complaint, see_path};
-use crate::walk::{Subtree, for_each};
+use crate::walk::{Subtree, for_each, progress};
 
 /// What is copied of a znode.
 #[derive(Clone, Debug, PartialEq)]
@@ -70,11 +70,34 @@ impl Held {
                 if let Some(acl) = acl {
                     client.set_acl(path, acl).await.about(path)?;
                 }
-                client.set(path, data).await.about(path).map(drop)
+                self.set_data(client, path).await.about(path)
             }
-            // It is always there, and others use it.
-            Err(CreateError::NodeExists) if path == "/" => Ok(()),
             created => created.about(path).map(drop),
+        }
+    }
+
+    async fn set_data(&self, client: &Client, path: &str) -> Result<(), SetError> {
+        let set = client.set(path, self.data.as_deref().unwrap_or_default());
+        let set = if self.data.is_none() { set.without_data() } else { set };
+        set.await.map(drop)
+    }
+
+    /// Writes to `/`, which always exists, without overwriting anything: the data is set only if
+    /// `/` has none and has the same ACL. Returns whether `/` now equals this znode.
+    async fn fill_root(&self, client: &Client) -> Result<bool, Complaint> {
+        let Some(root) = Held::read(client, "/").await? else { return Ok(false) };
+        if self.acl.is_some() && self.acl != root.acl {
+            return Ok(false);
+        }
+        if root.data == self.data {
+            return Ok(true);
+        }
+        if root.data.is_some_and(|data| !data.is_empty()) {
+            return Ok(false);
+        }
+        match self.set_data(client, "/").await {
+            Err(SetError::NoAuth) => Ok(false),
+            set => set.about("/").map(|()| true),
         }
     }
 }
@@ -92,7 +115,8 @@ pub(crate) async fn take(
     let count = paths.len();
     let below =
         |path: &str| path[root.trim_end_matches('/').len()..].trim_end_matches('/').to_owned();
-    let held = for_each("read", paths, |path: String| {
+    let mut progress = progress("reading", count);
+    let held = for_each(&mut progress, paths, |path: String| {
         let (client, below) = (client.clone(), below(&path));
         async move { Ok((below, Held::read(&client, &path).await?)) }
     });
@@ -103,16 +127,37 @@ pub(crate) async fn take(
     Ok((taken, left_out))
 }
 
+/// The result of [`put`].
+pub(crate) struct Written {
+    pub(crate) count: usize,
+    /// True if the target is `/`, and it kept data or an ACL that differs from the source's.
+    pub(crate) root_differs: bool,
+}
+
 /// Creates all of this below a path, parents first and the others at once.
 pub(crate) async fn put(
+    client: &Client,
+    target: &str,
+    mut all: BTreeMap<String, Held>,
+    overwrites: bool,
+) -> Result<Written, Complaint> {
+    for (below, held) in &all {
+        held.see_that_all_is_known(below)?;
+    }
+    let root = if target == "/" && !overwrites { all.remove("") } else { None };
+    let count = put_all(client, target, all, overwrites).await?;
+    let Some(root) = root else { return Ok(Written { count, root_differs: false }) };
+    let is_equal = root.fill_root(client).await?;
+    Ok(Written { count: count + usize::from(is_equal), root_differs: !is_equal })
+}
+
+async fn put_all(
     client: &Client,
     target: &str,
     all: BTreeMap<String, Held>,
     overwrites: bool,
 ) -> Result<usize, Complaint> {
-    for (below, held) in &all {
-        held.see_that_all_is_known(below)?;
-    }
+    let mut progress = progress("writing", all.len());
     let parents: BTreeSet<String> =
         all.keys().filter_map(|below| Some(below.rsplit_once('/')?.0.to_owned())).collect();
     let own = own_acl(client).await;
@@ -122,11 +167,7 @@ pub(crate) async fn put(
     for (below, mut held) in all {
         let path = format!("{}{below}", target.trim_end_matches('/'));
         let path = if path.is_empty() { "/".to_owned() } else { path };
-        if held.is_closed()
-            && parents.contains(&below)
-            && (overwrites || path != "/")
-            && own.is_some()
-        {
+        if held.is_closed() && parents.contains(&below) && own.is_some() {
             let acl = std::mem::replace(&mut held.acl, own.clone());
             unfinished.insert(path.clone(), acl.unwrap_or_default());
         }
@@ -134,7 +175,7 @@ pub(crate) async fn put(
     }
     let (mut written, mut trouble) = (BTreeSet::new(), None);
     for level in levels.into_values() {
-        let outcomes = for_each("written", level, |(path, held)| {
+        let outcomes = for_each(&mut progress, level, |(path, held)| {
             let client = client.clone();
             async move {
                 let acl = held.acl.as_deref();

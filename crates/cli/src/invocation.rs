@@ -1,108 +1,155 @@
+//! The command line of `rookeeper shell`.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::commands;
+use crate::connection::ConnectionOptions;
 
-/// What was asked for on the command line: `[-server host:port] [-timeout ms] [-r] [-waitforconnection] [--json] [command]`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Invocation {
-    pub(crate) servers: String,
-    pub(crate) timeout: Duration,
-    pub(crate) may_be_read_only: bool,
-    pub(crate) waits_for_connection: bool,
-    /// Whether scripts read what is said: one line of JSON for each answer.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The options of `zkCli.sh` that have one dash, and their names here.
+const APACHE_OPTIONS: [(&str, &str); 4] = [
+    ("-server", "--server"),
+    ("-timeout", "--timeout-ms"),
+    ("-waitforconnection", "--wait-for-connection"),
+    ("-client-configuration", "--client-configuration"),
+];
+
+const OPTIONS_WITH_VALUE: [&str; 5] =
+    ["--server", "--auth", "--timeout", "--timeout-ms", "--client-configuration"];
+
+const AFTER_HELP: &str = "\
+The spellings of zkCli.sh work too: -server SERVERS, -timeout MILLISECONDS, -waitforconnection and \
+-client-configuration FILE. `rookeeper shell help` lists the commands.
+
+Examples:
+  rookeeper shell --server zoo1:2181
+  rookeeper shell tree -L 2 /app
+  rookeeper shell --json --stop-on-error < script.txt";
+
+/// The options of the shell, and the command to run.
+#[derive(Clone, Debug, clap::Args)]
+#[command(args_override_self = true, after_help = AFTER_HELP)]
+pub struct Invocation {
+    /// Print each result as one line of JSON. The exit code is not 0 if any command failed.
+    #[arg(long = "json")]
     pub(crate) speaks_json: bool,
-    /// A command to carry out instead of a conversation.
+
+    /// Stop a script at the first command that fails, and exit with its code.
+    #[arg(short = 'e', long = "stop-on-error")]
+    pub(crate) stops_on_error: bool,
+
+    /// Accept a server in read-only mode.
+    #[arg(short = 'r', long = "read-only")]
+    pub(crate) may_be_read_only: bool,
+
+    /// Wait up to the session timeout for a server before the first command.
+    #[arg(long = "wait-for-connection")]
+    pub(crate) waits_for_connection: bool,
+
+    /// A properties file of ZooKeeper's Java client. Its jute.maxbuffer limits the size of a reply.
+    #[arg(long, value_name = "FILE")]
+    pub client_configuration: Option<PathBuf>,
+
+    #[arg(long, hide = true, value_name = "MILLISECONDS", overrides_with = "timeout")]
+    timeout_ms: Option<u64>,
+
+    /// A command and its arguments. Without one, commands are read from standard input.
+    #[arg(trailing_var_arg = true)]
     pub(crate) command: Vec<String>,
-    /// What was wrong; everything behind it was left out.
-    pub(crate) complaint: Option<String>,
+
+    #[command(flatten)]
+    #[allow(missing_docs, reason = "clap would use a comment as the help of the subcommand")]
+    pub connection: ConnectionOptions,
 }
 
 impl Invocation {
-    /// Reads arguments as `zkCli.sh` does, which lets pass whatever begins with a dash and says nothing to it. `servers` are for who names none.
-    pub(crate) fn read(arguments: &[String], servers: Option<String>) -> Invocation {
-        let mut invocation = Invocation {
-            servers: servers.unwrap_or_else(|| "localhost:2181".into()),
-            timeout: Duration::from_secs(30),
-            may_be_read_only: false,
-            waits_for_connection: false,
-            speaks_json: false,
-            command: Vec::new(),
-            complaint: None,
-        };
-        let mut rest = arguments.iter();
-        while let Some(argument) = rest.next() {
-            let mut value = || rest.next().ok_or(argument);
-            let taken = match argument.as_str() {
-                "-server" => value().map(|servers| invocation.servers.clone_from(servers)),
-                "-timeout" => value().map(|timeout| invocation.set_timeout(timeout)),
-                // Its keys are about TLS and SASL.
-                "-client-configuration" => value().map(|_| {}),
-                "-r" => {
-                    invocation.may_be_read_only = true;
-                    Ok(())
-                }
-                "-waitforconnection" => {
-                    invocation.waits_for_connection = true;
-                    Ok(())
-                }
-                "--json" => {
-                    invocation.speaks_json = true;
-                    Ok(())
-                }
-                option if let Some(servers) = option.strip_prefix("-server=") => {
-                    servers.clone_into(&mut invocation.servers);
-                    Ok(())
-                }
-                option if option.starts_with('-') => Ok(()),
-                _ => {
-                    invocation.command = [argument].into_iter().chain(rest).cloned().collect();
-                    break;
-                }
-            };
-            if let Err(option) = taken {
-                invocation.complaint =
-                    Some(format!("Error: no argument found for option {option}"));
-                break;
-            }
-        }
-        invocation
+    pub(crate) fn session_timeout(&self) -> Duration {
+        let timeout = self.connection.timeout_or(SESSION_TIMEOUT);
+        self.timeout_ms.map_or(timeout, Duration::from_millis)
     }
 
-    /// Whether nothing is said but what was asked for.
+    /// True if the greeting and watch events are left out.
     pub(crate) fn is_brief(&self) -> bool {
         self.speaks_json || self.command.first().is_some_and(|name| commands::is_ours(name))
     }
 
-    fn set_timeout(&mut self, text: &str) {
-        match text.parse() {
-            Ok(ms) => self.timeout = Duration::from_millis(ms),
-            Err(_) => {
-                self.complaint =
-                    Some(format!("Error: -timeout {text} is no number of milliseconds"))
-            }
+    /// True if every failure sets the exit code, even one after which Apache's shell exits with 0.
+    pub(crate) fn is_strict(&self) -> bool {
+        self.speaks_json || self.stops_on_error
+    }
+}
+
+/// Rewrites the options of `zkCli.sh`, such as `-server`, for clap. The command stays unchanged.
+pub fn translate_shell_arguments(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
+    let mut rest = arguments.into_iter();
+    let mut translated = Vec::new();
+    while let Some(argument) = rest.next() {
+        let Some(text) = argument.to_str().filter(|text| text.starts_with('-')) else {
+            translated.extend(["--".into(), argument]);
+            break;
+        };
+        let (name, value) = text.split_at(text.find('=').unwrap_or(text.len()));
+        let apache = APACHE_OPTIONS.iter().find(|(apache, _)| *apache == name);
+        let name = apache.map_or(name, |(_, ours)| ours);
+        // clap would read a misspelled `-sever` as five short options, and report only `-s`.
+        let dash = if name.len() > 3 && !name.starts_with("--") { "-" } else { "" };
+        translated.push(format!("{dash}{name}{value}").into());
+        if name == "--" {
+            break;
+        }
+        if value.is_empty() && OPTIONS_WITH_VALUE.contains(&name) {
+            translated.extend(rest.next());
         }
     }
+    translated.extend(rest);
+    translated
 }
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser;
+
     use super::*;
 
-    fn read(line: &str) -> Invocation {
-        Invocation::read(&line.split_whitespace().map(String::from).collect::<Vec<_>>(), None)
+    #[derive(Parser)]
+    #[command(no_binary_name = true)]
+    struct Line {
+        #[command(flatten)]
+        invocation: Invocation,
+    }
+
+    fn read(line: &str) -> Result<Invocation, clap::Error> {
+        let arguments = translate_shell_arguments(line.split(' ').map(OsString::from));
+        Line::try_parse_from(arguments).map(|line| line.invocation)
     }
 
     #[test]
-    fn options_stand_before_the_command() {
-        let read_it = read("-server a:1 -timeout 500 -r --json -unheard get -s /a");
-        assert_eq!((read_it.servers.as_str(), read_it.timeout.as_millis()), ("a:1", 500));
-        assert!(read_it.may_be_read_only && !read_it.waits_for_connection);
-        assert!(read_it.speaks_json);
-        assert_eq!(read_it.command, ["get", "-s", "/a"]);
-        assert_eq!(read("").servers, "localhost:2181");
-        assert_eq!(read("-server=b:2 ls /").servers, "b:2");
-        assert!(read("export /").is_brief() && !read("get /").is_brief());
-        let complaint = read("-server").complaint;
-        assert_eq!(complaint.as_deref(), Some("Error: no argument found for option -server"));
+    fn options_end_at_the_command() {
+        let invocation = read("-server a:1 -timeout 500 -r --json set -s /a -- -server").unwrap();
+        assert_eq!(invocation.session_timeout().as_millis(), 500);
+        assert!(invocation.may_be_read_only && !invocation.waits_for_connection);
+        assert!(invocation.speaks_json);
+        assert_eq!(invocation.command, ["set", "-s", "/a", "--", "-server"]);
+        assert!(read("export /").unwrap().is_brief() && !read("get /").unwrap().is_brief());
+    }
+
+    #[test]
+    fn every_spelling_of_the_server_is_read() {
+        for options in
+            ["-server b:2", "-server=b:2", "--server b:2", "--server=b:2", "-server a -server b:2"]
+        {
+            assert_eq!(read(&format!("{options} ls /")).unwrap().connection.server, "b:2");
+        }
+        assert_eq!(read("--timeout 7").unwrap().session_timeout().as_secs(), 7);
+    }
+
+    #[test]
+    fn invalid_options_are_usage_errors() {
+        for line in ["-sever a ls /", "--servr=a ls /", "-x ls /", "-server", "-timeout x ls /"] {
+            assert_eq!(read(line).unwrap_err().exit_code(), 2, "{line}");
+        }
     }
 }

@@ -1,20 +1,22 @@
 //! The conversation: lines come in, commands are carried out, and the session lives meanwhile.
 
 use std::future::Future;
-use std::io::{self, IsTerminal};
+use std::io::{self, IsTerminal, Read};
 use std::time::Duration;
 
-use rookeeper_client::{Client, State, Watch};
+use rookeeper_client::{Client, Server, State, Watch};
 use tokio::runtime::Runtime;
 
 use crate::answer::Answer;
 use crate::commands;
 use crate::complaint::Complaint;
+use crate::connection::{Obstacle, explain_oversized_reply, find_obstacle};
 use crate::editor::Editor;
 use crate::events::Printing;
 use crate::invocation::Invocation;
+use crate::script::Script;
 use crate::words;
-use tools::{Colour, complain, say};
+use tools::{ClosedOutput, Colour, complain, complain_in, on_closed_output, say};
 
 /// How long a command waits for a server, where it need not wait for longer.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -51,9 +53,8 @@ pub(crate) struct Shell {
 
 impl Shell {
     pub(crate) fn run(invocation: Invocation, version: &str) -> i32 {
-        if let Some(complaint) = &invocation.complaint {
-            complain(complaint);
-        }
+        let is_strict = invocation.is_strict();
+        on_closed_output(if is_strict { ClosedOutput::Fail } else { ClosedOutput::Continue });
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
         let runtime = match runtime {
@@ -76,14 +77,18 @@ impl Shell {
             exit_code: 0,
             invocation,
         };
-        let servers = shell.invocation.servers.clone();
+        let command = shell.invocation.command.clone();
+        if commands::asks_for_help(&command) {
+            shell.carry_out(&command);
+            return shell.exit_code;
+        }
+        let servers = shell.servers().to_owned();
         shell.printing.turn(!shell.invocation.is_brief());
         shell.greet(&format!("Connecting to {servers}"));
         if let Err(complaint) = shell.connect(&servers) {
             complain(&complaint.text);
             return complaint.exit_code;
         }
-        let command = shell.invocation.command.clone();
         if command.is_empty() {
             shell.converse();
         } else {
@@ -96,17 +101,21 @@ impl Shell {
     /// Opens a session, and ends the one that there is.
     pub(crate) fn connect(&mut self, servers: &str) -> Result<(), Complaint> {
         self.close();
-        let Invocation { timeout, may_be_read_only, waits_for_connection, .. } = self.invocation;
+        let Invocation { may_be_read_only, waits_for_connection, .. } = self.invocation;
+        let timeout = self.invocation.session_timeout();
         let patience = if waits_for_connection { timeout } else { PATIENCE };
-        let mut connect = Client::connect(servers).session_timeout(timeout).patience(patience);
+        let connect = self.invocation.connection.connect_to(servers);
+        let mut connect = connect.session_timeout(timeout).patience(patience);
         if may_be_read_only {
             connect = connect.allow_read_only();
         }
         let _entered = self.runtime.enter();
+        let addresses = connect.servers().map_err(|error| Complaint::new(error.to_string()))?;
         let client = connect.start().map_err(|error| Complaint::new(error.to_string()))?;
+        self.runtime.spawn(report_obstacle(client.clone(), addresses, self.printing.clone()));
         self.runtime.spawn(self.printing.clone().follow_session(client.clone()));
         self.runtime.spawn(self.printing.clone().follow_changes(client.clone()));
-        servers.clone_into(&mut self.invocation.servers);
+        servers.clone_into(&mut self.invocation.connection.server);
         self.client = Some(client.clone());
         if waits_for_connection {
             let served = self.wait(client.sync("/"))?;
@@ -144,8 +153,9 @@ impl Shell {
     /// A session at other servers beside this one, and of the same person.
     pub(crate) fn connect_beside(&self, servers: &str) -> Result<Client, Complaint> {
         let _entered = self.runtime.enter();
-        let connect = Client::connect(servers).session_timeout(self.invocation.timeout);
-        let client = connect.patience(PATIENCE).start();
+        let connect = self.invocation.connection.connect_to(servers);
+        let client =
+            connect.session_timeout(self.invocation.session_timeout()).patience(PATIENCE).start();
         let client = client.map_err(|error| Complaint::new(error.to_string()))?;
         for (scheme, credentials) in &self.proofs {
             client.authenticate(scheme, credentials.as_bytes());
@@ -155,10 +165,7 @@ impl Shell {
 
     /// Says what a command has found out or done.
     pub(crate) fn answer(&self, answer: Answer) {
-        if self.invocation.speaks_json {
-            return say(&answer.value.to_string());
-        }
-        answer.lines.iter().for_each(|line| say(line));
+        answer.print(self.invocation.speaks_json);
     }
 
     /// Says something that is no answer.
@@ -166,13 +173,42 @@ impl Shell {
         if self.invocation.speaks_json { complain(line) } else { say(line) }
     }
 
-    /// Says to people what a script has to fail at.
+    /// True with `--json` or `--stop-on-error`, where every failure sets the exit code.
+    pub(crate) fn is_strict(&self) -> bool {
+        self.invocation.is_strict()
+    }
+
+    /// Handles a failure that Apache's shell prints on stdout and treats as a success.
     pub(crate) fn forgive(&self, complaint: Complaint) -> Result<(), Complaint> {
-        if self.invocation.speaks_json {
+        if self.is_strict() {
             return Err(complaint);
         }
         say(&complaint.text);
         Ok(())
+    }
+
+    /// Handles a failure that Apache's shell prints on stderr and treats as a success.
+    pub(crate) fn tolerate(&self, text: impl Into<String>) -> Result<(), Complaint> {
+        if self.is_strict() {
+            return Err(Complaint::new(text));
+        }
+        complain(&text.into());
+        Ok(())
+    }
+
+    /// Reads a file that a command names. `-` is standard input.
+    pub(crate) fn read_file(&self, name: &str) -> Result<Vec<u8>, Complaint> {
+        let mut bytes = Vec::new();
+        let read = match name {
+            "-" if self.invocation.command.is_empty() => {
+                return Err(Complaint::new(
+                    "cannot read -, because the commands come from standard input",
+                ));
+            }
+            "-" => io::stdin().read_to_end(&mut bytes).map(|_| bytes),
+            _ => std::fs::read(name),
+        };
+        read.map_err(|error| Complaint::new(format!("{name}: {error}")))
     }
 
     /// Says what only people want to hear.
@@ -185,10 +221,13 @@ impl Shell {
     /// What keeps every command from success: no server serves it, or the path that stands for the root is not there.
     fn trouble(&self) -> Option<String> {
         let client = self.client.as_ref()?;
-        if let Some(trouble) = client.trouble() {
+        if let Some(trouble) = explain_oversized_reply(client).or_else(|| client.trouble()) {
             return Some(trouble);
         }
-        let (_, root) = self.invocation.servers.split_once('/')?;
+        if client.status().state == State::AuthFailed {
+            return Some("the server rejected the credentials".to_owned());
+        }
+        let (_, root) = self.servers().split_once('/')?;
         let lacks_root = matches!(self.wait(client.exists("/")), Ok(Ok(None)));
         lacks_root.then(|| format!("/{root} is not there, and so is nothing below it"))
     }
@@ -203,7 +242,7 @@ impl Shell {
     }
 
     pub(crate) fn servers(&self) -> &str {
-        &self.invocation.servers
+        &self.invocation.connection.server
     }
 
     fn converse(&mut self) {
@@ -215,21 +254,7 @@ impl Shell {
         });
         let Some(Ok(mut editor)) = editor else {
             self.greet("JLine support is disabled");
-            for line in io::stdin().lines() {
-                match line {
-                    Ok(line) => self.take(&line),
-                    Err(error) => {
-                        complain(&format!("a line cannot be read: {error}"));
-                        self.exit_code = 1;
-                        // Bytes that are no text: set has options for those, and the next line may be read.
-                        self.wants_to_quit = error.kind() != io::ErrorKind::InvalidData;
-                    }
-                }
-                if self.wants_to_quit {
-                    break;
-                }
-            }
-            return self.close();
+            return self.run_script();
         };
         self.greet("JLine support is enabled");
         // So that the prompt need not say that it is still connecting.
@@ -245,6 +270,26 @@ impl Shell {
         self.close();
     }
 
+    fn run_script(&mut self) {
+        let mut script = Script::new(io::stdin().lock());
+        while !self.wants_to_quit {
+            match script.next() {
+                Some(Ok(line)) => self.take(&line),
+                Some(Err(text)) => self.fail(&Complaint::new(text)),
+                // Apache's shell prints the `Closed` event after `quit`, but not at the end of input.
+                None => {
+                    self.printing.hide_close();
+                    break;
+                }
+            }
+        }
+        if self.invocation.stops_on_error && self.exit_code != 0 {
+            complain(&format!("stopped at line {}", script.line_number()));
+            self.printing.hide_close();
+        }
+        self.close();
+    }
+
     fn prompt(&self) -> String {
         let state = match self.client.as_ref().map(|client| client.status().state) {
             Some(State::Connected) => "CONNECTED",
@@ -253,13 +298,13 @@ impl Shell {
             Some(State::Closed | State::Expired) | None => "CLOSED",
             Some(_) => "CONNECTING",
         };
-        format!("[zk: {}({state}) {}] ", self.invocation.servers, self.history.len())
+        format!("[zk: {}({state}) {}] ", self.servers(), self.history.len())
     }
 
     /// Carries out a line that was typed.
     fn take(&mut self, line: &str) {
         let words = words::split(line);
-        if words.is_empty() {
+        if words.is_empty() || line.trim_start().starts_with('#') {
             return;
         }
         self.history.push(line.to_owned());
@@ -267,13 +312,31 @@ impl Shell {
     }
 
     pub(crate) fn carry_out(&mut self, words: &[String]) {
-        self.exit_code = 0;
-        if let Err(Complaint { text, exit_code }) = commands::carry_out(self, words) {
-            complain(&Colour::Red.paint(&text, &io::stderr()));
+        if !self.is_strict() {
+            // Apache's shell exits with the code of the last command.
+            self.exit_code = 0;
+        }
+        if let Err(complaint) = commands::carry_out(self, words) {
+            self.fail(&complaint);
             if let Some(trouble) = self.trouble() {
                 complain(&trouble);
             }
-            self.exit_code = exit_code;
         }
+    }
+
+    fn fail(&mut self, complaint: &Complaint) {
+        complain_in(Colour::Red, &complaint.text);
+        self.exit_code = complaint.exit_code;
+        self.wants_to_quit |= self.invocation.stops_on_error;
+    }
+}
+
+/// Reports at once why there is no session. The client keeps trying, since a server may be starting.
+async fn report_obstacle(client: Client, servers: Vec<Server>, printing: Printing) {
+    if let Some(Obstacle::Unreachable(reason) | Obstacle::NoSession(reason)) =
+        find_obstacle(&client, &servers).await
+    {
+        complain_in(Colour::Yellow, &format!("{reason}; retrying"));
+        printing.typed.repeat();
     }
 }

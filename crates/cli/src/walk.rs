@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::future::Future;
 
-use rookeeper_client::{Client, ReadError};
+use rookeeper_client::{Client, Delete, MultiError, ReadError};
 use tokio::task::JoinSet;
 use tools::Progress;
 
@@ -12,14 +12,48 @@ use crate::complaint::{About, Complaint};
 /// Requests under way at once.
 const AT_ONCE: usize = 64;
 
-/// How many znodes something has been done to.
-pub(crate) fn progress(what: &'static str) -> Progress {
-    Progress::new(move |done| format!("{done} znodes {what}"))
+/// The number of deletes in one multi, unless the user chooses another.
+pub(crate) const DELETE_BATCH: usize = 1000;
+
+/// A multi stays below this size, well within the 1 MiB that servers accept by default.
+const MULTI_BYTES_MAX: usize = 512 << 10;
+
+/// The bytes that a delete takes in a multi besides its path, with room for a chroot.
+const DELETE_OVERHEAD_BYTES: usize = 128;
+
+/// A progress bar for `total` znodes.
+pub(crate) fn progress(label: &'static str, total: usize) -> Progress {
+    Progress::items(label, total as u64)
+}
+
+/// Deletes `paths`, which lists parents before their children, in multis of up to `batch` deletes.
+pub(crate) async fn delete_all(
+    client: &Client,
+    mut paths: &[String],
+    batch: usize,
+) -> Result<(), Complaint> {
+    let mut progress = progress("deleting", paths.len());
+    while !paths.is_empty() {
+        let mut bytes = 0;
+        let fitting = paths.iter().rev().take(batch).take_while(|path| {
+            bytes += path.len() + DELETE_OVERHEAD_BYTES;
+            bytes <= MULTI_BYTES_MAX
+        });
+        let (rest, last) = paths.split_at(paths.len() - fitting.count().max(1));
+        let deletes =
+            last.iter().rev().fold(client.multi(), |multi, path| multi.delete(Delete::new(path)));
+        let deleted = deletes.await;
+        let part = if let Err(MultiError::Part { part, .. }) = deleted { part } else { 0 };
+        deleted.about(last.iter().nth_back(part).map_or("", String::as_str))?;
+        progress.advance(last.len() as u64);
+        paths = rest;
+    }
+    Ok(())
 }
 
 /// Asks for each of these, and returns the answers in their order.
 pub(crate) async fn for_each<I, T, F>(
-    what: &'static str,
+    progress: &mut Progress,
     all: Vec<I>,
     mut ask: impl FnMut(I) -> F,
 ) -> Vec<T>
@@ -27,11 +61,10 @@ where
     T: Send + 'static,
     F: Future<Output = T> + Send + 'static,
 {
-    let mut progress = progress(what);
     let mut answers: Vec<Option<T>> = all.iter().map(|_| None).collect();
     let mut asked = JoinSet::new();
     let mut rest = all.into_iter().enumerate();
-    for done in 1.. {
+    loop {
         for (place, one) in rest.by_ref().take(AT_ONCE - asked.len()) {
             let answer = ask(one);
             asked.spawn(async move { (place, answer.await) });
@@ -40,7 +73,7 @@ where
         if let Ok((place, answer)) = answer {
             answers[place] = Some(answer);
         }
-        progress.reach(done);
+        progress.advance(1);
     }
     answers.into_iter().flatten().collect()
 }
@@ -57,26 +90,42 @@ impl Subtree {
     /// # Errors
     /// When there is no such znode.
     pub(crate) async fn load(client: &Client, root: &str) -> Result<Subtree, Complaint> {
+        Subtree::load_to_depth(client, root, usize::MAX).await
+    }
+
+    /// Lists `depth` levels below the root. The znodes of the last level appear to have no children.
+    ///
+    /// # Errors
+    /// When there is no such znode.
+    pub(crate) async fn load_to_depth(
+        client: &Client,
+        root: &str,
+        depth: usize,
+    ) -> Result<Subtree, Complaint> {
         if client.exists(root).await.about(root)?.is_none() {
             return Err(Complaint::new(format!("Node does not exist: {root}")));
         }
-        let mut progress = progress("found");
+        let mut progress = progress("listing", 1);
         let mut children = HashMap::new();
-        let (mut asked, mut waiting) = (JoinSet::new(), vec![root.to_owned()]);
+        let mut asked = JoinSet::new();
+        let mut waiting = if depth > 0 { vec![(root.to_owned(), 1)] } else { Vec::new() };
         loop {
             let next = waiting.len().saturating_sub(AT_ONCE - asked.len());
-            for path in waiting.split_off(next) {
+            for (path, level) in waiting.split_off(next) {
                 let client = client.clone();
                 asked.spawn(async move {
                     let children = children_of(&client, &path).await;
-                    (path, children)
+                    (path, level, children)
                 });
             }
             let Some(answer) = asked.join_next().await else { break };
-            let Ok((path, found)) = answer else { continue };
-            waiting.extend(found.iter().flatten().cloned());
+            let Ok((path, level, found)) = answer else { continue };
+            if let (Ok(found), true) = (&found, level < depth) {
+                waiting.extend(found.iter().map(|child| (child.clone(), level + 1)));
+                progress.extend(found.len() as u64);
+            }
             children.insert(path, found);
-            progress.reach(children.len() as u64);
+            progress.advance(1);
         }
         Ok(Subtree { root: root.to_owned(), children })
     }

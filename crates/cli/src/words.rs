@@ -2,7 +2,7 @@
 /// part of it; one that nothing closes is left out.
 pub(crate) fn split(line: &str) -> Vec<String> {
     let mut words = Vec::new();
-    let mut rest = line.trim();
+    let mut rest = line.trim_ascii();
     while let Some(first) = rest.chars().next() {
         let quoted = matches!(first, '"' | '\'').then(|| &rest[1..]);
         match quoted.map(|inner| (inner, inner.split_once(first))) {
@@ -12,12 +12,13 @@ pub(crate) fn split(line: &str) -> Vec<String> {
             }
             Some((inner, None)) => rest = inner,
             None => {
-                let end = rest.find(char::is_whitespace).unwrap_or(rest.len());
+                let end =
+                    rest.find(|letter: char| letter.is_ascii_whitespace()).unwrap_or(rest.len());
                 words.push(rest[..end].to_owned());
                 rest = &rest[end..];
             }
         }
-        rest = rest.trim_start();
+        rest = rest.trim_ascii_start();
     }
     words
 }
@@ -34,6 +35,7 @@ mod tests {
         );
         assert_eq!(split("set /a \"open end"), ["set", "/a", "open", "end"]);
         assert_eq!(split("set /a ''"), ["set", "/a", ""]);
+        assert_eq!(split("set /a 1\u{a0}kg\u{3000}"), ["set", "/a", "1\u{a0}kg\u{3000}"]);
         assert!(split("  ").is_empty());
     }
 }

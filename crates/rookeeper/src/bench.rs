@@ -10,45 +10,63 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use bench::{BenchError, NullServer, NullSettings, Target, parse_servers};
-use tools::tell;
+use cli::Credentials;
+use tools::{complain, tell};
 
 use self::output::Progress;
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Command {
     /// Send a mix of requests and report throughput and latencies.
+    #[command(after_help = "Example:\n  rookeeper bench load -c 32 -p 16 --mix get=90,set=10")]
     Load(load::Load),
     /// Create a tree as fast as possible, and leave it.
+    #[command(after_help = "Example:\n  rookeeper bench fill --keys 100000")]
     Fill(load::Fill),
     /// Remove a znode and all below it.
+    #[command(after_help = "Example:\n  rookeeper bench clear /bench")]
     Clear(load::Clear),
     /// Change a znode that many sessions watch, and report when each of them knows.
+    #[command(after_help = "Example:\n  rookeeper bench fan-out --watchers 1000")]
     FanOut(crowd::FanOut),
     /// Open sessions as fast as possible.
+    #[command(after_help = "Example:\n  rookeeper bench sessions --count 1000")]
     Sessions(crowd::Sessions),
     /// Register watches.
+    #[command(after_help = "Example:\n  rookeeper bench watches --count 10000")]
     Watches(crowd::Watches),
     /// Run a server that remembers nothing: the ceiling for a real one.
     ///
     /// It takes requests apart, answers reads with a constant, and appends writes to a file and syncs it before it answers.
+    #[command(after_help = "Example:\n  rookeeper bench null --port 2190 --dir /tmp")]
     Null(Null),
 }
 
 #[derive(clap::Args)]
 pub(crate) struct Servers {
     /// Where the servers are; connections go to them in turn.
-    #[arg(long, value_name = "HOST:PORT,…", default_value = "127.0.0.1:2181")]
+    #[arg(
+        long,
+        env = "ROOKEEPER_SERVER",
+        value_name = "SERVERS",
+        default_value = "localhost:2181"
+    )]
     server: String,
 
+    /// Credentials, such as digest:user:password.
+    #[arg(long, env = "ROOKEEPER_AUTH", hide_env_values = true, value_name = "SCHEME:ID")]
+    auth: Option<Credentials>,
+
     /// Seconds that a server may be silent before the run fails.
-    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = seconds)]
-    patience: Duration,
+    #[arg(long, alias = "patience", value_name = "SECONDS", default_value = "10", value_parser = seconds)]
+    timeout: Duration,
 }
 
 impl Servers {
     pub(crate) fn target(&self) -> Result<Target, Failure> {
         let servers = parse_servers(&self.server).map_err(Failure::Usage)?;
-        Ok(Target { servers, patience: self.patience })
+        let credentials = self.auth.clone().map(|Credentials { scheme, id }| (scheme, id));
+        Ok(Target { servers, patience: self.timeout, credentials })
     }
 }
 
@@ -98,11 +116,11 @@ pub(crate) fn run(command: Command) -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(Failure::Usage(what)) => {
-            eprintln!("error: {what}");
+            complain(&format!("error: {what}"));
             ExitCode::from(2)
         }
         Err(Failure::Bench(error)) => {
-            eprintln!("error: {error}");
+            complain(&format!("error: {error}"));
             ExitCode::FAILURE
         }
     }

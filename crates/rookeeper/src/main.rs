@@ -2,21 +2,31 @@
 
 mod allocator;
 mod bench;
+mod client_properties;
 mod doctor;
 mod ensemble;
 mod logging;
 mod quorum_dump;
 mod recover;
+mod reference;
 mod serve;
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use rustix::process::{Resource, Signal, getrlimit, setrlimit};
+use tools::ClosedOutput;
+
+/// The exit code for invalid arguments, as clap uses it.
+const USAGE: u8 = 2;
 
 /// ZooKeeper, built anew: server, tools and benchmark in one binary.
 #[derive(Parser)]
 #[command(name = "rookeeper", version = server::version::full_version(), max_term_width = 100)]
+#[command(
+    after_help = "Examples:\n  rookeeper server\n  rookeeper create /greeting hello\n  rookeeper get /greeting\n  rookeeper status"
+)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -41,17 +51,18 @@ enum Command {
 
     /// Repair the data directory of a stopped server.
     #[command(subcommand)]
+    #[command(after_help = "Example:\n  rookeeper recover resync conf/zoo.cfg")]
     Recover(recover::Command),
 
-    /// Tell in words what members of an ensemble have said to each other.
+    /// Decode captured traffic between the members of an ensemble.
+    #[command(after_help = "Example:\n  rookeeper quorum-dump capture.txt")]
     QuorumDump(quorum_dump::Arguments),
 
-    /// Look into a tree, and change it: the commands of ZooKeeper's zkCli.sh, and more.
-    ///
-    /// `rookeeper shell [-server host:port,...] [-timeout ms] [-r] [-waitforconnection] [--json] [command]`. Without a command it reads lines;
-    /// `help` lists what they may say.
-    #[command(disable_help_flag = true)]
-    Shell(Passed),
+    #[command(flatten)]
+    Direct(cli::direct::Command),
+
+    /// Run the commands of ZooKeeper's zkCli.sh, and more: tree, find, grep, du, cp, diff, export.
+    Shell(cli::Invocation),
 
     #[command(flatten)]
     Recipe(cli::recipes::Command),
@@ -59,33 +70,60 @@ enum Command {
     #[command(hide = true)]
     Guarded(cli::recipes::Guarded),
 
-    /// Tell what is in a transaction log, mend checksums, or cut it off behind a transaction.
-    ///
-    /// `rookeeper txnlog [-d|-r|-v|-y|-c -z ZXID] FILE`, as zkTxnLogToolkit.sh.
-    #[command(disable_help_flag = true)]
+    /// Print a transaction log, repair its checksums, or truncate it, as zkTxnLogToolkit.sh does.
+    // The toolkit prints its own help, as Apache's does.
+    #[command(
+        disable_help_flag = true,
+        override_usage = "rookeeper txnlog [-d | -r [-v] [-y] | -c -z ZXID] FILE"
+    )]
+    #[command(after_help = "Example:\n  rookeeper txnlog data/version-2/log.1")]
     Txnlog(Passed),
 
-    /// Tell what is in a snapshot.
+    /// Print the contents of a snapshot file, as zkSnapShotToolkit.sh does.
     ///
-    /// `rookeeper snapshot [-d|-json] FILE`, as zkSnapShotToolkit.sh.
-    #[command(disable_help_flag = true)]
+    /// -d also prints the data of each znode, in base64. -json prints the tree in the format of ncdu.
+    #[command(override_usage = "rookeeper snapshot [-d | -json] FILE")]
+    #[command(after_help = "Example:\n  rookeeper snapshot -d data/version-2/snapshot.0")]
     Snapshot(Passed),
 
-    /// Tell where two snapshots differ: `-l LEFT -r RIGHT -b BYTES -n NODES`, as zkSnapshotComparer.sh.
-    #[command(disable_help_flag = true)]
+    /// Compare two snapshot files, as zkSnapshotComparer.sh does.
+    ///
+    /// Prints the subtrees that differ by more than BYTES of data or NODES descendants. -d prints
+    /// every comparison, and -i asks what to compare next.
+    #[command(
+        override_usage = "rookeeper snapshot-diff -l LEFT -r RIGHT -b BYTES -n NODES [-d] [-i]"
+    )]
+    #[command(
+        after_help = "Example:\n  rookeeper snapshot-diff -l snapshot.0 -r snapshot.2a -b 0 -n 0"
+    )]
     SnapshotDiff(Passed),
 
-    /// Tell how much is below each znode of a snapshot: `FILE PATH DEPTH`, as zkSnapshotRecursiveSummaryToolkit.sh.
-    #[command(disable_help_flag = true)]
+    /// Print the size of each subtree in a snapshot, as zkSnapshotRecursiveSummaryToolkit.sh does.
+    ///
+    /// Starts at PATH and prints DEPTH levels; 0 prints all.
+    #[command(override_usage = "rookeeper snapshot-sum FILE PATH DEPTH")]
+    #[command(after_help = "Example:\n  rookeeper snapshot-sum data/version-2/snapshot.0 / 2")]
     SnapshotSum(Passed),
 
-    /// Remove old logs and snapshots: `DATA_LOG_DIR [DATA_DIR] -n COUNT`, as zkCleanup.sh.
-    #[command(disable_help_flag = true)]
+    /// Remove old logs and snapshots, as zkCleanup.sh does.
+    ///
+    /// Keeps the newest COUNT snapshots, at least 3, and the logs that they need.
+    #[command(override_usage = "rookeeper purge DATA_LOG_DIR [DATA_DIR] -n COUNT")]
+    #[command(after_help = "Example:\n  rookeeper purge /var/lib/zookeeper -n 3")]
     Purge(Passed),
 
     /// Measure a server: any that speaks ZooKeeper's client protocol.
     #[command(subcommand)]
+    #[command(after_help = "Example:\n  rookeeper bench load --mix get=90,set=10")]
     Bench(bench::Command),
+
+    /// Print a script that completes subcommands and options in a shell.
+    #[command(after_help = "Example:\n  source <(rookeeper completions bash)")]
+    Completions(reference::Completions),
+
+    /// Generate man pages.
+    #[command(after_help = "Example:\n  rookeeper man /usr/local/share/man/man1")]
+    Man(reference::Man),
 }
 
 /// Arguments that are handed on as they are.
@@ -113,11 +151,50 @@ fn raise_file_limit() {
     let _ = setrlimit(Resource::Nofile, limit);
 }
 
+/// The command line, with the options of `zkCli.sh` translated for clap.
+fn command_line() -> Vec<OsString> {
+    let mut arguments = std::env::args_os();
+    let mut line: Vec<OsString> = arguments.by_ref().take(2).collect();
+    if line.get(1).is_some_and(|subcommand| subcommand == "shell") {
+        line.extend(cli::translate_shell_arguments(arguments));
+    } else {
+        line.extend(arguments);
+    }
+    line
+}
+
+/// True if the subcommand was given `--json`.
+fn prints_json(matches: &ArgMatches) -> bool {
+    matches!(matches.try_get_one("json"), Ok(Some(true)))
+        || matches.subcommand().is_some_and(|(_, matches)| prints_json(matches))
+}
+
+fn run_shell(mut invocation: cli::Invocation) -> Result<u8, String> {
+    let file = invocation.client_configuration.as_deref();
+    invocation.connection.reply_bytes_max = client_properties::reply_bytes_max(file)?;
+    Ok(u8::try_from(cli::run(invocation, server::version::full_version())).unwrap_or(1))
+}
+
+fn run_direct(command: cli::direct::Command) -> Result<u8, String> {
+    Ok(cli::direct::run(command, client_properties::reply_bytes_max(None)?))
+}
+
+fn or_usage_error(result: Result<u8, String>) -> ExitCode {
+    ExitCode::from(result.unwrap_or_else(|error| {
+        tools::complain(&format!("error: {error}"));
+        USAGE
+    }))
+}
+
 fn main() -> ExitCode {
     let seconds = env!("ROOKEEPER_COMMIT_SECONDS").parse().unwrap_or(0);
     server::version::set_build(env!("ROOKEEPER_COMMIT"), seconds);
     raise_file_limit();
-    match Arguments::parse().command {
+    let matches = Arguments::command().get_matches_from(command_line());
+    if prints_json(&matches) {
+        tools::on_closed_output(ClosedOutput::Fail);
+    }
+    match Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command {
         Command::Server(arguments) => serve::run(&arguments),
         Command::Ensemble(arguments) => ensemble::run(&arguments),
         Command::Doctor(arguments) => doctor::run(&arguments),
@@ -128,15 +205,15 @@ fn main() -> ExitCode {
         Command::SnapshotDiff(passed) => use_tool(tools::compare, &passed),
         Command::SnapshotSum(passed) => use_tool(tools::summarize, &passed),
         Command::Purge(passed) => use_tool(tools::purge, &passed),
-        Command::Shell(passed) => {
-            let code = cli::run(&passed.arguments, server::version::full_version());
-            ExitCode::from(u8::try_from(code).unwrap_or(1))
-        }
+        Command::Shell(invocation) => or_usage_error(run_shell(invocation)),
+        Command::Direct(command) => or_usage_error(run_direct(command)),
         Command::Recipe(command) => {
             let heeds_hangup = server::is_heeded(Signal::HUP.as_raw());
             ExitCode::from(cli::recipes::run(&command, heeds_hangup))
         }
         Command::Guarded(command) => ExitCode::from(command.run()),
         Command::Bench(command) => bench::run(command),
+        Command::Completions(arguments) => reference::completions(&arguments, Arguments::command()),
+        Command::Man(arguments) => reference::man(&arguments, Arguments::command()),
     }
 }

@@ -1,11 +1,11 @@
 //! `rookeeper quorum-dump`.
 
 use std::fs;
-use std::io::{self, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use server::capture::{Piece, messages};
+use tools::tell;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -33,12 +33,8 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
             }
         }
     }
-    let mut out = io::stdout().lock();
     for message in messages(&pieces) {
-        // Whoever reads it may have seen enough.
-        if writeln!(out, "{message}").is_err() {
-            break;
-        }
+        tell!("{message}");
     }
     ExitCode::SUCCESS
 }

@@ -1,7 +1,9 @@
 //! Escaping of stored text, so that it can neither control a terminal nor forge a row of output.
 
 use std::borrow::Cow;
-use std::io::{self, IsTerminal};
+use std::fmt::Write as _;
+
+use crate::terminal::is_stdout_terminal;
 
 /// Escapes every control character, newline and tab included. Use it for one field of a row.
 #[must_use]
@@ -18,7 +20,37 @@ pub fn escape_lines(text: &str) -> Cow<'_, str> {
 /// Applies [`escape_lines`] if stdout is a terminal. Text for a pipe or a file stays unchanged.
 #[must_use]
 pub fn escape_on_terminal(text: &str) -> Cow<'_, str> {
-    if io::stdout().is_terminal() { escape_lines(text) } else { Cow::Borrowed(text) }
+    if is_stdout_terminal() { escape_lines(text) } else { Cow::Borrowed(text) }
+}
+
+/// Applies [`escape_field`] if stdout is a terminal. A pipe gets the text as Apache's tools print it.
+pub(crate) fn escape_field_on_terminal(text: &str) -> Cow<'_, str> {
+    if is_stdout_terminal() { escape_field(text) } else { Cow::Borrowed(text) }
+}
+
+/// Applies [`escape_lines`] to data that may not be UTF-8. Invalid bytes become `\xNN`.
+#[must_use]
+pub fn escape_bytes(bytes: &[u8]) -> String {
+    let mut escaped = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        escaped.push_str(&escape_lines(chunk.valid()));
+        escaped.extend(chunk.invalid().escape_ascii().map(char::from));
+    }
+    escaped
+}
+
+/// Escapes the control characters that JSON allows in strings. The result is equivalent JSON.
+#[must_use]
+pub fn escape_json(json: &str) -> String {
+    let mut escaped = String::with_capacity(json.len());
+    for character in json.chars() {
+        if character > '~' && is_unsafe(character) {
+            let _ = write!(escaped, "\\u{:04x}", u32::from(character));
+        } else {
+            escaped.push(character);
+        }
+    }
+    escaped
 }
 
 /// True for control characters, Unicode line separators and bidirectional overrides.
@@ -50,6 +82,19 @@ mod tests {
     fn a_field_cannot_contain_control_characters() {
         let escaped = escape_field("a\nb\t\x1b[2J\u{9b}\u{202e}你好");
         assert_eq!(escaped, r"a\nb\t\u{1b}[2J\u{9b}\u{202e}你好");
+    }
+
+    #[test]
+    fn invalid_bytes_are_shown_in_hexadecimal() {
+        assert_eq!(escape_bytes(b"a\xff\x1b\n"), "a\\xff\\u{1b}\n");
+    }
+
+    #[test]
+    fn escaped_json_has_the_same_value() {
+        let value = serde_json::json!(["\u{9b}2J\u{202e}\x7f\x1b你"]);
+        let escaped = escape_json(&value.to_string());
+        assert_eq!(escaped, r#"["\u009b2J\u202e\u007f\u001b你"]"#);
+        assert_eq!(serde_json::from_str::<serde_json::Value>(&escaped).unwrap(), value);
     }
 
     #[test]

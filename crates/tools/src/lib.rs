@@ -2,16 +2,23 @@
 //! more. Arguments, output and exit codes are those of ZooKeeper's toolkits.
 
 pub mod dates;
+mod encoding;
 mod escape;
 pub mod options;
+mod progress;
 mod purge;
 mod records;
 mod snapshot;
 mod terminal;
 mod txnlog;
 
-pub use escape::{escape_field, escape_lines, escape_on_terminal};
+pub use encoding::{decode_text, is_utf16};
+pub use escape::{escape_bytes, escape_field, escape_json, escape_lines, escape_on_terminal};
+pub use progress::Progress;
 pub use purge::purge;
 pub use snapshot::{compare, show as show_snapshot, summarize};
-pub use terminal::{Colour, Failure, Progress, complain, mention, say};
+pub use terminal::{
+    ClosedOutput, Colour, Failure, complain, complain_in, is_output_closed, mention,
+    on_closed_output, say, write_output,
+};
 pub use txnlog::run as txnlog;

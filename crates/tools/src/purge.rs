@@ -6,7 +6,7 @@ use std::time::UNIX_EPOCH;
 use storage::{Layout, RealDisk};
 
 use crate::dates;
-use crate::terminal::{Failure, complain, say};
+use crate::terminal::{ClosedOutput, Failure, complain, on_closed_output, say};
 
 const USAGE: &str = "Usage:
 PurgeTxnLog dataLogDir [snapDir] -n count
@@ -41,6 +41,10 @@ pub fn purge(arguments: &[String]) -> Result<(), Failure> {
     if option != "-n" {
         return Err(misused(""));
     }
+    if !Path::new(snap_dir).join("version-2").exists() {
+        complain(&format!("warning: {snap_dir} has no version-2 directory; name dataDir itself"));
+    }
+    on_closed_output(ClosedOutput::Continue);
     let layout = Layout::new(Path::new(snap_dir), Path::new(log_dir));
     storage::purge(&RealDisk, &layout, count, &mut |path| {
         let changed = path.metadata().and_then(|metadata| metadata.modified());

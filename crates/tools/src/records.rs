@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use wire::{Acl, Buffer, Limits, LogEntry, OpCode, SubTxn, Text, Txn};
 
 use crate::dates;
+use crate::escape::escape_field_on_terminal;
 
 /// A whole entry. Some end with a line feed of their own, in the middle too: what Java prints of a record has one.
 pub(crate) fn entry(payload: &[u8]) -> Result<String, wire::DecodeError> {
@@ -94,7 +95,7 @@ fn txn(txn: &Txn<'_>) -> String {
 }
 
 fn data(data: Buffer<'_>) -> String {
-    String::from_utf8_lossy(data.unwrap_or_default()).into_owned()
+    escape_field_on_terminal(&String::from_utf8_lossy(data.unwrap_or_default())).into_owned()
 }
 
 /// A list as Java prints it, each entry a record of its own.

@@ -14,8 +14,10 @@ use storage::{Compression, FileName, RealDisk, SnapshotFile, load_snapshot};
 use tree::Tree;
 
 use crate::dates;
+use crate::escape::escape_json;
 use crate::options::{Choice, Options, flag, value};
-use crate::terminal::{Failure, Progress, complain, say};
+use crate::progress::Progress;
+use crate::terminal::{Failure, complain, say};
 
 const USAGE: &str = "USAGE: SnapshotFormatter [-d|-json] snapshot_file
        -d dump the data for each znode
@@ -41,8 +43,7 @@ fn load(path: &str) -> Result<(Tree, Zxid), Failure> {
     let bytes = file.metadata().map_or(0, |metadata| metadata.len());
     let snapshot = SnapshotFile { path: file.to_owned(), zxid, compression, bytes };
     let options = tree::Options { digest_disabled: true, ..tree::Options::default() };
-    let mut progress =
-        Progress::new(move |read| format!("{} of {} MB are read", read >> 20, bytes >> 20));
+    let mut progress = Progress::bytes("reading the snapshot", bytes);
     let loaded = load_snapshot(&RealDisk, &snapshot, options, &mut |read| progress.reach(read));
     let loaded = loaded.map_err(|error| Failure::new(1, error.to_string()))?;
     Ok((loaded.tree, zxid))
@@ -86,7 +87,7 @@ pub fn show(arguments: &[String]) -> Result<(), Failure> {
         return Err(Failure::new(2, text));
     }
     if is_json {
-        say(&as_json(&tree));
+        say(&escape_json(&as_json(&tree)));
         return Ok(());
     }
     say(&format!("ZNode Details (count={}):", tree.node_count()));

@@ -1,17 +1,33 @@
-//! What is said: answers on the one stream, complaints on the other.
+//! Output of all commands: results on stdout, errors and notices on stderr.
+//!
+//! [`say`] and [`complain`] escape control characters on a terminal, so stored text cannot control
+//! it. Colored text therefore goes through [`complain_in`] or [`write_output`].
 
+use std::borrow::Cow;
 use std::io::{self, ErrorKind, IsTerminal, Write};
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{LazyLock, OnceLock};
 
-/// How long something may take before it says how far it has come, and how often then.
-const PATIENCE: Duration = Duration::from_secs(1);
+use anstream::stream::RawStream;
+use anstream::{AutoStream, ColorChoice};
 
-/// Why a tool was not of use.
+use crate::escape::{escape_lines, escape_on_terminal};
+
+/// The exit code of coreutils for a failure of the tool itself.
+const FAILED: i32 = 125;
+
+/// The exit code that a shell reports for a process killed by SIGPIPE.
+const BROKEN_PIPE: i32 = 141;
+
+static ON_CLOSED_OUTPUT: OnceLock<ClosedOutput> = OnceLock::new();
+static IS_OUTPUT_CLOSED: AtomicBool = AtomicBool::new(false);
+
+/// Why a tool failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// What to say of it.
+    /// The message for stderr; empty if it was already printed.
     pub text: String,
-    /// What to end with.
+    /// The exit code.
     pub exit_code: i32,
 }
 
@@ -21,83 +37,100 @@ impl Failure {
     }
 }
 
-/// Says how far long work has come, to somebody who sits before it.
-pub struct Progress {
-    text: Box<dyn Fn(u64) -> String>,
-    done: u64,
-    told: Instant,
-    has_told: bool,
+/// What a command does when the reader of its stdout, such as `head`, has exited.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClosedOutput {
+    /// Exit with 0. This is the default.
+    Succeed,
+    /// Exit with 141, because the output or the work is incomplete.
+    Fail,
+    /// Discard the output and finish the work, as Apache's Java tools do.
+    Continue,
 }
 
-impl Progress {
-    /// Nothing is done yet; `text` says how much is.
-    pub fn new(text: impl Fn(u64) -> String + 'static) -> Progress {
-        Progress { text: Box::new(text), done: 0, told: Instant::now(), has_told: false }
-    }
-
-    /// So much is done by now.
-    pub fn reach(&mut self, done: u64) {
-        self.done = done;
-        if self.told.elapsed() >= PATIENCE && io::stderr().is_terminal() {
-            (self.told, self.has_told) = (Instant::now(), true);
-            self.tell("");
-        }
-    }
-
-    fn tell(&self, end: &str) {
-        // Where nobody can be told, nobody is.
-        let _ = write!(io::stderr(), "\r{}{end}", (self.text)(self.done));
-    }
+/// Sets the process's reaction to a closed stdout. The first call wins.
+pub fn on_closed_output(reaction: ClosedOutput) {
+    ON_CLOSED_OUTPUT.get_or_init(|| reaction);
 }
 
-impl Drop for Progress {
-    fn drop(&mut self) {
-        if self.has_told {
-            self.tell("\n");
-        }
-    }
+/// True once output was discarded under [`ClosedOutput::Continue`].
+pub fn is_output_closed() -> bool {
+    IS_OUTPUT_CLOSED.load(Ordering::Relaxed)
 }
 
-/// What coreutils end with when they cannot do their own part.
-const FAILED: i32 = 125;
+pub(crate) fn is_stdout_terminal() -> bool {
+    static IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stdout().is_terminal());
+    *IS_TERMINAL
+}
 
-/// Says a line.
+/// Prints a line on stdout.
 pub fn say(text: &str) {
-    if let Err(error) = write(&mut io::stdout().lock(), text) {
-        complain(&format!("what is to be said cannot be written: {error}"));
-        std::process::exit(FAILED);
-    }
+    write_output(format!("{}\n", escape_on_terminal(text)).as_bytes());
 }
 
-/// Says a line that is formatted as `println!` does, which panics where nobody listens any more.
+/// Like `println!`, but through [`say`], which does not panic on a closed pipe.
 #[macro_export]
 macro_rules! tell {
     ($($text:tt)*) => { $crate::say(&format!($($text)*)) };
 }
 
-/// Says something that people at a terminal want to know and scripts do not.
+/// Writes bytes to stdout unchanged.
+pub fn write_output(bytes: &[u8]) {
+    let mut stdout = io::stdout().lock();
+    let Err(error) = stdout.write_all(bytes).and_then(|()| stdout.flush()) else { return };
+    if error.kind() != ErrorKind::BrokenPipe {
+        complain(&format!("cannot write to standard output: {error}"));
+        std::process::exit(FAILED);
+    }
+    match ON_CLOSED_OUTPUT.get() {
+        None | Some(ClosedOutput::Succeed) => std::process::exit(0),
+        Some(ClosedOutput::Fail) => std::process::exit(BROKEN_PIPE),
+        Some(ClosedOutput::Continue) => IS_OUTPUT_CLOSED.store(true, Ordering::Relaxed),
+    }
+}
+
+/// Prints a line on stderr if that is a terminal.
 pub fn mention(text: &str) {
     if io::stderr().is_terminal() {
         complain(text);
     }
 }
 
-/// What stands out on a terminal.
+/// Prints a line on stderr.
+pub fn complain(text: &str) {
+    write_error(&escape_for_stderr(text));
+}
+
+/// Prints a line on stderr, in color where colors are enabled.
+pub fn complain_in(colour: Colour, text: &str) {
+    write_error(&colour.paint(&escape_for_stderr(text), &io::stderr()));
+}
+
+fn escape_for_stderr(text: &str) -> Cow<'_, str> {
+    if io::stderr().is_terminal() { escape_lines(text) } else { Cow::Borrowed(text) }
+}
+
+fn write_error(line: &str) {
+    // A closed stderr must neither end the command nor change its exit code.
+    let _ = io::stderr().write_all(format!("{line}\n").as_bytes());
+}
+
+/// A text color.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Colour {
-    /// It has gone wrong.
+    /// A failure.
     Red,
-    /// It is as it should be.
+    /// A healthy state.
     Green,
-    /// It is not, yet.
+    /// A warning.
     Yellow,
 }
 
 impl Colour {
-    /// The text in this colour, if the stream shows any and nobody has forbidden it (<https://no-color.org>).
-    pub fn paint(self, text: &str, stream: &impl IsTerminal) -> String {
-        let is_forbidden = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-        if !stream.is_terminal() || is_forbidden {
+    /// Colors `text` if `stream` takes colors. `anstream` decides that from the stream, `TERM`,
+    /// `NO_COLOR`, `CLICOLOR` and `CLICOLOR_FORCE`.
+    pub fn paint(self, text: &str, stream: &impl RawStream) -> String {
+        if AutoStream::choice(stream) == ColorChoice::Never {
             return text.to_owned();
         }
         let code = match self {
@@ -107,20 +140,4 @@ impl Colour {
         };
         format!("\x1b[{code}m{text}\x1b[0m")
     }
-}
-
-/// Complains of something.
-pub fn complain(text: &str) {
-    // There is nobody else to complain to.
-    let _ = write(&mut io::stderr().lock(), text);
-}
-
-/// Nobody listens once a pipe is closed: then there is nothing left to do, as for any tool.
-fn write(stream: &mut impl Write, text: &str) -> io::Result<()> {
-    let written = stream.write_all(text.as_bytes()).and_then(|()| stream.write_all(b"\n"));
-    let written = written.and_then(|()| stream.flush());
-    if written.as_ref().is_err_and(|error| error.kind() == ErrorKind::BrokenPipe) {
-        std::process::exit(0);
-    }
-    written
 }

@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use storage::frame_entry;
 
 use crate::options::{Choice, Given, Options, flag, value};
+use crate::progress::Progress;
 use crate::records;
-use crate::terminal::{Failure, Progress, say};
+use crate::terminal::{ClosedOutput, Failure, complain, on_closed_output, say};
 
 const OPTIONS: &[Choice] = &[
     flag("h", "Print help message").or("help"),
@@ -47,9 +48,29 @@ pub fn run(arguments: &[String]) -> Result<(), Failure> {
     if File::open(path).is_err() {
         return Err(Failure::new(1, format!("File doesn't exist or not readable: {name}")));
     }
+    warn_of_unused(&given);
+    if given.has("r") || (given.has("c") && given.has("z")) {
+        // The new file must be completed even if the output is not read.
+        on_closed_output(ClosedOutput::Continue);
+    }
     match given.value("z").filter(|_| given.has("c")) {
         Some(zxid) => chop(path, zxid),
         None => dump(path, &given),
+    }
+}
+
+/// Names the arguments that Apache's toolkit ignores silently.
+fn warn_of_unused(given: &Given) {
+    for (option, needed) in [("c", "z"), ("z", "c"), ("y", "r")] {
+        if given.has(option) && !given.has(needed) {
+            complain(&format!("warning: -{option} has no effect without -{needed}"));
+        }
+    }
+    if given.has("r") && given.has("c") && given.has("z") {
+        complain("warning: -r has no effect with -c");
+    }
+    if let [first, _, ..] = given.words.as_slice() {
+        complain(&format!("warning: only the first file, {first}, is read"));
     }
 }
 
@@ -59,7 +80,7 @@ fn usage() -> String {
         let value = if option.takes_value { " <arg>" } else { "" };
         usage += &format!("\n -{},--{}{value}   {}", option.name, option.long, option.what);
     }
-    usage
+    usage + "\n\nExample: rookeeper txnlog data/version-2/log.1"
 }
 
 /// The text without the class that said it.
@@ -87,12 +108,12 @@ impl Log {
     fn open(path: &Path) -> io::Result<Log> {
         let file = File::open(path)?;
         let bytes = file.metadata()?.len();
-        let progress = move |read: u64| format!("{} of {} MB are read", read >> 20, bytes >> 20);
         Ok(Log {
             input: BufReader::with_capacity(1 << 20, file),
             bytes,
             read: 0,
-            progress: (!io::stdout().is_terminal()).then(|| Progress::new(progress)),
+            progress: (!io::stdout().is_terminal())
+                .then(|| Progress::bytes("reading the log", bytes)),
         })
     }
 

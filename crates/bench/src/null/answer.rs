@@ -1,7 +1,7 @@
 use crate::decoder::{Decoder, STAT_BYTES, skip_part};
 use crate::encoder::Encoder;
 use crate::error::BenchError;
-use crate::frame::{PING_XID, code, opcode};
+use crate::frame::{AUTH_XID, PING_XID, code, opcode};
 
 const PASSWORD: [u8; 16] = [7; 16];
 
@@ -124,7 +124,11 @@ impl Answers {
         Encoder::new(out).frame(|e| {
             e.int(xid);
             e.long(self.zxid);
-            e.int(if known || xid == PING_XID { code::OK } else { code::UNIMPLEMENTED });
+            e.int(if known || matches!(xid, PING_XID | AUTH_XID) {
+                code::OK
+            } else {
+                code::UNIMPLEMENTED
+            });
             read = self.body(opcode, &mut body, e);
         });
         read

@@ -1,17 +1,18 @@
 //! What takes a subtree elsewhere: cp, mv, diff, export, import.
 
 use std::collections::BTreeMap;
-use std::fs::{self, OpenOptions};
+use std::fs::OpenOptions;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 
-use rookeeper_client::{Acl, Delete};
+use rookeeper_client::Delete;
 use serde_json::json;
 
 use super::Command;
-use crate::acl;
-use crate::answer::{Answer, Content};
+use crate::answer::Answer;
 use crate::complaint::{Complaint, see_path};
+use crate::connection::explain_oversized_reply;
+use crate::export_file;
 use crate::held::{Held, put, take};
 use crate::shell::Shell;
 use tools::options::{Given, flag, value};
@@ -19,19 +20,16 @@ use tools::{complain, mention, say};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("cp", "[-f] source target", 2, copy)
-        .with(&[flag("f", "overwrite what is there")])
-        .what("copies a znode with all below it, but for what is ephemeral"),
+        .with(&[flag("f", "Overwrite znodes that exist")])
+        .extension(),
     Command::new("diff", "[-server host:port] left right", 2, diff)
-        .with(&[value("server", "where the right one is")])
-        .what("what is below two znodes and differs: < only left, > only right, ! other data or ACL"),
-    Command::new("export", "path [file]", 1, export).what(
-        "writes a znode with all below it as JSON, but for /zookeeper: data as text, or as base64 where it is none",
-    ),
+        .with(&[value("server", "The servers that have the right subtree").or("server")])
+        .extension(),
+    Command::new("export", "path [file]", 1, export).at_most(2).extension(),
     Command::new("import", "[-f] file path", 2, import)
-        .with(&[flag("f", "overwrite what is there")])
-        .what("creates below a znode what was exported"),
-    Command::new("mv", "source target", 2, rename)
-        .what("copies a znode with all below it, and deletes the source if nothing was ephemeral"),
+        .with(&[flag("f", "Overwrite znodes that exist")])
+        .extension(),
+    Command::new("mv", "source target", 2, rename).extension(),
 ];
 
 fn copy(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
@@ -50,12 +48,28 @@ fn copied(shell: &Shell, given: &Given) -> Result<(Vec<(String, i32)>, usize), C
     let (taken, left_out) = shell.wait(take(&client, source))??;
     let versions =
         taken.iter().map(|(below, held)| (format!("{root}{below}"), held.version)).collect();
-    let count = shell.wait(put(&client, target, taken, given.has("f")))??;
+    let (count, root_differs) = write(shell, target, taken, given.has("f"))?;
     complain(&format!("{count} znodes are copied to {target}"));
     if left_out > 0 {
         complain(&format!("{left_out} are not: they are ephemeral, or may not be read"));
     }
-    Ok((versions, left_out))
+    Ok((versions, left_out + usize::from(root_differs)))
+}
+
+/// Writes znodes at `target`. Returns their number, and whether `/` was left different.
+fn write(
+    shell: &Shell,
+    target: &str,
+    znodes: BTreeMap<String, Held>,
+    overwrites: bool,
+) -> Result<(usize, bool), Complaint> {
+    let written = shell.wait(put(&shell.client()?, target, znodes, overwrites))??;
+    if written.root_differs {
+        shell.tolerate(
+            "/ keeps its own data and ACL, which differ; cp -f and import -f replace them",
+        )?;
+    }
+    Ok((written.count, written.root_differs))
 }
 
 fn rename(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
@@ -86,6 +100,9 @@ fn diff(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
         Some(servers) => {
             let beside = shell.connect_beside(servers)?;
             let taken = shell.wait(take(&beside, given.word(2)));
+            if let Some(explanation) = explain_oversized_reply(&beside) {
+                complain(&explanation);
+            }
             shell.wait(beside.close())?;
             taken??
         }
@@ -110,7 +127,7 @@ fn diff(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
         let shown = if path.is_empty() { "." } else { path };
         Some((format!("{mark} {shown}"), json!({ "path": path, "is": how })))
     });
-    let answer = Answer::list(differing);
+    let answer = Answer::rows(differing);
     let differs = !answer.lines.is_empty();
     shell.answer(answer);
     if differs { Err(Complaint::new("they differ")) } else { Ok(()) }
@@ -119,16 +136,8 @@ fn diff(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
 fn export(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let client = shell.client()?;
     let (taken, left_out) = shell.wait(take(&client, given.word(1)))??;
-    let content = |(path, held): (&String, &Held)| {
-        held.see_that_all_is_known(path)?;
-        // What is open to all need not be said.
-        let acl = held.acl.iter().flatten().filter(|_| held.is_closed()).map(acl::text).collect();
-        Ok(Content { acl, ..Content::new(path, held.data.as_deref().unwrap_or_default()) })
-    };
-    let all = taken.iter().map(content).collect::<Result<Vec<Content>, Complaint>>()?;
-    let text =
-        serde_json::to_string_pretty(&all).map_err(|error| Complaint::new(error.to_string()))?;
-    match given.words.get(2) {
+    let text = export_file::format(&taken)?;
+    match given.words.get(2).filter(|file| *file != "-") {
         None => say(&text),
         Some(file) => {
             // What is not for everybody may be in it.
@@ -136,7 +145,7 @@ fn export(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
                 OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(file);
             let written = opened.and_then(|mut file| writeln!(file, "{text}"));
             written.map_err(|error| Complaint::new(format!("{file}: {error}")))?;
-            complain(&format!("{} znodes are in {file}", all.len()));
+            complain(&format!("{} znodes are in {file}", taken.len()));
         }
     }
     if left_out > 0 {
@@ -146,23 +155,10 @@ fn export(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
 }
 
 fn import(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    let client = shell.client()?;
     let (file, target) = (given.word(1), see_path(given.word(2))?);
-    let text =
-        fs::read_to_string(file).map_err(|error| Complaint::new(format!("{file}: {error}")))?;
-    let all: Vec<Content> = serde_json::from_str(&text)
-        .map_err(|error| Complaint::new(format!("{file} is not what export writes: {error}")))?;
-    let held = |content: Content| {
-        let acl: Vec<Acl<'_>> =
-            content.acl.iter().filter_map(|text| acl::parse_entry(text)).collect();
-        if acl.len() < content.acl.len() {
-            return Err(Complaint::new(format!("{}: its ACL cannot be read", content.path)));
-        }
-        let (data, acl) = (Some(content.data.bytes()?), (!acl.is_empty()).then_some(acl));
-        Ok((content.path, Held { data, acl, version: 0 }))
-    };
-    let all = all.into_iter().map(held).collect::<Result<BTreeMap<_, _>, _>>()?;
-    let count = shell.wait(put(&client, target, all, given.has("f")))??;
+    let znodes = export_file::parse(&shell.read_file(file)?)
+        .map_err(|reason| Complaint::new(format!("{file}: {reason}; nothing was imported")))?;
+    let (count, _) = write(shell, target, znodes, given.has("f"))?;
     complain(&format!("{count} znodes are written below {target}"));
     Ok(())
 }

@@ -12,12 +12,12 @@ use tools::options::{Given, flag, value};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("config", "[-c] [-w] [-s]", 0, config).with(&[
-        flag("s", "stats"),
-        flag("w", "watch"),
-        flag("c", "client connection string"),
+        flag("s", "Also print the stat"),
+        flag("w", "Watch for the next change"),
+        flag("c", "Print only the version and the connect string"),
     ]),
     Command::new("reconfig", RECONFIG, 0, reconfig).with(&[
-        flag("s", "stats"),
+        flag("s", "Also print the stat"),
         value("v", "required current config version"),
         value("file", "path of config file to parse for membership"),
         value("members", "comma-separated list of config strings for non-incremental reconfig"),

@@ -2,6 +2,7 @@
 
 mod copying;
 mod ensemble;
+mod help;
 mod quotas;
 mod reading;
 mod session;
@@ -25,17 +26,33 @@ pub(crate) struct Command {
     options: Options,
     /// How many words there have to be behind the name.
     words_min: usize,
+    /// How many words it uses at most.
+    words_max: usize,
     /// Whether it can do without a session.
     is_offline: bool,
     run: Run,
-    /// What it does, for those that ZooKeeper's shell has not.
-    what: &'static str,
+    /// True if Apache's shell lacks this command.
+    is_extension: bool,
 }
 
 impl Command {
     const fn new(name: &'static str, usage: &'static str, words_min: usize, run: Run) -> Command {
-        let (options, what) = (Options::NONE, "");
-        Command { name, usage, options, words_min, is_offline: false, run, what }
+        let (options, words_max) = (Options::NONE, words_min);
+        Command {
+            name,
+            usage,
+            options,
+            words_min,
+            words_max,
+            is_offline: false,
+            run,
+            is_extension: false,
+        }
+    }
+
+    const fn at_most(mut self, words_max: usize) -> Command {
+        self.words_max = words_max;
+        self
     }
 
     const fn with(mut self, all: &'static [Choice]) -> Command {
@@ -58,8 +75,8 @@ impl Command {
         self
     }
 
-    const fn what(mut self, what: &'static str) -> Command {
-        self.what = what;
+    const fn extension(mut self) -> Command {
+        self.is_extension = true;
         self
     }
 
@@ -85,27 +102,22 @@ fn all() -> impl Iterator<Item = &'static Command> {
     all.into_iter()
 }
 
-/// Says what there is, or how one command is used.
-fn help(_: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    let is_meant = |command: &&Command| given.words.get(1).is_none_or(|name| name == command.name);
-    let mut meant = all().filter(is_meant).peekable();
-    if meant.peek().is_none() {
-        return Err(Complaint::new(format!("Command not found {}", given.word(1))));
+fn find(name: &str) -> Option<&'static Command> {
+    all().find(|command| command.name == name)
+}
+
+/// True for `help ...` and `COMMAND --help`, which need no server.
+pub(crate) fn asks_for_help(words: &[String]) -> bool {
+    match words {
+        [name, ..] if name == "help" => true,
+        [_, option] => option == "--help",
+        _ => false,
     }
-    for command in meant {
-        let what = if command.what.is_empty() { "as in ZooKeeper's shell" } else { command.what };
-        tools::say(&format!(
-            "{}
-    {what}",
-            command.usage().trim_end()
-        ));
-    }
-    Ok(())
 }
 
 /// Whether ZooKeeper's shell lacks the command: then no script expects more of it than its answer.
 pub(crate) fn is_ours(name: &str) -> bool {
-    all().any(|command| command.name == name && !command.what.is_empty())
+    all().any(|command| command.name == name && command.is_extension)
 }
 
 pub(crate) fn names() -> impl Iterator<Item = &'static str> {
@@ -114,29 +126,42 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 
 /// The options of a command, as they are typed.
 pub(crate) fn options(name: &str) -> Vec<String> {
-    let command = all().find(|command| command.name == name);
-    let options = command.map_or(&[][..], |command| command.options.all);
+    let options = find(name).map_or(&[][..], |command| command.options.all);
     options.iter().map(|option| format!("-{} ", option.name)).collect()
 }
 
 /// Carries out what stands in a line.
 pub(crate) fn carry_out(shell: &mut Shell, words: &[String]) -> Result<(), Complaint> {
     let name = words.first().map_or("", String::as_str);
-    let Some(command) = all().find(|command| command.name == name) else {
+    let Some(command) = find(name) else {
         complain("ZooKeeper -server host:port -client-configuration properties-file cmd args");
         all().for_each(|command| complain(&format!("\t{}", command.usage())));
-        let text = format!("Command not found: Command not found {name}");
-        return Err(Complaint { text, exit_code: Complaint::UNKNOWN });
+        let text = format!("Command not found: Command not found {name}{}", help::hint(name));
+        return Err(Complaint::new(text).with_exit_code(Complaint::UNKNOWN));
     };
+    if words.get(1).is_some_and(|option| option == "--help") {
+        help::describe(command);
+        return Ok(());
+    }
     if !command.is_offline
         && let Err(complaint) = shell.client()
     {
         // ZooKeeper's shell takes that for an answer. A script must not.
         return shell.forgive(complaint);
     }
-    let given = command.options.read(words).map_err(Complaint::new)?;
+    let exit_code = if command.is_extension { Complaint::USAGE } else { 1 };
+    let given = command.options.read(words);
+    let given = given.map_err(|text| Complaint::new(text).with_exit_code(exit_code))?;
     if given.words.len() <= command.words_min {
         return Err(Complaint::new(command.usage()));
+    }
+    // `-file` takes the place of the data word.
+    let words_max = command.words_max.saturating_sub(given.has("file").into());
+    if let Some(extra @ [_, ..]) = given.words.get(words_max + 1..) {
+        let extra = extra.join(" ");
+        complain(&format!(
+            "warning: {name} ignores the extra words `{extra}`; quote a value that contains spaces"
+        ));
     }
     (command.run)(shell, &given)
 }

@@ -55,8 +55,7 @@ fn set(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let client = shell.client()?;
     let path = given.word(1);
     if path.starts_with(quota::ROOT) {
-        complain(&format!("cannot set a quota under the path: {}", quota::ROOT));
-        return Ok(());
+        return shell.tolerate(format!("cannot set a quota under the path: {}", quota::ROOT));
     }
     let (Some(limit), Some((option, _))) =
         (limit(given), LIMIT_OPTIONS.iter().find(|(option, _)| given.has(option)))
@@ -68,9 +67,9 @@ fn set(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let wanted =
         given.value(option).and_then(|text| text.parse().ok()).filter(|wanted| *wanted <= most);
     match wanted {
-        None => complain("NumberFormatException happens when parsing the option value"),
-        Some(..=0) if counts => complain("the num quota must be greater than zero"),
-        Some(..0) => complain("the bytes quota must be greater than or equal to zero"),
+        None => shell.tolerate("NumberFormatException happens when parsing the option value")?,
+        Some(..=0) if counts => shell.tolerate("the num quota must be greater than zero")?,
+        Some(..0) => shell.tolerate("the bytes quota must be greater than or equal to zero")?,
         Some(wanted) => {
             let warnings = shell.wait(set_limit(&client, see_path(path)?, limit, wanted))??;
             warnings.iter().for_each(|line| shell.remark(line));
@@ -185,8 +184,7 @@ fn list(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
                 shell.answer(Answer::new(shown, json!({ what: track })));
             }
             Err(error) if error.code() == Some(ErrorCode::NoNode) => {
-                complain(&format!("quota for {path} does not exist."));
-                return Ok(());
+                return shell.tolerate(format!("quota for {path} does not exist."));
             }
             Err(error) => return Err::<(), _>(error).about(&at),
         }
@@ -201,8 +199,7 @@ fn delete(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let mut place = quota::place(path);
     let limits = format!("{place}/{LIMITS}");
     if shell.wait(client.exists(&limits))?.about(&limits)?.is_none() {
-        shell.remark(&format!("Quota does not exist for {path}"));
-        return Ok(());
+        return shell.forgive(Complaint::new(format!("Quota does not exist for {path}")));
     }
     if let Some(limit) = limit(given) {
         let mut track = Track::parse(&shell.wait(client.get(&limits))?.about(&limits)?.data);

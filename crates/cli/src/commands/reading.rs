@@ -10,25 +10,27 @@ use crate::answer::{Answer, Content};
 use crate::complaint::{About, Complaint, see_path};
 use crate::dump;
 use crate::shell::Shell;
-use tools::complain;
 use tools::options::{Given, flag};
+use tools::{complain, escape_field};
 
 pub(super) const COMMANDS: &[Command] = &[
-    Command::new("get", GET, 1, get).with(&[
+    Command::new("get", GET, 1, get).at_most(2).with(&[
         flag("s", "Print znode stats additionally"),
         flag("w", "Watch for changes on the znode"),
         flag("b", "Output data in base64 format"),
         flag("x", "Output data in hexdump format"),
     ]),
-    Command::new("getAcl", "[-s] path", 1, get_acl).with(&[flag("s", "stats")]),
+    Command::new("getAcl", "[-s] path", 1, get_acl).with(&[flag("s", "Also print the stat")]),
     Command::new("getAllChildrenNumber", "path", 1, count),
-    Command::new("getEphemerals", "path", 0, ephemerals),
-    Command::new("ls", "[-s] [-w] [-R] path", 1, ls).with(&[
-        flag("s", "stat"),
-        flag("w", "watch"),
-        flag("R", "recurse"),
+    Command::new("getEphemerals", "path", 0, ephemerals).at_most(1),
+    Command::new("ls", "[-s] [-w] [-R] path", 1, ls).at_most(2).with(&[
+        flag("s", "Also print the stat"),
+        flag("w", "Watch for the next change of the children"),
+        flag("R", "List the whole subtree, one path per line"),
     ]),
-    Command::new("stat", "[-w] path", 1, stat).with(&[flag("w", "watch")]),
+    Command::new("stat", "[-w] path", 1, stat)
+        .at_most(2)
+        .with(&[flag("w", "Watch for the next change, creation or deletion")]),
 ];
 
 const GET: &str = "[-s] [-w] [-b] [-x] path
@@ -60,7 +62,7 @@ fn get(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     } else {
         shell.wait(client.get(path))?.about(path)?
     };
-    let value = json!(Content::new(path, &node.data));
+    let value = json!(Content::of(path, &node));
     let data = if node.is_null { b"null".to_vec() } else { node.data };
     let shown = match (given.has("x"), given.has("b")) {
         (true, _) => dump::hex(&data),
@@ -75,6 +77,9 @@ fn ls(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let client = shell.client()?;
     let path = see_path(given.word(1))?;
     if given.has("R") {
+        if given.has("w") {
+            complain("warning: -w has no effect with -R; use addWatch");
+        }
         return super::subtree::list(shell, path, |_| true);
     }
     let mut children = if watches(given, "[-w]") {
@@ -113,7 +118,7 @@ fn get_acl(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let entries = acl.iter().map(|entry| {
         let (scheme, id, perms) = (entry.id.scheme(), entry.id.name(), letters(entry.perms));
         let value = json!({ "scheme": scheme, "id": id, "perms": perms });
-        (format!("'{scheme},'{id}\n: {perms}"), value)
+        (format!("'{},'{}\n: {perms}", escape_field(scheme), escape_field(id)), value)
     });
     let mut answer = Answer::list(entries);
     answer.value = json!({ "path": path, "acl": answer.value });

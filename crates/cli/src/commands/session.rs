@@ -13,13 +13,14 @@ use tools::options::Given;
 use tools::say;
 
 pub(super) const COMMANDS: &[Command] = &[
-    Command::new("addauth", "scheme auth", 1, authenticate),
+    Command::new("addauth", "scheme auth", 1, authenticate).at_most(2),
     Command::new("close", "", 0, close),
-    Command::new("connect", "host:port", 0, connect).offline(),
-    Command::new("help", "[command]", 0, super::help).offline().what("this"),
+    Command::new("connect", "host:port", 0, connect).at_most(1).offline(),
+    Command::new("exit", "", 0, quit).offline().extension(),
+    Command::new("help", "[command]", 0, super::help::help).at_most(1).offline().extension(),
     Command::new("history", "", 0, history).offline(),
     Command::new("quit", "", 0, quit).offline(),
-    Command::new("redo", "cmdno", 0, redo).offline(),
+    Command::new("redo", "cmdno", 0, redo).at_most(1).offline(),
     Command::new("sync", "path", 1, sync),
     Command::new("version", "", 0, version).offline(),
     Command::new("whoami", "", 0, who_am_i),
@@ -33,8 +34,13 @@ const SYNC_PATIENCE: Duration = Duration::from_secs(30);
 
 fn authenticate(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let (scheme, credentials) = (given.word(1), given.word(2));
-    shell.client()?.authenticate(scheme, credentials.as_bytes());
+    let client = shell.client()?;
+    client.authenticate(scheme, credentials.as_bytes());
     shell.proofs.push((scheme.to_owned(), credentials.to_owned()));
+    if shell.is_strict() {
+        // Replies come in order, so a rejection of the credentials fails this request.
+        shell.wait(client.sync("/"))?.about("")?;
+    }
     Ok(())
 }
 
@@ -107,7 +113,7 @@ fn version(shell: &mut Shell, _: &Given) -> Result<(), Complaint> {
 fn who_am_i(shell: &mut Shell, _: &Given) -> Result<(), Complaint> {
     let client = shell.client()?;
     let ids = shell.wait(client.who_am_i())?.about("")?;
-    let mut answer = Answer::list(ids.iter().map(|id| {
+    let mut answer = Answer::rows(ids.iter().map(|id| {
         let (scheme, name) = (id.scheme(), id.name());
         (format!("{scheme}: {name}"), json!({ "scheme": scheme, "id": name }))
     }));

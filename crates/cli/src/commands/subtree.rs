@@ -2,31 +2,29 @@
 
 use std::collections::BTreeMap;
 
-use rookeeper_client::{Delete, Node, ReadError};
+use rookeeper_client::{Node, ReadError};
 use serde_json::{Value, json};
 
 use super::{Command, number};
 use crate::answer::Answer;
 use crate::complaint::{About, Complaint, see_path};
 use crate::shell::Shell;
-use crate::walk::{Subtree, for_each, progress};
+use crate::walk::{self, DELETE_BATCH, Subtree, for_each, progress};
 use tools::options::{Given, flag, value};
-use tools::{complain, mention};
+use tools::{escape_field, escape_lines, mention};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("deleteall", "path [-b batch size]", 1, delete_all)
-        .with(&[value("b", "batch size")]),
-    Command::new("du", "path", 1, du)
-        .what("how many znodes and bytes are below each child, the most first"),
-    Command::new("find", "path pattern", 2, find)
-        .what("the paths whose last name fits; * stands for anything, ? for one letter"),
-    Command::new("grep", "[-i] path text", 2, grep)
-        .with(&[flag("i", "upper and lower case alike")])
-        .what("the lines of all data below a znode that contain a text"),
+        .with(&[value("b", "Deletes per multi request; the default is 1000")]),
+    Command::new("du", "path", 1, du).extension(),
+    Command::new("find", "path pattern", 2, find).extension(),
+    Command::new("grep", "[-i] path text", 2, grep).with(&[flag("i", "Ignore case")]).extension(),
     Command::new("tree", "[-L depth] path", 1, tree)
-        .with(&[value("L", "depth")])
-        .what("draws what is below a znode"),
+        .with(&[value("L", "Read only this many levels")])
+        .extension(),
 ];
+
+const DELETE_FAILED: &str = "Failed to delete some node(s) in the subtree!";
 
 /// Everything below a znode.
 pub(crate) fn load(shell: &Shell, path: &str) -> Result<Subtree, Complaint> {
@@ -37,25 +35,20 @@ pub(crate) fn load(shell: &Shell, path: &str) -> Result<Subtree, Complaint> {
 
 fn delete_all(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let client = shell.client()?;
-    let batch = given.value("b").map_or(Ok(1000_usize), str::parse);
+    let batch = given.value("b").map_or(Ok(DELETE_BATCH), str::parse);
     let batch = batch.map_err(|_| Complaint::new("-b argument must be an int value"))?.max(1);
-    let mut paths = load(shell, given.word(1))?.paths()?;
+    let paths = load(shell, given.word(1))?.paths()?;
     mention(&format!("{} znodes are deleted, from {} down", paths.len(), given.word(1)));
-    let mut progress = progress("deleted");
-    let mut done = 0;
-    // Children go before their parents.
-    paths.reverse();
-    for paths in paths.chunks(batch) {
-        let deletes =
-            paths.iter().fold(client.multi(), |multi, path| multi.delete(Delete::new(path)));
-        if shell.wait(deletes.into_future())?.is_err() {
-            complain("Failed to delete some node(s) in the subtree!");
-            break;
+    match shell.wait(walk::delete_all(&client, &paths, batch))? {
+        Ok(()) => Ok(()),
+        Err(cause) if shell.is_strict() => {
+            Err(Complaint::new(format!("{DELETE_FAILED}\n{}", cause.text)))
         }
-        done += paths.len() as u64;
-        progress.reach(done);
+        Err(cause) => {
+            mention(&cause.text);
+            shell.tolerate(DELETE_FAILED)
+        }
     }
-    Ok(())
 }
 
 /// The data of each of these; none of those that may not be read, or have gone.
@@ -64,7 +57,8 @@ fn delete_all(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
 /// When the server does not answer: what is left out then would be taken for absent.
 fn data(shell: &Shell, paths: &[String]) -> Result<Vec<Option<Node>>, Complaint> {
     let client = shell.client()?;
-    let nodes = shell.wait(for_each("read", paths.to_vec(), |path: String| {
+    let mut progress = progress("reading", paths.len());
+    let nodes = shell.wait(for_each(&mut progress, paths.to_vec(), |path: String| {
         let client = client.clone();
         async move {
             match client.get(&path).await {
@@ -94,12 +88,12 @@ pub(super) fn list(
 
 fn tree(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let depth = given.value("L").map_or(Ok(usize::MAX), number)?;
-    let root = given.word(1);
-    let subtree = load(shell, root)?;
+    let (client, root) = (shell.client()?, see_path(given.word(1))?);
+    let subtree = shell.wait(Subtree::load_to_depth(&client, root, depth))??;
     let mut drawn = vec![(root.to_owned(), json!(root))];
     draw(&subtree, root, "", depth, &mut drawn)?;
     let count = drawn.len() - 1;
-    let mut answer = Answer::list(drawn);
+    let mut answer = Answer::rows(drawn);
     answer.lines.push(format!("\n{count} znodes"));
     shell.answer(answer);
     Ok(())
@@ -167,9 +161,10 @@ fn grep(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
         let Some(node) = node else { continue };
         let text = String::from_utf8_lossy(&node.data);
         let lines = text.lines().filter(|line| folded(line).contains(&wanted));
-        found.extend(
-            lines.map(|line| (format!("{path}: {line}"), json!({ "path": path, "line": line }))),
-        );
+        found.extend(lines.map(|line| {
+            let row = format!("{}: {}", escape_field(path), escape_lines(line));
+            (row, json!({ "path": path, "line": line }))
+        }));
     }
     shell.answer(Answer::list(found));
     Ok(())
@@ -196,7 +191,7 @@ fn du(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
         let value = json!({ "path": path, "znodes": znodes, "bytes": bytes });
         (format!("{bytes:>12} {znodes:>12}  {path}"), value)
     });
-    let mut answer = Answer::list(rows);
+    let mut answer = Answer::rows(rows);
     answer.lines.insert(0, format!("{:>12} {:>12}  path", "bytes", "znodes"));
     shell.answer(answer);
     Ok(())

@@ -10,13 +10,13 @@ use crate::answer::Answer;
 use crate::complaint::{About, Complaint, see_path};
 use crate::shell::{Kept, Shell};
 use tools::options::{Given, flag, value};
-use tools::{complain, say};
+use tools::{complain, escape_field, is_output_closed, say};
 
 pub(super) const COMMANDS: &[Command] = &[
-    Command::new("addWatch", ADD, 1, add).with(&[value("m", "")]),
-    Command::new("printwatches", "on|off", 0, print).offline(),
-    Command::new("edit", "path", 1, edit)
-        .what("opens the data in $EDITOR, and sets it if nobody else has meanwhile"),
+    Command::new("addWatch", ADD, 1, add)
+        .with(&[value("m", "PERSISTENT for one znode, or PERSISTENT_RECURSIVE for a subtree")]),
+    Command::new("printwatches", "on|off", 0, print).at_most(1).offline(),
+    Command::new("edit", "path", 1, edit).extension(),
     Command::new("removewatches", "path [-c|-d|-a] [-l]", 1, remove).with(&[
         flag("c", "child watcher type"),
         flag("d", "data watcher type"),
@@ -26,8 +26,8 @@ pub(super) const COMMANDS: &[Command] = &[
         flag("l", "remove locally when there is no server connection"),
     ]),
     Command::new("watch", "[-f] path", 1, watch)
-        .with(&[flag("f", "until it is interrupted, as without")])
-        .what("tells of every change below a znode, as it comes"),
+        .with(&[flag("f", "Follow until interrupted, which is the default")])
+        .extension(),
 ];
 
 /// What is used where nothing else is said.
@@ -72,7 +72,10 @@ fn watch(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
         while let Some(Event { kind, path, .. }) = changes.next().await {
             let kind = format!("{kind:?}");
             let value = json!({ "kind": kind, "path": path });
-            shell.answer(Answer::new(format!("{kind} {path}"), value));
+            shell.answer(Answer::new(format!("{kind} {}", escape_field(&path)), value));
+            if is_output_closed() {
+                return Ok(());
+            }
         }
         Err(Complaint::new("Not connected"))
     });
@@ -94,7 +97,10 @@ fn edit(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let ended = command.args(words).arg(file.path()).status();
     let ended = ended.map_err(|error| Complaint::new(format!("{editor}: {error}")))?;
     let data = fs::read(file.path()).map_err(failed)?;
-    if !ended.success() || data == node.data {
+    if !ended.success() {
+        return shell.tolerate(format!("{editor} failed; {path} is left as it is"));
+    }
+    if data == node.data {
         complain(&format!("{path} is left as it is"));
         return Ok(());
     }

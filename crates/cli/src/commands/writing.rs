@@ -1,6 +1,5 @@
 //! create, set, delete, setAcl.
 
-use std::fs;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -14,6 +13,7 @@ use crate::answer::Answer;
 use crate::complaint::{About, Complaint, keeper_error, see_path};
 use crate::dump;
 use crate::shell::Shell;
+use crate::walk::progress;
 use tools::options::{Choice, Given, flag, value};
 use tools::{complain, mention};
 
@@ -21,17 +21,21 @@ use tools::{complain, mention};
 const TTL_MS_MAX: u64 = 0xff_ffff_ffff;
 
 pub(super) const COMMANDS: &[Command] = &[
-    Command::new("create", "[-s] [-e] [-c] [-t ttl] path [data] [acl]", 1, create).with(&[
-        flag("e", "ephemeral"),
-        flag("s", "sequential"),
-        flag("c", "container"),
-        value("t", "ttl"),
-        BASE64_DATA,
-        HEX_DATA,
-        FILE_DATA,
-    ]),
-    Command::new("delete", "[-v version] path", 1, delete).with(&[value("v", "version")]),
-    Command::new("set", SET, 1, set).with(&[
+    Command::new("create", "[-s] [-e] [-c] [-t ttl] path [data] [acl]", 1, create).at_most(3).with(
+        &[
+            flag("e", "Ephemeral: deleted when this session ends"),
+            flag("s", "Sequential: the server appends a 10-digit counter to the name"),
+            flag("c", "Container: deleted after its last child is deleted"),
+            value("t", "TTL: deleted after this many milliseconds without changes or children"),
+            BASE64_DATA,
+            HEX_DATA,
+            FILE_DATA,
+        ],
+    ),
+    Command::new("delete", "[-v version] path", 1, delete)
+        .at_most(2)
+        .with(&[value("v", "Delete only if the data has this version")]),
+    Command::new("set", SET, 1, set).at_most(2).with(&[
         flag("s", "Print znode stats additionally"),
         value("v", "Set with an expected version"),
         BASE64_DATA,
@@ -39,21 +43,24 @@ pub(super) const COMMANDS: &[Command] = &[
         FILE_DATA,
     ]),
     Command::new("setAcl", "[-s] [-v version] [-R] path acl", 2, set_acl).with(&[
-        flag("s", "stats"),
-        value("v", "version"),
-        flag("R", "recursive"),
+        flag("s", "Also print the stat"),
+        value("v", "Set only if the ACL has this version"),
+        flag("R", "Set it on the whole subtree"),
     ]),
 ];
 
 const BASE64_DATA: Choice = flag("b", "Supply data in base64 format");
 const HEX_DATA: Choice = flag("x", "Supply data in hexadecimal digits");
-const FILE_DATA: Choice = value("file", "Supply a file's data");
+const FILE_DATA: Choice = value("file", "Read the data from a file; - is standard input");
 
 /// What is to be written: a file, or what stands at this place.
-fn data(given: &Given, place: usize) -> Result<Option<Vec<u8>>, Complaint> {
+fn data(shell: &Shell, given: &Given, place: usize) -> Result<Option<Vec<u8>>, Complaint> {
+    let sources = [BASE64_DATA, HEX_DATA, FILE_DATA];
+    if sources.iter().filter(|source| given.has(source.name)).count() > 1 {
+        return Err(Complaint::new("only one of -b, -x and -file can be given"));
+    }
     if let Some(file) = given.value(FILE_DATA.name) {
-        let read = fs::read(file).map(Some);
-        return read.map_err(|error| Complaint::new(format!("{file}: {error}")));
+        return shell.read_file(file).map(Some);
     }
     let Some(word) = given.words.get(place) else { return Ok(None) };
     let said = if given.has(BASE64_DATA.name) {
@@ -72,14 +79,23 @@ const SET: &str = "path data [-s] [-v version] [-b]
  -v <arg>   Set with an expected version
 ";
 
+/// Apache's shell skips the invalid parts of an ACL and applies the rest. Strict mode refuses it.
+fn parse_acl(shell: &Shell, text: &str) -> Result<Vec<Acl<'static>>, Complaint> {
+    if shell.is_strict() {
+        acl::parse_strictly(text).map_err(Complaint::new)
+    } else {
+        Ok(acl::parse(text))
+    }
+}
+
 fn create(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let client = shell.client()?;
     let ttl = ttl(given)?;
     let path = given.word(1);
-    let data = data(given, 2)?;
+    let data = data(shell, given, 2)?;
     // A file's data leaves its place to what follows.
     let acl = match given.words.get(if given.has(FILE_DATA.name) { 2 } else { 3 }) {
-        Some(text) => acl::parse(text),
+        Some(text) => parse_acl(shell, text)?,
         None => vec![Acl::world(Perms::ALL)],
     };
     if acl.is_empty() {
@@ -157,7 +173,7 @@ fn version(given: &Given) -> Result<i32, Complaint> {
 fn set(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let client = shell.client()?;
     let version = version(given)?;
-    let data = data(given, 2)?.ok_or_else(|| Complaint::new(format!("set {SET}")))?;
+    let data = data(shell, given, 2)?.ok_or_else(|| Complaint::new(format!("set {SET}")))?;
     let path = see_path(given.word(1))?;
     let stat = shell.wait(client.set(path, &data).version(version).into_future())?.about(path)?;
     shell.answer(Answer::quiet(json!({ "path": path })).with_stat(&stat, given.has("s")));
@@ -177,7 +193,7 @@ fn delete(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
 
 fn set_acl(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let client = shell.client()?;
-    let acl = acl::parse(given.word(2));
+    let acl = parse_acl(shell, given.word(2))?;
     if acl.is_empty() {
         return Err(Complaint::new("Acl is not valid : null"));
     }
@@ -185,11 +201,17 @@ fn set_acl(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     if given.has("R") {
         let paths = super::subtree::load(shell, path)?.paths()?;
         mention(&format!("{} znodes get this ACL, from {path} down", paths.len()));
+        let (mut progress, mut failures) = (progress("setting ACLs", paths.len()), 0);
         for path in paths {
             let set = shell.wait(client.set_acl(&path, &acl).version(version).into_future())?;
             if let Err(complaint) = set.about(&path) {
                 shell.remark(&complaint.text);
+                failures += 1;
             }
+            progress.advance(1);
+        }
+        if failures > 0 && shell.is_strict() {
+            return Err(Complaint::new(format!("the ACL of {failures} znodes was not set")));
         }
         return Ok(());
     }

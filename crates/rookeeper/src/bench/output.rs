@@ -1,24 +1,24 @@
-//! What a run says while it goes on.
+//! The progress of a benchmark run.
 
-use std::io::{IsTerminal, Write};
+use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
 use bench::Moment;
 
-/// How often there is a line where lines stay.
-const EVERY: Duration = Duration::from_secs(5);
+/// The interval between progress lines if stderr is not a terminal.
+const LINE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// On a terminal one line that changes each second, elsewhere a line every five seconds; on stderr.
+/// Progress on stderr: a bar on a terminal, and otherwise a line every five seconds.
 pub(crate) struct Progress {
-    terminal: bool,
-    /// Whether a line stands there that is to be written over.
-    open: bool,
-    last: Instant,
+    is_terminal: bool,
+    /// The current stage and its bar.
+    bar: Option<(&'static str, tools::Progress)>,
+    last_line: Instant,
 }
 
 impl Progress {
     pub(crate) fn new() -> Self {
-        Self { terminal: std::io::stderr().is_terminal(), open: false, last: Instant::now() }
+        Self { is_terminal: std::io::stderr().is_terminal(), bar: None, last_line: Instant::now() }
     }
 
     pub(crate) fn tell(&mut self, moment: &Moment) {
@@ -29,22 +29,24 @@ impl Progress {
             moment.operations_per_second,
             moment.p99_us
         );
-        let mut stderr = std::io::stderr().lock();
-        // A progress that nobody can read is no reason to end.
-        if self.terminal {
-            let _ = write!(stderr, "\r\x1b[2K{line}");
-            let _ = stderr.flush();
-            self.open = true;
-        } else if self.last.elapsed() >= EVERY {
-            let _ = writeln!(stderr, "{line}");
-            self.last = Instant::now();
+        if self.is_terminal {
+            self.bar.take_if(|(stage, _)| *stage != moment.stage);
+            let (_, bar) = self.bar.get_or_insert_with(|| match moment.progress {
+                Some((_, total)) => {
+                    (moment.stage, tools::Progress::items("", total).without_delay())
+                }
+                None => (moment.stage, tools::Progress::message()),
+            });
+            bar.set_label(line);
+            bar.reach(moment.progress.map_or(0, |(done, _)| done));
+        } else if self.last_line.elapsed() >= LINE_INTERVAL {
+            tools::complain(&line);
+            self.last_line = Instant::now();
         }
     }
 
-    /// Leaves a clean line to whatever follows.
+    /// Erases the bar before the result is printed.
     pub(crate) fn end(&mut self) {
-        if std::mem::take(&mut self.open) {
-            let _ = write!(std::io::stderr(), "\r\x1b[2K");
-        }
+        self.bar = None;
     }
 }

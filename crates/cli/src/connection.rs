@@ -1,0 +1,131 @@
+//! The connection options that commands share, and the early report of unreachable servers.
+
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use rookeeper_client::{Client, Connect, Server};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+/// A server that works grants a session well within this time, so it is never probed.
+const PROBE_DELAY: Duration = Duration::from_millis(200);
+
+/// How long a server may be silent before that is reported.
+const SILENCE: Duration = Duration::from_secs(2);
+
+/// The servers and credentials of a command.
+#[derive(Clone, Debug, clap::Args)]
+#[command(next_help_heading = "Connection")]
+pub struct ConnectionOptions {
+    /// Servers, and an optional chroot: a:2181,b:2181/app.
+    #[arg(
+        long,
+        env = "ROOKEEPER_SERVER",
+        default_value = "localhost:2181",
+        value_name = "SERVERS"
+    )]
+    pub(crate) server: String,
+
+    /// Credentials, such as digest:user:password.
+    #[arg(long, env = "ROOKEEPER_AUTH", hide_env_values = true, value_name = "SCHEME:ID")]
+    pub(crate) auth: Option<Credentials>,
+
+    /// Session timeout in seconds [default: 10; in the shell 30].
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) timeout: Option<u32>,
+
+    /// The size limit of a reply (`jute.maxbuffer`), if it is not the library's default.
+    #[arg(skip)]
+    pub reply_bytes_max: Option<u32>,
+}
+
+impl ConnectionOptions {
+    pub(crate) fn timeout_or(&self, default: Duration) -> Duration {
+        self.timeout.map_or(default, |seconds| Duration::from_secs(seconds.into()))
+    }
+
+    /// Prepares a session with `servers`, using these credentials and this size limit.
+    pub(crate) fn connect_to(&self, servers: &str) -> Connect {
+        let mut connect = Client::connect(servers);
+        if let Some(Credentials { scheme, id }) = &self.auth {
+            connect = connect.credentials(scheme, id.as_bytes());
+        }
+        match self.reply_bytes_max {
+            Some(bytes) => connect.response_bytes_max(bytes),
+            None => connect,
+        }
+    }
+}
+
+/// The value of `--auth`.
+#[derive(Clone)]
+pub struct Credentials {
+    /// The authentication scheme, such as `digest`.
+    pub scheme: String,
+    /// What the scheme takes, such as `user:password`.
+    pub id: String,
+}
+
+impl FromStr for Credentials {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let parts = text.split_once(':');
+        let (scheme, id) = parts.ok_or("expected SCHEME:ID, such as digest:user:password")?;
+        Ok(Credentials { scheme: scheme.to_owned(), id: id.to_owned() })
+    }
+}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Credentials").field("scheme", &self.scheme).finish_non_exhaustive()
+    }
+}
+
+/// Why a client has no session yet.
+pub(crate) enum Obstacle {
+    /// No server accepts a connection.
+    Unreachable(String),
+    /// A server is silent, or accepts connections and grants no session. An election may end that.
+    NoSession(String),
+}
+
+/// Waits for the client's first session, but returns early with the reason if there is none.
+pub(crate) async fn find_obstacle(client: &Client, servers: &[Server]) -> Option<Obstacle> {
+    let diagnosis = async {
+        tokio::time::sleep(PROBE_DELAY).await;
+        let errors = join_all(servers.iter().map(connect_error)).await;
+        if let Some(errors) = errors.into_iter().collect::<Option<Vec<_>>>() {
+            return Obstacle::Unreachable(format!("cannot connect to {}", errors.join("; ")));
+        }
+        if client.trouble().is_none() {
+            tokio::time::sleep(SILENCE).await;
+        }
+        let names = servers.iter().map(Server::to_string).collect::<Vec<_>>().join(",");
+        Obstacle::NoSession(match client.trouble() {
+            Some(_) => format!("no session from {names}, which may have no quorum"),
+            None => format!("no response from {names}"),
+        })
+    };
+    let mut status = client.status_watch();
+    tokio::select! {
+        biased;
+        _ = status.wait_for(|status| status.connections > 0) => None,
+        obstacle = diagnosis => Some(obstacle),
+    }
+}
+
+/// Returns the error of a TCP connection to `server`. A slow server has none.
+async fn connect_error(server: &Server) -> Option<String> {
+    let connecting = TcpStream::connect((server.host.as_str(), server.port));
+    let error = timeout(SILENCE, connecting).await.ok()?.err()?;
+    Some(format!("{server}: {error}"))
+}
+
+/// Explains the last reply that exceeded the client's size limit.
+pub(crate) fn explain_oversized_reply(client: &Client) -> Option<String> {
+    let reply = client.take_oversized_reply()?;
+    Some(format!("{reply}; raise it with CLIENT_JVMFLAGS=-Djute.maxbuffer=BYTES"))
+}

@@ -1,0 +1,147 @@
+//! `rookeeper 4lw`, and the exchange of a four-letter word with a server.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use rookeeper_client::{Client, Server};
+use serde_json::json;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tools::{complain, say};
+
+use super::error::{Error, REJECTED, UNAVAILABLE};
+use crate::answer::Answer;
+use crate::connection::Credentials;
+
+const WORDS: [&str; 18] = [
+    "conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok", "srst",
+    "srvr", "stat", "stmk", "wchc", "wchp", "wchs",
+];
+
+/// The size limit of a response. `dump` and `wchp` grow with the ephemeral znodes and watches.
+const RESPONSE_BYTES_MAX: u64 = 1 << 30;
+
+const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests";
+const NOT_ALLOWED: &str = "is not executed because it is not in the whitelist.";
+
+#[derive(clap::Args)]
+pub struct FourLetterWord {
+    /// The word.
+    #[arg(value_parser = WORDS)]
+    word: String,
+
+    /// The trace mask that stmk sets.
+    #[arg(required_if_eq("word", "stmk"))]
+    mask: Option<i64>,
+
+    /// Print one JSON object per server.
+    #[arg(long)]
+    json: bool,
+
+    /// The servers to ask: a:2181,b:2181.
+    #[arg(
+        long,
+        env = "ROOKEEPER_SERVER",
+        default_value = "localhost:2181",
+        value_name = "SERVERS"
+    )]
+    server: String,
+
+    /// Seconds to wait for a response.
+    #[arg(long, default_value_t = 10, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
+    timeout: u32,
+
+    /// Accepted with a warning, so that a script can pass the same options to every command.
+    #[arg(long, hide = true)]
+    auth: Option<Credentials>,
+}
+
+impl FourLetterWord {
+    pub(super) async fn run(&self) -> Result<u8, Error> {
+        if self.mask.is_some() && self.word != "stmk" {
+            return Err(Error::usage(format!("{} takes no argument", self.word)));
+        }
+        if self.auth.is_some() {
+            complain(
+                "warning: --auth has no effect, because four-letter words carry no credentials",
+            );
+        }
+        let servers = Client::connect(&self.server).servers()?;
+        let mut request = self.word.clone().into_bytes();
+        request.extend(self.mask.iter().flat_map(|mask| mask.to_be_bytes()));
+        let timeout = Duration::from_secs(self.timeout.into());
+        let responses =
+            join_all(servers.iter().map(|server| send(server, &request, timeout))).await;
+        let mut exit_code = 0;
+        for (server, response) in servers.iter().zip(responses) {
+            match response {
+                Ok(text) if self.json => {
+                    Answer::quiet(json!({ "server": server.to_string(), "text": text }))
+                        .print(true);
+                }
+                Ok(text) => {
+                    if servers.len() > 1 {
+                        say(&format!("==> {server} <=="));
+                    }
+                    say(text.strip_suffix('\n').unwrap_or(&text));
+                }
+                Err(error) => {
+                    complain(&format!("rookeeper: {server}: {error}"));
+                    let is_silent = matches!(error, WordError::Unreachable(_));
+                    exit_code = exit_code.max(if is_silent { UNAVAILABLE } else { REJECTED });
+                }
+            }
+        }
+        Ok(exit_code)
+    }
+}
+
+/// Why a server gave no result for a four-letter word.
+#[derive(Debug)]
+pub(super) enum WordError {
+    Unreachable(String),
+    NotServing,
+    NotAllowed,
+}
+
+impl std::fmt::Display for WordError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            WordError::Unreachable(reason) => reason,
+            WordError::NotServing => "the server runs, but is starting or has no quorum",
+            WordError::NotAllowed => "the word is not enabled; add it to 4lw.commands.whitelist",
+        })
+    }
+}
+
+/// Sends a four-letter word and returns the whole response.
+pub(super) async fn send(
+    server: &Server,
+    request: &[u8],
+    timeout: Duration,
+) -> Result<String, WordError> {
+    let exchange = async {
+        let mut stream = TcpStream::connect((server.host.as_str(), server.port)).await?;
+        stream.write_all(request).await?;
+        let mut response = Vec::new();
+        stream.take(RESPONSE_BYTES_MAX).read_to_end(&mut response).await?;
+        std::io::Result::Ok(response)
+    };
+    let response = tokio::time::timeout(timeout, exchange).await;
+    let response = response
+        .map_err(|_| WordError::Unreachable(format!("no response within {} s", timeout.as_secs())))?
+        .map_err(|error| WordError::Unreachable(error.to_string()))?;
+    if response.len() as u64 == RESPONSE_BYTES_MAX {
+        return Err(WordError::Unreachable("the response exceeds 1 GiB".to_owned()));
+    }
+    let text = String::from_utf8_lossy(&response).into_owned();
+    match text.trim_end() {
+        NOT_SERVING => Err(WordError::NotServing),
+        line if line.get(5..) == Some(NOT_ALLOWED) => Err(WordError::NotAllowed),
+        // `hash` has no lines until a digest is logged.
+        _ if text.is_empty() && request != b"hash" => {
+            Err(WordError::Unreachable("the connection was closed without a response".to_owned()))
+        }
+        _ => Ok(text),
+    }
+}

@@ -1,0 +1,190 @@
+//! Subcommands that run one operation, such as `rookeeper get` and `rookeeper status`.
+//!
+//! Stdout carries only the result. Errors and notices go to stderr.
+
+mod error;
+mod four_letter;
+mod membership;
+mod read;
+mod status;
+mod write;
+
+use std::time::Duration;
+
+use rookeeper_client::{Client, State, validate_path};
+use tools::{ClosedOutput, Colour, complain, complain_in, on_closed_output};
+
+use crate::connection::{ConnectionOptions, Obstacle, explain_oversized_reply, find_obstacle};
+use error::Error;
+
+/// The session timeout, and the time to wait for a server, unless `--timeout` is given.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long a command waits for its session to close. The session expires otherwise.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The subcommands.
+#[derive(clap::Subcommand)]
+pub enum Command {
+    /// Print the data of a znode.
+    ///
+    /// A pipe or a file gets the bytes unchanged, without an added newline. On a terminal, control
+    /// characters are escaped.
+    #[command(
+        after_help = "Examples:\n  rookeeper get /app/db\n  rookeeper get /app/logo > logo.png"
+    )]
+    Get(read::Get),
+
+    /// Set the data of a znode.
+    #[command(
+        after_help = "Examples:\n  rookeeper set /app/db 'host=db1'\n  rookeeper set --version 3 /app/db < db.json"
+    )]
+    Set(write::Set),
+
+    /// Create a znode and print its path.
+    #[command(
+        after_help = "Examples:\n  rookeeper create -p /app/db 'host=db1'\n  rookeeper create -s /jobs/job- < job.json"
+    )]
+    Create(write::Create),
+
+    /// Delete a znode or a subtree.
+    #[command(after_help = "Examples:\n  rookeeper delete /app/db\n  rookeeper delete -r /app")]
+    Delete(write::Delete),
+
+    /// List the children of a znode, one per line.
+    #[command(after_help = "Examples:\n  rookeeper ls /app\n  rookeeper ls -R --json /app")]
+    Ls(read::List),
+
+    /// Print the metadata of a znode.
+    #[command(after_help = "Example:\n  rookeeper stat --json /app/db")]
+    Stat(read::Stat),
+
+    /// Print each change of a znode or a subtree.
+    ///
+    /// A line has the kind of change and the path. The kinds are Created, Deleted, DataChanged,
+    /// ChildrenChanged, and Missed if changes may have been lost during a reconnect. The znode
+    /// need not exist. The server must be ZooKeeper 3.6 or newer.
+    #[command(
+        after_help = "Examples:\n  rookeeper watch -r /app\n  rookeeper watch --count 1 /app/ready"
+    )]
+    Watch(read::Watch),
+
+    /// Print the members of the ensemble and their health.
+    ///
+    /// One address is enough, because the other members are read from the ensemble's configuration.
+    /// The exit code is 0 if every member serves, 1 if there is a quorum but a member does not
+    /// serve, 3 if no member serves, and 125 if no server responds.
+    #[command(after_help = "Example:\n  rookeeper status --server zoo1:2181")]
+    Status(status::Status),
+
+    /// Send a four-letter word, such as ruok, srvr or mntr, to each server.
+    ///
+    /// The exit code is 1 if a server rejects the word or is not serving, and 125 if a server does
+    /// not respond.
+    #[command(
+        name = "4lw",
+        after_help = "Examples:\n  rookeeper 4lw ruok\n  rookeeper 4lw mntr --server zoo1,zoo2,zoo3"
+    )]
+    FourLetterWord(four_letter::FourLetterWord),
+}
+
+/// The options of every command that uses a session.
+#[derive(clap::Args)]
+struct Options {
+    /// Print the result as JSON.
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    connection: ConnectionOptions,
+}
+
+/// A command that needs one session.
+trait Operation {
+    fn options(&self) -> &Options;
+
+    /// Reads the command's input before the session is opened.
+    fn prepare(&mut self) -> Result<(), Error> {
+        Ok(())
+    }
+
+    async fn run(&self, client: &Client) -> Result<(), Error>;
+}
+
+/// Runs a subcommand and returns its exit code. `reply_bytes_max` is `jute.maxbuffer`, if it is set.
+#[must_use]
+pub fn run(command: Command, reply_bytes_max: Option<u32>) -> u8 {
+    on_closed_output(ClosedOutput::Fail);
+    let work = async {
+        match command {
+            Command::Get(get) => perform(get, reply_bytes_max).await,
+            Command::Set(set) => perform(set, reply_bytes_max).await,
+            Command::Create(create) => perform(create, reply_bytes_max).await,
+            Command::Delete(delete) => perform(delete, reply_bytes_max).await,
+            Command::Ls(list) => perform(list, reply_bytes_max).await,
+            Command::Stat(stat) => perform(stat, reply_bytes_max).await,
+            Command::Watch(watch) => perform(watch, reply_bytes_max).await,
+            Command::Status(status) => status.run().await,
+            Command::FourLetterWord(word) => word.run().await,
+        }
+    };
+    let result = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+        Ok(runtime) => {
+            let result = runtime.block_on(work);
+            // A name lookup that timed out must not delay the exit.
+            runtime.shutdown_background();
+            result
+        }
+        Err(error) => Err(Error::unavailable(format!("cannot start the event loop: {error}"))),
+    };
+    result.unwrap_or_else(|error| {
+        complain_in(Colour::Red, &format!("rookeeper: {}", error.text));
+        error.exit_code
+    })
+}
+
+async fn perform(mut operation: impl Operation, reply_bytes_max: Option<u32>) -> Result<u8, Error> {
+    operation.prepare()?;
+    let options = ConnectionOptions { reply_bytes_max, ..operation.options().connection.clone() };
+    let client = open_session(&options).await?;
+    let result = operation.run(&client).await.map_err(|error| {
+        if client.status().state == State::AuthFailed {
+            return Error::rejected("the server rejected the credentials");
+        }
+        explain_oversized_reply(&client).map_or(error, Error::unavailable)
+    });
+    close_session(&client).await;
+    result.map(|()| 0)
+}
+
+/// Fails at once if no server accepts a connection. Otherwise waits, since an election may be running.
+async fn open_session(options: &ConnectionOptions) -> Result<Client, Error> {
+    let timeout = options.timeout_or(TIMEOUT);
+    let connect = options.connect_to(&options.server).session_timeout(timeout).patience(timeout);
+    let servers = connect.servers()?;
+    let client = connect.start()?;
+    let opening = async {
+        match find_obstacle(&client, &servers).await {
+            Some(Obstacle::Unreachable(reason)) => return Err(Error::unavailable(reason)),
+            Some(Obstacle::NoSession(reason)) => {
+                complain(&format!("rookeeper: {reason}; retrying"))
+            }
+            None => {}
+        }
+        client.status_watch().wait_for(|status| status.connections > 0).await;
+        Ok(())
+    };
+    tokio::time::timeout(timeout, opening).await.map_err(|_| {
+        let seconds = timeout.as_secs();
+        Error::unavailable(format!("no session from {} within {seconds} s", options.server))
+    })??;
+    Ok(client)
+}
+
+async fn close_session(client: &Client) {
+    let _ = tokio::time::timeout(CLOSE_TIMEOUT, client.close()).await;
+}
+
+fn parse_path(text: &str) -> Result<String, String> {
+    validate_path(text).map(|()| text.to_owned()).map_err(|error| error.to_string())
+}

@@ -1,0 +1,162 @@
+//! `rookeeper get`, `ls`, `stat` and `watch`.
+
+use std::io::{self, IsTerminal};
+
+use rookeeper_client::{Client, Event, State};
+use serde_json::json;
+use tools::{complain, escape_bytes, escape_field, say, write_output};
+
+use super::{Error, Operation, Options, parse_path};
+use crate::answer::{Answer, Content};
+use crate::walk::Subtree;
+
+#[derive(clap::Args)]
+pub struct Get {
+    /// The znode.
+    #[arg(value_parser = parse_path)]
+    path: String,
+
+    #[command(flatten)]
+    options: Options,
+}
+
+impl Operation for Get {
+    fn options(&self) -> &Options {
+        &self.options
+    }
+
+    async fn run(&self, client: &Client) -> Result<(), Error> {
+        let path = &self.path;
+        let node =
+            client.get(path).await.map_err(|error| Error::request(path, error.code(), &error))?;
+        if self.options.json {
+            Answer::quiet(json!(Content::of(path, &node))).with_stat(&node.stat, false).print(true);
+        } else if !io::stdout().is_terminal() {
+            write_output(&node.data);
+        } else if !node.data.is_empty() {
+            say(&escape_bytes(node.data.strip_suffix(b"\n").unwrap_or(&node.data)));
+        }
+        Ok(())
+    }
+}
+
+#[derive(clap::Args)]
+pub struct List {
+    /// The parent znode.
+    #[arg(value_parser = parse_path, default_value = "/")]
+    path: String,
+
+    /// List the full paths of the whole subtree, starting with PATH.
+    #[arg(short = 'R', visible_short_alias = 'r', long)]
+    recursive: bool,
+
+    #[command(flatten)]
+    options: Options,
+}
+
+impl Operation for List {
+    fn options(&self) -> &Options {
+        &self.options
+    }
+
+    async fn run(&self, client: &Client) -> Result<(), Error> {
+        let path = &self.path;
+        let rows = |names: Vec<String>| {
+            Answer::rows(names.into_iter().map(|name| (name.clone(), json!(name))))
+        };
+        let answer = if self.recursive {
+            rows(Subtree::load(client, path).await?.paths()?)
+        } else {
+            let children = client.children(path).await;
+            let mut children =
+                children.map_err(|error| Error::request(path, error.code(), &error))?;
+            children.names.sort();
+            let mut answer = rows(children.names);
+            answer.value = json!({ "path": path, "children": answer.value });
+            answer.with_stat(&children.stat, false)
+        };
+        answer.print(self.options.json);
+        Ok(())
+    }
+}
+
+#[derive(clap::Args)]
+pub struct Stat {
+    /// The znode.
+    #[arg(value_parser = parse_path)]
+    path: String,
+
+    #[command(flatten)]
+    options: Options,
+}
+
+impl Operation for Stat {
+    fn options(&self) -> &Options {
+        &self.options
+    }
+
+    async fn run(&self, client: &Client) -> Result<(), Error> {
+        let path = &self.path;
+        let stat = client
+            .exists(path)
+            .await
+            .map_err(|error| Error::request(path, error.code(), &error))?;
+        let stat =
+            stat.ok_or_else(|| Error::rejected(format!("{path}: the znode does not exist")))?;
+        Answer::quiet(json!({ "path": path })).with_stat(&stat, true).print(self.options.json);
+        Ok(())
+    }
+}
+
+#[derive(clap::Args)]
+pub struct Watch {
+    /// The znode.
+    #[arg(value_parser = parse_path)]
+    path: String,
+
+    /// Watch the whole subtree.
+    #[arg(short, visible_short_alias = 'R', long)]
+    recursive: bool,
+
+    /// Exit after this many events.
+    #[arg(short = 'n', long, value_parser = clap::value_parser!(u64).range(1..))]
+    count: Option<u64>,
+
+    #[command(flatten)]
+    options: Options,
+}
+
+impl Operation for Watch {
+    fn options(&self) -> &Options {
+        &self.options
+    }
+
+    async fn run(&self, client: &Client) -> Result<(), Error> {
+        let path = &self.path;
+        let watch = match self.recursive {
+            true => client.watch_subtree(path).await,
+            false => client.watch(path).await,
+        };
+        let mut watch = watch.map_err(|error| Error::request(path, error.code(), &error))?;
+        complain(&format!("watching {path}"));
+        let mut status = client.status_watch();
+        for _ in 0..self.count.unwrap_or(u64::MAX) {
+            let event = tokio::select! {
+                biased;
+                event = watch.next() => event,
+                _ = status.wait_for(|status| status.state == State::Lost) => None,
+            };
+            let lost = || {
+                Error::unavailable(format!(
+                    "lost the session with {}",
+                    self.options.connection.server
+                ))
+            };
+            let Event { kind, path, zxid } = event.ok_or_else(lost)?;
+            let (kind, zxid) = (format!("{kind:?}"), zxid.map(|zxid| format!("0x{:x}", zxid.0)));
+            let value = json!({ "kind": kind, "path": path, "zxid": zxid });
+            Answer::new(format!("{kind} {}", escape_field(&path)), value).print(self.options.json);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,46 @@
+//! `rookeeper completions` and `rookeeper man`, generated from the command line's definition.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::{fs, io};
+
+use tools::{complain, write_output};
+
+#[derive(clap::Args)]
+pub(crate) struct Completions {
+    /// The shell to complete in.
+    shell: clap_complete::Shell,
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Man {
+    /// Write one page per subcommand into this directory. Without it, the main page is printed.
+    #[arg(value_name = "DIR", value_hint = clap::ValueHint::DirPath)]
+    directory: Option<PathBuf>,
+}
+
+pub(crate) fn completions(arguments: &Completions, mut command: clap::Command) -> ExitCode {
+    // The generator panics on a write error, so it does not get stdout.
+    let mut script = Vec::new();
+    clap_complete::generate(arguments.shell, &mut command, "rookeeper", &mut script);
+    write_output(&script);
+    ExitCode::SUCCESS
+}
+
+pub(crate) fn man(arguments: &Man, command: clap::Command) -> ExitCode {
+    let Err(error) = write_pages(arguments, command) else { return ExitCode::SUCCESS };
+    let place = arguments.directory.as_ref().map(|path| format!(" to {}", path.display()));
+    complain(&format!("rookeeper: cannot write man pages{}: {error}", place.unwrap_or_default()));
+    ExitCode::FAILURE
+}
+
+fn write_pages(arguments: &Man, command: clap::Command) -> io::Result<()> {
+    if let Some(directory) = &arguments.directory {
+        fs::create_dir_all(directory)?;
+        return clap_mangen::generate_to(command, directory);
+    }
+    let mut page = Vec::new();
+    clap_mangen::Man::new(command).render(&mut page)?;
+    write_output(&page);
+    Ok(())
+}

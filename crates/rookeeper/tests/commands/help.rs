@@ -1,0 +1,58 @@
+//! Help, completions and man pages.
+
+use crate::Workspace;
+
+/// Checks `command --help` and every subcommand that it lists. Returns the number of commands.
+fn check_help(here: &Workspace, command: &str, lacking: &mut Vec<String>) -> usize {
+    let help = here.stdout(&format!("{command} --help"));
+    let is_example = |line: &str| line.contains(command) && !line.starts_with("Usage:");
+    if !help.lines().any(is_example) {
+        lacking.push(command.to_owned());
+    }
+    let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
+    let rows = listed.map_while(|line| line.strip_prefix("  "));
+    let names =
+        rows.filter_map(|row| row.split(' ').next()).filter(|name| !["", "help"].contains(name));
+    1 + names.map(|name| check_help(here, &format!("{command} {name}"), lacking)).sum::<usize>()
+}
+
+#[test]
+fn every_subcommand_has_help_with_an_example() {
+    let mut lacking = Vec::new();
+    let count = check_help(&Workspace::without_server(), "rookeeper", &mut lacking);
+    assert!(count > 60, "only {count} commands were found");
+    assert!(lacking.is_empty(), "no example in the help of {lacking:?}");
+}
+
+#[test]
+fn the_shell_explains_a_command_without_a_server() {
+    let here = Workspace::without_server();
+    for words in ["help create", "create --help"] {
+        let output = here.run(&format!("rookeeper shell {words}"), 0);
+        assert!(output.stdout.starts_with("Create a znode"), "{}", output.stdout);
+        assert!(output.stdout.contains("Ephemeral: deleted when this session ends"));
+        assert_eq!(output.stderr, "");
+    }
+}
+
+#[test]
+fn bash_completes_subcommands_and_options() {
+    let here = Workspace::without_server();
+    let complete = |words: &str| {
+        here.stdout(&format!(
+            "source <(rookeeper completions bash); COMP_WORDS=({words}); \
+             COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); \
+             _rookeeper rookeeper ${{COMP_WORDS[-1]}} ${{COMP_WORDS[-2]}}; echo ${{COMPREPLY[@]}}"
+        ))
+    };
+    assert_eq!(complete("rookeeper statu"), "status\n");
+    assert_eq!(complete("rookeeper shell --sto"), "--stop-on-error\n");
+}
+
+#[test]
+fn each_subcommand_has_a_man_page() {
+    let here = Workspace::without_server();
+    assert!(here.stdout("rookeeper man").contains(".TH rookeeper 1"));
+    let page = here.stdout("rookeeper man pages; cat pages/rookeeper-bench-fill.1");
+    assert!(page.contains("Znodes to create"), "{page}");
+}

@@ -1,0 +1,53 @@
+//! The shell's `export` and `import`.
+
+use crate::Workspace;
+
+#[test]
+fn an_invalid_file_is_refused_before_anything_is_written() {
+    let here = Workspace::new();
+    for (entry, message) in [
+        (r#"{"path":"/a","text":"secret","acls":["digest:u:x=:r"]}"#, "unknown field `acls`"),
+        (r#"{"path":"db","text":"x"}"#, "Path must start with /"),
+        (r#"{"path":"","text":"again"}"#, "appears twice"),
+    ] {
+        here.write("file.json", format!(r#"[{{"path":"","text":"root"}},{entry}]"#));
+        here.expect("rookeeper shell import file.json /target", 1, message);
+    }
+    assert_eq!(here.stdout("rookeeper ls /"), "zookeeper\n");
+}
+
+#[test]
+fn export_and_import_preserve_null_data() {
+    let here = Workspace::new();
+    here.stdout("rookeeper shell create /a; rookeeper create /a/empty ''");
+    let copy =
+        "rookeeper shell export /a - | rookeeper shell import -f - /b; rookeeper shell diff /a /b";
+    here.stdout(copy);
+    here.stdout("rookeeper set /b changed");
+    here.stdout(copy);
+    assert_eq!(here.json("rookeeper get --json /b", 0)["null"], true);
+}
+
+#[test]
+fn the_whole_tree_is_restored_on_another_server() {
+    let (source, target) = (Workspace::new(), Workspace::new());
+    source.stdout("rookeeper set / top; rookeeper create -p /a/b data");
+    let export = format!("rookeeper shell --server {} export /", source.address);
+    let diff = format!("rookeeper shell diff --server {} / /", source.address);
+    target.stdout(&format!("{export} | rookeeper shell import - /; {diff}"));
+
+    target.stdout("rookeeper set / mine; rookeeper delete -r /a");
+    target.expect(
+        &format!("{export} | rookeeper shell --json import - /"),
+        1,
+        "/ keeps its own data",
+    );
+    assert_eq!(target.stdout("rookeeper get /"), "mine");
+    target.stdout(&format!("{export} | rookeeper shell import -f - /; {diff}"));
+}
+
+#[test]
+fn a_script_cannot_import_its_own_input() {
+    let here = Workspace::new();
+    here.expect("rookeeper shell <<< 'import - /a'", 1, "the commands come from standard input");
+}

@@ -1,0 +1,56 @@
+//! Replies above 1 MiB, their limit, and the cost of `tree -L`.
+
+use crate::Workspace;
+
+/// Creates `/wide`, whose list of children takes 1.2 MB.
+fn wide_tree() -> Workspace {
+    let here = Workspace::new();
+    let child = |n| format!(r#",{{"path":"/{n:02000}","text":""}}"#);
+    let children: String = (0..600).map(child).collect();
+    here.write("wide.json", format!(r#"[{{"path":"","text":""}}{children}]"#));
+    here.stdout("rookeeper shell import wide.json /wide");
+    here
+}
+
+#[test]
+fn a_reply_above_one_mebibyte_is_accepted() {
+    let here = wide_tree();
+    assert_eq!(here.stdout("rookeeper ls /wide").lines().count(), 600);
+    assert_eq!(here.json("rookeeper shell export /wide", 0).as_array().unwrap().len(), 601);
+    here.stdout("rookeeper shell du /wide; rookeeper shell --json deleteall /wide");
+    assert_eq!(here.stdout("rookeeper ls"), "zookeeper\n");
+}
+
+#[test]
+fn jute_maxbuffer_sets_the_limit_and_the_error_names_it() {
+    let here = wide_tree();
+    here.write("client.cfg", "jute.maxbuffer = 0x100000\r\n");
+    here.write("java.env", "CLIENT_JVMFLAGS='-Xmx1g -Djute.maxbuffer=1048576'\n");
+    let message = "the reply for /wide has 1202488 bytes, and the limit is 1048576 bytes";
+    for (script, exit_code) in [
+        ("CLIENT_JVMFLAGS=-Djute.maxbuffer=1048576 rookeeper shell du /", 1),
+        ("JVMFLAGS=-Djute.maxbuffer=1048576 rookeeper ls /wide", 125),
+        (
+            "JVMFLAGS=-Djute.maxbuffer=9999999 rookeeper shell -client-configuration client.cfg ls /wide",
+            1,
+        ),
+        ("$SCRIPTS/zkCli.sh --config . ls /wide", 1),
+    ] {
+        here.expect(script, exit_code, message);
+    }
+    here.expect("JVMFLAGS=-Djute.maxbuffer=4M rookeeper ls", 2, "JVMFLAGS: jute.maxbuffer=4M");
+}
+
+#[test]
+fn tree_reads_only_the_levels_that_it_draws() {
+    let here = wide_tree();
+    // Listing `/wide` would exceed this limit.
+    let drawn = here.stdout("JVMFLAGS=-Djute.maxbuffer=4096 rookeeper shell tree -L 1 / 2>&1");
+    assert_eq!(drawn, "/\n├── wide\n└── zookeeper\n\n2 znodes\n");
+    let received = || -> u64 {
+        here.stdout("rookeeper 4lw srvr | sed -n 's/^Received: //p'").trim().parse().unwrap()
+    };
+    let before = received();
+    here.stdout("rookeeper shell tree -L 1 /wide");
+    assert!(received() - before < 20);
+}

@@ -1,0 +1,65 @@
+//! `rookeeper status` and `rookeeper 4lw`.
+
+use compat::ensemble::Ensemble;
+use compat::{Kind, Settings};
+
+use crate::Workspace;
+
+fn check_ensemble(whitelist: &str) {
+    let here = Workspace::without_server();
+    let settings =
+        |folder: &_| Settings::new(folder).line(format!("4lw.commands.whitelist={whitelist}"));
+    let kinds = [Kind::rookeeper(), Kind::rookeeper(), Kind::rookeeper()];
+    let mut ensemble = Ensemble::start_with(&kinds, here.folder.path(), settings).unwrap();
+    let order = ensemble.leader_first().unwrap();
+    let status =
+        format!("rookeeper status --json --timeout 30 --server {}", ensemble.addr(order[1]));
+
+    let report = here.json(&status, 0);
+    assert_eq!(report["health"], "healthy");
+    for (n, role) in order.iter().zip(["leader", "follower", "follower"]) {
+        let member = &report["members"][n];
+        assert!(member["id"] == n + 1 && member["role"] == role, "{report}");
+        assert_eq!(member["address"], ensemble.addr(*n).to_string());
+        assert!(member["lag"].is_u64() && member["connections"].is_u64(), "{report}");
+    }
+
+    ensemble.servers[order[2]].kill9().unwrap();
+    assert_eq!(here.json(&status, 1)["members"][order[2]]["role"], "down");
+
+    ensemble.servers[order[0]].kill9().unwrap();
+    ensemble.await_refusal(&[order[1]]).unwrap();
+    assert_eq!(here.json(&status, 3)["members"][0]["role"], "not-serving");
+}
+
+#[test]
+fn members_are_found_through_conf() {
+    check_ensemble("*");
+}
+
+#[test]
+fn members_are_found_with_the_default_whitelist() {
+    check_ensemble("srvr");
+}
+
+#[test]
+fn a_standalone_server_is_healthy_and_a_closed_port_is_not() {
+    let here = Workspace::new();
+    let table = here.stdout("rookeeper status --timeout 30");
+    assert!(table.starts_with("ID  ADDRESS") && table.contains(" standalone  0x0 "), "{table}");
+    assert!(table.ends_with("healthy: 1 of 1 serving\n"), "{table}");
+    assert!(
+        here.run("rookeeper status --server $CLOSED", 125).stdout.contains("Connection refused")
+    );
+}
+
+#[test]
+fn a_four_letter_word_goes_to_each_server() {
+    let here = Workspace::with(|settings| settings.line("4lw.commands.whitelist=ruok,stmk"));
+    assert_eq!(here.stdout("rookeeper 4lw ruok"), "imok\n");
+    assert_eq!(here.json("rookeeper 4lw --json stmk 18", 0)["text"], "18");
+    here.expect("rookeeper 4lw mntr", 1, "4lw.commands.whitelist");
+    here.expect("rookeeper 4lw rouk", 2, "ruok");
+    let both = here.run("rookeeper 4lw ruok --server $ROOKEEPER_SERVER,$CLOSED", 125);
+    assert_eq!(both.stdout, format!("==> {} <==\nimok\n", here.address));
+}
