@@ -18,10 +18,10 @@ use wire::{CreateMode, OpCode};
 const RECORD: &str = "crates/server/tests/captures/java.txt";
 
 /// Whether a log holds these bytes.
-fn is_logged(folder: &Path, what: &[u8]) -> Result<bool> {
+fn is_logged(folder: &Path, needle: &[u8]) -> Result<bool> {
     for entry in fs::read_dir(folder)? {
         let bytes = fs::read(entry?.path())?;
-        if bytes.windows(what.len()).any(|window| window == what) {
+        if bytes.windows(needle.len()).any(|window| window == needle) {
             return Ok(true);
         }
     }
@@ -32,7 +32,7 @@ fn main() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = |folder: &Path| Settings::new(folder).line("tickTime=1000");
     let kinds = vec![Kind::Java(Release::V3_9); 3];
-    let mut ensemble = Ensemble::start_wired(&kinds, folder.path(), settings, true)?;
+    let mut ensemble = Ensemble::start_proxied(&kinds, folder.path(), settings, true)?;
     let leader = ensemble.leader()?;
     let (near, far) = ((leader + 1) % 3, (leader + 2) % 3);
     let mut session = Session::open(ensemble.addr(near), 30_000)?;
@@ -42,23 +42,23 @@ fn main() -> Result<()> {
 
     ensemble.servers[far].kill9()?;
     session.create("/missed", b"", CreateMode::Persistent)?;
-    ensemble.servers[far].begin_again()?;
+    ensemble.servers[far].respawn()?;
     ensemble.wait_until_serving()?;
     session.set_data("/missed", b"3")?;
 
     ensemble.servers[far].kill9()?;
     fs::remove_dir_all(ensemble.servers[far].data_dir().join("version-2"))?;
     session.delete("/missed")?;
-    ensemble.servers[far].begin_again()?;
+    ensemble.servers[far].respawn()?;
     ensemble.wait_until_serving()?;
     session.close()?;
 
     // What it proposes now reaches nobody.
-    let mut lonely = Session::open(ensemble.addr(leader), 30_000)?;
-    let wires = ensemble.wires.as_ref().context("it is wired")?;
-    wires.hold(&[(leader, near), (leader, far)]);
-    lonely.queue(OpCode::Create, &create_body("/lost", Some(b""), CreateMode::Persistent));
-    lonely.connection.flush()?;
+    let mut isolated = Session::open(ensemble.addr(leader), 30_000)?;
+    let proxy = ensemble.proxy.as_ref().context("it is wired")?;
+    proxy.hold(&[(leader, near), (leader, far)]);
+    isolated.queue(OpCode::Create, &create_body("/lost", Some(b""), CreateMode::Persistent));
+    isolated.connection.flush()?;
     let logs = ensemble.servers[leader].data_dir().join("version-2");
     while !is_logged(&logs, b"/lost")? {
         thread::sleep(Duration::from_millis(5));
@@ -66,15 +66,15 @@ fn main() -> Result<()> {
     ensemble.servers[leader].kill9()?;
     // They have to give up its connections before what it said comes through.
     let second = ensemble.leader()?;
-    wires.hold(&[]);
-    ensemble.servers[leader].begin_again()?;
+    proxy.hold(&[]);
+    ensemble.servers[leader].respawn()?;
     ensemble.wait_until_serving()?;
     Session::open(ensemble.addr(second), 30_000)?.create("/b", b"", CreateMode::Persistent)?;
 
-    let wires = ensemble.wires.as_ref().context("it is wired")?;
+    let proxy = ensemble.proxy.as_ref().context("it is wired")?;
     let mut text = String::new();
-    for piece in wires.recorded() {
-        writeln!(text, "{piece}")?;
+    for chunk in proxy.recorded() {
+        writeln!(text, "{chunk}")?;
     }
     let path = root().join(RECORD);
     fs::create_dir_all(path.parent().context("it lies in a folder")?)?;

@@ -8,9 +8,9 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 use clap::Parser;
 use compat::Kind;
+use compat::availability_probe::AvailabilityProbe;
 use compat::ensemble::Ensemble;
-use compat::load::{End, Load};
-use compat::pulse::Pulse;
+use compat::load::{BurstEnd, Load};
 use compat::workspace;
 
 const MEMBERS: usize = 3;
@@ -35,8 +35,9 @@ fn main() -> Result<()> {
     println!("{}={seed}", workspace::SEED);
     let folder = tempfile::tempdir()?;
     let mut ensemble = Ensemble::start(&vec![old.clone(); MEMBERS], folder.path())?;
-    let mut load = Load::begin(ensemble.addr(0), WORKERS, seed)?;
-    let probe = Pulse::start((0..MEMBERS).map(|member| ensemble.addr(member)).collect());
+    let mut load = Load::new(ensemble.addr(0), WORKERS, seed)?;
+    let probe =
+        AvailabilityProbe::start((0..MEMBERS).map(|member| ensemble.addr(member)).collect());
     for (step, kind) in [("upgrade", &new), ("downgrade", &old)] {
         // Followers go first, as in production, so that the leader changes only once.
         for member in ensemble.leader_first()?.into_iter().rev() {
@@ -54,20 +55,23 @@ fn main() -> Result<()> {
 fn replace(ensemble: &mut Ensemble, load: &mut Load, member: usize, kind: &Kind) -> Result<()> {
     let leader = ensemble.leader()?;
     // Clients lose their connections only when the leader stops.
-    let (other, end) =
-        if member == leader { ((member + 1) % MEMBERS, End::Cut) } else { (leader, End::Answered) };
+    let (other, end) = if member == leader {
+        ((member + 1) % MEMBERS, BurstEnd::Interrupted)
+    } else {
+        (leader, BurstEnd::Drained)
+    };
     let address = ensemble.addr(other);
     load.resume(address)?;
     load.burst(address, WRITES_PER_PHASE, end, || ensemble.servers[member].terminate().map(drop))?;
 
-    load.settle(&ensemble.read(other)?)?;
+    load.verify(&ensemble.read(other)?)?;
     load.resume(address)?;
-    load.burst(address, WRITES_PER_PHASE, End::Answered, || {
+    load.burst(address, WRITES_PER_PHASE, BurstEnd::Drained, || {
         ensemble.servers[member].restart_as(kind.clone())
     })?;
-    ensemble.see_that_all_agree(load)?;
+    ensemble.assert_converged(load)?;
 
     load.resume(ensemble.addr(member))?;
-    load.burst(ensemble.addr(member), WRITES_PER_PHASE, End::Answered, || Ok(()))?;
-    ensemble.see_that_all_agree(load)
+    load.burst(ensemble.addr(member), WRITES_PER_PHASE, BurstEnd::Drained, || Ok(()))?;
+    ensemble.assert_converged(load)
 }

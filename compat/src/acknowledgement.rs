@@ -19,7 +19,7 @@ const LOG_HEADER_LEN: usize = 16;
 /// Checksum and length before each entry's payload.
 const FRAME_LEN: usize = 12;
 /// What ends an entry.
-const MARK: u8 = 0x42;
+const END_OF_RECORD: u8 = 0x42;
 /// Where the header of a transaction has its zxid, and its type.
 const ZXID_AT: usize = 12;
 const TYPE_AT: usize = 28;
@@ -30,7 +30,7 @@ const FRAME_LEN_MAX: usize = 0x0100_0000;
 
 /// Who relies on a server's disk.
 #[derive(Clone, Copy, Debug, Default)]
-pub enum Audience {
+pub enum AckRecipient {
     /// Its clients: it stands alone.
     #[default]
     Clients,
@@ -40,7 +40,7 @@ pub enum Audience {
 
 /// What a trace showed.
 #[derive(Clone, Debug, Default)]
-pub struct Findings {
+pub struct TraceReport {
     /// Replies, events and handshakes that left, or acknowledgements of proposals.
     pub frames: usize,
     /// Times that a log was synced.
@@ -55,21 +55,21 @@ pub struct Findings {
 ///
 /// # Errors
 /// When the trace is not what such a server leaves.
-pub fn check(events: Vec<Event>, audience: Audience) -> Result<Findings> {
-    let mut watcher = Watcher { audience, ..Watcher::default() };
+pub fn check(events: Vec<Event>, recipient: AckRecipient) -> Result<TraceReport> {
+    let mut checker = TraceChecker { recipient, ..TraceChecker::default() };
     for event in events {
         match event {
-            Event::Begun(thread, call) => watcher.begun(thread, call),
-            Event::Ended(thread, result) => watcher.ended(thread, result)?,
+            Event::Started(thread, call) => checker.on_call_start(thread, call),
+            Event::Ended(thread, result) => checker.on_call_end(thread, result)?,
         }
     }
-    watcher.findings.entries = watcher.logs.values().map(|log| log.entries.len()).sum();
-    Ok(watcher.findings)
+    checker.findings.entries = checker.logs.values().map(|log| log.entries.len()).sum();
+    Ok(checker.findings)
 }
 
 /// A call under way.
 #[derive(Debug)]
-struct Underway {
+struct PendingCall {
     call: Call,
     /// What was durable when it began.
     durable: Zxid,
@@ -78,30 +78,31 @@ struct Underway {
 }
 
 #[derive(Debug, Default)]
-struct Watcher {
-    audience: Audience,
+struct TraceChecker {
+    recipient: AckRecipient,
     /// By the zxid in their names.
     logs: BTreeMap<i64, Log>,
     connections: HashMap<String, Connection>,
     sessions: HashMap<SessionId, Zxid>,
-    underway: HashMap<u32, Underway>,
-    findings: Findings,
+    pending_calls: HashMap<u32, PendingCall>,
+    findings: TraceReport,
 }
 
-impl Watcher {
-    fn begun(&mut self, thread: u32, call: Call) {
+impl TraceChecker {
+    fn on_call_start(&mut self, thread: u32, call: Call) {
         let entries = self.log(&call).map_or(0, |log| log.entries.len());
         let durable = self.durable();
-        self.underway.insert(thread, Underway { call, durable, entries });
+        self.pending_calls.insert(thread, PendingCall { call, durable, entries });
     }
 
-    fn ended(&mut self, thread: u32, result: i64) -> Result<()> {
-        let Some(Underway { call, durable, entries }) = self.underway.remove(&thread) else {
+    fn on_call_end(&mut self, thread: u32, result: i64) -> Result<()> {
+        let Some(PendingCall { call, durable, entries }) = self.pending_calls.remove(&thread)
+        else {
             return Ok(());
         };
         let Ok(result) = usize::try_from(result) else { return Ok(()) };
         if call.target.starts_with("socket:") {
-            self.sent(&call.target, &call.bytes[..result], durable)
+            self.on_send(&call.target, &call.bytes[..result], durable)
         } else if let Some(log) = self.log(&call) {
             if call.name.ends_with("sync") {
                 log.synced = log.synced.max(entries);
@@ -139,19 +140,19 @@ impl Watcher {
         durable
     }
 
-    fn sent(&mut self, socket: &str, bytes: &[u8], durable: Zxid) -> Result<()> {
+    fn on_send(&mut self, socket: &str, bytes: &[u8], durable: Zxid) -> Result<()> {
         let connection = self.connections.entry(socket.to_owned()).or_default();
         connection.unread.extend_from_slice(bytes);
-        let next = match self.audience {
-            Audience::Clients => Connection::next_head,
-            Audience::Leader => Connection::next_ack,
+        let next = match self.recipient {
+            AckRecipient::Clients => Connection::next_header,
+            AckRecipient::Leader => Connection::next_ack,
         };
         while let Some(head) = next(connection)? {
             self.findings.frames += 1;
             let (what, zxid) = match head {
-                Head::Session(id) => (format!("{id:?}"), self.sessions.get(&id).copied()),
-                Head::Reply { xid, zxid } => (format!("reply {xid}"), Some(zxid)),
-                Head::Ack(zxid) => ("an ACK".to_owned(), Some(zxid)),
+                FrameHeader::Session(id) => (format!("{id:?}"), self.sessions.get(&id).copied()),
+                FrameHeader::Reply { xid, zxid } => (format!("reply {xid}"), Some(zxid)),
+                FrameHeader::Ack(zxid) => ("an ACK".to_owned(), Some(zxid)),
             };
             if zxid.is_none_or(|zxid| zxid > durable) {
                 let early = format!("{socket}: {what} as of {zxid:?} left, synced was {durable:?}");
@@ -183,8 +184,8 @@ impl Log {
         self.end = self.end.max(LOG_HEADER_LEN);
         let mut opened = Vec::new();
         while let Some((payload, zxid)) = self.next_entry() {
-            if number(payload, TYPE_AT) == OpCode::CreateSession.code() {
-                opened.push((SessionId(long(payload, 0)), zxid));
+            if read_i32(payload, TYPE_AT) == OpCode::CreateSession.code() {
+                opened.push((SessionId(read_i64(payload, 0)), zxid));
             }
             self.end += FRAME_LEN + payload.len() + 1;
             self.entries.push(zxid);
@@ -194,10 +195,10 @@ impl Log {
 
     fn next_entry(&self) -> Option<(&[u8], Zxid)> {
         let rest = self.bytes.get(self.end..)?;
-        let length = usize::try_from(number(rest.get(..FRAME_LEN)?, 8)).ok()?;
-        let (payload, behind) = rest[FRAME_LEN..].split_at_checked(length)?;
-        let whole = length > TYPE_AT && behind.first() == Some(&MARK);
-        whole.then(|| (payload, Zxid(long(payload, ZXID_AT))))
+        let length = usize::try_from(read_i32(rest.get(..FRAME_LEN)?, 8)).ok()?;
+        let (payload, trailer) = rest[FRAME_LEN..].split_at_checked(length)?;
+        let whole = length > TYPE_AT && trailer.first() == Some(&END_OF_RECORD);
+        whole.then(|| (payload, Zxid(read_i64(payload, ZXID_AT))))
     }
 }
 
@@ -212,7 +213,7 @@ struct Connection {
 }
 
 /// The front of a frame.
-enum Head {
+enum FrameHeader {
     /// The answer to a handshake.
     Session(SessionId),
     Reply {
@@ -224,7 +225,7 @@ enum Head {
 
 impl Connection {
     /// Only the link to a leader has any, and that begins with FOLLOWERINFO.
-    fn next_ack(&mut self) -> Result<Option<Head>> {
+    fn next_ack(&mut self) -> Result<Option<FrameHeader>> {
         self.is_open |= self.unread.starts_with(&(PacketKind::FollowerInfo as i32).to_be_bytes());
         let (mut packets, mut ack) = (Packets::new(&self.unread, Limits::default()), None);
         while self.is_open
@@ -232,40 +233,43 @@ impl Connection {
             && let Some(packet) = packets.next_packet()?
         {
             let is_of_proposal = packet.kind == PacketKind::Ack as i32 && packet.zxid.counter() > 0;
-            ack = is_of_proposal.then_some(Head::Ack(packet.zxid));
+            ack = is_of_proposal.then_some(FrameHeader::Ack(packet.zxid));
         }
         self.unread.drain(..packets.consumed());
         Ok(ack)
     }
 
-    fn next_head(&mut self) -> Result<Option<Head>> {
+    fn next_header(&mut self) -> Result<Option<FrameHeader>> {
         let passed = self.pending.min(self.unread.len());
         self.unread.drain(..passed);
         self.pending -= passed;
         if self.is_text || self.unread.len() < HEAD_LEN {
             return Ok(None);
         }
-        let length = usize::try_from(number(&self.unread, 0)).context("a negative length")?;
+        let length = usize::try_from(read_i32(&self.unread, 0)).context("a negative length")?;
         if length > FRAME_LEN_MAX {
             self.is_text = true;
             return Ok(None);
         }
         self.pending = 4 + length;
         let head = if self.is_open {
-            Head::Reply { xid: number(&self.unread, 4), zxid: Zxid(long(&self.unread, 8)) }
+            FrameHeader::Reply {
+                xid: read_i32(&self.unread, 4),
+                zxid: Zxid(read_i64(&self.unread, 8)),
+            }
         } else {
-            Head::Session(SessionId(long(&self.unread, 12)))
+            FrameHeader::Session(SessionId(read_i64(&self.unread, 12)))
         };
         self.is_open = true;
         Ok(Some(head))
     }
 }
 
-fn number(bytes: &[u8], at: usize) -> i32 {
+fn read_i32(bytes: &[u8], at: usize) -> i32 {
     i32::from_be_bytes(array(bytes, at))
 }
 
-fn long(bytes: &[u8], at: usize) -> i64 {
+fn read_i64(bytes: &[u8], at: usize) -> i64 {
     i64::from_be_bytes(array(bytes, at))
 }
 

@@ -17,7 +17,7 @@ use wire::{
 };
 
 /// How long a server may take for anything before the suite calls it hung.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub const IO_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Replies are not limited by servers, so neither are they here but by what a frame may be at all.
 const REPLY_LIMITS: Limits =
@@ -73,8 +73,8 @@ pub struct Connection {
     outbox: Vec<u8>,
     inbox: Vec<u8>,
     /// Bytes at the front of `inbox` that were taken already.
-    taken: usize,
-    patience: Duration,
+    consumed: usize,
+    timeout: Duration,
 }
 
 impl Connection {
@@ -83,17 +83,17 @@ impl Connection {
     /// # Errors
     /// When nobody listens.
     pub fn open(address: SocketAddr) -> Result<Connection> {
-        let stream = TcpStream::connect_timeout(&address, PATIENCE)
+        let stream = TcpStream::connect_timeout(&address, IO_TIMEOUT)
             .with_context(|| format!("no connection to {address}"))?;
         stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
-        stream.set_write_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(IO_TIMEOUT))?;
+        stream.set_write_timeout(Some(IO_TIMEOUT))?;
         Ok(Connection {
             stream,
             outbox: Vec::new(),
             inbox: Vec::new(),
-            taken: 0,
-            patience: PATIENCE,
+            consumed: 0,
+            timeout: IO_TIMEOUT,
         })
     }
 
@@ -101,10 +101,10 @@ impl Connection {
     ///
     /// # Errors
     /// When the socket does not accept it.
-    pub fn set_patience(&mut self, patience: Duration) -> Result<()> {
-        self.patience = patience;
-        self.stream.set_read_timeout(Some(patience))?;
-        Ok(self.stream.set_write_timeout(Some(patience))?)
+    pub fn set_timeout(&mut self, timeout: Duration) -> Result<()> {
+        self.timeout = timeout;
+        self.stream.set_read_timeout(Some(timeout))?;
+        Ok(self.stream.set_write_timeout(Some(timeout))?)
     }
 
     /// Sends the first frame and waits for the answer; `None` when the server hangs up instead.
@@ -143,7 +143,7 @@ impl Connection {
         let sent = self.stream.write_all(&self.outbox);
         self.outbox.clear();
         match sent {
-            Err(error) if !is_hang_up(error.kind()) => Err(error).context("sending"),
+            Err(error) if !is_disconnect(error.kind()) => Err(error).context("sending"),
             _ => Ok(()),
         }
     }
@@ -173,16 +173,16 @@ impl Connection {
     /// # Errors
     /// When none comes within [`PATIENCE`].
     pub fn next_payload(&mut self) -> Result<Option<Vec<u8>>> {
-        let deadline = Instant::now() + self.patience;
+        let deadline = Instant::now() + self.timeout;
         loop {
-            let mut frames = Frames::new(&self.inbox[self.taken..], REPLY_LIMITS);
+            let mut frames = Frames::new(&self.inbox[self.consumed..], REPLY_LIMITS);
             if let Some(payload) = frames.next_frame()? {
                 let payload = payload.to_vec();
-                self.taken += frames.consumed();
+                self.consumed += frames.consumed();
                 return Ok(Some(payload));
             }
-            self.inbox.drain(..self.taken);
-            self.taken = 0;
+            self.inbox.drain(..self.consumed);
+            self.consumed = 0;
             ensure!(Instant::now() < deadline, "no whole frame in time");
             if !self.receive()? {
                 return Ok(None);
@@ -199,13 +199,13 @@ impl Connection {
                 self.inbox.extend_from_slice(&chunk[..n]);
                 Ok(true)
             }
-            Err(error) if is_hang_up(error.kind()) => Ok(false),
+            Err(error) if is_disconnect(error.kind()) => Ok(false),
             Err(error) => Err(error).context("no answer in time"),
         }
     }
 }
 
-fn is_hang_up(kind: ErrorKind) -> bool {
+fn is_disconnect(kind: ErrorKind) -> bool {
     matches!(
         kind,
         ErrorKind::ConnectionReset | ErrorKind::BrokenPipe | ErrorKind::ConnectionAborted
@@ -221,7 +221,7 @@ pub fn encoded<'a>(record: &impl Record<'a>) -> Vec<u8> {
 }
 
 /// What a client says that has no session.
-const NOBODY: ConnectRequest<'static> = ConnectRequest {
+const NEW_SESSION: ConnectRequest<'static> = ConnectRequest {
     protocol_version: 0,
     last_zxid_seen: Zxid::ZERO,
     timeout_ms: 30_000,
@@ -258,21 +258,21 @@ impl Session {
     /// # Errors
     /// When the server does not give one.
     pub fn open(address: SocketAddr, timeout_ms: i32) -> Result<Session> {
-        Session::begin(address, timeout_ms, false)
+        Session::open_with(address, timeout_ms, false)
     }
 
     /// A new session of a client that may do with a server without a leader.
     ///
     /// # Errors
     /// When the server does not give one.
-    pub fn open_to_read(address: SocketAddr, timeout_ms: i32) -> Result<Session> {
-        Session::begin(address, timeout_ms, true)
+    pub fn open_read_only(address: SocketAddr, timeout_ms: i32) -> Result<Session> {
+        Session::open_with(address, timeout_ms, true)
     }
 
-    fn begin(address: SocketAddr, timeout_ms: i32, only_reads: bool) -> Result<Session> {
+    fn open_with(address: SocketAddr, timeout_ms: i32, read_only: bool) -> Result<Session> {
         Session::connect(
             address,
-            &ConnectRequest { timeout_ms, read_only: Some(only_reads), ..NOBODY },
+            &ConnectRequest { timeout_ms, read_only: Some(read_only), ..NEW_SESSION },
         )
     }
 
@@ -280,7 +280,7 @@ impl Session {
     ///
     /// # Errors
     /// When the server does not accept it.
-    pub fn renew(&self, address: SocketAddr) -> Result<Session> {
+    pub fn reconnect(&self, address: SocketAddr) -> Result<Session> {
         Session::connect(
             address,
             &ConnectRequest {
@@ -288,7 +288,7 @@ impl Session {
                 timeout_ms: self.timeout_ms,
                 session: self.id,
                 password: Some(&self.password),
-                ..NOBODY
+                ..NEW_SESSION
             },
         )
     }
@@ -297,10 +297,10 @@ impl Session {
     ///
     /// # Errors
     /// When the server still does not accept it after [`PATIENCE`].
-    pub fn renew_once_caught_up(&self, address: SocketAddr) -> Result<Session> {
-        let end = Instant::now() + PATIENCE;
+    pub fn reconnect_with_retry(&self, address: SocketAddr) -> Result<Session> {
+        let end = Instant::now() + IO_TIMEOUT;
         loop {
-            match self.renew(address) {
+            match self.reconnect(address) {
                 // Nothing tells when the server is there.
                 Err(_) if Instant::now() < end => thread::sleep(Duration::from_millis(5)),
                 renewed => return renewed,
@@ -312,11 +312,11 @@ impl Session {
     ///
     /// # Errors
     /// When the server does not accept it.
-    pub fn restore(address: SocketAddr, id: SessionId) -> Result<Session> {
+    pub fn reconnect_by_id(address: SocketAddr, id: SessionId) -> Result<Session> {
         let password = wire::session_password(id);
         Session::connect(
             address,
-            &ConnectRequest { session: id, password: Some(&password), ..NOBODY },
+            &ConnectRequest { session: id, password: Some(&password), ..NEW_SESSION },
         )
     }
 

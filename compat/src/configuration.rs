@@ -17,20 +17,20 @@ use std::time::{Duration, Instant};
 use crate::workspace;
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
-use server::config::{CommandLine, ConfigError, ServerConfig, Surroundings};
+use server::config::{CommandLine, ConfigError, HostEnv, ServerConfig};
 
 use crate::kind::Kind;
 use crate::ports;
 use crate::server::four_letter_word;
 
 /// How long a server that neither serves nor ends is watched.
-const WATCH: Duration = Duration::from_secs(20);
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long ours may look for a leader that is there: it takes a tenth of that.
-const UNSERVED: Duration = Duration::from_secs(2);
+const NOT_SERVING_TIMEOUT: Duration = Duration::from_secs(2);
 /// The pause between two looks at something that cannot be awaited.
-const PAUSE: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The folder in which a case stands when nothing is written to a disk.
-const NOWHERE: &str = "/case";
+const VIRTUAL_DIR: &str = "/case";
 
 /// All cases.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -96,17 +96,17 @@ pub struct Case {
 impl Case {
     /// Whether both start with the same values, or both end with the same exit code.
     pub fn agrees(&self) -> bool {
-        decisive(&self.java) == decisive(&self.ours)
+        strip_message(&self.java) == strip_message(&self.ours)
     }
 
-    fn words(&self, stage: &Stage) -> Vec<String> {
+    fn words(&self, values: &Placeholders) -> Vec<String> {
         let words = self.words.clone().unwrap_or_else(|| vec!["@DIR@/zoo.cfg".to_owned()]);
-        words.iter().map(|word| stage.fill(word)).collect()
+        words.iter().map(|word| values.fill(word)).collect()
     }
 
-    fn file(&self, stage: &Stage) -> Result<Option<Vec<u8>>> {
+    fn file(&self, values: &Placeholders) -> Result<Option<Vec<u8>>> {
         match fs::read(folder().join("cases").join(format!("{}.cfg", self.name))) {
-            Ok(bytes) => Ok(Some(stage.fill_bytes(&bytes))),
+            Ok(bytes) => Ok(Some(values.fill_bytes(&bytes))),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error.into()),
         }
@@ -114,21 +114,21 @@ impl Case {
 }
 
 /// An outcome without the words of a message: two servers are never of the same words.
-pub fn decisive(outcome: &str) -> &str {
+pub fn strip_message(outcome: &str) -> &str {
     match outcome.split_once(": ") {
-        Some((exits, _)) if exits.starts_with("exits") => exits,
+        Some((format_exit, _)) if format_exit.starts_with("exits") => format_exit,
         _ => outcome,
     }
 }
 
 /// What the placeholders stand for.
 #[derive(Debug, Clone)]
-struct Stage {
+struct Placeholders {
     folder: String,
     ports: [u16; 3],
 }
 
-impl Stage {
+impl Placeholders {
     fn placeholders(&self) -> [(&'static str, String); 4] {
         let [first, second, third] = self.ports.map(|port| port.to_string());
         [("@DIR@", self.folder.clone()), ("@PORT@", first), ("@PORT2@", second), ("@PORT3@", third)]
@@ -140,7 +140,7 @@ impl Stage {
             .fold(text.to_owned(), |text, (name, value)| text.replace(name, value))
     }
 
-    fn blank(&self, text: &str) -> String {
+    fn unfill(&self, text: &str) -> String {
         self.placeholders()
             .iter()
             .fold(text.to_owned(), |text, (name, value)| text.replace(value, name))
@@ -155,32 +155,32 @@ impl Stage {
 
 /// What ours makes of a case: the outcome and the lines it logs, without a process, a socket or a file.
 pub fn read(case: &Case) -> Result<(String, Vec<String>)> {
-    let stage = Stage { folder: NOWHERE.to_owned(), ports: [12_181, 12_182, 12_183] };
+    let values = Placeholders { folder: VIRTUAL_DIR.to_owned(), ports: [12_181, 12_182, 12_183] };
     let properties = case.properties.iter().map(|property| format!("-D{property}"));
-    let arguments: Vec<String> = properties.chain(case.words(&stage)).collect();
-    let memory = Memory {
-        zoo_cfg: case.file(&stage)?,
+    let arguments: Vec<String> = properties.chain(case.words(&values)).collect();
+    let memory = FakeHost {
+        zoo_cfg: case.file(&values)?,
         myid: case.myid.clone(),
-        dynamic: case.dynamic.as_deref().map(|text| stage.fill(text)),
+        dynamic: case.dynamic.as_deref().map(|text| values.fill(text)),
     };
     let outcome = CommandLine::read(&arguments, |_| None)
         .and_then(|line| ServerConfig::from_args(&line, &memory));
     Ok(match outcome {
         Ok(config) => {
-            let notices = config.notices.iter().map(|notice| stage.blank(&notice.to_string()));
+            let notices = config.notices.iter().map(|notice| values.unfill(&notice.to_string()));
             // Others are needed before it serves.
             let waits = config.ensemble.as_ref().is_some_and(|ensemble| ensemble.servers.len() > 1);
             let outcome = match waits {
                 true => "waits for an ensemble".to_owned(),
-                false => stage.blank(&format!("starts: {}", conf(&config))),
+                false => values.unfill(&format!("starts: {}", conf(&config))),
             };
             (outcome, notices.collect())
         }
-        Err(error) => (stage.blank(&exits(&error)), Vec::new()),
+        Err(error) => (values.unfill(&format_exit(&error)), Vec::new()),
     })
 }
 
-fn exits(error: &ConfigError) -> String {
+fn format_exit(error: &ConfigError) -> String {
     format!("exits {}: {error}", error.exit_code())
 }
 
@@ -201,16 +201,16 @@ fn conf(config: &ServerConfig) -> String {
 }
 
 /// The files of a case, and a resolver that knows the loopback alone.
-struct Memory {
+struct FakeHost {
     zoo_cfg: Option<Vec<u8>>,
     myid: Option<String>,
     dynamic: Option<String>,
 }
 
-impl Surroundings for Memory {
+impl HostEnv for FakeHost {
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
         let path = self.working_dir().join(path);
-        let name = path.strip_prefix(NOWHERE).ok().and_then(Path::to_str);
+        let name = path.strip_prefix(VIRTUAL_DIR).ok().and_then(Path::to_str);
         let content = match name {
             Some("data") => return Err(io::ErrorKind::IsADirectory.into()),
             Some("zoo.cfg") => self.zoo_cfg.clone(),
@@ -230,7 +230,7 @@ impl Surroundings for Memory {
     }
 
     fn working_dir(&self) -> &Path {
-        Path::new(NOWHERE)
+        Path::new(VIRTUAL_DIR)
     }
 }
 
@@ -238,74 +238,86 @@ impl Surroundings for Memory {
 pub fn run(kind: &Kind, case: &Case) -> Result<String> {
     let folder = tempfile::tempdir()?;
     let first = ports::free(3);
-    let stage =
-        Stage { folder: folder.path().display().to_string(), ports: [first, first + 1, first + 2] };
-    write(case, &stage, folder.path())?;
-    let log_path = folder.path().join("server.log");
-    let mut child = spawn(kind, case, &stage, folder.path(), &log_path)?;
-    let patience = match kind {
-        Kind::Rookeeper(_) => UNSERVED,
-        Kind::Java(_) => WATCH,
+    let values = Placeholders {
+        folder: folder.path().display().to_string(),
+        ports: [first, first + 1, first + 2],
     };
-    let outcome = watch(&mut child, stage.ports[0], patience);
+    write(case, &values, folder.path())?;
+    let log_path = folder.path().join("server.log");
+    let mut child = spawn(kind, case, &values, folder.path(), &log_path)?;
+    let timeout = match kind {
+        Kind::Rookeeper(_) => NOT_SERVING_TIMEOUT,
+        Kind::Java(_) => OBSERVE_TIMEOUT,
+    };
+    let outcome = observe(&mut child, values.ports[0], timeout);
     // Gone already is good as well.
     let _ = child.kill();
     child.wait()?;
     let log = String::from_utf8_lossy(&fs::read(&log_path)?).into_owned();
     let text = match outcome? {
-        Watched::Serves(conf) => format!("starts: {}", brief(&conf)),
-        Watched::Ended(code) => format!("exits {code}: {}", innermost(&log)),
-        Watched::Waits => "waits for an ensemble".to_owned(),
-        Watched::Closed => "runs without a client port".to_owned(),
+        RunOutcome::Serving(conf) => format!("starts: {}", summarize_conf(&conf)),
+        RunOutcome::Exited(code) => format!("exits {code}: {}", root_cause(&log)),
+        RunOutcome::WaitingForQuorum => "waits for an ensemble".to_owned(),
+        RunOutcome::NoClientPort => "runs without a client port".to_owned(),
     };
-    Ok(stage.blank(&text))
+    Ok(values.unfill(&text))
 }
 
-enum Watched {
-    Serves(String),
-    Ended(i32),
-    Waits,
-    Closed,
+enum RunOutcome {
+    Serving(String),
+    Exited(i32),
+    WaitingForQuorum,
+    NoClientPort,
 }
 
 /// Sees what becomes of a process. Whoever listens and says for so long that it does not serve waits for others.
-fn watch(child: &mut Child, port: u16, patience: Duration) -> Result<Watched> {
-    let end = Instant::now() + WATCH;
-    let mut unserved = None;
+fn observe(child: &mut Child, port: u16, timeout: Duration) -> Result<RunOutcome> {
+    let end = Instant::now() + OBSERVE_TIMEOUT;
+    let mut not_serving_since = None;
     while Instant::now() < end {
         if let Some(status) = child.try_wait()? {
-            return Ok(Watched::Ended(status.code().unwrap_or(-1)));
+            return Ok(RunOutcome::Exited(status.code().unwrap_or(-1)));
         }
         if ports::listens(child.id(), port)
             && let Ok(conf) = four_letter_word((Ipv4Addr::LOCALHOST, port).into(), "conf")
         {
             if conf.contains("tickTime=") {
-                return Ok(Watched::Serves(conf));
+                return Ok(RunOutcome::Serving(conf));
             }
-            if unserved.get_or_insert_with(Instant::now).elapsed() > patience {
-                return Ok(Watched::Waits);
+            if not_serving_since.get_or_insert_with(Instant::now).elapsed() > timeout {
+                return Ok(RunOutcome::WaitingForQuorum);
             }
         }
-        thread::sleep(PAUSE);
+        thread::sleep(POLL_INTERVAL);
     }
-    Ok(if ports::listens(child.id(), port) { Watched::Waits } else { Watched::Closed })
+    Ok(if ports::listens(child.id(), port) {
+        RunOutcome::WaitingForQuorum
+    } else {
+        RunOutcome::NoClientPort
+    })
 }
 
-fn write(case: &Case, stage: &Stage, folder: &Path) -> Result<()> {
+fn write(case: &Case, values: &Placeholders, folder: &Path) -> Result<()> {
     fs::create_dir(folder.join("data"))?;
-    if let Some(bytes) = case.file(stage)? {
+    if let Some(bytes) = case.file(values)? {
         fs::write(folder.join("zoo.cfg"), bytes)?;
     }
     if let Some(myid) = &case.myid {
         fs::write(folder.join("data/myid"), myid)?;
     }
     if let Some(dynamic) = &case.dynamic {
-        fs::write(folder.join("zoo.cfg.dynamic"), stage.fill(dynamic))?;
+        fs::write(folder.join("zoo.cfg.dynamic"), values.fill(dynamic))?;
     }
     Ok(())
 }
 
-fn spawn(kind: &Kind, case: &Case, stage: &Stage, folder: &Path, log: &Path) -> Result<Child> {
+fn spawn(
+    kind: &Kind,
+    case: &Case,
+    values: &Placeholders,
+    folder: &Path,
+    log: &Path,
+) -> Result<Child> {
     let log = File::create(log)?;
     // The word that shows the values must be allowed, and no case is about the admin port.
     let mut properties =
@@ -314,7 +326,7 @@ fn spawn(kind: &Kind, case: &Case, stage: &Stage, folder: &Path, log: &Path) -> 
             .to_vec();
     properties.extend(case.properties.iter().cloned());
     let jvm = ["-Xmx128m", "-XX:TieredStopAtLevel=1"].map(String::from);
-    let words = case.words(stage);
+    let words = case.words(values);
     let (first, rest) = words.split_first().context("a case has at least one word")?;
     let mut command = kind.command(Path::new(first), &properties, &jvm);
     command
@@ -327,7 +339,7 @@ fn spawn(kind: &Kind, case: &Case, stage: &Stage, folder: &Path, log: &Path) -> 
 }
 
 /// The lines of `conf` that a configuration decides, in one.
-fn brief(conf: &str) -> String {
+fn summarize_conf(conf: &str) -> String {
     const KEYS: [&str; 8] = [
         "clientPort",
         "dataDir",
@@ -345,7 +357,7 @@ fn brief(conf: &str) -> String {
 }
 
 /// The last exception of a Java log, its class without the package; of another log the last line.
-fn innermost(log: &str) -> String {
+fn root_cause(log: &str) -> String {
     let exception = log.lines().rev().find_map(|line| {
         let line = line.strip_prefix("Caused by: ").unwrap_or(line);
         let class = line.split(':').next()?;

@@ -10,17 +10,17 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::client::Session;
 use crate::kind::Kind;
-use crate::load::{self, Load, SeenTree, seen};
+use crate::load::{self, Load, ObservedTree, observed};
 use crate::network::Network;
 use crate::ports;
+use crate::quorum_proxy::QuorumProxy;
 use crate::server::{Server, Settings, four_letter_word};
-use crate::wires::Wires;
 
 /// How long servers may take to find a leader.
 const ELECTION_DEADLINE: Duration = Duration::from_secs(60);
 
 /// The pause between two looks at something that cannot be awaited.
-const PAUSE: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// An ensemble; by itself it is set up for a load ([`load::settings`]). Members are counted from 0, and `myid` from 1.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub struct Ensemble {
     /// Its members.
     pub servers: Vec<Server>,
     /// What connects them, if tests may hold it up.
-    pub wires: Option<Wires>,
+    pub proxy: Option<QuorumProxy>,
 }
 
 impl Ensemble {
@@ -49,21 +49,21 @@ impl Ensemble {
         folder: &Path,
         settings: impl Fn(&Path) -> Settings,
     ) -> Result<Ensemble> {
-        Ensemble::start_observed(kinds, folder, settings, 0)
+        Ensemble::start_with_observers(kinds, folder, settings, 0)
     }
 
     /// The same, but the last of them have no vote.
     ///
     /// # Errors
     /// When one does not serve.
-    pub fn start_observed(
+    pub fn start_with_observers(
         kinds: &[Kind],
         folder: &Path,
         settings: impl Fn(&Path) -> Settings,
         observers: u16,
     ) -> Result<Ensemble> {
         let first = ports::free(3 * u16::try_from(kinds.len())?);
-        Ensemble::start_at(first, kinds, each(kinds, folder, settings), observers, None)
+        Ensemble::start_at(first, kinds, member_settings(kinds, folder, settings), observers, None)
     }
 
     /// The same with each on a host of its own.
@@ -76,7 +76,7 @@ impl Ensemble {
         folder: &Path,
         settings: impl Fn(&Path) -> Settings,
     ) -> Result<Ensemble> {
-        let mut all = each(kinds, folder, settings);
+        let mut all = member_settings(kinds, folder, settings);
         for (host, settings) in all.iter_mut().enumerate() {
             (settings.host, settings.wrapper) = (Network::address(host), network.wrapper(host));
         }
@@ -87,7 +87,7 @@ impl Ensemble {
     ///
     /// # Errors
     /// When one does not serve.
-    pub fn start_wired(
+    pub fn start_proxied(
         kinds: &[Kind],
         folder: &Path,
         settings: impl Fn(&Path) -> Settings,
@@ -99,9 +99,9 @@ impl Ensemble {
         Ensemble::start_at(
             first,
             kinds,
-            each(kinds, folder, settings),
+            member_settings(kinds, folder, settings),
             0,
-            Some(Wires::new(&own, is_recorded)?),
+            Some(QuorumProxy::new(&own, is_recorded)?),
         )
     }
 
@@ -109,7 +109,7 @@ impl Ensemble {
     ///
     /// # Errors
     /// When one does not serve.
-    pub fn start_plainly(kinds: &[Kind], all: Vec<Settings>) -> Result<Ensemble> {
+    pub fn start_with_settings(kinds: &[Kind], all: Vec<Settings>) -> Result<Ensemble> {
         Ensemble::start_at(ports::free(3 * u16::try_from(kinds.len())?), kinds, all, 0, None)
     }
 
@@ -118,14 +118,14 @@ impl Ensemble {
         kinds: &[Kind],
         all: Vec<Settings>,
         observers: u16,
-        wires: Option<Wires>,
+        proxy: Option<QuorumProxy>,
     ) -> Result<Ensemble> {
         let count = u16::try_from(kinds.len())?;
         let observes = |n: u16| n + observers >= count;
         let line = |me: u16, n: u16| {
-            let way = (usize::from(me), usize::from(n));
-            let wired = wires.as_ref().and_then(|wires| wires.ports(way));
-            let [quorum, election] = wired.unwrap_or_else(|| own_ports(first, n));
+            let link = (usize::from(me), usize::from(n));
+            let proxied = proxy.as_ref().and_then(|proxy| proxy.ports(link));
+            let [quorum, election] = proxied.unwrap_or_else(|| own_ports(first, n));
             let role = if observes(n) { ":observer" } else { "" };
             format!("server.{}={}:{quorum}:{election}{role}", n + 1, all[usize::from(n)].host)
         };
@@ -139,9 +139,9 @@ impl Ensemble {
             settings.lines.extend(observes(n).then(|| "peerType=observer".to_owned()));
             fs::create_dir_all(&settings.data_dir)?;
             fs::write(settings.data_dir.join("myid"), format!("{}\n", n + 1))?;
-            servers.push(Server::begin(kind.clone(), &settings)?);
+            servers.push(Server::spawn(kind.clone(), &settings)?);
         }
-        let mut ensemble = Ensemble { servers, wires };
+        let mut ensemble = Ensemble { servers, proxy };
         ensemble.wait_until_serving()?;
         Ok(ensemble)
     }
@@ -151,7 +151,7 @@ impl Ensemble {
     /// # Errors
     /// When one has ended, or does not serve in time.
     pub fn wait_until_serving(&mut self) -> Result<()> {
-        self.servers.iter_mut().try_for_each(Server::wait_until_it_serves)
+        self.servers.iter_mut().try_for_each(Server::wait_until_ready)
     }
 
     /// Where clients reach a member.
@@ -186,7 +186,7 @@ impl Ensemble {
             if let Some(leader) = self.servers.iter().position(leads) {
                 return Ok(leader);
             }
-            thread::sleep(PAUSE);
+            thread::sleep(POLL_INTERVAL);
         }
         bail!("nobody leads\n{}", self.logs())
     }
@@ -204,13 +204,13 @@ impl Ensemble {
     ///
     /// # Errors
     /// When one goes on serving.
-    pub fn await_refusal(&self, members: &[usize]) -> Result<()> {
+    pub fn wait_until_not_serving(&self, members: &[usize]) -> Result<()> {
         let end = Instant::now() + ELECTION_DEADLINE;
         for member in members {
-            let says = || self.servers[*member].word("srvr");
-            while !says().is_ok_and(|it| it.contains("not currently serving")) {
+            let srvr = || self.servers[*member].four_letter("srvr");
+            while !srvr().is_ok_and(|it| it.contains("not currently serving")) {
                 ensure!(Instant::now() < end, "server {} goes on\n{}", member + 1, self.logs());
-                thread::sleep(PAUSE);
+                thread::sleep(POLL_INTERVAL);
             }
         }
         Ok(())
@@ -220,19 +220,19 @@ impl Ensemble {
     ///
     /// # Errors
     /// When there is none in time.
-    pub fn only_one_with_clients(&self) -> Result<usize> {
+    pub fn member_with_clients(&self) -> Result<usize> {
         let end = Instant::now() + ELECTION_DEADLINE;
         while Instant::now() < end {
             // Whoever asks is a connection as well.
             let has_clients = |server: &Server| -> Result<bool> {
-                Ok(server.word("cons")?.lines().filter(|line| !line.is_empty()).count() > 1)
+                Ok(server.four_letter("cons")?.lines().filter(|line| !line.is_empty()).count() > 1)
             };
             let with_clients = self.servers.iter().map(has_clients).collect::<Result<Vec<_>>>()?;
             let mut members = (0..).zip(with_clients).filter_map(|(n, has)| has.then_some(n));
             if let (Some(member), None) = (members.next(), members.next()) {
                 return Ok(member);
             }
-            thread::sleep(PAUSE);
+            thread::sleep(POLL_INTERVAL);
         }
         bail!("clients are connected to none, or to several\n{}", self.logs())
     }
@@ -242,24 +242,24 @@ impl Ensemble {
     ///
     /// # Errors
     /// When it does not serve in time.
-    pub fn read(&mut self, member: usize) -> Result<SeenTree> {
-        self.ask(member, seen::read)
+    pub fn read(&mut self, member: usize) -> Result<ObservedTree> {
+        self.retry(member, observed::read)
     }
 
     /// Waits until a member has a write decided: the begin of a session.
     ///
     /// # Errors
     /// When it does not in time.
-    pub fn await_write(&mut self, member: usize) -> Result<()> {
-        self.ask(member, |address| Session::open(address, 60_000)?.close())
+    pub fn wait_for_write(&mut self, member: usize) -> Result<()> {
+        self.retry(member, |address| Session::open(address, 60_000)?.close())
     }
 
-    fn ask<T>(&mut self, member: usize, ask: fn(SocketAddr) -> Result<T>) -> Result<T> {
+    fn retry<T>(&mut self, member: usize, ask: fn(SocketAddr) -> Result<T>) -> Result<T> {
         let end = Instant::now() + ELECTION_DEADLINE;
         loop {
-            self.servers[member].revive()?;
+            self.servers[member].restart_after_known_crash()?;
             match ask(self.addr(member)) {
-                Err(_) if Instant::now() < end => thread::sleep(PAUSE),
+                Err(_) if Instant::now() < end => thread::sleep(POLL_INTERVAL),
                 read => return read.with_context(|| format!("server {}", member + 1)),
             }
         }
@@ -269,11 +269,11 @@ impl Ensemble {
     ///
     /// # Errors
     /// When one does not.
-    pub fn see_that_all_agree(&mut self, load: &mut Load) -> Result<()> {
+    pub fn assert_converged(&mut self, load: &mut Load) -> Result<()> {
         (0..self.servers.len()).try_for_each(|member| {
             let seen = self.read(member)?;
-            let told = || format!("server {}\n{}", member + 1, self.logs());
-            load.settle(&seen).with_context(told)
+            let context = || format!("server {}\n{}", member + 1, self.logs());
+            load.verify(&seen).with_context(context)
         })
     }
 
@@ -286,7 +286,11 @@ impl Ensemble {
 }
 
 /// The settings of each member, in a folder of its own.
-fn each(kinds: &[Kind], folder: &Path, settings: impl Fn(&Path) -> Settings) -> Vec<Settings> {
+fn member_settings(
+    kinds: &[Kind],
+    folder: &Path,
+    settings: impl Fn(&Path) -> Settings,
+) -> Vec<Settings> {
     let of_member = |id: usize| {
         let mut settings = settings(&folder.join(id.to_string()));
         // Java's default, so that ours soon need their log or their state as well. A later line wins.

@@ -10,7 +10,7 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::wires::Way;
+use crate::quorum_proxy::Link;
 
 /// Set in the process that is the router.
 const IS_ROUTER: &str = "ROOKEEPER_ROUTER";
@@ -28,26 +28,27 @@ impl Network {
     ///
     /// # Errors
     /// When the system has no namespaces for this user, or the test fails.
-    pub fn around(
+    pub fn run_isolated(
         name: &str,
         hosts: usize,
         test: impl FnOnce(&Network) -> Result<()>,
     ) -> Result<()> {
         if env::var_os(IS_ROUTER).is_some() {
-            return test(&Network::of(hosts)?);
+            return test(&Network::new(hosts)?);
         }
         let mut again = Command::new("unshare");
         again.args(["--net", "--map-root-user"]).arg(env::current_exe()?);
         again.args(["--exact", name, "--nocapture"]).env(IS_ROUTER, "");
         let output = again.env("PATH", env::var("PATH")? + ":/usr/sbin:/sbin").output()?;
-        let [said, errors] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
-        ensure!(said.contains("test result: ok. 1 passed"), "{said}{errors}");
+        let [stdout, errors] =
+            [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+        ensure!(stdout.contains("test result: ok. 1 passed"), "{stdout}{errors}");
         let is_own = |line: &&str| !["test ", "running "].iter().any(|it| line.starts_with(it));
-        said.lines().filter(is_own).filter(|it| !it.is_empty()).for_each(|it| println!("{it}"));
+        stdout.lines().filter(is_own).filter(|it| !it.is_empty()).for_each(|it| println!("{it}"));
         Ok(())
     }
 
-    fn of(hosts: usize) -> Result<Network> {
+    fn new(hosts: usize) -> Result<Network> {
         fs::write("/proc/sys/net/ipv4/ip_forward", "1")?;
         let mut network = Network { holders: Vec::new() };
         for host in 0..hosts {
@@ -90,9 +91,9 @@ impl Network {
     ///
     /// # Errors
     /// When the system refuses.
-    pub fn drop_packets(&self, ways: &[Way]) -> Result<()> {
-        let rules = ways.iter().map(|&way| {
-            let [from, to] = <[usize; 2]>::from(way).map(Network::address);
+    pub fn drop_packets(&self, links: &[Link]) -> Result<()> {
+        let rules = links.iter().map(|&link| {
+            let [from, to] = <[usize; 2]>::from(link).map(Network::address);
             format!("rule add priority 1 from {from} to {to} blackhole")
         });
         ip(&[], ["rule flush priority 1".to_owned()])?;

@@ -130,7 +130,7 @@ mod harness {
     use super::*;
 
     #[test]
-    fn a_listener_is_known_by_its_process() {
+    fn listener_is_attributed_to_its_process() {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let port = listener.local_addr().unwrap().port();
         assert!(listens(std::process::id(), port));

@@ -17,7 +17,7 @@ use crate::ensemble::Ensemble;
 const DEADLINE: Duration = Duration::from_secs(120);
 
 /// Whom a program talks to.
-pub trait Served {
+pub trait Target {
     /// Kills the server that the program is connected to. One that is alone is started again; of several the program has to take another.
     ///
     /// # Errors
@@ -25,32 +25,32 @@ pub trait Served {
     fn restart(&mut self) -> Result<()>;
 
     /// What is logged, for messages.
-    fn told(&self) -> String;
+    fn log_excerpt(&self) -> String;
 }
 
-impl Served for Server {
+impl Target for Server {
     fn restart(&mut self) -> Result<()> {
         Server::restart(self)
     }
 
-    fn told(&self) -> String {
+    fn log_excerpt(&self) -> String {
         self.log_tail()
     }
 }
 
-impl Served for Ensemble {
+impl Target for Ensemble {
     fn restart(&mut self) -> Result<()> {
         for server in &mut self.servers {
             if !server.is_running() {
-                server.begin_again()?;
+                server.respawn()?;
             }
         }
         self.wait_until_serving()?;
-        let member = self.only_one_with_clients()?;
+        let member = self.member_with_clients()?;
         self.servers[member].kill9()
     }
 
-    fn told(&self) -> String {
+    fn log_excerpt(&self) -> String {
         self.logs()
     }
 }
@@ -59,28 +59,28 @@ impl Served for Ensemble {
 ///
 /// # Errors
 /// When one does not hold.
-pub fn run(command: &mut Command, server: &mut (impl Served + Send)) -> Result<Vec<String>> {
+pub fn run(command: &mut Command, server: &mut (impl Target + Send)) -> Result<Vec<String>> {
     let folder = tempfile::tempdir()?;
     let stderr = folder.path().join("stderr");
-    let mut said = Vec::new();
+    let mut lines = Vec::new();
     let mut restarted = Ok(());
     let status = run_lines(command.stderr(File::create(&stderr)?), DEADLINE, |line| {
         if line == "please kill and restart" {
             restarted = server.restart();
         }
-        said.push(line.to_owned());
+        lines.push(line.to_owned());
     });
     restarted.context("the server does not come back")?;
     let told = || {
         format!(
             "{}\n{}\n{}",
-            said.join("\n"),
+            lines.join("\n"),
             std::fs::read_to_string(&stderr).unwrap_or_default(),
-            server.told()
+            server.log_excerpt()
         )
     };
     let status = status.with_context(told)?;
-    let done = said.last().is_some_and(|line| line == "done");
+    let done = lines.last().is_some_and(|line| line == "done");
     ensure!(status.success() && done, "the program ended with {status}:\n{}", told());
-    Ok(said.iter().filter_map(|line| line.strip_prefix("ok ")).map(String::from).collect())
+    Ok(lines.iter().filter_map(|line| line.strip_prefix("ok ")).map(String::from).collect())
 }

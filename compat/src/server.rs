@@ -19,15 +19,15 @@ use crate::ports;
 const START_DEADLINE: Duration = Duration::from_secs(60);
 /// Since 3.9.4 Apache's servers end themselves now and then when they lose their leader under load: they read their log again while the
 /// last transaction is still being applied, and take that for a hole.
-const THEIR_FAULT: &str = "Committed proposal cached out of order";
+const KNOWN_JAVA_CRASH: &str = "Committed proposal cached out of order";
 /// How long it may take to end once told to.
 const STOP_DEADLINE: Duration = Duration::from_secs(30);
 /// How long the answer to a four-letter word may take.
 const WORD_DEADLINE: Duration = Duration::from_secs(10);
 /// The pause between two looks at something that cannot be awaited.
-const PAUSE: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// That pause where the time is measured.
-const SHORT_PAUSE: Duration = Duration::from_micros(500);
+const SHORT_POLL_INTERVAL: Duration = Duration::from_micros(500);
 /// How many ports are tried when others are faster to take them.
 const ATTEMPTS: usize = 5;
 
@@ -106,7 +106,7 @@ impl Settings {
 
 /// How a start ended that came to nothing.
 #[derive(Clone, Debug)]
-pub struct Refusal {
+pub struct StartFailure {
     /// The exit code; none if a signal ended it.
     pub code: Option<i32>,
     /// Everything that the process wrote.
@@ -130,7 +130,9 @@ impl Server {
         for _ in 0..ATTEMPTS {
             let port = settings.port.unwrap_or_else(|| ports::free(1));
             match Self::start_on(&kind, settings, port) {
-                Err(error) if settings.port.is_none() && is_taken(&error) => outcome = Some(error),
+                Err(error) if settings.port.is_none() && is_port_in_use(&error) => {
+                    outcome = Some(error)
+                }
                 outcome => return outcome,
             }
         }
@@ -143,45 +145,45 @@ impl Server {
         let port = settings.port.unwrap_or_else(|| ports::free(1));
         let begun = Instant::now();
         let mut server = Self::launch(&kind, settings, port)?;
-        let answered = server.wait_until_serving(SHORT_PAUSE)?;
+        let answered = server.wait_until_serving(SHORT_POLL_INTERVAL)?;
         Ok((server, answered - begun))
     }
 
     /// Starts a server and does not wait for it: a member of an ensemble serves once it has a leader.
-    pub fn begin(kind: Kind, settings: &Settings) -> Result<Self> {
+    pub fn spawn(kind: Kind, settings: &Settings) -> Result<Self> {
         fs::create_dir_all(&settings.folder)?;
         let port = settings.port.unwrap_or_else(|| ports::free(1));
         Self::launch(&kind, settings, port)
     }
 
     /// The same with a server that ran before.
-    pub fn begin_again(&mut self) -> Result<()> {
+    pub fn respawn(&mut self) -> Result<()> {
         self.kill9()?;
         *self = Self::launch(&self.kind, &self.settings, self.port)?;
         Ok(())
     }
 
     /// The same; says how long it took until it served.
-    pub fn begin_again_timed(&mut self) -> Result<Duration> {
+    pub fn respawn_timed(&mut self) -> Result<Duration> {
         self.kill9()?;
         let begun = Instant::now();
-        self.begin_again()?;
-        Ok(self.wait_until_serving(PAUSE)? - begun)
+        self.respawn()?;
+        Ok(self.wait_until_serving(POLL_INTERVAL)? - begun)
     }
 
     /// Starts an Apache ZooKeeper again that has ended by its own fault, as whoever runs it would.
-    pub fn revive(&mut self) -> Result<()> {
+    pub fn restart_after_known_crash(&mut self) -> Result<()> {
         let has_ended = matches!(self.kind, Kind::Java(_)) && !self.is_running();
-        if has_ended && self.log_tail().contains(THEIR_FAULT) {
+        if has_ended && self.log_tail().contains(KNOWN_JAVA_CRASH) {
             println!("{} has ended by its own fault, and is started again", self.kind);
-            self.begin_again()?;
+            self.respawn()?;
         }
         Ok(())
     }
 
     /// Waits until it serves.
-    pub fn wait_until_it_serves(&mut self) -> Result<()> {
-        self.wait_until_serving(PAUSE).map(|_| ())
+    pub fn wait_until_ready(&mut self) -> Result<()> {
+        self.wait_until_serving(POLL_INTERVAL).map(|_| ())
     }
 
     /// Starts the server again on the same port and data, in whatever state it is now.
@@ -193,7 +195,7 @@ impl Server {
     }
 
     /// Starts the server again and kills it after a moment, most likely before it serves.
-    pub fn restart_cut_short(&mut self, after: Duration) -> Result<()> {
+    pub fn restart_and_kill(&mut self, after: Duration) -> Result<()> {
         self.kill9()?;
         *self = Self::launch(&self.kind, &self.settings, self.port)?;
         thread::sleep(after);
@@ -238,7 +240,7 @@ impl Server {
             if let Some(status) = self.child.try_wait()? {
                 return Ok(status);
             }
-            thread::sleep(PAUSE);
+            thread::sleep(POLL_INTERVAL);
         }
         bail!("{} still runs after {} s\n{}", self.kind, deadline.as_secs(), self.log_tail())
     }
@@ -300,22 +302,22 @@ impl Server {
     }
 
     /// The answer to a four-letter word.
-    pub fn word(&self, word: &str) -> Result<String> {
+    pub fn four_letter(&self, word: &str) -> Result<String> {
         four_letter_word(self.addr(), word)
     }
 
     /// Starts a server that is to end by itself at its start, and waits until it has.
-    pub fn refusal(kind: &Kind, settings: &Settings) -> Result<Refusal> {
+    pub fn start_expecting_failure(kind: &Kind, settings: &Settings) -> Result<StartFailure> {
         fs::create_dir_all(&settings.folder)?;
         let port = settings.port.unwrap_or_else(|| ports::free(1));
         let mut server = Self::launch(kind, settings, port)?;
         let status = server.wait(STOP_DEADLINE)?;
-        Ok(Refusal { code: status.code(), log: server.log() })
+        Ok(StartFailure { code: status.code(), log: server.log() })
     }
 
     fn start_on(kind: &Kind, settings: &Settings, port: u16) -> Result<Self> {
         let mut server = Self::launch(kind, settings, port)?;
-        server.wait_until_serving(PAUSE)?;
+        server.wait_until_serving(POLL_INTERVAL)?;
         Ok(server)
     }
 
@@ -337,21 +339,21 @@ impl Server {
     }
 
     /// When it first answered.
-    fn wait_until_serving(&mut self, pause: Duration) -> Result<Instant> {
+    fn wait_until_serving(&mut self, poll_interval: Duration) -> Result<Instant> {
         let end = Instant::now() + START_DEADLINE;
         while Instant::now() < end {
-            self.revive()?;
+            self.restart_after_known_crash()?;
             if let Some(status) = self.child.try_wait()? {
                 bail!("{} ended at its start with {status}\n{}", self.kind, self.log_tail());
             }
-            if self.word("srvr").is_ok_and(|answer| answer.contains("Mode: ")) {
+            if self.four_letter("srvr").is_ok_and(|answer| answer.contains("Mode: ")) {
                 let answered = Instant::now();
                 // Whose port it is takes the system many milliseconds to say.
                 if ports::listens(self.pid(), self.port) {
                     return Ok(answered);
                 }
             }
-            thread::sleep(pause);
+            thread::sleep(poll_interval);
         }
         bail!(
             "{} does not serve after {} s\n{}",
@@ -405,7 +407,7 @@ fn tail(settings: &Settings) -> String {
 }
 
 /// Whether a start failed because somebody else has the port: Java's words, and those of the system.
-fn is_taken(error: &anyhow::Error) -> bool {
+fn is_port_in_use(error: &anyhow::Error) -> bool {
     let message = error.to_string();
     ["Address already in use", "BindException"].iter().any(|words| message.contains(words))
 }
@@ -420,19 +422,19 @@ mod harness {
         let folder = tempfile::tempdir().unwrap();
         let mut server =
             Server::start(Kind::Java(Release::V3_9), &Settings::new(folder.path())).unwrap();
-        assert_eq!(server.word("ruok").unwrap(), "imok");
+        assert_eq!(server.four_letter("ruok").unwrap(), "imok");
         let first = server.pid();
         server.kill9().unwrap();
         assert!(!server.is_running());
         server.restart_as(Kind::Java(Release::V3_8)).unwrap();
         assert_ne!(server.pid(), first);
-        assert!(server.word("srvr").unwrap().contains("Zookeeper version: 3.8."));
+        assert!(server.four_letter("srvr").unwrap().contains("Zookeeper version: 3.8."));
         // Java ends with 128 + SIGTERM.
         assert_eq!(server.terminate().unwrap().code(), Some(143));
     }
 
     #[test]
-    fn a_server_that_ends_at_once_says_why() {
+    fn failed_start_reports_the_log() {
         let folder = tempfile::tempdir().unwrap();
         let settings = Settings::new(folder.path()).line("tickTime=often");
         let error = Server::start(Kind::Java(Release::V3_9), &settings).unwrap_err().to_string();

@@ -10,7 +10,7 @@ use crate::Settings;
 /// # Panics
 /// Without a C compiler.
 #[must_use]
-pub fn delaying_syncs(mut settings: Settings, delay_us: u32) -> Settings {
+pub fn with_fsync_delay(mut settings: Settings, delay_us: u32) -> Settings {
     let library = settings.folder.join("slow_disk.so");
     let mut cc = Command::new("cc");
     cc.args(["-shared", "-fPIC", &format!("-DDELAY_US={delay_us}"), "-o"]).arg(&library);

@@ -14,7 +14,7 @@ const FILLER: &str = "filler";
 #[derive(Debug)]
 pub struct SmallDisk {
     holder: Child,
-    at: PathBuf,
+    path: PathBuf,
 }
 
 impl SmallDisk {
@@ -35,23 +35,23 @@ impl SmallDisk {
         }
         // Others reach it by way of whoever sees it.
         let root = PathBuf::from(format!("/proc/{}/root", holder.id()));
-        let disk = SmallDisk { at: root.join(folder.strip_prefix("/")?), holder };
+        let disk = SmallDisk { path: root.join(folder.strip_prefix("/")?), holder };
         ensure!(line == "ready\n", "no small disk can be mounted");
         Ok(disk)
     }
 
     /// Where it is.
     #[must_use]
-    pub fn at(&self) -> &Path {
-        &self.at
+    pub fn path(&self) -> &Path {
+        &self.path
     }
 
     /// Leaves so many bytes of room.
     ///
     /// # Errors
     /// When it cannot be written to.
-    pub fn fill(&self, room: u64) -> Result<()> {
-        let mut filler = File::create(self.at.join(FILLER))?;
+    pub fn fill(&self, free_bytes: u64) -> Result<()> {
+        let mut filler = File::create(self.path.join(FILLER))?;
         let filled = loop {
             if let Err(error) = filler.write_all(&[1; 4096]) {
                 break error;
@@ -59,15 +59,15 @@ impl SmallDisk {
         };
         ensure!(filled.kind() == ErrorKind::StorageFull, "{filled}");
         let length = filler.metadata()?.len();
-        Ok(filler.set_len(length.saturating_sub(room))?)
+        Ok(filler.set_len(length.saturating_sub(free_bytes))?)
     }
 
     /// Gives the room back.
     ///
     /// # Errors
     /// When it was not taken.
-    pub fn make_room(&self) -> Result<()> {
-        Ok(fs::remove_file(self.at.join(FILLER))?)
+    pub fn free_space(&self) -> Result<()> {
+        Ok(fs::remove_file(self.path.join(FILLER))?)
     }
 }
 

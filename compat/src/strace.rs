@@ -44,7 +44,7 @@ pub struct Call {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A thread makes a call.
-    Begun(u32, Call),
+    Started(u32, Call),
     /// The call that a thread has begun is over, with what it returned.
     Ended(u32, i64),
 }
@@ -71,7 +71,7 @@ pub fn events(trace: &str) -> Result<Vec<Event>> {
         let unfinished = rest.strip_suffix("<unfinished ...>");
         let call = call(unfinished.unwrap_or(rest))
             .with_context(|| rest.chars().take(200).collect::<String>())?;
-        events.push(Event::Begun(pid, call));
+        events.push(Event::Started(pid, call));
         if unfinished.is_some() {
             begun.insert(pid);
         } else {
@@ -126,7 +126,7 @@ mod harness {
     use super::*;
 
     #[test]
-    fn calls_of_several_threads_are_told_apart() {
+    fn parses_interleaved_threads() {
         let trace = r#"7 pwrite64(9<\x2f\x61>, "\x01\x02", 2, 16 <unfinished ...>
 12   sendto(4<\x73>, "\x42", 1, MSG_NOSIGNAL, NULL, 0) = 1
 7 <... pwrite64 resumed>) = 2
@@ -140,11 +140,11 @@ mod harness {
             args: args.into(),
         };
         let expected = [
-            Event::Begun(7, call("pwrite64", "/a", &[1, 2], ", , 2, 16 ")),
-            Event::Begun(12, call("sendto", "s", &[0x42], ", , 1, MSG_NOSIGNAL, NULL, 0) = 1")),
+            Event::Started(7, call("pwrite64", "/a", &[1, 2], ", , 2, 16 ")),
+            Event::Started(12, call("sendto", "s", &[0x42], ", , 1, MSG_NOSIGNAL, NULL, 0) = 1")),
             Event::Ended(12, 1),
             Event::Ended(7, 2),
-            Event::Begun(7, call("fdatasync", "/a", &[], ") = -1 EIO (Input/output error)")),
+            Event::Started(7, call("fdatasync", "/a", &[], ") = -1 EIO (Input/output error)")),
             Event::Ended(7, -1),
         ];
         assert_eq!(events(trace).unwrap(), expected);

@@ -4,35 +4,36 @@
 use std::process::ExitCode;
 
 use compat::Kind;
-use compat::configuration::{Case, Table, decisive, run};
+use compat::configuration::{Case, Table, run, strip_message};
 use libtest_mimic::{Arguments, Failed, Trial};
 
 /// One row in so many is tried besides those that need a real start.
 const SAMPLE: usize = 10;
 /// Servers at once: a start waits more than it works.
-const AT_ONCE: usize = 4;
+const CONCURRENCY: usize = 4;
 
 /// Runs one test per row, named after the row.
 fn main() -> ExitCode {
     let cases = Table::load().expect("the table can be read").case;
-    let tried: Vec<Case> = cases
+    let selected: Vec<Case> = cases
         .into_iter()
         .enumerate()
         .filter(|(row, case)| case.at_start || row % SAMPLE == 0)
         .map(|(_, case)| case)
         .collect();
     for name in ["data-dir-is-a-file", "client-port-address-not-ours"] {
-        assert!(tried.iter().any(|case| case.name == name), "{name} needs a real start");
+        assert!(selected.iter().any(|case| case.name == name), "{name} needs a real start");
     }
     let mut arguments = Arguments::from_args();
-    arguments.test_threads.get_or_insert(AT_ONCE);
-    let trials = tried.into_iter().map(|case| Trial::test(case.name.clone(), move || check(&case)));
+    arguments.test_threads.get_or_insert(CONCURRENCY);
+    let trials =
+        selected.into_iter().map(|case| Trial::test(case.name.clone(), move || check(&case)));
     libtest_mimic::run(&arguments, trials.collect()).exit_code()
 }
 
 fn check(case: &Case) -> Result<(), Failed> {
     let outcome = run(&Kind::rookeeper(), case).map_err(|error| format!("{error:#}"))?;
-    if decisive(&outcome) != decisive(&case.ours) {
+    if strip_message(&outcome) != strip_message(&case.ours) {
         return Err(format!("{outcome}\n    instead of: {}", case.ours).into());
     }
     Ok(())

@@ -4,9 +4,9 @@ use std::process::Command;
 
 use anyhow::Result;
 use compat::ensemble::Ensemble;
-use compat::script::Served;
+use compat::script::Target;
 use compat::workspace;
-use compat::{Dialogue, Kind, Server, Settings};
+use compat::{ChildProcess, Kind, Server, Settings};
 
 /// What is typed, and what the answer has to contain: nothing where the shell says nothing.
 /// `ZNONODE` is -101, `ZNOCHILDRENFOREPHEMERALS` -108, `ZNODEEXISTS` -110, `ZNOTEMPTY` -111.
@@ -41,17 +41,19 @@ const SESSION: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn the_c_shell_does_what_it_is_told() {
+fn c_shell_runs_commands() {
     let folder = tempfile::tempdir().unwrap();
     let server = start(&folder);
     let mut shell = connect(&server.addr().to_string(), &[]).unwrap();
     for (line, answer) in SESSION {
-        shell.say(line).unwrap();
+        shell.send_line(line).unwrap();
         if !answer.is_empty() {
-            shell.hear(answer).unwrap_or_else(|error| panic!("command `{line}`: {error:#}"));
+            shell
+                .wait_for_line(answer)
+                .unwrap_or_else(|error| panic!("command `{line}`: {error:#}"));
         }
     }
-    shell.say("quit").unwrap();
+    shell.send_line("quit").unwrap();
     assert!(shell.finish().unwrap().0.success());
 }
 
@@ -60,23 +62,25 @@ fn the_c_shell_runs_one_command() {
     let folder = tempfile::tempdir().unwrap();
     let server = start(&folder);
     let shell = connect(&server.addr().to_string(), &["-c", "ls /"]).unwrap();
-    let (_, heard) = shell.finish().unwrap();
-    assert!(heard.contains("/: rc = 0\n\tzookeeper\n"), "{heard}");
+    let (_, output) = shell.finish().unwrap();
+    assert!(output.contains("/: rc = 0\n\tzookeeper\n"), "{output}");
 }
 
 #[test]
-fn the_c_client_comes_back_to_its_session() {
+fn c_client_reconnects_to_its_session() {
     let folder = tempfile::tempdir().unwrap();
     let mut server = start(&folder);
     let mut shell = connect(&server.addr().to_string(), &[]).unwrap();
-    shell.ask("create +e /mine", "name = /mine").unwrap();
-    shell.ask("wexists /later", "Error -101").unwrap();
+    shell.request("create +e /mine", "name = /mine").unwrap();
+    shell.request("wexists /later", "Error -101").unwrap();
     server.kill9().unwrap();
-    shell.hear("CONNECTING_STATE").unwrap();
+    shell.wait_for_line("CONNECTING_STATE").unwrap();
     server.restart().unwrap();
-    shell.hear("state = CONNECTED_STATE").unwrap();
-    shell.ask("create /later", "CREATED_EVENT state = CONNECTED_STATE for path /later").unwrap();
-    let owner = shell.ask("get /mine", "ephemeralOwner").unwrap();
+    shell.wait_for_line("state = CONNECTED_STATE").unwrap();
+    shell
+        .request("create /later", "CREATED_EVENT state = CONNECTED_STATE for path /later")
+        .unwrap();
+    let owner = shell.request("get /mine", "ephemeralOwner").unwrap();
     assert!(!owner.ends_with("= 0"), "{owner}");
 }
 
@@ -86,12 +90,14 @@ fn the_c_client_moves_to_another_server() {
     let folder = tempfile::tempdir().unwrap();
     let mut ensemble = Ensemble::start(&vec![Kind::under_test(); 3], folder.path()).unwrap();
     let mut shell = connect(&ensemble.addrs(), &[]).unwrap();
-    shell.ask("create +e /mine", "name = /mine").unwrap();
-    shell.ask("wexists /later", "Error -101").unwrap();
+    shell.request("create +e /mine", "name = /mine").unwrap();
+    shell.request("wexists /later", "Error -101").unwrap();
     ensemble.restart().unwrap();
-    shell.hear("state = CONNECTED_STATE").unwrap();
-    shell.ask("create /later", "CREATED_EVENT state = CONNECTED_STATE for path /later").unwrap();
-    let owner = shell.ask("get /mine", "ephemeralOwner").unwrap();
+    shell.wait_for_line("state = CONNECTED_STATE").unwrap();
+    shell
+        .request("create /later", "CREATED_EVENT state = CONNECTED_STATE for path /later")
+        .unwrap();
+    let owner = shell.request("get /mine", "ephemeralOwner").unwrap();
     assert!(!owner.ends_with("= 0"), "{owner}");
 }
 
@@ -101,11 +107,11 @@ fn start(folder: &tempfile::TempDir) -> Server {
 }
 
 /// Starts the shell and waits until its session is there.
-fn connect(servers: &str, args: &[&str]) -> Result<Dialogue> {
+fn connect(servers: &str, args: &[&str]) -> Result<ChildProcess> {
     let packages = workspace::cache().join("deb");
     let mut command = Command::new(packages.join("usr/lib/zookeeper/bin/cli_mt"));
     command.env("LD_LIBRARY_PATH", packages.join("usr/lib/x86_64-linux-gnu"));
-    let mut shell = Dialogue::start(command.args(["-h", servers]).args(args))?;
-    shell.hear("Got a new session id")?;
+    let mut shell = ChildProcess::start(command.args(["-h", servers]).args(args))?;
+    shell.wait_for_line("Got a new session id")?;
     Ok(shell)
 }

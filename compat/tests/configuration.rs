@@ -37,8 +37,8 @@ fn trial(name: &str, test: impl FnOnce() + Send + 'static) -> Trial {
 }
 
 fn check_row(case: &Case) {
-    let (outcome, says) = read(case).expect("the case can be read");
-    assert_eq!(says, case.says);
+    let (outcome, notices) = read(case).expect("the case can be read");
+    assert_eq!(notices, case.says);
     if case.at_start {
         assert!(outcome.starts_with("starts: "), "{outcome}");
     } else {
@@ -74,7 +74,10 @@ fn the_table_is_large_and_every_file_is_in_it() {
 
 fn the_document_shows_the_table_and_the_state_of_every_key() {
     let document = std::fs::read_to_string(document::path()).expect("the document");
-    let made = document::render(&document, &Table::load().expect("the table"))
+    let rendered = document::render(&document, &Table::load().expect("the table"))
         .expect("all marks are there");
-    assert!(made == document, "run: cargo run -p compat --example record_configuration -- --ours");
+    assert!(
+        rendered == document,
+        "run: cargo run -p compat --example record_configuration -- --ours"
+    );
 }

@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use base::Prng;
-use compat::acknowledgement::{self, Audience, Findings};
+use compat::acknowledgement::{self, AckRecipient, TraceReport};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
-use compat::load::{self, End, Load, seen};
+use compat::load::{self, BurstEnd, Load, observed};
 use compat::workspace;
 use compat::{Kind, Server, Settings, strace};
 use wire::CreateMode;
@@ -26,10 +26,10 @@ const OUTSTANDING_MIN: usize = 256;
 const WORKERS: u64 = 16;
 
 /// How long strace may take to write down the rest.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[test]
-fn what_was_acknowledged_survives_every_kill() -> Result<()> {
+fn acknowledged_writes_survive_kills() -> Result<()> {
     let kills = match std::env::var("ROOKEEPER_KILLS") {
         Ok(given) => given.parse()?,
         Err(_) => KILLS,
@@ -38,19 +38,19 @@ fn what_was_acknowledged_survives_every_kill() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut prng = Prng::new(seed);
     let mut server = Server::start(Kind::under_test(), &load::settings(folder.path()))?;
-    let mut load = Load::begin(server.addr(), WORKERS, seed)?;
+    let mut load = Load::new(server.addr(), WORKERS, seed)?;
     let (mut counted, mut acknowledged, mut outstanding) = (0, 0, 0);
     let begun = Instant::now();
     for kill in 1.. {
         let goal = ACKNOWLEDGED_MIN + prng.below(2 * ACKNOWLEDGED_MIN);
         let goal = usize::try_from(goal)?;
-        let burst = load.burst(server.addr(), goal, End::Cut, || server.kill9())?;
+        let burst = load.burst(server.addr(), goal, BurstEnd::Interrupted, || server.kill9())?;
         if prng.one_in(4) {
-            server.restart_cut_short(Duration::from_micros(prng.below(60_000)))?;
+            server.restart_and_kill(Duration::from_micros(prng.below(60_000)))?;
         }
         server.restart()?;
         let context = || format!("seed {seed}, kill {kill}\n{}", server.log_tail());
-        load.settle(&seen::read(server.addr())?).with_context(context)?;
+        load.verify(&observed::read(server.addr())?).with_context(context)?;
         load.resume(server.addr()).with_context(context)?;
         acknowledged += burst.acknowledged;
         outstanding += burst.outstanding;
@@ -72,12 +72,12 @@ fn what_was_acknowledged_survives_every_kill() -> Result<()> {
 /// That the suite would notice: a server whose log has lost its second half. The server notices it first, and is made
 /// to forget what was durable.
 #[test]
-fn a_loss_is_noticed() -> Result<()> {
+fn checker_detects_lost_writes() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = load::settings(folder.path()).line("snapCount=1000000");
     let mut server = Server::start(Kind::under_test(), &settings)?;
-    let mut load = Load::begin(server.addr(), 4, workspace::seed()?)?;
-    load.burst(server.addr(), 1000, End::Cut, || server.kill9())?;
+    let mut load = Load::new(server.addr(), 4, workspace::seed()?)?;
+    load.burst(server.addr(), 1000, BurstEnd::Interrupted, || server.kill9())?;
     let log = server.data_dir().join("version-2/log.1");
     let bytes = fs::read(&log)?;
     let end = bytes.iter().rposition(|&byte| byte != 0).context("an empty log")?;
@@ -86,13 +86,14 @@ fn a_loss_is_noticed() -> Result<()> {
     assert!(server.log().contains("[synced-lost]"), "{}", server.log());
     fs::remove_file(log.with_file_name("rookeeper.synced"))?;
     server.restart()?;
-    let error = load.settle(&seen::read(server.addr())?).err().context("nothing was noticed")?;
+    let error =
+        load.verify(&observed::read(server.addr())?).err().context("nothing was noticed")?;
     assert!(error.to_string().contains("behind none of its writes"), "{error}");
     Ok(())
 }
 
 #[test]
-fn no_reply_leaves_before_its_sync() -> Result<()> {
+fn no_reply_is_sent_before_fsync() -> Result<()> {
     const SINGLY: usize = 100;
     const PIPELINED: usize = 1500;
     let findings = trace("yes", SINGLY, PIPELINED)?;
@@ -110,7 +111,7 @@ fn no_reply_leaves_before_its_sync() -> Result<()> {
 
 /// That the suite would notice.
 #[test]
-fn without_syncs_every_reply_is_early() -> Result<()> {
+fn without_fsync_every_reply_is_early() -> Result<()> {
     let findings = trace("no", 20, 100)?;
     assert!(findings.early.len() >= 120, "{findings:?}");
     Ok(())
@@ -133,7 +134,7 @@ fn check_follower_acks(force_sync: &str) -> Result<()> {
     let mut both = Ensemble::start_with(&kinds, folder.path(), |it| traced(it, force_sync))?;
     let leader = both.leader()?;
     write(both.addr(leader), 20, 300)?;
-    let findings = findings(&mut both.servers[1 - leader], Audience::Leader)?;
+    let findings = findings(&mut both.servers[1 - leader], AckRecipient::Leader)?;
     assert!(findings.frames >= 320, "they have left on other ways: {findings:?}");
     let early = if force_sync == "yes" { 0 } else { findings.frames };
     assert_eq!(findings.early.len(), early, "forceSync={force_sync}: {findings:?}");
@@ -141,11 +142,11 @@ fn check_follower_acks(force_sync: &str) -> Result<()> {
 }
 
 /// What the system calls of a server show that stands alone.
-fn trace(force_sync: &str, singly: usize, pipelined: usize) -> Result<Findings> {
+fn trace(force_sync: &str, singly: usize, pipelined: usize) -> Result<TraceReport> {
     let folder = tempfile::tempdir()?;
     let mut server = Server::start(Kind::rookeeper(), &traced(folder.path(), force_sync))?;
     write(server.addr(), singly, pipelined)?;
-    findings(&mut server, Audience::Clients)
+    findings(&mut server, AckRecipient::Clients)
 }
 
 fn traced(folder: &Path, force_sync: &str) -> Settings {
@@ -162,12 +163,12 @@ fn write(to: SocketAddr, singly: usize, pipelined: usize) -> Result<()> {
         session.create(&format!("/n{n}"), b"x", CreateMode::Persistent)?;
     }
     session.close()?;
-    let mut load = Load::begin(to, 4, workspace::seed()?)?;
-    load.burst(to, pipelined, End::Answered, || Ok(())).map(drop)
+    let mut load = Load::new(to, 4, workspace::seed()?)?;
+    load.burst(to, pipelined, BurstEnd::Drained, || Ok(())).map(drop)
 }
 
 /// Ends a traced server.
-fn findings(server: &mut Server, audience: Audience) -> Result<Findings> {
+fn findings(server: &mut Server, audience: AckRecipient) -> Result<TraceReport> {
     let (pid, file) = (server.pid(), server.log_path().with_file_name("trace"));
     server.terminate()?;
     acknowledgement::check(strace::events(&whole_trace(&file, pid)?)?, audience)
@@ -179,7 +180,7 @@ fn whole_trace(file: &Path, pid: u32) -> Result<String> {
         let (thread, what) = line.split_once(' ').unwrap_or_default();
         thread == pid.to_string() && what.trim_start().starts_with("+++")
     };
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     while Instant::now() < end {
         let trace = fs::read_to_string(file)?;
         if trace.ends_with('\n') && trace.lines().rev().any(is_last) {

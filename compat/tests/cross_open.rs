@@ -7,7 +7,7 @@ use std::fs;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-use compat::load::{self, Burst, End, Load, SeenTree, seen};
+use compat::load::{self, Burst, BurstEnd, Load, ObservedTree, observed};
 use compat::workspace;
 use compat::{Kind, Release, Server, Settings};
 use tempfile::TempDir;
@@ -34,7 +34,7 @@ const STOPS: [Stop; 3] = [Stop::Killed, Stop::Quiet, Stop::Busy];
 const COMPRESSIONS: [&str; 4] = ["", "gz", "snappy", ""];
 
 #[test]
-fn a_directory_goes_back_and_forth() -> Result<()> {
+fn data_directory_alternates_between_apache_and_rookeeper() -> Result<()> {
     let rounds = match std::env::var("ROOKEEPER_ROUNDS") {
         Ok(given) => given.parse()?,
         Err(_) => ROUNDS,
@@ -94,7 +94,7 @@ struct Directory {
     seed: u64,
     load: Option<Load>,
     /// The last tree that was read, and whether nothing was written since.
-    left: SeenTree,
+    left: ObservedTree,
     is_final: bool,
     /// Digests of the tree by their zxid, as whatever server told them.
     digests: BTreeMap<i64, i64>,
@@ -112,7 +112,7 @@ impl Directory {
             folder: TempDir::new()?,
             seed,
             load: None,
-            left: SeenTree::new(),
+            left: ObservedTree::new(),
             is_final: false,
             digests: BTreeMap::new(),
             agreed: 0,
@@ -140,7 +140,7 @@ impl Directory {
         let burst = outcome.with_context(|| server.log_tail())?;
         let log = server.log();
         ensure!(!log.to_lowercase().contains("digests are not matching"), "{log}");
-        self.note_snapshots(ours)?;
+        self.record_snapshots(ours)?;
         println!(
             "{round}: started in {:.1} s, {} writes acknowledged, {} cut off, {} nodes, {:.1} s in all",
             started.as_secs_f64(),
@@ -155,41 +155,43 @@ impl Directory {
     fn serve(&mut self, round: &Round, server: &mut Server) -> Result<Burst> {
         let address = server.addr();
         self.agreed += self.compare_digests(server)?;
-        let tree = seen::read(address)?;
+        let tree = observed::read(address)?;
         self.compare(&tree)?;
         let mut load = match self.load.take() {
-            None => Load::begin(address, WORKERS, self.seed)?,
+            None => Load::new(address, WORKERS, self.seed)?,
             Some(mut load) => {
-                load.settle(&tree)?;
+                load.verify(&tree)?;
                 load.resume(address)?;
                 load
             }
         };
-        load.burst(address, WRITES, End::Answered, || Ok(()))?;
-        self.left = seen::read(address)?;
-        load.settle(&self.left)?;
+        load.burst(address, WRITES, BurstEnd::Drained, || Ok(()))?;
+        self.left = observed::read(address)?;
+        load.verify(&self.left)?;
         self.compare_digests(server)?;
         self.is_final = round.stop == Stop::Quiet;
         let burst = match round.stop {
             Stop::Quiet => server.terminate().map(|_| Burst::default()),
-            Stop::Busy => load.burst(address, WRITES, End::Cut, || server.terminate().map(drop)),
-            Stop::Killed => load.burst(address, WRITES, End::Cut, || server.kill9()),
+            Stop::Busy => {
+                load.burst(address, WRITES, BurstEnd::Interrupted, || server.terminate().map(drop))
+            }
+            Stop::Killed => load.burst(address, WRITES, BurstEnd::Interrupted, || server.kill9()),
         };
         self.load = Some(load);
         burst
     }
 
     /// Whatever was not written since is as it was; after a quiet end that is everything.
-    fn compare(&self, tree: &SeenTree) -> Result<()> {
+    fn compare(&self, tree: &ObservedTree) -> Result<()> {
         for (path, was) in &self.left {
             let Some(is) = tree.get(path) else {
                 ensure!(!self.is_final, "{path} is gone");
                 continue;
             };
-            let reborn = is.stat.czxid != was.stat.czxid;
+            let recreated = is.stat.czxid != was.stat.czxid;
             let rewritten = is.stat.mzxid != was.stat.mzxid;
             ensure!(
-                reborn || is.stat.ctime == was.stat.ctime,
+                recreated || is.stat.ctime == was.stat.ctime,
                 "{path} is older or younger: {was:?}, {is:?}"
             );
             ensure!(
@@ -206,12 +208,12 @@ impl Directory {
     /// What the server computes is what others computed at the same zxids, and what they wrote into the log. Returns
     /// how many digests were known.
     fn compare_digests(&mut self, server: &Server) -> Result<usize> {
-        let mntr = server.word("mntr")?;
+        let mntr = server.four_letter("mntr")?;
         let mismatches =
             mntr.lines().find_map(|line| line.strip_prefix("zk_digest_mismatches_count\t"));
         ensure!(mismatches == Some("0"), "digests that do not match: {mismatches:?}");
         let before = self.digests.len();
-        let answer = server.word("hash")?;
+        let answer = server.four_letter("hash")?;
         for line in answer.lines() {
             let (zxid, digest) = line.split_once(": ").with_context(|| line.to_owned())?;
             let zxid = i64::from_str_radix(zxid, 16)?;
@@ -223,7 +225,7 @@ impl Directory {
     }
 
     /// Every whole snapshot that is new is the one's that was just ended.
-    fn note_snapshots(&mut self, ours: bool) -> Result<()> {
+    fn record_snapshots(&mut self, ours: bool) -> Result<()> {
         for entry in fs::read_dir(self.folder.path().join("data/version-2"))? {
             let name = entry?.file_name().to_string_lossy().into_owned();
             if let Some(zxid) = name.strip_prefix("snapshot.") {

@@ -3,7 +3,9 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use compat::differential::{Coverage, Pair, Phase, compare_trees, crossing, reaping, run, shrink};
+use compat::differential::{
+    Coverage, Profile, ServerPair, compare_trees, cross_open, reaping, run, shrink,
+};
 use compat::workspace;
 use compat::{Kind, Release};
 
@@ -15,7 +17,7 @@ const RUN_MAX: usize = 40_000;
 const SHRINK_BUDGET: Duration = Duration::from_secs(120);
 
 #[test]
-fn the_same_requests_get_the_same_answers() -> Result<()> {
+fn random_requests_get_identical_replies() -> Result<()> {
     let operations = match std::env::var("ROOKEEPER_OPERATIONS") {
         Ok(given) => given.parse()?,
         Err(_) => OPERATIONS,
@@ -25,23 +27,23 @@ fn the_same_requests_get_the_same_answers() -> Result<()> {
     let started = Instant::now();
     while coverage.requests < operations {
         let left = (operations - coverage.requests).min(RUN_MAX + RUN_MAX / 4);
-        let variant = Phase::VARIANTS[usize::try_from(seed)? % Phase::VARIANTS.len()];
-        for (phase, share) in [(Phase::EXTENDED, 74), (Phase::PLAIN, 18), (variant, 8)] {
-            coverage.add(&trial(&phase, seed, left * share / 100)?);
+        let variant = Profile::VARIANTS[usize::try_from(seed)? % Profile::VARIANTS.len()];
+        for (profile, share) in [(Profile::EXTENDED, 74), (Profile::PLAIN, 18), (variant, 8)] {
+            coverage.add(&trial(&profile, seed, left * share / 100)?);
         }
         seed = seed.wrapping_add(1);
     }
     println!("{coverage}\nin {} s", started.elapsed().as_secs());
-    let lacking = coverage.lacking();
-    if !lacking.is_empty() {
-        bail!("the run shows too little:\n{}", lacking.join("\n"));
+    let gaps = coverage.gaps();
+    if !gaps.is_empty() {
+        bail!("the run shows too little:\n{}", gaps.join("\n"));
     }
     Ok(())
 }
 
 #[test]
-fn servers_reap_alike() -> Result<()> {
-    let mut pair = Pair::start(&reaping::PHASE)?;
+fn reaping_and_expiry_match_apache() -> Result<()> {
+    let mut pair = ServerPair::start(&reaping::PROFILE)?;
     if let Some(answers) = reaping::run(&mut pair)? {
         bail!("the servers differ\n{}", answers.side_by_side());
     }
@@ -53,14 +55,14 @@ fn servers_reap_alike() -> Result<()> {
 }
 
 /// One run on fresh servers.
-fn trial(phase: &Phase, seed: u64, requests: usize) -> Result<Coverage> {
+fn trial(profile: &Profile, seed: u64, requests: usize) -> Result<Coverage> {
     let started = Instant::now();
-    let mut pair = Pair::start(phase)?;
+    let mut pair = ServerPair::start(profile)?;
     let serving = started.elapsed();
     let run = run(&mut pair, seed, requests)?;
     println!(
         "seed {seed}, phase {}: {} requests in {} steps, {:.1} s after {:.1} s of starting",
-        phase.name,
+        profile.name,
         run.coverage.requests,
         run.steps.len(),
         (started.elapsed() - serving).as_secs_f64(),
@@ -71,11 +73,11 @@ fn trial(phase: &Phase, seed: u64, requests: usize) -> Result<Coverage> {
         let at = run.steps.len() - 1;
         println!(
             "seed {seed}, phase {}, step {at}: {}\n{}",
-            phase.name,
+            profile.name,
             run.steps[at],
             answers.side_by_side()
         );
-        let shrunk = shrink::shrink(phase, &run.steps, SHRINK_BUDGET)?;
+        let shrunk = shrink::shrink(profile, &run.steps, SHRINK_BUDGET)?;
         println!("cut down to {} steps in {} attempts:", shrunk.steps.len(), shrunk.attempts);
         for step in &shrunk.steps {
             println!("{step}");
@@ -83,17 +85,17 @@ fn trial(phase: &Phase, seed: u64, requests: usize) -> Result<Coverage> {
         let words = shrunk
             .answers
             .map_or_else(|| "it did not come again".into(), |answers| answers.side_by_side());
-        bail!("seed {seed}, phase {}: the servers differ\n{words}", phase.name);
+        bail!("seed {seed}, phase {}: the servers differ\n{words}", profile.name);
     }
     let differences = compare_trees(&pair)?;
     if !differences.is_empty() {
         bail!(
             "seed {seed}, phase {}: the trees differ (first ours to be, then ours)\n{}",
-            phase.name,
+            profile.name,
             differences.join("\n")
         );
     }
-    cross_over(pair).with_context(|| format!("seed {seed}, phase {}", phase.name))?;
+    check_cross_open(pair).with_context(|| format!("seed {seed}, phase {}", profile.name))?;
     Ok(run.coverage)
 }
 
@@ -101,13 +103,13 @@ fn trial(phase: &Phase, seed: u64, requests: usize) -> Result<Coverage> {
 ///
 /// Not every digest in a log of Apache ZooKeeper fits: it counts a plain create with the flag of a container as one,
 /// until it is applied. The next transaction fits again, so ours does not count that.
-fn cross_over(pair: Pair) -> Result<()> {
-    let Pair { mut judge, mut tried, .. } = pair;
-    let ours = tried.kind().clone();
+fn check_cross_open(pair: ServerPair) -> Result<()> {
+    let ServerPair { mut reference, mut candidate, .. } = pair;
+    let ours = candidate.kind().clone();
     let is_ours = matches!(ours, Kind::Rookeeper(_));
-    let there = crossing::cross(&mut tried, Kind::Java(Release::V3_9))?;
+    let there = cross_open::cross_open(&mut candidate, Kind::Java(Release::V3_9))?;
     ensure!(there.mismatches == 0 || !is_ours, "Apache ZooKeeper opens ours: {there:?}");
-    let back = crossing::cross(&mut judge, ours)?;
+    let back = cross_open::cross_open(&mut reference, ours)?;
     ensure!(back.mismatches == 0 || !is_ours, "ours opens Apache ZooKeeper's: {back:?}");
     let compared = [there.digests_compared, back.digests_compared];
     ensure!(!compared.contains(&0), "no digest was told twice: {compared:?}");

@@ -84,20 +84,23 @@ fn a_program_moves_to_another_server() -> Result<()> {
     let (classes, folder) = (compile("3.9")?, tempfile::tempdir()?);
     let mut ensemble = Ensemble::start(&vec![Kind::under_test(); 3], folder.path())?;
     let mut java = java(&classes, "Reconnect");
-    let held = script::run(java.arg(ensemble.addrs()), &mut ensemble)?;
-    ensure!(held.len() == 7, "{held:#?}");
+    let passed = script::run(java.arg(ensemble.addrs()), &mut ensemble)?;
+    ensure!(passed.len() == 7, "{passed:#?}");
     Ok(())
 }
 
 /// Runs a program with the libraries of `client` against a new server.
-fn check(client: &str, (program, behaviours): Program) -> Result<()> {
+fn check(client: &str, (program, behaviors): Program) -> Result<()> {
     let (classes, folder) = (compile(client)?, tempfile::tempdir()?);
     let settings = Settings::new(folder.path())
         .line("extendedTypesEnabled=true")
         .property("znode.container.checkIntervalMs=200");
     let mut server = Server::start(Kind::under_test(), &settings)?;
-    let held = script::run(java(&classes, program).arg(server.addr().to_string()), &mut server)?;
-    ensure!(held.len() == behaviours, "{program} checks other behaviours than it did: {held:#?}");
+    let passed = script::run(java(&classes, program).arg(server.addr().to_string()), &mut server)?;
+    ensure!(
+        passed.len() == behaviors,
+        "{program} checks other behaviours than it did: {passed:#?}"
+    );
     Ok(())
 }
 

@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use compat::client::{Session, encoded};
 use compat::ensemble::Ensemble;
-use compat::load::{self, SeenTree};
-use compat::wires::Way;
+use compat::load::{self, ObservedTree};
+use compat::quorum_proxy::Link;
 use compat::workspace;
 use compat::{Kind, Release, Server, Settings};
 use tree::DigestScheme;
@@ -29,13 +29,13 @@ use crate::parts::Failures;
 const DOCUMENT: &str = "docs/compat-matrix.md";
 
 /// Ensembles that the gate tries.
-const IN_GATE: u64 = 2;
+const ENSEMBLES_IN_CI: u64 = 2;
 
 /// How long something may take that comes by itself.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What our server is among the others.
-struct Place {
+struct Topology {
     what: &'static str,
     kinds: fn(Kind) -> Vec<Kind>,
     observers: u16,
@@ -44,36 +44,36 @@ struct Place {
     theirs: usize,
 }
 
-const PLACES: &[Place] = &[
-    Place {
+const TOPOLOGIES: &[Topology] = &[
+    Topology {
         what: "leads two",
         kinds: |java| vec![java.clone(), java, Kind::rookeeper()],
         observers: 0,
         ours: 2,
         theirs: 0,
     },
-    Place {
+    Topology {
         what: "follows, beside another",
         kinds: |java| vec![Kind::rookeeper(), java.clone(), java],
         observers: 0,
         ours: 0,
         theirs: 1,
     },
-    Place {
+    Topology {
         what: "observes three",
         kinds: |java| vec![java.clone(), java.clone(), java, Kind::rookeeper()],
         observers: 1,
         ours: 3,
         theirs: 0,
     },
-    Place {
+    Topology {
         what: "two, and one of theirs",
         kinds: |java| vec![Kind::rookeeper(), Kind::rookeeper(), java],
         observers: 0,
         ours: 0,
         theirs: 2,
     },
-    Place {
+    Topology {
         what: "three, and two of theirs",
         kinds: |java| {
             let ours = Kind::rookeeper;
@@ -89,55 +89,57 @@ const RELEASES: [Release; 5] =
     [Release::V3_5, Release::V3_6, Release::V3_7, Release::V3_8, Release::V3_9];
 
 /// An ensemble in which something is to happen.
-struct Scene {
+struct Fixture {
     ensemble: Ensemble,
     ours: usize,
     theirs: usize,
 }
 
 /// Something that happens, below a path of its own.
-type Event = (&'static str, fn(&mut Scene, &str) -> Result<()>);
+type Scenario = (&'static str, fn(&mut Fixture, &str) -> Result<()>);
 
-const EVENTS: &[Event] = &[
-    ("writes of all kinds at ours", |scene, path| scene.write_everything(scene.ours, path)),
-    ("writes of all kinds at theirs", |scene, path| scene.write_everything(scene.theirs, path)),
-    ("a session goes from ours to theirs and back", |scene, path| {
-        scene.move_session(scene.ours, scene.theirs, path)
+const SCENARIOS: &[Scenario] = &[
+    ("writes of all kinds at ours", |fixture, path| fixture.write_everything(fixture.ours, path)),
+    ("writes of all kinds at theirs", |fixture, path| {
+        fixture.write_everything(fixture.theirs, path)
     }),
-    ("a session goes from theirs to ours and back", |scene, path| {
-        scene.move_session(scene.theirs, scene.ours, path)
+    ("a session goes from ours to theirs and back", |fixture, path| {
+        fixture.move_session(fixture.ours, fixture.theirs, path)
     }),
-    ("a watch at ours, a write at theirs", |scene, path| {
-        scene.watch(scene.ours, scene.theirs, path)
+    ("a session goes from theirs to ours and back", |fixture, path| {
+        fixture.move_session(fixture.theirs, fixture.ours, path)
     }),
-    ("a watch at theirs, a write at ours", |scene, path| {
-        scene.watch(scene.theirs, scene.ours, path)
+    ("a watch at ours, a write at theirs", |fixture, path| {
+        fixture.watch(fixture.ours, fixture.theirs, path)
     }),
-    ("a session at ours is silent and ends", |scene, path| {
-        scene.expire(scene.ours, scene.theirs, path)
+    ("a watch at theirs, a write at ours", |fixture, path| {
+        fixture.watch(fixture.theirs, fixture.ours, path)
     }),
-    ("a session at theirs is silent and ends", |scene, path| {
-        scene.expire(scene.theirs, scene.ours, path)
+    ("a session at ours is silent and ends", |fixture, path| {
+        fixture.expire(fixture.ours, fixture.theirs, path)
     }),
-    ("a sync at ours behind writes at theirs", |scene, path| {
-        scene.sync(scene.theirs, scene.ours, path)
+    ("a session at theirs is silent and ends", |fixture, path| {
+        fixture.expire(fixture.theirs, fixture.ours, path)
     }),
-    ("a sync at theirs behind writes at ours", |scene, path| {
-        scene.sync(scene.ours, scene.theirs, path)
+    ("a sync at ours behind writes at theirs", |fixture, path| {
+        fixture.sync(fixture.theirs, fixture.ours, path)
     }),
-    ("who may read it", Scene::protect),
-    ("a quota counts alike", Scene::count),
-    ("ours comes back with a log that is behind", |scene, path| {
-        scene.come_back(scene.ours, false, path)
+    ("a sync at theirs behind writes at ours", |fixture, path| {
+        fixture.sync(fixture.ours, fixture.theirs, path)
     }),
-    ("theirs comes back with a log that is behind", |scene, path| {
-        scene.come_back(scene.theirs, false, path)
+    ("who may read it", Fixture::check_acl),
+    ("a quota counts alike", Fixture::check_quota),
+    ("ours comes back with a log that is behind", |fixture, path| {
+        fixture.rejoin(fixture.ours, false, path)
     }),
-    ("ours comes back without data", |scene, path| scene.come_back(scene.ours, true, path)),
-    ("theirs comes back without data", |scene, path| scene.come_back(scene.theirs, true, path)),
-    ("the leader is killed", |scene, path| {
-        let leader = scene.ensemble.leader()?;
-        scene.come_back(leader, false, path)
+    ("theirs comes back with a log that is behind", |fixture, path| {
+        fixture.rejoin(fixture.theirs, false, path)
+    }),
+    ("ours comes back without data", |fixture, path| fixture.rejoin(fixture.ours, true, path)),
+    ("theirs comes back without data", |fixture, path| fixture.rejoin(fixture.theirs, true, path)),
+    ("the leader is killed", |fixture, path| {
+        let leader = fixture.ensemble.leader()?;
+        fixture.rejoin(leader, false, path)
     }),
 ];
 
@@ -158,16 +160,16 @@ fn create<'p>(op: OpCode, path: &'p str, mode: CreateMode) -> CreateRequest<'p> 
     }
 }
 
-impl Scene {
+impl Fixture {
     fn open(&self, member: usize) -> Result<Session> {
         Session::open(self.ensemble.addr(member), 30_000)
             .with_context(|| format!("server {}", member + 1))
     }
 
     /// All members show the same, but for what each writes down by itself.
-    fn see_that_all_agree(&mut self) -> Result<()> {
+    fn assert_converged(&mut self) -> Result<()> {
         let members = self.ensemble.servers.len();
-        let mut read = |member| -> Result<SeenTree> {
+        let mut read = |member| -> Result<ObservedTree> {
             let mut tree = self.ensemble.read(member)?;
             tree.remove("/zookeeper/config");
             Ok(tree)
@@ -227,23 +229,23 @@ impl Scene {
                 .with_context(|| format!("{request:?}"))?;
         }
         session.close()?;
-        self.see_that_all_agree()
+        self.assert_converged()
     }
 
     fn move_session(&mut self, from: usize, to: usize, path: &str) -> Result<()> {
         let mut session = self.open(from)?;
         session.create(path, b"", CreateMode::Ephemeral)?;
         for member in [to, from] {
-            session = session.renew_once_caught_up(self.ensemble.addr(member))?;
+            session = session.reconnect_with_retry(self.ensemble.addr(member))?;
             ensure!(session.exists(path, false)?.is_some(), "gone at server {}", member + 1);
             session.set_data(path, b"moved")?;
         }
         session.close()?;
-        self.see_that_it_is_gone(path)
+        self.assert_deleted(path)
     }
 
     /// A new session at each member sees all that was acknowledged before it asked for a sync.
-    fn see_that_it_is_gone(&self, path: &str) -> Result<()> {
+    fn assert_deleted(&self, path: &str) -> Result<()> {
         for member in 0..self.ensemble.servers.len() {
             let mut session = self.open(member)?;
             session.call(OpCode::Sync, &encoded(&PathRequest { path: "/".into() }))?.into_body()?;
@@ -256,7 +258,7 @@ impl Scene {
         let mut watcher = self.open(watched)?;
         watcher.exists(path, true)?;
         self.open(written)?.create(path, b"", CreateMode::Persistent)?;
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         while watcher.events.is_empty() {
             ensure!(Instant::now() < end, "nothing is told");
             watcher.ping()?;
@@ -270,12 +272,12 @@ impl Scene {
         silent.create(path, b"", CreateMode::Ephemeral)?;
         drop(silent);
         let mut other = self.open(seen)?;
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         while other.exists(path, false)?.is_some() {
             ensure!(Instant::now() < end, "the session does not end");
             thread::sleep(Duration::from_millis(20));
         }
-        self.see_that_it_is_gone(path)
+        self.assert_deleted(path)
     }
 
     fn sync(&mut self, written: usize, read: usize, path: &str) -> Result<()> {
@@ -286,7 +288,7 @@ impl Scene {
         let may_lag = is_theirs && self.ensemble.leader()? == read;
         for _ in 0..50 {
             let stat = writer.set_data(path, b"")?;
-            let end = Instant::now() + PATIENCE;
+            let end = Instant::now() + TIMEOUT;
             loop {
                 let request = encoded(&PathRequest { path: path.into() });
                 reader.call(OpCode::Sync, &request)?.into_body()?;
@@ -299,7 +301,7 @@ impl Scene {
         Ok(())
     }
 
-    fn protect(&mut self, path: &str) -> Result<()> {
+    fn check_acl(&mut self, path: &str) -> Result<()> {
         const CREDENTIALS: &str = "user:password";
         let (mut owner, mut other) = (self.open(self.ours)?, self.open(self.theirs)?);
         owner.auth_digest(CREDENTIALS)?;
@@ -318,7 +320,7 @@ impl Scene {
         other.delete(path)
     }
 
-    fn count(&mut self, path: &str) -> Result<()> {
+    fn check_quota(&mut self, path: &str) -> Result<()> {
         let mut session = self.open(self.theirs)?;
         session.create(path, b"", CreateMode::Persistent)?;
         let quota = format!("/zookeeper/quota{path}");
@@ -337,11 +339,11 @@ impl Scene {
             let mut session = self.open(member)?;
             session.create(&format!("{path}/{name}"), b"1234", CreateMode::Persistent)?;
         }
-        self.see_that_all_agree()
+        self.assert_converged()
     }
 
     /// A member dies, and misses something.
-    fn come_back(&mut self, member: usize, has_lost_all: bool, path: &str) -> Result<()> {
+    fn rejoin(&mut self, member: usize, has_lost_all: bool, path: &str) -> Result<()> {
         self.ensemble.servers[member].kill9()?;
         if has_lost_all {
             fs::remove_dir_all(self.ensemble.servers[member].data_dir().join("version-2"))?;
@@ -353,36 +355,37 @@ impl Scene {
         for _ in 0..20 {
             session.set_data(path, b"2")?;
         }
-        self.ensemble.servers[member].begin_again()?;
+        self.ensemble.servers[member].respawn()?;
         self.ensemble.wait_until_serving()?;
         session.close()?;
-        self.see_that_all_agree()
+        self.assert_converged()
     }
 }
 
 /// What came of each event, with the milliseconds that it took.
-fn live_through(release: Release, place: &Place) -> Result<Vec<u128>> {
+fn run_scenarios(release: Release, topology: &Topology) -> Result<Vec<u128>> {
     let folder = tempfile::tempdir()?;
-    let kinds = (place.kinds)(Kind::Java(release));
-    let ensemble = Ensemble::start_observed(&kinds, folder.path(), settings, place.observers)?;
-    let Place { ours, theirs, .. } = *place;
-    let mut scene = Scene { ensemble, ours, theirs };
+    let kinds = (topology.kinds)(Kind::Java(release));
+    let ensemble =
+        Ensemble::start_with_observers(&kinds, folder.path(), settings, topology.observers)?;
+    let Topology { ours, theirs, .. } = *topology;
+    let mut fixture = Fixture { ensemble, ours, theirs };
     let mut took_ms = Vec::new();
     let mut failures = Failures::default();
-    for (number, (what, happen)) in EVENTS.iter().enumerate() {
+    for (number, (what, happen)) in SCENARIOS.iter().enumerate() {
         let (begun, path) = (Instant::now(), format!("/event-{number}"));
-        let event = || happen(&mut scene, &path).with_context(|| scene.ensemble.logs());
+        let event = || happen(&mut fixture, &path).with_context(|| fixture.ensemble.logs());
         if failures.run(what, event).is_some() {
             took_ms.push(begun.elapsed().as_millis());
             continue;
         }
         // Without servers, every remaining event would only wait for its timeout.
         let check = "ensemble is down; skipping the remaining events";
-        if failures.run(check, || scene.ensemble.wait_until_serving()).is_none() {
+        if failures.run(check, || fixture.ensemble.wait_until_serving()).is_none() {
             break;
         }
     }
-    failures.run("digests", || check_digests(&scene.ensemble));
+    failures.run("digests", || check_digests(&fixture.ensemble));
     failures.finish()?;
     Ok(took_ms)
 }
@@ -391,7 +394,7 @@ fn check_digests(ensemble: &Ensemble) -> Result<()> {
     // Digests came with 3.6.
     let compares = |server: &&Server| *server.kind() != Kind::Java(Release::V3_5);
     for server in ensemble.servers.iter().filter(compares) {
-        let metrics = server.word("mntr")?;
+        let metrics = server.four_letter("mntr")?;
         let has_none = metrics.lines().any(|line| line == "zk_digest_mismatches_count\t0");
         ensure!(has_none, "{} has seen another digest\n{metrics}", server.kind());
     }
@@ -399,28 +402,30 @@ fn check_digests(ensemble: &Ensemble) -> Result<()> {
 }
 
 #[test]
-fn whatever_one_kind_does_the_other_has() -> Result<()> {
+fn mixed_ensembles_stay_consistent() -> Result<()> {
     let is_whole = std::env::var("ROOKEEPER_MATRIX").is_ok_and(|which| which == "all");
-    let all: Vec<(Release, &Place)> = RELEASES
+    let all: Vec<(Release, &Topology)> = RELEASES
         .into_iter()
-        .flat_map(|release| PLACES.iter().map(move |place| (release, place)))
+        .flat_map(|release| TOPOLOGIES.iter().map(move |topology| (release, topology)))
         .collect();
     let first = workspace::seed()?;
-    let chosen = if is_whole { all.len() as u64 } else { IN_GATE };
+    let chosen = if is_whole { all.len() as u64 } else { ENSEMBLES_IN_CI };
     let mut columns = Vec::new();
     let mut failures = Failures::default();
     for number in 0..chosen {
         // Far apart: mostly both releases, and another place.
-        let place = (first.wrapping_add(number * 7)) % all.len() as u64;
-        let (release, place) = all[usize::try_from(place)?];
-        let what = format!("ours {}: {}", release.line(), place.what);
-        let Some(took_ms) = failures.run(&what, || live_through(release, place)) else { continue };
+        let topology = (first.wrapping_add(number * 7)) % all.len() as u64;
+        let (release, topology) = all[usize::try_from(topology)?];
+        let what = format!("ours {}: {}", release.line(), topology.what);
+        let Some(took_ms) = failures.run(&what, || run_scenarios(release, topology)) else {
+            continue;
+        };
         println!("{what}: {} events in {} ms", took_ms.len(), took_ms.iter().sum::<u128>());
-        columns.push((release, place, took_ms));
+        columns.push((release, topology, took_ms));
     }
     failures.finish()?;
     if is_whole {
-        columns.sort_by_key(|(release, place, _)| (release.line(), place.what));
+        columns.sort_by_key(|(release, topology, _)| (release.line(), topology.what));
         fs::write(workspace::root().join(DOCUMENT), document(&columns)?)?;
     }
     Ok(())
@@ -441,49 +446,49 @@ fn apache_truncates_for_a_rookeeper_leader() -> Result<()> {
 }
 
 /// The leader logs what nobody else hears of, and dies: its successor, of the other kind, has it cut that off.
-fn check_truncation(old: &Kind, new: &Kind, told: &str) -> Result<()> {
+fn check_truncation(old: &Kind, new: &Kind, expected_log: &str) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let kinds = [new.clone(), new.clone(), old.clone()];
-    let hasty = |folder: &Path| settings(folder).line("tickTime=1000");
-    let ensemble = Ensemble::start_wired(&kinds, folder.path(), hasty, false)?;
-    let mut scene = Scene { ensemble, ours: 0, theirs: 2 };
-    let first = scene.ensemble.leader()?;
+    let short_ticks = |folder: &Path| settings(folder).line("tickTime=1000");
+    let ensemble = Ensemble::start_proxied(&kinds, folder.path(), short_ticks, false)?;
+    let mut fixture = Fixture { ensemble, ours: 0, theirs: 2 };
+    let first = fixture.ensemble.leader()?;
     if first != 2 {
         // Of two that have the same, the last one leads.
-        scene.ensemble.servers[first].kill9()?;
-        scene.ensemble.leader()?;
-        scene.ensemble.servers[first].begin_again()?;
-        scene.ensemble.wait_until_serving()?;
+        fixture.ensemble.servers[first].kill9()?;
+        fixture.ensemble.leader()?;
+        fixture.ensemble.servers[first].respawn()?;
+        fixture.ensemble.wait_until_serving()?;
     }
-    let leader = scene.ensemble.leader()?;
+    let leader = fixture.ensemble.leader()?;
     ensure!(leader == 2, "server {} leads", leader + 1);
-    let mut session = scene.open(leader)?;
+    let mut session = fixture.open(leader)?;
     session.create("/known", b"", CreateMode::Persistent)?;
-    let hold = |scene: &Scene, ways: &[Way]| {
-        scene.ensemble.wires.iter().for_each(|wires| wires.hold(ways));
+    let hold = |fixture: &Fixture, links: &[Link]| {
+        fixture.ensemble.proxy.iter().for_each(|wires| wires.hold(links));
     };
-    hold(&scene, &[(leader, 0), (leader, 1)]);
+    hold(&fixture, &[(leader, 0), (leader, 1)]);
     let mut body = Vec::new();
     create(OpCode::Create, "/known-to-one", CreateMode::Persistent).write(&mut body);
     session.queue(OpCode::Create, &body);
     session.connection.flush()?;
-    await_logged(&scene.ensemble.servers[leader], b"/known-to-one")?;
-    scene.ensemble.servers[leader].kill9()?;
-    scene.ensemble.leader()?;
+    wait_for_txn_log(&fixture.ensemble.servers[leader], b"/known-to-one")?;
+    fixture.ensemble.servers[leader].kill9()?;
+    fixture.ensemble.leader()?;
     // What was on its way comes too late now.
-    hold(&scene, &[]);
-    scene.ensemble.servers[leader].begin_again()?;
-    scene.ensemble.wait_until_serving()?;
-    scene.see_that_all_agree()?;
-    let all = scene.ensemble.servers.iter().map(Server::log).collect::<String>();
-    ensure!(all.contains(told), "nothing was cut:\n{}", scene.ensemble.logs());
-    ensure!(!scene.ensemble.read(leader)?.contains_key("/known-to-one"), "it is still there");
+    hold(&fixture, &[]);
+    fixture.ensemble.servers[leader].respawn()?;
+    fixture.ensemble.wait_until_serving()?;
+    fixture.assert_converged()?;
+    let all = fixture.ensemble.servers.iter().map(Server::log).collect::<String>();
+    ensure!(all.contains(expected_log), "nothing was cut:\n{}", fixture.ensemble.logs());
+    ensure!(!fixture.ensemble.read(leader)?.contains_key("/known-to-one"), "it is still there");
     Ok(())
 }
 
 /// Waits until a server has this in its log, acknowledged or not.
-fn await_logged(server: &Server, words: &[u8]) -> Result<()> {
-    let end = Instant::now() + PATIENCE;
+fn wait_for_txn_log(server: &Server, words: &[u8]) -> Result<()> {
+    let end = Instant::now() + TIMEOUT;
     loop {
         for file in fs::read_dir(server.data_dir().join("version-2"))? {
             let path = file?.path();
@@ -499,7 +504,7 @@ fn await_logged(server: &Server, words: &[u8]) -> Result<()> {
 
 /// Theirs write compressed snapshots and no digests, and take larger requests than ours does.
 #[test]
-fn who_is_set_up_otherwise_is_no_obstacle() -> Result<()> {
+fn members_with_different_settings_interoperate() -> Result<()> {
     const THEIRS: [&str; 3] =
         ["zookeeper.digest.enabled=false", "zookeeper.snapshot.compression.method=gz", LARGER];
     const LARGER: &str = "jute.maxbuffer=4194304";
@@ -511,25 +516,25 @@ fn who_is_set_up_otherwise_is_no_obstacle() -> Result<()> {
     let java = Kind::Java(Release::V3_9);
     let kinds = [Kind::rookeeper(), java.clone(), java];
     let ensemble = Ensemble::start_with(&kinds, folder.path(), own)?;
-    let mut scene = Scene { ensemble, ours: 0, theirs: 2 };
-    let leader = scene.ensemble.leader()?;
-    ensure!(leader != scene.ours, "ours was to follow");
-    scene.come_back(scene.ours, true, "/taken-from-theirs")?;
+    let mut fixture = Fixture { ensemble, ours: 0, theirs: 2 };
+    let leader = fixture.ensemble.leader()?;
+    ensure!(leader != fixture.ours, "ours was to follow");
+    fixture.rejoin(fixture.ours, true, "/taken-from-theirs")?;
 
     // Ours cannot take this, says so, and keeps nobody from going on.
     let large = vec![b'x'; 2 << 20];
-    scene.open(leader)?.create("/large", &large, CreateMode::Persistent)?;
-    await_log(&scene.ensemble.servers[0], "jute.maxbuffer has to be as great here")?;
-    scene.open(leader)?.create("/next", b"", CreateMode::Persistent)?;
-    ensure!(scene.ensemble.leader()? == leader, "another leads");
-    start_otherwise(&mut scene.ensemble.servers[0], |settings| settings.property(LARGER))?;
-    scene.ensemble.wait_until_serving()?;
-    scene.see_that_all_agree()
+    fixture.open(leader)?.create("/large", &large, CreateMode::Persistent)?;
+    wait_for_log(&fixture.ensemble.servers[0], "jute.maxbuffer has to be as great here")?;
+    fixture.open(leader)?.create("/next", b"", CreateMode::Persistent)?;
+    ensure!(fixture.ensemble.leader()? == leader, "another leads");
+    respawn_with(&mut fixture.ensemble.servers[0], |settings| settings.property(LARGER))?;
+    fixture.ensemble.wait_until_serving()?;
+    fixture.assert_converged()
 }
 
 /// An epoch has four billion zxids. When they are used up under ours, it makes room for another epoch, and theirs goes along.
 #[test]
-fn the_counter_runs_out_beside_theirs() -> Result<()> {
+fn zxid_rollover_works_with_an_apache_follower() -> Result<()> {
     const LEFT: u32 = 20;
     let folder = tempfile::tempdir()?;
     // Theirs would begin its own epochs there, with a gap.
@@ -540,15 +545,15 @@ fn the_counter_runs_out_beside_theirs() -> Result<()> {
     };
     let kinds = [Kind::Java(Release::V3_9), Kind::rookeeper(), Kind::rookeeper()];
     let ensemble = Ensemble::start_with(&kinds, folder.path(), soon)?;
-    let mut scene = Scene { ensemble, ours: 2, theirs: 0 };
-    ensure!(scene.ensemble.leader()? != scene.theirs, "ours was to lead");
-    let mut session = scene.open(scene.theirs)?;
+    let mut fixture = Fixture { ensemble, ours: 2, theirs: 0 };
+    ensure!(fixture.ensemble.leader()? != fixture.theirs, "ours was to lead");
+    let mut session = fixture.open(fixture.theirs)?;
     let begun_in = session.last_zxid.epoch();
     for number in 0..2 * LEFT {
         let path = format!("/{number:02}");
         if session.create(&path, b"", CreateMode::Persistent).is_err() {
             // The leader has stepped down, and nobody knows whether this was its last.
-            session = session.renew_once_caught_up(scene.ensemble.addr(scene.theirs))?;
+            session = session.reconnect_with_retry(fixture.ensemble.addr(fixture.theirs))?;
             if session.exists(&path, false)?.is_none() {
                 session.create(&path, b"", CreateMode::Persistent)?;
             }
@@ -557,13 +562,13 @@ fn the_counter_runs_out_beside_theirs() -> Result<()> {
     ensure!(session.last_zxid.epoch() > begun_in, "{begun_in:?} goes on");
     let count = session.children("/", false)?.len();
     ensure!(count == 2 * LEFT as usize + 1, "{count} are left");
-    scene.ensemble.wait_until_serving()?;
-    scene.see_that_all_agree().with_context(|| scene.ensemble.logs())
+    fixture.ensemble.wait_until_serving()?;
+    fixture.assert_converged().with_context(|| fixture.ensemble.logs())
 }
 
 /// A member of theirs gets TLS, and ours have none yet: it stays outside, and they say why.
 #[test]
-fn who_speaks_tls_is_named() -> Result<()> {
+fn tls_peer_is_reported() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let kinds = [Kind::rookeeper(), Kind::Java(Release::V3_9), Kind::rookeeper()];
     let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings)?;
@@ -577,7 +582,7 @@ fn who_speaks_tls_is_named() -> Result<()> {
         let made = keytool.current_dir(folder.path()).output()?;
         ensure!(made.status.success(), "{}", String::from_utf8_lossy(&made.stdout));
     }
-    start_otherwise(&mut ensemble.servers[1], |settings| {
+    respawn_with(&mut ensemble.servers[1], |settings| {
         let stores = ["keyStore", "trustStore"].iter().fold(settings, |settings, which| {
             settings
                 .line(format!("ssl.quorum.{which}.location={}/{which}", folder.path().display()))
@@ -587,21 +592,22 @@ fn who_speaks_tls_is_named() -> Result<()> {
         stores.line("sslQuorum=true").line("ssl.quorum.hostnameVerification=false")
     })?;
     for member in [0, 2] {
-        await_log(&ensemble.servers[member], "it speaks TLS").with_context(|| ensemble.logs())?;
+        wait_for_log(&ensemble.servers[member], "it speaks TLS")
+            .with_context(|| ensemble.logs())?;
     }
     let leader = ensemble.leader()?;
     Session::open(ensemble.addr(leader), 30_000)?.create("/next", b"", CreateMode::Persistent)?;
     Ok(())
 }
 
-fn start_otherwise(server: &mut Server, change: impl Fn(Settings) -> Settings) -> Result<()> {
+fn respawn_with(server: &mut Server, change: impl Fn(Settings) -> Settings) -> Result<()> {
     server.kill9()?;
-    *server = Server::begin(server.kind().clone(), &change(server.settings().clone()))?;
+    *server = Server::spawn(server.kind().clone(), &change(server.settings().clone()))?;
     Ok(())
 }
 
-fn await_log(server: &Server, words: &str) -> Result<()> {
-    let end = Instant::now() + PATIENCE;
+fn wait_for_log(server: &Server, words: &str) -> Result<()> {
+    let end = Instant::now() + TIMEOUT;
     while !server.log().contains(words) {
         ensure!(Instant::now() < end, "it does not say {words:?}:\n{}", server.log_tail());
         thread::sleep(Duration::from_millis(20));
@@ -610,18 +616,18 @@ fn await_log(server: &Server, words: &str) -> Result<()> {
 }
 
 /// A table for each place, with a column for each release.
-fn document(columns: &[(Release, &Place, Vec<u128>)]) -> Result<String> {
+fn document(columns: &[(Release, &Topology, Vec<u128>)]) -> Result<String> {
     let mut text = String::from(
         "# Among Apache's servers\n\n\
          What `ROOKEEPER_MATRIX=all cargo test -p compat --test matrix` saw last: in each ensemble everything happened as it should, \
          all trees were equal, and no server had another digest. Milliseconds, with the restarts that belong to it.\n",
     );
-    for Place { what: place, .. } in PLACES {
-        let columns = || columns.iter().filter(|(_, there, _)| there.what == *place);
-        write!(text, "\n## Rookeeper {place}\n\n| Apache ZooKeeper")?;
+    for Topology { what: topology, .. } in TOPOLOGIES {
+        let columns = || columns.iter().filter(|(_, there, _)| there.what == *topology);
+        write!(text, "\n## Rookeeper {topology}\n\n| Apache ZooKeeper")?;
         columns().try_for_each(|(release, ..)| write!(text, " | {}", release.line()))?;
         writeln!(text, " |\n|---{}|", "|--:".repeat(columns().count()))?;
-        for (row, (what, _)) in EVENTS.iter().enumerate() {
+        for (row, (what, _)) in SCENARIOS.iter().enumerate() {
             write!(text, "| {what}")?;
             columns().try_for_each(|(.., took_ms)| write!(text, " | {}", took_ms[row]))?;
             text += " |\n";

@@ -11,10 +11,10 @@ use std::process::Command;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
+use compat::availability_probe::AvailabilityProbe;
 use compat::client::Session;
 use compat::ensemble::Ensemble;
-use compat::load::{self, End, Load};
-use compat::pulse::Pulse;
+use compat::load::{self, BurstEnd, Load};
 use compat::workspace;
 use compat::{Kind, Release, Server, java};
 use wire::CreateMode;
@@ -30,19 +30,19 @@ const ACKNOWLEDGED: usize = 500;
 const OLDER: [Release; 4] = [Release::V3_5, Release::V3_6, Release::V3_7, Release::V3_8];
 
 #[test]
-fn an_ensemble_is_replaced_one_by_one_and_goes_back() -> Result<()> {
+fn rolling_migration_and_rollback() -> Result<()> {
     let java = Kind::Java(Release::V3_9);
     // Apache's restarted first, to compare with.
     replace_all(Release::V3_9, &[java.clone(), Kind::under_test(), java])
 }
 
 #[test]
-fn an_ensemble_of_an_older_line_is_replaced_one_by_one_and_goes_back() -> Result<()> {
+fn rolling_migration_and_rollback_from_older_releases() -> Result<()> {
     let count = std::env::var("ROOKEEPER_LINES").map_or(Ok(1), |count| count.parse())?;
-    let there_and_back = |line| replace_all(line, &[Kind::under_test(), Kind::Java(line)]);
+    let round_trip = |line| replace_all(line, &[Kind::under_test(), Kind::Java(line)]);
     let mut failures = Failures::default();
     for release in OLDER.into_iter().take(count) {
-        failures.run(&format!("migration from {}", release.line()), || there_and_back(release));
+        failures.run(&format!("migration from {}", release.line()), || round_trip(release));
     }
     failures.finish()
 }
@@ -58,8 +58,8 @@ fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
     };
     let kinds = vec![Kind::Java(release); 3];
     let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings)?;
-    let mut load = Load::begin(ensemble.addr(0), WORKERS, workspace::seed()?)?.led_by(&kinds);
-    let pulse = Pulse::start((0..3).map(|member| ensemble.addr(member)).collect());
+    let mut load = Load::new(ensemble.addr(0), WORKERS, workspace::seed()?)?.led_by(&kinds);
+    let probe = AvailabilityProbe::start((0..3).map(|member| ensemble.addr(member)).collect());
     for kind in steps {
         // The leader comes last, as operators do it: then it changes once.
         let leader = ensemble.leader()?;
@@ -69,7 +69,7 @@ fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
         }
         let kinds = ensemble.servers.iter().map(|server| server.kind());
         ensure!(kinds.into_iter().all(|now| now == kind), "not all are {kind}");
-        let pause = pulse.longest_pause(Instant::now())?;
+        let pause = probe.longest_pause(Instant::now())?;
         println!("all become {kind}: no write for {} ms at most", pause.as_millis());
     }
     Ok(())
@@ -78,27 +78,27 @@ fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
 fn replace(ensemble: &mut Ensemble, load: &mut Load, member: usize, kind: &Kind) -> Result<()> {
     let leader = ensemble.leader()?;
     // Who is served by the leader notices nothing of the others.
-    let (at, how) = match member == leader {
-        true => ((member + 1) % 3, End::Cut),
-        false => (leader, End::Answered),
+    let (at, burst_end) = match member == leader {
+        true => ((member + 1) % 3, BurstEnd::Interrupted),
+        false => (leader, BurstEnd::Drained),
     };
     load.resume(ensemble.addr(at))?;
     let address = ensemble.addr(at);
     let servers = &mut ensemble.servers;
-    load.burst(address, ACKNOWLEDGED, how, || servers[member].terminate().map(drop))?;
+    load.burst(address, ACKNOWLEDGED, burst_end, || servers[member].terminate().map(drop))?;
     let server = &mut ensemble.servers[member];
     if member == leader && *server.kind() == Kind::under_test() {
-        see_that_their_tools_read(&server.data_dir().join("version-2"))?;
+        assert_apache_tools_can_read(&server.data_dir().join("version-2"))?;
     }
     server.restart_as(kind.clone())?;
-    ensemble.see_that_all_agree(load)?;
+    ensemble.assert_converged(load)?;
     load.resume(ensemble.addr(member))?;
-    load.burst(ensemble.addr(member), ACKNOWLEDGED, End::Answered, || Ok(()))?;
-    ensemble.see_that_all_agree(load)
+    load.burst(ensemble.addr(member), ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
+    ensemble.assert_converged(load)
 }
 
 /// Apache's own tools read the newest log and the newest snapshot that ours has written.
-fn see_that_their_tools_read(folder: &Path) -> Result<()> {
+fn assert_apache_tools_can_read(folder: &Path) -> Result<()> {
     let tools = [
         ("log.", "persistence.TxnLogToolkit", "EOF reached after"),
         ("snapshot.", "SnapshotFormatter", "ZNode Details"),
@@ -112,11 +112,11 @@ fn see_that_their_tools_read(folder: &Path) -> Result<()> {
         let newest = folder.join(newest.with_context(|| format!("there is no {prefix}*"))?);
         let class = format!("org.apache.zookeeper.server.{tool}");
         let output = java(&Release::V3_9.class_path(), &class).arg(&newest).output()?;
-        let told = String::from_utf8_lossy(&output.stdout);
-        let complains = told.contains("CRC ERROR") || !output.status.success();
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        let failed = stdout.contains("CRC ERROR") || !output.status.success();
         ensure!(
-            told.contains(expected) && !complains,
-            "{tool} {}: {told}{}",
+            stdout.contains(expected) && !failed,
+            "{tool} {}: {stdout}{}",
             newest.display(),
             String::from_utf8_lossy(&output.stderr)
         );
@@ -156,14 +156,14 @@ fn check_doctor_refuses(members: &str, refused: &str) -> Result<()> {
     let port = compat::ports::free(1);
     fs::write(&config, format!("dataDir={}\nclientPort={port}\n{members}", data.display()))?;
     let output = doctor.output()?;
-    let said = String::from_utf8_lossy(&output.stdout);
-    ensure!(!output.status.success() && said.contains(refused), "{said}");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    ensure!(!output.status.success() && stdout.contains(refused), "{stdout}");
     Ok(())
 }
 
 /// Beside a server that runs, and without a trace.
 #[test]
-fn the_doctor_reads_what_a_running_server_has() -> Result<()> {
+fn the_doctor_reads_the_data_of_a_running_server() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let server = Server::start(Kind::Java(Release::V3_9), &load::settings(folder.path()))?;
     Session::open(server.addr(), 30_000)?.create("/a", b"", CreateMode::Persistent)?;
@@ -174,10 +174,10 @@ fn the_doctor_reads_what_a_running_server_has() -> Result<()> {
     };
     let before = names()?;
     let doctor = Command::new(binary).arg("doctor").arg(folder.path().join("zoo.cfg")).output()?;
-    let said = String::from_utf8_lossy(&doctor.stdout);
-    ensure!(doctor.status.success() && said.contains("Rookeeper starts here."), "{said}");
+    let stdout = String::from_utf8_lossy(&doctor.stdout);
+    ensure!(doctor.status.success() && stdout.contains("Rookeeper starts here."), "{stdout}");
     // Its own, the root twice, and /a.
-    ensure!(said.contains("\n  6 znodes as of 0x2, 1 sessions"), "{said}");
+    ensure!(stdout.contains("\n  6 znodes as of 0x2, 1 sessions"), "{stdout}");
     ensure!(names()? == before, "it has left something");
     Ok(())
 }

@@ -16,14 +16,16 @@ const LINES: &str = include_str!("shell/lines.txt");
 fn files(kind: &Kind, folder: &Path) -> Result<PathBuf> {
     let settings = Settings::new(folder).line("extendedTypesEnabled=true").line("snapCount=20");
     let mut server = Server::start(kind.clone(), &settings)?;
-    let typed = folder.join("typed");
+    let stdin_file = folder.join("typed");
     // What is there last is to be something.
     fs::write(
-        &typed,
+        &stdin_file,
         format!("{LINES}\ncreate /last ü,}}%\ncreate /last/one 1\ncreate /last/two 22\n"),
     )?;
     let mut shell = Command::new(workspace::binary());
-    shell.args(["shell", "-server", &server.addr().to_string()]).stdin(fs::File::open(&typed)?);
+    shell
+        .args(["shell", "-server", &server.addr().to_string()])
+        .stdin(fs::File::open(&stdin_file)?);
     ensure!(
         shell.stdout(Stdio::null()).stderr(Stdio::null()).status()?.success(),
         "the shell fails"
@@ -48,26 +50,31 @@ fn named(folder: &Path, prefix: &str) -> Result<Vec<PathBuf>> {
 }
 
 /// Output, complaints and exit code.
-type Said = (String, String, Option<i32>);
+type ToolOutput = (String, String, Option<i32>);
 
-fn run(mut command: Command, arguments: &[&str], typed: &Path) -> Result<Said> {
-    let output = command.args(arguments).stdin(fs::File::open(typed)?).output()?;
+fn run(mut command: Command, arguments: &[&str], stdin_file: &Path) -> Result<ToolOutput> {
+    let output = command.args(arguments).stdin(fs::File::open(stdin_file)?).output()?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     // Java's log goes to the same stream as complaints.
-    let complaints = text(&output.stderr);
+    let stderr = text(&output.stderr);
     let is_log = |line: &&str| line.get(..12).is_some_and(|time| time.as_bytes()[2] == b':');
-    let complaints = complaints.lines().filter(|line| !is_log(line)).collect::<Vec<_>>().join("\n");
-    Ok((text(&output.stdout), complaints, output.status.code()))
+    let stderr = stderr.lines().filter(|line| !is_log(line)).collect::<Vec<_>>().join("\n");
+    Ok((text(&output.stdout), stderr, output.status.code()))
 }
 
-fn both(class: &str, tool: &str, arguments: &[&str]) -> Result<[Said; 2]> {
-    both_told(class, tool, arguments, Path::new("/dev/null"))
+fn run_both(class: &str, tool: &str, arguments: &[&str]) -> Result<[ToolOutput; 2]> {
+    run_both_with_input(class, tool, arguments, Path::new("/dev/null"))
 }
 
 /// The same with something that is typed, which is in a file.
-fn both_told(class: &str, tool: &str, arguments: &[&str], typed: &Path) -> Result<[Said; 2]> {
+fn run_both_with_input(
+    class: &str,
+    tool: &str,
+    arguments: &[&str],
+    stdin_file: &Path,
+) -> Result<[ToolOutput; 2]> {
     let [theirs, ours] = commands(class, tool);
-    Ok([run(theirs, arguments, typed)?, run(ours, arguments, typed)?])
+    Ok([run(theirs, arguments, stdin_file)?, run(ours, arguments, stdin_file)?])
 }
 
 /// Apache's, and ours.
@@ -85,8 +92,8 @@ fn jackson() -> String {
     jars.filter(|jar| jar.contains("jackson-core")).collect()
 }
 
-fn see_equal(what: &str, [theirs, ours]: &[Said; 2]) -> Result<()> {
-    let lines = |said: &Said| said.0.lines().map(String::from).collect::<Vec<_>>();
+fn assert_same_output(what: &str, [theirs, ours]: &[ToolOutput; 2]) -> Result<()> {
+    let lines = |printed: &ToolOutput| printed.0.lines().map(String::from).collect::<Vec<_>>();
     let (left, right) = (lines(theirs), lines(ours));
     let differing = left.iter().zip(&right).find(|(left, right)| left != right);
     ensure!(differing.is_none(), "{what}: {differing:#?}");
@@ -95,8 +102,8 @@ fn see_equal(what: &str, [theirs, ours]: &[Said; 2]) -> Result<()> {
 }
 
 /// Blocks in an order of their own: children are in none.
-fn sorted(said: &mut [Said; 2], between: &str) {
-    for (output, ..) in said {
+fn sort_blocks(printed: &mut [ToolOutput; 2], between: &str) {
+    for (output, ..) in printed {
         let mut blocks: Vec<&str> = output.split(between).collect();
         blocks.sort_unstable();
         *output = blocks.join(between);
@@ -105,32 +112,32 @@ fn sorted(said: &mut [Said; 2], between: &str) {
 
 #[test]
 fn purge_matches_apache_on_rookeeper_files() -> Result<()> {
-    compare_on_files_of(&Kind::under_test(), see_cleaned)
+    compare_on_files_of(&Kind::under_test(), compare_purge)
 }
 
 #[test]
 fn purge_matches_apache_on_apache_files() -> Result<()> {
-    compare_on_files_of(&Kind::Java(Release::V3_9), see_cleaned)
+    compare_on_files_of(&Kind::Java(Release::V3_9), compare_purge)
 }
 
 #[test]
 fn txnlog_matches_apache_on_rookeeper_files() -> Result<()> {
-    compare_on_files_of(&Kind::under_test(), see_logs)
+    compare_on_files_of(&Kind::under_test(), compare_txnlog)
 }
 
 #[test]
 fn txnlog_matches_apache_on_apache_files() -> Result<()> {
-    compare_on_files_of(&Kind::Java(Release::V3_9), see_logs)
+    compare_on_files_of(&Kind::Java(Release::V3_9), compare_txnlog)
 }
 
 #[test]
 fn snapshot_tools_match_apache_on_rookeeper_files() -> Result<()> {
-    compare_on_files_of(&Kind::under_test(), see_snapshots)
+    compare_on_files_of(&Kind::under_test(), compare_snapshot_tools)
 }
 
 #[test]
 fn snapshot_tools_match_apache_on_apache_files() -> Result<()> {
-    compare_on_files_of(&Kind::Java(Release::V3_9), see_snapshots)
+    compare_on_files_of(&Kind::Java(Release::V3_9), compare_snapshot_tools)
 }
 
 /// Runs `compare` on the logs and snapshots that a server of this kind wrote.
@@ -139,12 +146,12 @@ fn compare_on_files_of(kind: &Kind, compare: fn(&Path) -> Result<()>) -> Result<
     compare(&files(kind, folder.path())?)
 }
 
-fn see_logs(files: &Path) -> Result<()> {
+fn compare_txnlog(files: &Path) -> Result<()> {
     let logs = named(files, "log.")?;
     ensure!(logs.len() > 1, "{logs:?}");
     for log in &logs {
         let path = log.display().to_string();
-        see_equal(&path, &both("persistence.TxnLogToolkit", "txnlog", &[&path])?)?;
+        assert_same_output(&path, &run_both("persistence.TxnLogToolkit", "txnlog", &[&path])?)?;
     }
     // Damaged, mended, and cut.
     let damaged = files.join("log.damaged");
@@ -152,33 +159,33 @@ fn see_logs(files: &Path) -> Result<()> {
     bytes[20] ^= 1;
     fs::write(&damaged, bytes)?;
     let path = damaged.display().to_string();
-    let tool = |arguments: &[&str]| both("persistence.TxnLogToolkit", "txnlog", arguments);
-    see_equal("damaged", &tool(&[&path])?)?;
+    let tool = |arguments: &[&str]| run_both("persistence.TxnLogToolkit", "txnlog", arguments);
+    assert_same_output("damaged", &tool(&[&path])?)?;
     // Each writes the file that the other would.
     let fixed = format!("{path}.fixed");
-    let mut mended = Vec::new();
+    let mut repaired = Vec::new();
     for number in 0..2 {
-        mended.push(tool(&["-r", "-y", "-v", &path])?[number].clone());
+        repaired.push(tool(&["-r", "-y", "-v", &path])?[number].clone());
         fs::remove_file(&fixed)?;
     }
-    ensure!(mended[0].0.contains("CRC FIXED"), "{mended:?}");
+    ensure!(repaired[0].0.contains("CRC FIXED"), "{repaired:?}");
     ensure!(
-        mended[1].1.contains("already exists"),
-        "the second finds what the first has written: {mended:?}"
+        repaired[1].1.contains("already exists"),
+        "the second finds what the first has written: {repaired:?}"
     );
-    see_equal("no log", &tool(&["/etc/passwd"])?)?;
-    see_equal("no file", &tool(&["/no/such/file"])?)?;
-    let chopped = both(
+    assert_same_output("no log", &tool(&["/etc/passwd"])?)?;
+    assert_same_output("no file", &tool(&["/no/such/file"])?)?;
+    let chopped = run_both(
         "persistence.TxnLogToolkit",
         "txnlog",
         &["-c", "-z", "0x5", &logs[0].display().to_string()],
     )?;
-    see_equal("chopped", &chopped)
+    assert_same_output("chopped", &chopped)
 }
 
 /// The last transaction was being written when power went: what was preallocated is behind half of it.
 #[test]
-fn a_log_is_mended_that_was_cut_short() -> Result<()> {
+fn txnlog_repairs_a_torn_tail() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let files = files(&Kind::under_test(), folder.path())?;
     let logs = named(&files, "log.")?;
@@ -192,22 +199,22 @@ fn a_log_is_mended_that_was_cut_short() -> Result<()> {
     bytes[end - 20..=end].fill(0);
     fs::write(&torn, bytes)?;
     let path = torn.display().to_string();
-    let (said, complaints, code) = tool(&["-r", "-y", &path])?;
-    ensure!(said.contains("was cut short, and is left out"), "{said}{complaints}");
-    ensure!(code == Some(0), "{code:?}: {complaints}");
-    let count = |said: &str| -> Result<usize> {
-        let (_, behind) = said.split_once("EOF reached after ").context("it has no end")?;
-        Ok(behind.split(' ').next().unwrap_or_default().parse()?)
+    let (printed, stderr, code) = tool(&["-r", "-y", &path])?;
+    ensure!(printed.contains("was cut short, and is left out"), "{printed}{stderr}");
+    ensure!(code == Some(0), "{code:?}: {stderr}");
+    let count = |printed: &str| -> Result<usize> {
+        let (_, tail) = printed.split_once("EOF reached after ").context("it has no end")?;
+        Ok(tail.split(' ').next().unwrap_or_default().parse()?)
     };
-    let (whole, mended) =
+    let (whole, repaired) =
         (tool(&[&logs[0].display().to_string()])?, tool(&[&format!("{path}.fixed")])?);
-    ensure!(count(&whole.0)? == count(&mended.0)? + 1, "{whole:?}\n{mended:?}");
+    ensure!(count(&whole.0)? == count(&repaired.0)? + 1, "{whole:?}\n{repaired:?}");
     Ok(())
 }
 
 /// A transaction that is damaged does not become a sound one, and those behind a damaged length are not forgotten.
 #[test]
-fn damage_is_no_end_and_is_not_made_whole() -> Result<()> {
+fn txnlog_neither_hides_nor_skips_corruption() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let files = files(&Kind::under_test(), folder.path())?;
     let logs = named(&files, "log.")?;
@@ -230,14 +237,14 @@ fn damage_is_no_end_and_is_not_made_whole() -> Result<()> {
             .count())
     };
     // In the first transaction, whose header takes 16 bytes, its checksum 8, and its length 4.
-    let (said, complaints, code) = tool(40, 1, &["-c", "-z", "0x3", &path])?;
-    ensure!(complaints.contains("transaction 1 of the log is damaged"), "{said}{complaints}");
+    let (printed, stderr, code) = tool(40, 1, &["-c", "-z", "0x3", &path])?;
+    ensure!(stderr.contains("transaction 1 of the log is damaged"), "{printed}{stderr}");
     ensure!(code == Some(1) && left()? == 0, "{code:?}, and {} files", left()?);
     for bit in [0x80, 0x01] {
-        let (said, complaints, code) = tool(24, bit, &["-r", "-y", &path])?;
+        let (printed, stderr, code) = tool(24, bit, &["-r", "-y", &path])?;
         ensure!(
-            complaints.contains("the length of the transaction at 16 is damaged"),
-            "{said}{complaints}"
+            stderr.contains("the length of the transaction at 16 is damaged"),
+            "{printed}{stderr}"
         );
         ensure!(code == Some(1) && left()? == 0, "{code:?}, and {} files", left()?);
     }
@@ -261,7 +268,7 @@ fn as_set(value: Value) -> Value {
 }
 
 /// Old files go, and are named: each cleans a copy.
-fn see_cleaned(files: &Path) -> Result<()> {
+fn compare_purge(files: &Path) -> Result<()> {
     let data_dir = files.parent().context("no directory")?;
     let mut cleaned = Vec::new();
     for command in commands("PurgeTxnLog", "purge") {
@@ -271,55 +278,56 @@ fn see_cleaned(files: &Path) -> Result<()> {
         ensure!(status.success(), "cp: {status}");
         let dir = copy.path().join(data_dir.file_name().context("no name")?);
         let dir_name = dir.display().to_string();
-        let said = run(command, &[&dir_name, "-n", "3"], Path::new("/dev/null"))?;
+        let printed = run(command, &[&dir_name, "-n", "3"], Path::new("/dev/null"))?;
         let mut lines: Vec<String> =
-            said.0.lines().map(|line| line.replace(&dir_name, "DIR")).collect();
+            printed.0.lines().map(|line| line.replace(&dir_name, "DIR")).collect();
         lines.sort();
         let mut left: Vec<String> = fs::read_dir(dir.join("version-2"))?
             .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
             .collect::<Result<_>>()?;
         left.sort();
-        cleaned.push((lines, left, said.1, said.2));
+        cleaned.push((lines, left, printed.1, printed.2));
     }
     ensure!(cleaned[0].0.iter().any(|line| line.contains("Removing file")), "{cleaned:?}");
     ensure!(cleaned[0] == cleaned[1], "{cleaned:#?}");
     Ok(())
 }
 
-fn see_snapshots(files: &Path) -> Result<()> {
+fn compare_snapshot_tools(files: &Path) -> Result<()> {
     let snapshots = named(files, "snapshot.")?;
     let [.., before, last] = snapshots.as_slice() else { anyhow::bail!("{snapshots:?}") };
     let (before, last) = (before.display().to_string(), last.display().to_string());
     for path in [&before, &last] {
         for options in [&[][..], &["-d"]] {
-            let mut said =
-                both("SnapshotFormatter", "snapshot", &[options, &[path.as_str()]].concat())?;
-            sorted(&mut said, "----\n");
-            see_equal(path, &said)?;
+            let mut printed =
+                run_both("SnapshotFormatter", "snapshot", &[options, &[path.as_str()]].concat())?;
+            sort_blocks(&mut printed, "----\n");
+            assert_same_output(path, &printed)?;
         }
     }
-    let mut said = both("SnapshotRecursiveSummary", "snapshot-sum", &[&last, "/", "0"])?;
-    sorted(&mut said, "\n");
-    see_equal("summary", &said)?;
-    let typed = files.with_file_name("asked");
+    let mut printed = run_both("SnapshotRecursiveSummary", "snapshot-sum", &[&last, "/", "0"])?;
+    sort_blocks(&mut printed, "\n");
+    assert_same_output("summary", &printed)?;
+    let stdin_file = files.with_file_name("asked");
     // A depth, one that there is not, a znode, one that there is not, nonsense, and all depths.
-    fs::write(&typed, format!("1\n99\n/last\n/gone\nx\n{}", "\n".repeat(20)))?;
+    fs::write(&stdin_file, format!("1\n99\n/last\n/gone\nx\n{}", "\n".repeat(20)))?;
     for (limit, flags) in [("0", &[][..]), ("0", &["-d"]), ("1", &["-i"])] {
         let always = ["-l", &before, "-r", &last, "-b", limit, "-n", limit];
         let arguments = [&always[..], flags].concat();
-        let mut said = both_told("SnapshotComparer", "snapshot-diff", &arguments, &typed)?;
-        for (output, ..) in &mut said {
+        let mut printed =
+            run_both_with_input("SnapshotComparer", "snapshot-diff", &arguments, &stdin_file)?;
+        for (output, ..) in &mut printed {
             let is_timed = |line: &&str| line.ends_with(" seconds");
             *output = output.lines().filter(|line| !is_timed(line)).collect::<Vec<_>>().join("\n");
         }
-        see_equal(&format!("comparison {flags:?}"), &said)?;
+        assert_same_output(&format!("comparison {flags:?}"), &printed)?;
     }
-    let [theirs, ours] = both("SnapshotFormatter", "snapshot", &["-json", &last])?;
+    let [theirs, ours] = run_both("SnapshotFormatter", "snapshot", &["-json", &last])?;
     let (theirs, ours) =
         (as_set(serde_json::from_str(&theirs.0)?), as_set(serde_json::from_str(&ours.0)?));
     ensure!(theirs == ours, "{theirs}\n{ours}");
     for arguments in [&["/no/such/file"][..], &["/tmp"], &[], &["-d", "-json", &last]] {
-        see_equal("misused", &both("SnapshotFormatter", "snapshot", arguments)?)?;
+        assert_same_output("misused", &run_both("SnapshotFormatter", "snapshot", arguments)?)?;
     }
     Ok(())
 }

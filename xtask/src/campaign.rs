@@ -57,7 +57,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "history",
-        suite: &[REAL, "--test", "history", "between_its_kills"],
+        suite: &[REAL, "--test", "history", "standalone_server_passes"],
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 1000,
@@ -73,7 +73,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "kills",
-        suite: &[REAL, "--test", "ensemble", "survives_whoever_is_killed"],
+        suite: &[REAL, "--test", "ensemble", "servers_keep_acknowledged_writes_through_kills"],
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 300,
@@ -89,7 +89,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "lines",
-        suite: &[REAL, "--test", "migration", "of_an_older_line"],
+        suite: &[REAL, "--test", "migration", "from_older_releases"],
         variable: "ROOKEEPER_LINES",
         slice: 4,
         total: 4,
@@ -97,7 +97,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "failovers",
-        suite: &[REAL, "--test", "ensemble", "beside_an_apache"],
+        suite: &[REAL, "--test", "ensemble", "mixed_ensemble_keeps"],
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 300,
@@ -129,7 +129,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "orders",
-        suite: &["--profile", "simulation", "-p", "rookeeper-zab", "--lib", "every_moment"],
+        suite: &["--profile", "simulation", "-p", "rookeeper-zab", "--lib", "safe_at_every_step"],
         variable: "ROOKEEPER_ORDERS",
         slice: 1,
         total: 1,
@@ -235,7 +235,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_campaign_goes_on_where_its_row_says() {
+    fn a_soak_run_resumes_from_its_record() {
         let campaign = &CAMPAIGNS[0];
         let whole = campaign.record("# Campaigns\n", &progress(campaign.total), "b");
         let begun = campaign.record(&whole, &progress(7), "b");

@@ -46,10 +46,11 @@ struct Item {
 /// Brings what is missing. Clients of different registries work side by side, one item of each at a time.
 pub fn run() -> Result<()> {
     fs::create_dir_all(cache())?;
-    let _alone = lock()?;
+    let _lock = lock()?;
     let families = [java::items()?, python::items(), debian::items(), node::items()];
     let results = thread::scope(|scope| {
-        let threads = families.map(|items| scope.spawn(move || items.iter().try_for_each(bring)));
+        let threads =
+            families.map(|items| scope.spawn(move || items.iter().try_for_each(ensure_fetched)));
         threads.map(|thread| thread.join().unwrap_or_else(|_| bail!("a thread of fetch panicked")))
     });
     results.into_iter().collect()
@@ -61,8 +62,8 @@ pub fn install_nextest() -> Result<()> {
         return Ok(());
     }
     fs::create_dir_all(cache())?;
-    let _alone = lock()?;
-    bring(&nextest::item())
+    let _lock = lock()?;
+    ensure_fetched(&nextest::item())
 }
 
 /// Waits until no other `xtask fetch` works in this tree; the lock goes with the file.
@@ -76,7 +77,7 @@ fn lock() -> Result<fs::File> {
 }
 
 /// Makes one item unless it is there.
-fn bring(item: &Item) -> Result<()> {
+fn ensure_fetched(item: &Item) -> Result<()> {
     let stamp = item.folder.join(STAMP);
     if fs::read_to_string(&stamp).is_ok_and(|recipe| recipe == item.recipe) {
         println!("fetch: {:<28} present", item.name);

@@ -19,7 +19,7 @@ static RUNNING: Mutex<Vec<Pid>> = Mutex::new(Vec::new());
 static IS_CANCELLED: AtomicBool = AtomicBool::new(false);
 
 /// Output that is kept of a command that runs quietly, for its error message: the last lines are what tells.
-const KEPT_BYTES: usize = 4096;
+const TAIL_BYTES: usize = 4096;
 
 /// How long a killed process may take to be gone.
 const KILL_DEADLINE: Duration = Duration::from_secs(10);
@@ -74,16 +74,16 @@ pub fn run_quiet(command: &mut Command, deadline: Duration) -> Result<()> {
     let mut child =
         spawn(command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()))?;
     let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
-    let (status, said) = thread::scope(|scope| {
+    let (status, output) = thread::scope(|scope| {
         let stdout = scope.spawn(|| tail(stdout));
         let stderr = scope.spawn(|| tail(stderr));
         let status = finish(&mut child, deadline, command);
-        let said = [stdout, stderr].map(|reader| reader.join().unwrap_or_default()).concat();
-        (status, said)
+        let output = [stdout, stderr].map(|reader| reader.join().unwrap_or_default()).concat();
+        (status, output)
     });
-    let status = status.with_context(|| said.clone())?;
+    let status = status.with_context(|| output.clone())?;
     if !status.success() {
-        bail!("{} ended with {status}:\n{said}", name(command));
+        bail!("{} ended with {status}:\n{output}", name(command));
     }
     Ok(())
 }
@@ -101,7 +101,7 @@ pub fn end_children_on_interrupt() -> Result<()> {
 pub fn cancel_all() {
     let running = RUNNING.lock().unwrap_or_else(PoisonError::into_inner);
     IS_CANCELLED.store(true, Ordering::Relaxed);
-    running.iter().copied().for_each(kill_family);
+    running.iter().copied().for_each(kill_tree);
 }
 
 /// True after [`cancel_all`].
@@ -129,8 +129,8 @@ fn spawn(command: &mut Command) -> Result<Child> {
 /// The family is killed while the leader is still a zombie: until it is reaped its id names nothing else.
 fn finish(child: &mut Child, deadline: Duration, command: &Command) -> Result<ExitStatus> {
     let leader = Pid::from_child(child);
-    let in_time = wait_in_time(leader, deadline);
-    kill_family(leader);
+    let in_time = exits_within(leader, deadline);
+    kill_tree(leader);
     RUNNING.lock().unwrap_or_else(PoisonError::into_inner).retain(|&pid| pid != leader);
     let status = child.wait()?;
     if !in_time {
@@ -140,7 +140,7 @@ fn finish(child: &mut Child, deadline: Duration, command: &Command) -> Result<Ex
 }
 
 /// Whether `leader` ended by itself within `deadline`; it is left unreaped.
-fn wait_in_time(leader: Pid, deadline: Duration) -> bool {
+fn exits_within(leader: Pid, deadline: Duration) -> bool {
     let (ended, end) = mpsc::channel();
     thread::spawn(move || {
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
@@ -154,7 +154,7 @@ fn wait_in_time(leader: Pid, deadline: Duration) -> bool {
 }
 
 /// Kills `leader`, its group and its descendants, and waits until they are gone: who was killed still runs for a moment.
-fn kill_family(leader: Pid) {
+fn kill_tree(leader: Pid) {
     let deadline = Instant::now() + KILL_DEADLINE;
     let mut known = vec![leader];
     while kill_living(&mut known) && Instant::now() < deadline {
@@ -216,7 +216,7 @@ fn tail(source: Option<impl Read>) -> String {
     let mut chunk = [0; 8192];
     while let Ok(n @ 1..) = source.read(&mut chunk) {
         kept.extend_from_slice(&chunk[..n]);
-        kept.drain(..kept.len().saturating_sub(KEPT_BYTES));
+        kept.drain(..kept.len().saturating_sub(TAIL_BYTES));
     }
     String::from_utf8_lossy(&kept).into_owned()
 }
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn an_overrun_is_killed_with_its_family() {
+    fn a_timeout_kills_the_process_tree() {
         let (pid, grandchild) = mpsc::channel();
         let run = run_lines(
             &mut shell("setsid sleep 600 & echo $!; wait"),
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_command_left_running_ends_with_it() {
+    fn background_children_are_killed_when_the_command_exits() {
         run_lines(&mut shell("sleep 600 & echo started"), AMPLE, |line| {
             assert_eq!(line, "started")
         })
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quiet_failure_shows_what_was_said() {
+    fn a_quiet_failure_includes_the_output() {
         let error =
             run_quiet(&mut shell("echo out; echo err >&2; exit 3"), AMPLE).unwrap_err().to_string();
         assert!(error.contains("out\nerr\n"), "{error}");

@@ -17,12 +17,11 @@ const SOURCES: &[&str] = &["crates", "compat", "xtask"];
 
 /// Makes every check and tells all that they find.
 pub fn run() -> Result<()> {
-    let complaints =
-        [arrows::check()?, map::check()?, sources::check()?, ledger::check()?].concat();
-    for complaint in &complaints {
-        eprintln!("tidy: {complaint}");
+    let problems = [arrows::check()?, map::check()?, sources::check()?, ledger::check()?].concat();
+    for problem in &problems {
+        eprintln!("tidy: {problem}");
     }
-    ensure!(complaints.is_empty(), "tidy has {} complaints", complaints.len());
+    ensure!(problems.is_empty(), "tidy has {} complaints", problems.len());
     Ok(())
 }
 

@@ -19,7 +19,7 @@ const TTL_MAX: Duration = Duration::from_millis(0xff_ffff_ffff);
 pub fn write(server: &Server) -> Result<()> {
     let [in_snapshot, in_log] = ROOTS;
     write_subtree(server, in_snapshot)?;
-    await_snapshot(server)?;
+    wait_for_snapshot(server)?;
     write_subtree(server, in_log)
 }
 
@@ -85,7 +85,7 @@ async fn write_quota(client: &Client, root: &str) -> Result<()> {
 }
 
 /// Writes until a snapshot holds everything that was written before the call.
-fn await_snapshot(server: &Server) -> Result<()> {
+fn wait_for_snapshot(server: &Server) -> Result<()> {
     let mut session = release::superuser_session(server.addr())?;
     session.create(COUNTER, b"", CreateMode::Persistent)?;
     let zxid = |name: &String| {

@@ -60,8 +60,8 @@ pub fn record(recorder: &Recorder) -> Result<()> {
 /// Moves the other two members to a new epoch, far ahead. Returns their leader's address.
 fn advance(ensemble: &mut Ensemble) -> Result<SocketAddr> {
     ensemble.servers[1..].iter_mut().try_for_each(Server::kill9)?;
-    ensemble.servers[1..].iter_mut().try_for_each(Server::begin_again)?;
-    ensemble.servers[1..].iter_mut().try_for_each(Server::wait_until_it_serves)?;
+    ensemble.servers[1..].iter_mut().try_for_each(Server::respawn)?;
+    ensemble.servers[1..].iter_mut().try_for_each(Server::wait_until_ready)?;
     let leader = ensemble.addr(ensemble.leader()?);
     let mut session = Session::open(leader, SESSION_TIMEOUT_MS)?;
     session.create("/from-leader", b"", CreateMode::Persistent)?;
@@ -102,7 +102,7 @@ impl Follower<'_> {
             fs::remove_dir_all(&settings.data_dir)?;
             release::copy_dir(start, &settings.data_dir)?;
             under_load(self.leader, || {
-                let mut server = Server::begin(self.recorder.kind(), &settings)?;
+                let mut server = Server::spawn(self.recorder.kind(), &settings)?;
                 server.wait(Duration::from_secs(30)).map(drop)
             })?;
             let read = |name| fs::read_to_string(files.join(name));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use clap::Parser;
-use compat::measure::{Plan, clients, document, record::Ledger, rows::ROWS};
+use compat::measure::{Plan, clients, document, record::RecordStore, rows::ROWS};
 use compat::{process, workspace};
 
 const FETCH_DEADLINE: Duration = Duration::from_secs(3600);
@@ -50,14 +50,14 @@ fn run() -> Result<()> {
         for row in ROWS {
             println!(
                 "{:<14} {} ({}, {} rounds)",
-                row.id, row.title, row.stage.name, row.stage.rounds
+                row.id, row.title, row.setup.name, row.setup.rounds
             );
         }
         return Ok(());
     }
     if arguments.page {
         let docs = workspace::root().join("docs");
-        return document::write(&docs, &Ledger::open(docs.join("benchmarks/records.jsonl"))?);
+        return document::write(&docs, &RecordStore::open(docs.join("benchmarks/records.jsonl"))?);
     }
     if arguments.clients {
         fetch()?;
@@ -66,7 +66,7 @@ fn run() -> Result<()> {
     }
     let plan = Plan { rows: arguments.rows, rounds: arguments.rounds, smoke: arguments.smoke };
     // Report an unknown row before anything is built.
-    plan.stages()?;
+    plan.setups()?;
     fetch()?;
     // A smoke run records nothing, so it may use any binary.
     if !plan.smoke || std::env::var_os(workspace::BIN).is_none() {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use crate::workspace;
 use anyhow::{Context, Result};
-use server::config::table::{How, KEYS, Key, State};
+use server::config::table::{KEYS, Key, Scope, Support};
 
 use super::{Case, Table};
 
@@ -28,37 +28,37 @@ pub fn save(table: &Table) -> Result<()> {
 }
 
 /// Puts `made` between the two comments that name the part.
-fn replace(document: &str, part: &str, made: &str) -> Result<String> {
+fn replace(document: &str, part: &str, generated: &str) -> Result<String> {
     let (begin, end) = (format!("<!-- {part} -->\n"), format!("<!-- end of {part} -->"));
     let (before, rest) = document.split_once(&begin).with_context(|| format!("no {begin}"))?;
     let (_, after) = rest.split_once(&end).with_context(|| format!("no {end}"))?;
-    Ok(format!("{before}{begin}{made}{end}{after}"))
+    Ok(format!("{before}{begin}{generated}{end}{after}"))
 }
 
 fn keys() -> String {
     let mut rows = String::from("| key | given | here |\n|---|---|---|\n");
     for key in KEYS {
-        let _ = writeln!(rows, "| `{}` | {} | {} |", key.name, given(key), here(key));
+        let _ = writeln!(rows, "| `{}` | {} | {} |", key.name, key_scope(key), key_support(key));
     }
     rows
 }
 
-fn given(key: &Key) -> &'static str {
-    match key.how {
-        How::File(_) => "`zoo.cfg`",
-        How::Property => "`zoo.cfg`, `-Dzookeeper.`",
-        How::Define => "`-D` only",
+fn key_scope(key: &Key) -> &'static str {
+    match key.scope {
+        Scope::File(_) => "`zoo.cfg`",
+        Scope::Property => "`zoo.cfg`, `-Dzookeeper.`",
+        Scope::Define => "`-D` only",
     }
 }
 
-fn here(key: &Key) -> String {
-    match key.state {
-        State::Implemented => "implemented".to_owned(),
-        State::Ensemble => "for members of an ensemble".to_owned(),
-        State::Client => "for clients and tools".to_owned(),
-        State::Ignored(reason) => format!("ignored: {reason}"),
-        State::Unsupported(reason) => format!("ignored with a warning: {reason}"),
-        State::Refused(reason) => format!("refused unless `false`: {reason}"),
+fn key_support(key: &Key) -> String {
+    match key.support {
+        Support::Implemented => "implemented".to_owned(),
+        Support::Ensemble => "for members of an ensemble".to_owned(),
+        Support::Client => "for clients and tools".to_owned(),
+        Support::Ignored(reason) => format!("ignored: {reason}"),
+        Support::Unsupported(reason) => format!("ignored with a warning: {reason}"),
+        Support::Refused(reason) => format!("refused unless `false`: {reason}"),
     }
 }
 

@@ -7,7 +7,7 @@ use wire::{ErrorCode, Limits, MultiResult, OpCode, WriteRequest, read_results};
 
 use super::reachable::REACHABLE;
 use super::step::{Request, Step};
-use super::transcript::{Fact, Seen};
+use super::transcript::{Observation, ObservationKind};
 use crate::client::reader;
 
 /// How often each answer has to be met.
@@ -32,26 +32,26 @@ pub struct Coverage {
 
 impl Coverage {
     /// Counts what a step led to.
-    pub fn count(&mut self, step: &Step, seen: &[Seen]) {
-        for sight in seen {
-            match &sight.fact {
-                Fact::Reply { request, err, body, .. } => {
-                    self.answer(&step.requests()[*request], *err, body);
+    pub fn count(&mut self, step: &Step, seen: &[Observation]) {
+        for observation in seen {
+            match &observation.kind {
+                ObservationKind::Reply { request, err, body, .. } => {
+                    self.count_reply(&step.requests()[*request], *err, body);
                 }
-                Fact::Event(_) => self.events += 1,
+                ObservationKind::Event(_) => self.events += 1,
                 _ => {}
             }
         }
     }
 
-    fn answer(&mut self, request: &Request, err: i32, body: &[u8]) {
+    fn count_reply(&mut self, request: &Request, err: i32, body: &[u8]) {
         let op = request.known_op();
         let row = op.map_or_else(|| "no operation".into(), |op| format!("{op:?}"));
         self.requests += 1;
-        self.met(row, err);
+        self.record(row, err);
         let within = match op {
-            Some(OpCode::Multi) if err == 0 => self.within_multi(&request.body, body),
-            Some(OpCode::MultiRead) if err == 0 => self.within_multi_read(body),
+            Some(OpCode::Multi) if err == 0 => self.count_multi(&request.body, body),
+            Some(OpCode::MultiRead) if err == 0 => self.count_multi_read(body),
             _ => 0,
         };
         if err == 0 && within == 0 {
@@ -59,12 +59,12 @@ impl Coverage {
         }
     }
 
-    fn met(&mut self, row: String, err: i32) {
+    fn record(&mut self, row: String, err: i32) {
         *self.answers.entry(row).or_default().entry(err).or_default() += 1;
     }
 
     /// Counts the result of each operation, and returns the first error.
-    fn within_multi(&mut self, request: &[u8], reply: &[u8]) -> i32 {
+    fn count_multi(&mut self, request: &[u8], reply: &[u8]) -> i32 {
         let ops = WriteRequest::decode(OpCode::Multi, request, Limits::default());
         let (Ok(WriteRequest::Multi(ops)), Ok(results)) = (ops, read_results(&mut reader(reply)))
         else {
@@ -76,24 +76,24 @@ impl Coverage {
             let row = format!("Multi/{:?}", op.op());
             match failed {
                 // Undone, or never tried: neither tells anything of the operation.
-                Some(failing) if n != failing => self.met("Multi/others".into(), codes[n]),
+                Some(failing) if n != failing => self.record("Multi/others".into(), codes[n]),
                 _ => {
-                    self.met("Multi/any".into(), codes[n]);
-                    self.met(row, codes[n]);
+                    self.record("Multi/any".into(), codes[n]);
+                    self.record(row, codes[n]);
                 }
             }
         }
         failed.map_or(0, |failing| codes[failing])
     }
 
-    fn within_multi_read(&mut self, reply: &[u8]) -> i32 {
+    fn count_multi_read(&mut self, reply: &[u8]) -> i32 {
         let Ok(results) = read_results(&mut reader(reply)) else {
             return 0;
         };
         let mut first = 0;
         for result in &results {
             let code = code(result);
-            self.met("MultiRead/any".into(), code);
+            self.record("MultiRead/any".into(), code);
             if first == 0 {
                 first = code;
             }
@@ -116,23 +116,23 @@ impl Coverage {
 
     /// What is lacking; empty when the run shows enough.
     #[must_use]
-    pub fn lacking(&self) -> Vec<String> {
-        let mut lacking = Vec::new();
+    pub fn gaps(&self) -> Vec<String> {
+        let mut gaps = Vec::new();
         for (row, codes) in REACHABLE {
             for code in *codes {
                 let times = self.times(row, *code);
                 if times < TIMES_MIN {
-                    lacking.push(format!("{row} answered {} {times} times", name(*code)));
+                    gaps.push(format!("{row} answered {} {times} times", name(*code)));
                 }
             }
         }
         if self.successes * 100 < self.requests * SUCCESS_PERCENT_MIN {
-            lacking.push(format!("{} successes", self.successes));
+            gaps.push(format!("{} successes", self.successes));
         }
         if self.events < self.requests * EVENTS_MIN_IN_10 / 10 {
-            lacking.push(format!("{} events", self.events));
+            gaps.push(format!("{} events", self.events));
         }
-        lacking
+        gaps
     }
 
     fn times(&self, row: &str, code: i32) -> usize {

@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 use base::Zxid;
 use wire::{AuthPacket, OpCode, ReplyHeader, SetDataRequest};
 
-use super::draw::Draw;
 use super::model::Model;
+use super::sampler::Sampler;
 use super::step::{Handshake, Request, Step};
-use super::transcript::{Fact, Seen};
+use super::transcript::{Observation, ObservationKind};
 use crate::client::encoded;
 
 /// How many connections there are.
@@ -68,12 +68,12 @@ const WEIGHTS: &[(u32, OpCode)] = &[
 ];
 
 /// Numbers that are no operation of clients.
-const NO_OPERATIONS: [i32; 9] = [0, -1, 10, 13, 23, 99, 108, 1000, i32::MIN];
+const INVALID_OPCODES: [i32; 9] = [0, -1, 10, 13, 23, 99, 108, 1000, i32::MIN];
 
 /// Draws moves and learns from what they lead to.
 #[derive(Debug)]
 pub struct Generator {
-    pub(super) draw: Draw,
+    pub(super) draw: Sampler,
     pub(super) model: Model,
     pub(super) slots: Vec<Slot>,
     /// The newest zxid of any answer.
@@ -84,7 +84,7 @@ pub struct Generator {
 #[derive(Debug, Default)]
 pub(super) struct Slot {
     state: State,
-    proved: bool,
+    authenticated: bool,
     last_xid: i32,
     /// Paths that were watched, and how (`checkWatches`' numbers). They may have fired.
     pub(super) watches: Vec<(String, i32)>,
@@ -96,7 +96,7 @@ enum State {
     #[default]
     None,
     /// There is one, but no connection.
-    Left,
+    Disconnected,
     Connected,
 }
 
@@ -105,13 +105,13 @@ impl Generator {
     #[must_use]
     pub fn new(seed: u64) -> Generator {
         let mut generator = Generator {
-            draw: Draw::new(seed),
+            draw: Sampler::new(seed),
             model: Model::default(),
             slots: (0..SLOTS).map(|_| Slot::default()).collect(),
             zxid: 0,
             planned: VecDeque::new(),
         };
-        generator.plan_beginning();
+        generator.plan_setup();
         generator
     }
 
@@ -122,33 +122,33 @@ impl Generator {
         }
         let slot = self.draw.below(SLOTS);
         match self.slots[slot].state {
-            State::None => self.beginning(slot),
-            State::Left => Step::Connect { slot, how: self.renewal() },
-            State::Connected if !self.slots[slot].proved => self.proof(slot),
-            State::Connected => self.move_of(slot),
+            State::None => self.connect_step(slot),
+            State::Disconnected => Step::Connect { slot, how: self.reconnect_handshake() },
+            State::Connected if !self.slots[slot].authenticated => self.auth_step(slot),
+            State::Connected => self.connected_step(slot),
         }
     }
 
     /// Learns from what a move led to.
-    pub fn learn(&mut self, step: &Step, seen: &[Seen]) {
+    pub fn learn(&mut self, step: &Step, seen: &[Observation]) {
         let mut session_ended = false;
-        for sight in seen {
-            match &sight.fact {
-                Fact::Reply { request, zxid, err, body } => {
+        for observation in seen {
+            match &observation.kind {
+                ObservationKind::Reply { request, zxid, err, body } => {
                     self.zxid = self.zxid.max(zxid.0);
                     let request = &step.requests()[*request];
                     session_ended |= request.op == OpCode::CloseSession.code() && *err == 0;
                     if *err == 0 {
-                        self.model.learn(sight.slot, request, body);
+                        self.model.learn(observation.slot, request, body);
                     }
                 }
-                Fact::Connected => self.connected(sight.slot),
-                Fact::Closed => self.disconnected(sight.slot, session_ended),
-                Fact::Event(_) | Fact::Other => {}
+                ObservationKind::Connected => self.connected(observation.slot),
+                ObservationKind::Closed => self.disconnected(observation.slot, session_ended),
+                ObservationKind::Event(_) | ObservationKind::Other => {}
             }
         }
         match step {
-            Step::HangUp { slot } | Step::Connect { slot, how: Handshake::WrongPassword } => {
+            Step::Disconnect { slot } | Step::Connect { slot, how: Handshake::WrongPassword } => {
                 self.disconnected(*slot, false)
             }
             _ => {}
@@ -159,58 +159,58 @@ impl Generator {
         let last_xid = self.slots[slot].last_xid;
         self.slots[slot] = Slot {
             state: State::Connected,
-            proved: CREDENTIALS[slot].is_none(),
+            authenticated: CREDENTIALS[slot].is_none(),
             last_xid,
             watches: Vec::new(),
         };
     }
 
     fn disconnected(&mut self, slot: usize, session_ended: bool) {
-        self.slots[slot].state = if session_ended { State::None } else { State::Left };
+        self.slots[slot].state = if session_ended { State::None } else { State::Disconnected };
     }
 
-    fn beginning(&mut self, slot: usize) -> Step {
+    fn connect_step(&mut self, slot: usize) -> Step {
         let how = if self.draw.chance(8) {
-            self.hopeless()
+            self.invalid_handshake()
         } else {
             Handshake::New {
-                timeout_ms: self.draw.one(&TIMEOUTS_MS),
-                read_only: self.draw.one(&[Some(false), Some(false), Some(true), None]),
+                timeout_ms: self.draw.choose(&TIMEOUTS_MS),
+                read_only: self.draw.choose(&[Some(false), Some(false), Some(true), None]),
                 null_password: self.draw.chance(10),
             }
         };
         Step::Connect { slot, how }
     }
 
-    fn renewal(&mut self) -> Handshake {
+    fn reconnect_handshake(&mut self) -> Handshake {
         match self.draw.below(100) {
             0..15 => Handshake::WrongPassword,
-            15..20 => self.hopeless(),
-            _ => Handshake::Renew { timeout_ms: self.draw.one(&TIMEOUTS_MS) },
+            15..20 => self.invalid_handshake(),
+            _ => Handshake::Reconnect { timeout_ms: self.draw.choose(&TIMEOUTS_MS) },
         }
     }
 
     /// A handshake that gives no session and concerns no slot.
-    fn hopeless(&mut self) -> Handshake {
+    fn invalid_handshake(&mut self) -> Handshake {
         match self.draw.below(3) {
             0 => Handshake::UnknownSession,
-            1 => Handshake::SeenZxid(self.draw.one(&[Zxid(i64::MAX), Zxid(self.zxid + 1000)])),
-            _ => Handshake::Malformed(self.draw.one(&[vec![], vec![0; 4], vec![0; 27]])),
+            1 => Handshake::SeenZxid(self.draw.choose(&[Zxid(i64::MAX), Zxid(self.zxid + 1000)])),
+            _ => Handshake::Malformed(self.draw.choose(&[vec![], vec![0; 4], vec![0; 27]])),
         }
     }
 
-    fn proof(&mut self, slot: usize) -> Step {
-        self.slots[slot].proved = true;
+    fn auth_step(&mut self, slot: usize) -> Step {
+        self.slots[slot].authenticated = true;
         let request = auth("digest", CREDENTIALS[slot].unwrap_or_default().as_bytes());
         Step::Requests { slot, requests: vec![request] }
     }
 
-    fn move_of(&mut self, slot: usize) -> Step {
+    fn connected_step(&mut self, slot: usize) -> Step {
         match self.draw.below(1000) {
-            0..6 => Step::HangUp { slot },
+            0..6 => Step::Disconnect { slot },
             6..10 => Step::Connect { slot, how: Handshake::TakeOver },
-            10..13 => Step::Connect { slot, how: self.hopeless() },
-            13..16 => Step::Noise { slot, bytes: self.noise() },
+            10..13 => Step::Connect { slot, how: self.invalid_handshake() },
+            13..16 => Step::Garbage { slot, bytes: self.garbage() },
             16..24 if slot == SUPER => {
                 self.plan_quotas();
                 self.step()
@@ -220,8 +220,8 @@ impl Generator {
     }
 
     /// Bytes at which a server hangs up: lengths that cannot be, frames without a whole header.
-    fn noise(&mut self) -> Vec<u8> {
-        let frame: &[u8] = self.draw.one(&[
+    fn garbage(&mut self) -> Vec<u8> {
+        let frame: &[u8] = self.draw.choose(&[
             &[0, 0x10, 0, 0][..],
             &[0xff; 4],
             &[0x80, 0, 0, 0],
@@ -238,7 +238,7 @@ impl Generator {
         let mut requests = Vec::new();
         while requests.len() < len {
             let request = self.request(slot);
-            if !is_alone(&request) {
+            if !must_send_alone(&request) {
                 requests.push(request);
                 continue;
             }
@@ -259,16 +259,16 @@ impl Generator {
             op = OpCode::Delete;
         }
         let (xid, code, body) = match op {
-            OpCode::Auth => return self.odd_auth(),
-            OpCode::Notification => (None, self.draw.one(&NO_OPERATIONS), self.noise()),
+            OpCode::Auth => return self.random_auth(),
+            OpCode::Notification => (None, self.draw.choose(&INVALID_OPCODES), self.garbage()),
             OpCode::SetWatches | OpCode::SetWatches2 => {
                 (Some(ReplyHeader::SET_WATCHES_XID), op.code(), self.read(slot, op))
             }
             _ if op.is_write() => (None, op.code(), self.write(op)),
             _ => (None, op.code(), self.read(slot, op)),
         };
-        let body = if self.draw.chance(5) && self.may_be_spoilt(op, &body) {
-            self.draw.spoilt(&body)
+        let body = if self.draw.chance(5) && self.may_corrupt(op, &body) {
+            self.draw.corrupt(&body)
         } else {
             body
         };
@@ -276,14 +276,14 @@ impl Generator {
         Request { xid, op: code, body }
     }
 
-    fn may_be_spoilt(&self, op: OpCode, body: &[u8]) -> bool {
+    fn may_corrupt(&self, op: OpCode, body: &[u8]) -> bool {
         !body.is_empty() && !matches!(op, OpCode::Sasl | OpCode::Notification)
     }
 
     /// Mostly the next one; now and then one that means something else, or was used. -1 would look like an event.
     fn xid(&mut self, slot: usize) -> i32 {
         if self.draw.chance(2) {
-            self.draw.one(&[0, 1, -2, -4, -8, i32::MIN, i32::MAX])
+            self.draw.choose(&[0, 1, -2, -4, -8, i32::MIN, i32::MAX])
         } else {
             self.next_xid(slot)
         }
@@ -294,8 +294,8 @@ impl Generator {
         self.slots[slot].last_xid
     }
 
-    fn odd_auth(&mut self) -> Request {
-        let (scheme, data) = self.draw.one(&[
+    fn random_auth(&mut self) -> Request {
+        let (scheme, data) = self.draw.choose(&[
             ("digest", &b"carol:x"[..]),
             ("digest", b"alice:secret"),
             ("digest", b"nocolon"),
@@ -311,7 +311,7 @@ impl Generator {
     }
 
     /// The super user comes, and sets the quotas.
-    fn plan_beginning(&mut self) {
+    fn plan_setup(&mut self) {
         self.planned.push_back(Step::Connect {
             slot: SUPER,
             how: Handshake::New {
@@ -320,7 +320,7 @@ impl Generator {
                 null_password: false,
             },
         });
-        let proof = self.proof(SUPER);
+        let proof = self.auth_step(SUPER);
         self.planned.push_back(proof);
         self.plan_quotas();
     }
@@ -364,7 +364,7 @@ pub(super) fn auth(scheme: &str, data: &[u8]) -> Request {
     Request { xid: ReplyHeader::AUTH_XID, op: OpCode::Auth.code(), body: encoded(&packet) }
 }
 
-fn is_alone(request: &Request) -> bool {
+fn must_send_alone(request: &Request) -> bool {
     let Some(op) = request.known_op() else {
         return true;
     };

@@ -5,50 +5,52 @@ use std::net::SocketAddr;
 use anyhow::Result;
 use wire::OpCode;
 
+use super::client_driver::ClientDriver;
 use super::generator::SLOTS;
-use super::player::Player;
 use super::step::Step;
-use super::transcript::{Fact, Seen};
+use super::transcript::{Observation, ObservationKind};
 
 /// The judge and the server under test.
 #[derive(Debug)]
 pub struct Lockstep {
     /// The one that is right.
-    pub judge: Player,
+    pub reference: ClientDriver,
     /// The one that is tried.
-    pub tried: Player,
+    pub candidate: ClientDriver,
 }
 
 /// What both said to one step.
 #[derive(Clone, Debug)]
-pub struct Answers {
+pub struct StepResults {
     /// What the judge said.
-    pub judge: Vec<Seen>,
+    pub reference: Vec<Observation>,
     /// What the server under test said.
-    pub tried: Vec<Seen>,
+    pub candidate: Vec<Observation>,
 }
 
-impl Answers {
+impl StepResults {
     /// Whether they are the same.
     #[must_use]
     pub fn agree(&self) -> bool {
-        let same = |(a, b): (&Seen, &Seen)| a.slot == b.slot && a.text == b.text;
-        self.judge.len() == self.tried.len() && self.judge.iter().zip(&self.tried).all(same)
+        let same = |(a, b): (&Observation, &Observation)| a.slot == b.slot && a.text == b.text;
+        self.reference.len() == self.candidate.len()
+            && self.reference.iter().zip(&self.candidate).all(same)
     }
 
     /// Both, line by line, those that differ marked.
     #[must_use]
     pub fn side_by_side(&self) -> String {
-        let line = |seen: Option<&Seen>| {
+        let line = |seen: Option<&Observation>| {
             seen.map_or_else(|| "nothing".into(), |seen| format!("#{} {}", seen.slot, seen.text))
         };
-        (0..self.judge.len().max(self.tried.len()))
+        (0..self.reference.len().max(self.candidate.len()))
             .map(|n| {
-                let (judge, tried) = (line(self.judge.get(n)), line(self.tried.get(n)));
-                if judge == tried {
-                    format!("  both  {judge}\n")
+                let (reference, candidate) =
+                    (line(self.reference.get(n)), line(self.candidate.get(n)));
+                if reference == candidate {
+                    format!("  both  {reference}\n")
                 } else {
-                    format!("! judge {judge}\n! tried {tried}\n")
+                    format!("! judge {reference}\n! tried {candidate}\n")
                 }
             })
             .collect()
@@ -58,24 +60,30 @@ impl Answers {
 impl Lockstep {
     /// Clients of both servers.
     #[must_use]
-    pub fn new(judge: SocketAddr, tried: SocketAddr) -> Lockstep {
-        Lockstep { judge: Player::new(judge, SLOTS), tried: Player::new(tried, SLOTS) }
+    pub fn new(reference: SocketAddr, candidate: SocketAddr) -> Lockstep {
+        Lockstep {
+            reference: ClientDriver::new(reference, SLOTS),
+            candidate: ClientDriver::new(candidate, SLOTS),
+        }
     }
 
     /// Makes a move on both and waits for its answers; `settled`, for all that it causes elsewhere too.
     ///
     /// # Errors
     /// When a server cannot be reached.
-    pub fn play(&mut self, step: &Step, settled: bool) -> Result<Answers> {
-        let mut answers = Answers { judge: self.judge.send(step)?, tried: self.tried.send(step)? };
-        self.judge.receive(step, &mut answers.judge);
-        self.tried.receive(step, &mut answers.tried);
-        if settled || ends_session(step) {
-            self.settle(&mut answers)?;
+    pub fn play(&mut self, step: &Step, drain: bool) -> Result<StepResults> {
+        let mut answers = StepResults {
+            reference: self.reference.send(step)?,
+            candidate: self.candidate.send(step)?,
+        };
+        self.reference.receive(step, &mut answers.reference);
+        self.candidate.receive(step, &mut answers.candidate);
+        if drain || ends_session(step) {
+            self.drain_events(&mut answers)?;
         }
         if ends_session(step) {
-            sort_events(&mut answers.judge);
-            sort_events(&mut answers.tried);
+            sort_events(&mut answers.reference);
+            sort_events(&mut answers.candidate);
         }
         Ok(answers)
     }
@@ -84,11 +92,11 @@ impl Lockstep {
     ///
     /// # Errors
     /// When a socket takes nothing more.
-    pub fn settle(&mut self, answers: &mut Answers) -> Result<()> {
-        self.judge.send_markers()?;
-        self.tried.send_markers()?;
-        self.judge.receive_markers(&mut answers.judge);
-        self.tried.receive_markers(&mut answers.tried);
+    pub fn drain_events(&mut self, answers: &mut StepResults) -> Result<()> {
+        self.reference.send_pings()?;
+        self.candidate.send_pings()?;
+        self.reference.receive_pings(&mut answers.reference);
+        self.candidate.receive_pings(&mut answers.candidate);
         Ok(())
     }
 }
@@ -99,12 +107,14 @@ fn ends_session(step: &Step) -> bool {
 }
 
 /// The nodes of a session go in the order of a set that has none: events of one transaction are put in order.
-pub fn sort_events(seen: &mut [Seen]) {
-    let zxid = |sight: &Seen| match sight.fact {
-        Fact::Event(zxid) => Some(zxid),
+pub fn sort_events(seen: &mut [Observation]) {
+    let zxid = |observation: &Observation| match observation.kind {
+        ObservationKind::Event(zxid) => Some(zxid),
         _ => None,
     };
-    let together = |a: &Seen, b: &Seen| a.slot == b.slot && zxid(a).is_some() && zxid(a) == zxid(b);
+    let together = |a: &Observation, b: &Observation| {
+        a.slot == b.slot && zxid(a).is_some() && zxid(a) == zxid(b)
+    };
     for run in seen.chunk_by_mut(together) {
         run.sort_by(|a, b| a.text.cmp(&b.text));
     }

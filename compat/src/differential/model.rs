@@ -8,12 +8,12 @@ use wire::{
     read_results,
 };
 
-use super::draw::Draw;
+use super::sampler::Sampler;
 use super::step::Request;
 use crate::client::reader;
 
 /// Folders with quotas: nobody is told of them, so that they are not the first to be deleted.
-const STANDING: [&str; 3] = ["/q", "/q/n", "/q/b"];
+const QUOTA_ROOTS: [&str; 3] = ["/q", "/q/n", "/q/b"];
 
 /// The tree as far as it is known.
 #[derive(Debug, Default)]
@@ -48,13 +48,13 @@ impl Model {
     }
 
     /// Some node.
-    pub fn any(&self, draw: &mut Draw) -> Option<&str> {
+    pub fn any(&self, draw: &mut Sampler) -> Option<&str> {
         let n = draw.below(self.nodes.len());
         self.nodes.keys().nth(n).map(String::as_str)
     }
 
     /// Some node that its ACL closes to somebody.
-    pub fn restricted(&self, draw: &mut Draw) -> Option<&str> {
+    pub fn restricted(&self, draw: &mut Sampler) -> Option<&str> {
         let n = draw.below(self.restricted.len());
         self.restricted.iter().nth(n).map(String::as_str)
     }
@@ -68,13 +68,13 @@ impl Model {
     }
 
     /// Some ephemeral node.
-    pub fn ephemeral(&self, draw: &mut Draw) -> Option<&str> {
+    pub fn ephemeral(&self, draw: &mut Sampler) -> Option<&str> {
         let n = draw.below(self.ephemerals.len());
         self.ephemerals.iter().nth(n).map(String::as_str)
     }
 
     /// Some node without children.
-    pub fn leaf(&self, draw: &mut Draw) -> Option<&str> {
+    pub fn leaf(&self, draw: &mut Sampler) -> Option<&str> {
         let mut leaf = self.any(draw)?;
         while let Some(child) = self.first_below(leaf) {
             leaf = child;
@@ -83,7 +83,7 @@ impl Model {
     }
 
     /// Some node with children.
-    pub fn parent(&self, draw: &mut Draw) -> Option<&str> {
+    pub fn parent(&self, draw: &mut Sampler) -> Option<&str> {
         let (parent, _) = path::split(self.any(draw)?)?;
         self.nodes.get_key_value(parent).map(|(path, _)| path.as_str())
     }
@@ -142,7 +142,7 @@ impl Model {
     }
 
     fn learn_create(&mut self, slot: usize, create: &CreateRequest<'_>, path: &str) {
-        if STANDING.contains(&path) || path.starts_with("/zookeeper/") {
+        if QUOTA_ROOTS.contains(&path) || path.starts_with("/zookeeper/") {
             return;
         }
         let by_flag = matches!(create.op, OpCode::Create | OpCode::Create2);

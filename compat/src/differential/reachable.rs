@@ -3,13 +3,13 @@
 use wire::ErrorCode;
 
 const OK: i32 = 0;
-const SPOILT: i32 = ErrorCode::MarshallingError.code();
+const MARSHALLING: i32 = ErrorCode::MarshallingError.code();
 const UNIMPLEMENTED: i32 = ErrorCode::Unimplemented.code();
 const BAD_ARGUMENTS: i32 = ErrorCode::BadArguments.code();
 const NO_NODE: i32 = ErrorCode::NoNode.code();
 const NO_AUTH: i32 = ErrorCode::NoAuth.code();
 const BAD_VERSION: i32 = ErrorCode::BadVersion.code();
-const CHILDLESS: i32 = ErrorCode::NoChildrenForEphemerals.code();
+const NO_CHILDREN_FOR_EPHEMERALS: i32 = ErrorCode::NoChildrenForEphemerals.code();
 const NODE_EXISTS: i32 = ErrorCode::NodeExists.code();
 const NOT_EMPTY: i32 = ErrorCode::NotEmpty.code();
 const INVALID_ACL: i32 = ErrorCode::InvalidAcl.code();
@@ -22,18 +22,18 @@ const INCONSISTENT: i32 = ErrorCode::RuntimeInconsistency.code();
 /// All that a create can meet.
 const CREATE: &[i32] = &[
     OK,
-    SPOILT,
+    MARSHALLING,
     UNIMPLEMENTED,
     BAD_ARGUMENTS,
     NO_NODE,
     NO_AUTH,
-    CHILDLESS,
+    NO_CHILDREN_FOR_EPHEMERALS,
     NODE_EXISTS,
     INVALID_ACL,
     QUOTA_EXCEEDED,
 ];
 /// All that a plain read can meet.
-const READ: &[i32] = &[OK, SPOILT, NO_NODE, NO_AUTH];
+const READ: &[i32] = &[OK, MARSHALLING, NO_NODE, NO_AUTH];
 
 /// For each row of the coverage table, the codes that a run has to meet.
 ///
@@ -44,19 +44,19 @@ pub const REACHABLE: &[(&str, &[i32])] = &[
     ("Create2", CREATE),
     ("CreateContainer", CREATE),
     ("CreateTtl", CREATE),
-    ("Delete", &[OK, SPOILT, BAD_ARGUMENTS, NO_NODE, NO_AUTH, BAD_VERSION, NOT_EMPTY]),
-    ("DeleteContainer", &[OK, SPOILT, BAD_ARGUMENTS, NO_NODE, BAD_VERSION, NOT_EMPTY]),
-    ("SetData", &[OK, SPOILT, BAD_ARGUMENTS, NO_NODE, NO_AUTH, BAD_VERSION, QUOTA_EXCEEDED]),
-    ("SetAcl", &[OK, SPOILT, BAD_ARGUMENTS, NO_NODE, NO_AUTH, BAD_VERSION, INVALID_ACL]),
-    ("Exists", &[OK, SPOILT, BAD_ARGUMENTS, NO_NODE, NO_AUTH]),
+    ("Delete", &[OK, MARSHALLING, BAD_ARGUMENTS, NO_NODE, NO_AUTH, BAD_VERSION, NOT_EMPTY]),
+    ("DeleteContainer", &[OK, MARSHALLING, BAD_ARGUMENTS, NO_NODE, BAD_VERSION, NOT_EMPTY]),
+    ("SetData", &[OK, MARSHALLING, BAD_ARGUMENTS, NO_NODE, NO_AUTH, BAD_VERSION, QUOTA_EXCEEDED]),
+    ("SetAcl", &[OK, MARSHALLING, BAD_ARGUMENTS, NO_NODE, NO_AUTH, BAD_VERSION, INVALID_ACL]),
+    ("Exists", &[OK, MARSHALLING, BAD_ARGUMENTS, NO_NODE, NO_AUTH]),
     ("GetData", READ),
     ("GetAcl", READ),
     ("GetChildren", READ),
     ("GetChildren2", READ),
     ("GetAllChildrenNumber", READ),
-    ("GetEphemerals", &[OK, SPOILT]),
-    ("Sync", &[OK, SPOILT]),
-    ("Multi", &[OK, SPOILT]),
+    ("GetEphemerals", &[OK, MARSHALLING]),
+    ("Sync", &[OK, MARSHALLING]),
+    ("Multi", &[OK, MARSHALLING]),
     (
         "Multi/any",
         &[
@@ -66,7 +66,7 @@ pub const REACHABLE: &[(&str, &[i32])] = &[
             NO_NODE,
             NO_AUTH,
             BAD_VERSION,
-            CHILDLESS,
+            NO_CHILDREN_FOR_EPHEMERALS,
             NODE_EXISTS,
             NOT_EMPTY,
             INVALID_ACL,
@@ -75,14 +75,14 @@ pub const REACHABLE: &[(&str, &[i32])] = &[
     ),
     ("Multi/others", &[OK, INCONSISTENT]),
     ("Multi/Check", &[OK, BAD_ARGUMENTS, NO_NODE, NO_AUTH, BAD_VERSION]),
-    ("MultiRead", &[OK, SPOILT]),
+    ("MultiRead", &[OK, MARSHALLING]),
     ("MultiRead/any", &[OK, NO_NODE, NO_AUTH]),
-    ("AddWatch", &[OK, SPOILT]),
-    ("CheckWatches", &[OK, SPOILT, NO_WATCHER]),
-    ("RemoveWatches", &[OK, SPOILT, NO_WATCHER]),
-    ("SetWatches", &[OK, SPOILT]),
-    ("SetWatches2", &[OK, SPOILT]),
-    ("Reconfig", &[SPOILT, UNIMPLEMENTED, RECONFIG_DISABLED]),
+    ("AddWatch", &[OK, MARSHALLING]),
+    ("CheckWatches", &[OK, MARSHALLING, NO_WATCHER]),
+    ("RemoveWatches", &[OK, MARSHALLING, NO_WATCHER]),
+    ("SetWatches", &[OK, MARSHALLING]),
+    ("SetWatches2", &[OK, MARSHALLING]),
+    ("Reconfig", &[MARSHALLING, UNIMPLEMENTED, RECONFIG_DISABLED]),
     ("Auth", &[OK, AUTH_FAILED]),
     ("Sasl", &[OK]),
     ("WhoAmI", &[OK]),

@@ -11,8 +11,8 @@ impl Generator {
     pub(super) fn read(&mut self, slot: usize, op: OpCode) -> Vec<u8> {
         match op {
             OpCode::Exists if self.draw.chance(3) => watch_body("/a/\0", true),
-            OpCode::Exists | OpCode::GetData => self.watching(slot, DATA),
-            OpCode::GetChildren | OpCode::GetChildren2 => self.watching(slot, CHILDREN),
+            OpCode::Exists | OpCode::GetData => self.read_with_watch(slot, DATA),
+            OpCode::GetChildren | OpCode::GetChildren2 => self.read_with_watch(slot, CHILDREN),
             OpCode::GetAcl | OpCode::GetAllChildrenNumber | OpCode::Sync => {
                 encoded(&PathRequest { path: self.target().into() })
             }
@@ -22,32 +22,32 @@ impl Generator {
             OpCode::SetWatches | OpCode::SetWatches2 => self.set_watches(slot, op),
             OpCode::AddWatch => self.add_watch(slot),
             OpCode::Sasl => {
-                let token: Buffer<'_> = self.draw.one(&[None, Some(b""), Some(b"token")]);
+                let token: Buffer<'_> = self.draw.choose(&[None, Some(b""), Some(b"token")]);
                 encoded(&token)
             }
             // What follows the header of others is ignored.
-            _ => self.draw.one(&[vec![], vec![], vec![1, 2, 3]]),
+            _ => self.draw.choose(&[vec![], vec![], vec![1, 2, 3]]),
         }
     }
 
-    fn watching(&mut self, slot: usize, kind: i32) -> Vec<u8> {
+    fn read_with_watch(&mut self, slot: usize, kind: i32) -> Vec<u8> {
         let path = self.target();
         let watch = self.draw.chance(45);
         let mut body = watch_body(&path, watch);
         if watch {
-            self.watched(slot, path, kind);
+            self.record_watch(slot, path, kind);
             // Anything but 0 is true.
             if let Some(last) = body.last_mut() {
-                *last = self.draw.one(&[1, 1, 1, 2, 0xff]);
+                *last = self.draw.choose(&[1, 1, 1, 2, 0xff]);
             }
         }
         body
     }
 
-    fn watched(&mut self, slot: usize, path: String, kind: i32) {
-        const KEPT: usize = 64;
+    fn record_watch(&mut self, slot: usize, path: String, kind: i32) {
+        const WATCHES_MAX: usize = 64;
         let watches = &mut self.slots[slot].watches;
-        if watches.len() == KEPT {
+        if watches.len() == WATCHES_MAX {
             watches.remove(0);
         }
         watches.push((path, kind));
@@ -76,9 +76,9 @@ impl Generator {
         let mut body = Vec::new();
         for _ in 0..self.draw.below(5) {
             let op = if self.draw.chance(2) {
-                self.draw.one(&[1, 2, 3, 5, 12, 13, 99])
+                self.draw.choose(&[1, 2, 3, 5, 12, 13, 99])
             } else {
-                self.draw.one(&[OpCode::GetData.code(), OpCode::GetChildren.code()])
+                self.draw.choose(&[OpCode::GetData.code(), OpCode::GetChildren.code()])
             };
             body.extend(header(op, false));
             let watch = self.draw.chance(30);
@@ -98,29 +98,29 @@ impl Generator {
                 _ => self.slots[slot].watches[n].clone(),
             }
         } else {
-            (self.target(), self.draw.one(&[1, 2, 3, 4, 5]))
+            (self.target(), self.draw.choose(&[1, 2, 3, 4, 5]))
         };
         if self.draw.chance(25) {
-            kind = self.draw.one(&[1, 2, 3, 3, 4, 5, 0, 6, -1]);
+            kind = self.draw.choose(&[1, 2, 3, 3, 4, 5, 0, 6, -1]);
         }
-        numbered(&path, kind)
+        path_and_int(&path, kind)
     }
 
     fn add_watch(&mut self, slot: usize) -> Vec<u8> {
         let path = if self.draw.chance(10) { "/".into() } else { self.target() };
-        let mode = self.draw.one(&[0, 0, 0, 1, 1, 1, 2, -1]);
+        let mode = self.draw.choose(&[0, 0, 0, 1, 1, 1, 2, -1]);
         match mode {
-            0 => self.watched(slot, path.clone(), PERSISTENT),
-            1 => self.watched(slot, path.clone(), RECURSIVE),
+            0 => self.record_watch(slot, path.clone(), PERSISTENT),
+            1 => self.record_watch(slot, path.clone(), RECURSIVE),
             _ => {}
         }
-        numbered(&path, mode)
+        path_and_int(&path, mode)
     }
 
     fn set_watches(&mut self, slot: usize, op: OpCode) -> Vec<u8> {
         let seen = [0, self.zxid, self.zxid - 40, self.zxid / 2, self.zxid + 5];
         let request = SetWatchesRequest {
-            relative_zxid: Zxid(self.draw.one(&seen)),
+            relative_zxid: Zxid(self.draw.choose(&seen)),
             data: self.paths(slot, DATA),
             exist: self.paths(slot, DATA),
             child: self.paths(slot, CHILDREN),
@@ -137,7 +137,7 @@ impl Generator {
         (0..len)
             .map(|_| {
                 let path = self.target();
-                self.watched(slot, path.clone(), kind);
+                self.record_watch(slot, path.clone(), kind);
                 path.into()
             })
             .collect()
@@ -150,7 +150,7 @@ const DATA: i32 = 2;
 const PERSISTENT: i32 = 4;
 const RECURSIVE: i32 = 5;
 
-fn numbered(path: &str, number: i32) -> Vec<u8> {
+fn path_and_int(path: &str, number: i32) -> Vec<u8> {
     let mut body = Vec::new();
     Text::from(path).write(&mut body);
     number.write(&mut body);

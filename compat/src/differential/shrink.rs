@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use wire::OpCode;
 
-use super::lockstep::Answers;
+use super::lockstep::StepResults;
 use super::step::{Request, Step};
-use super::{Pair, Phase};
+use super::{Profile, ServerPair};
 use crate::client;
 
 /// The shortest run that was found, and what it shows.
@@ -17,7 +17,7 @@ pub struct Shrunk {
     /// What has to be done.
     pub steps: Vec<Step>,
     /// What is answered to the last step; `None` if the difference did not come again.
-    pub answers: Option<Answers>,
+    pub answers: Option<StepResults>,
     /// How often fresh servers were tried.
     pub attempts: usize,
 }
@@ -28,26 +28,26 @@ pub struct Shrunk {
 ///
 /// # Errors
 /// When servers do not start.
-pub fn shrink(phase: &Phase, steps: &[Step], budget: Duration) -> Result<Shrunk> {
+pub fn shrink(profile: &Profile, steps: &[Step], budget: Duration) -> Result<Shrunk> {
     let deadline = Instant::now() + budget;
     let mut best = Shrunk { steps: steps.to_vec(), answers: None, attempts: 0 };
-    if !best.adopt(phase, steps.to_vec())? {
+    if !best.try_steps(profile, steps.to_vec())? {
         return Ok(best);
     }
     let related = related(&best.steps);
-    best.adopt(phase, related)?;
+    best.try_steps(profile, related)?;
     for recent in [4, 16, 64, 256, 1024] {
         let len = best.steps.len();
         if recent >= len || Instant::now() > deadline {
             break;
         }
-        let short = with_beginnings(&best.steps, len - recent);
-        if best.adopt(phase, short)? {
+        let short = with_session_setup(&best.steps, len - recent);
+        if best.try_steps(profile, short)? {
             break;
         }
     }
-    best.drop_chunks(phase, deadline)?;
-    best.drop_requests(phase, deadline)?;
+    best.drop_chunks(profile, deadline)?;
+    best.drop_requests(profile, deadline)?;
     Ok(best)
 }
 
@@ -82,7 +82,7 @@ fn related(steps: &[Step]) -> Vec<Step> {
             let slot = *slot;
             (!requests.is_empty()).then_some(Step::Requests { slot, requests })
         }
-        Step::Noise { .. } => None,
+        Step::Garbage { .. } => None,
         other => Some(other.clone()),
     };
     let (last, before) = match steps.split_last() {
@@ -114,7 +114,7 @@ fn ancestors(path: &[u8]) -> Vec<Vec<u8>> {
 }
 
 /// The steps from `from` on, after those that give the connections their sessions.
-fn with_beginnings(steps: &[Step], from: usize) -> Vec<Step> {
+fn with_session_setup(steps: &[Step], from: usize) -> Vec<Step> {
     let (before, after) = steps.split_at(from);
     let mut short: Vec<Step> = Vec::new();
     for slot in 0..super::generator::SLOTS {
@@ -133,9 +133,9 @@ fn with_beginnings(steps: &[Step], from: usize) -> Vec<Step> {
 
 impl Shrunk {
     /// Tries a shorter run and takes it if it shows a difference, up to where it does.
-    fn adopt(&mut self, phase: &Phase, steps: Vec<Step>) -> Result<bool> {
+    fn try_steps(&mut self, profile: &Profile, steps: Vec<Step>) -> Result<bool> {
         self.attempts += 1;
-        let mut pair = Pair::start(phase)?;
+        let mut pair = ServerPair::start(profile)?;
         for (n, step) in steps.iter().enumerate() {
             let answers = pair.lockstep.play(step, true)?;
             if !answers.agree() {
@@ -147,7 +147,7 @@ impl Shrunk {
         Ok(false)
     }
 
-    fn drop_chunks(&mut self, phase: &Phase, deadline: Instant) -> Result<()> {
+    fn drop_chunks(&mut self, profile: &Profile, deadline: Instant) -> Result<()> {
         let mut chunk = self.steps.len() / 2;
         while chunk > 0 {
             let mut end = self.steps.len().saturating_sub(1);
@@ -155,7 +155,7 @@ impl Shrunk {
                 let start = end.saturating_sub(chunk);
                 let mut steps = self.steps.clone();
                 steps.drain(start..end);
-                self.adopt(phase, steps)?;
+                self.try_steps(profile, steps)?;
                 end = start.min(self.steps.len() - 1);
             }
             chunk /= 2;
@@ -163,7 +163,7 @@ impl Shrunk {
         Ok(())
     }
 
-    fn drop_requests(&mut self, phase: &Phase, deadline: Instant) -> Result<()> {
+    fn drop_requests(&mut self, profile: &Profile, deadline: Instant) -> Result<()> {
         let mut at = self.steps.len();
         while at > 0 {
             at -= 1;
@@ -176,7 +176,7 @@ impl Shrunk {
                 };
                 if n < requests.len() && requests.len() > 1 {
                     requests.remove(n);
-                    self.adopt(phase, steps)?;
+                    self.try_steps(profile, steps)?;
                 }
             }
         }

@@ -23,12 +23,12 @@ pub enum Step {
         how: Handshake,
     },
     /// The client hangs up and leaves its session behind.
-    HangUp {
+    Disconnect {
         /// The connection.
         slot: usize,
     },
     /// Bytes that are no request; the server is expected to hang up.
-    Noise {
+    Garbage {
         /// The connection.
         slot: usize,
         /// What is sent.
@@ -49,7 +49,7 @@ pub enum Handshake {
         null_password: bool,
     },
     /// The session that the slot has, its connection gone before.
-    Renew {
+    Reconnect {
         /// The timeout asked for, in milliseconds.
         timeout_ms: i32,
     },
@@ -109,8 +109,8 @@ impl Step {
         match self {
             Step::Requests { slot, .. }
             | Step::Connect { slot, .. }
-            | Step::HangUp { slot }
-            | Step::Noise { slot, .. } => *slot,
+            | Step::Disconnect { slot }
+            | Step::Garbage { slot, .. } => *slot,
         }
     }
 
@@ -136,8 +136,8 @@ impl fmt::Display for Step {
                 Ok(())
             }
             Step::Connect { how, .. } => write!(f, "#{slot} connects: {how:?}"),
-            Step::HangUp { .. } => write!(f, "#{slot} hangs up"),
-            Step::Noise { bytes, .. } => write!(f, "#{slot} sends {bytes:02x?}"),
+            Step::Disconnect { .. } => write!(f, "#{slot} hangs up"),
+            Step::Garbage { bytes, .. } => write!(f, "#{slot} sends {bytes:02x?}"),
         }
     }
 }

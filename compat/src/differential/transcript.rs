@@ -21,18 +21,18 @@ const CLOCK_SLACK_MS: i64 = 10_000;
 
 /// Something that a server said or did.
 #[derive(Clone, Debug)]
-pub struct Seen {
+pub struct Observation {
     /// The connection on which it was seen.
     pub slot: usize,
     /// What is compared.
     pub text: String,
     /// What is made of it.
-    pub fact: Fact,
+    pub kind: ObservationKind,
 }
 
 /// The parts of what was seen that generator and coverage go by.
 #[derive(Clone, Debug)]
-pub enum Fact {
+pub enum ObservationKind {
     /// The answer to a request of the step.
     Reply {
         /// Its place within the step.
@@ -84,7 +84,7 @@ impl Context {
     }
 
     /// A handshake's answer.
-    pub fn tell_handshake(&mut self, answer: Option<&ConnectResponse>) -> String {
+    pub fn format_handshake(&mut self, answer: Option<&ConnectResponse>) -> String {
         let Some(answer) = answer else {
             return "hung up at the handshake".into();
         };
@@ -102,7 +102,7 @@ impl Context {
 
     /// A notification.
     #[must_use]
-    pub fn tell_event(&self, frame: &Frame) -> String {
+    pub fn format_event(&self, frame: &Frame) -> String {
         let header = frame.header;
         match client::event(frame) {
             Ok(event) => as_java_writes(&format!(
@@ -119,7 +119,7 @@ impl Context {
 
     /// The answer to an operation.
     #[must_use]
-    pub fn tell_reply(&self, op: i32, frame: &Frame) -> String {
+    pub fn format_reply(&self, op: i32, frame: &Frame) -> String {
         let header = frame.header;
         let mut text = format!(
             "reply to {} ({}) zxid={} err={}",
@@ -128,10 +128,11 @@ impl Context {
             header.zxid.0,
             header.err
         );
-        let mut teller = Teller { context: self, input: reader(&frame.body), text: &mut text };
-        let told = teller.body(op);
-        let rest = teller.input.rest();
-        if told.is_err() || !rest.is_empty() {
+        let mut formatter =
+            ReplyFormatter { context: self, input: reader(&frame.body), text: &mut text };
+        let decoded = formatter.body(op);
+        let rest = formatter.input.rest();
+        if decoded.is_err() || !rest.is_empty() {
             // With an error there is no body, and whatever else is there is shown as it is.
             if !(frame.body.is_empty() && header.err != 0) {
                 let _ = write!(text, " and bytes {:02x?}", frame.body);
@@ -142,7 +143,7 @@ impl Context {
 
     /// A node as a client sees it.
     #[must_use]
-    pub fn tell_node(&self, node: &super::tree::Seen) -> String {
+    pub fn format_node(&self, node: &super::tree::ObservedNode) -> String {
         format!("data={}{}{}", node.data, node.acl, self.stat(&node.stat))
     }
 
@@ -176,8 +177,8 @@ impl Context {
 
 /// Java's writer spoils characters beyond the 16-bit ones, ours does not (C-038).
 fn as_java_writes(text: &str) -> String {
-    let spoilt = |c: char| if c > '\u{ffff}' { "\u{fffd}\u{fffd}".into() } else { c.to_string() };
-    text.chars().map(spoilt).collect()
+    let mangle = |c: char| if c > '\u{ffff}' { "\u{fffd}\u{fffd}".into() } else { c.to_string() };
+    text.chars().map(mangle).collect()
 }
 
 fn event_name(kind: i32) -> String {
@@ -225,13 +226,13 @@ pub fn acl(list: &[Acl<'_>]) -> String {
 }
 
 /// Reads a reply's body and appends its words.
-struct Teller<'a> {
+struct ReplyFormatter<'a> {
     context: &'a Context,
     input: Reader<'a>,
     text: &'a mut String,
 }
 
-impl Teller<'_> {
+impl ReplyFormatter<'_> {
     fn body(&mut self, op: i32) -> Result<(), DecodeError> {
         match OpCode::from_code(op) {
             Some(OpCode::Create | OpCode::Sync) => self.path(),

@@ -12,7 +12,7 @@ use crate::client::{Session, encoded, reader};
 
 /// A node as a client sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seen {
+pub struct ObservedNode {
     /// Its data, as told in transcripts.
     pub data: String,
     /// Its ACL, as told in transcripts.
@@ -25,7 +25,7 @@ pub struct Seen {
 ///
 /// # Errors
 /// When a node does not answer.
-pub fn read(address: SocketAddr) -> Result<BTreeMap<String, Seen>> {
+pub fn read(address: SocketAddr) -> Result<BTreeMap<String, ObservedNode>> {
     let mut session = Session::open(address, 60_000)?;
     // Where nobody can prove anything, nothing is checked either.
     if session.auth_digest(SUPER_CREDENTIALS).is_err() {
@@ -44,7 +44,7 @@ pub fn read(address: SocketAddr) -> Result<BTreeMap<String, Seen>> {
     Ok(tree)
 }
 
-fn node(session: &mut Session, path: &str) -> Result<Seen> {
+fn node(session: &mut Session, path: &str) -> Result<ObservedNode> {
     let (bytes, stat) = session.get_data(path, false)?;
     let body = encoded(&PathRequest { path: path.into() });
     let answer = session.call(OpCode::GetAcl, &body)?.into_body()?;
@@ -55,23 +55,23 @@ fn node(session: &mut Session, path: &str) -> Result<Seen> {
         bail!("the stat of getACL is another: {stat:?}, {again:?}");
     }
     let bytes: Buffer<'_> = bytes.as_deref();
-    Ok(Seen { data: data(bytes), acl: told_acl(&acl), stat })
+    Ok(ObservedNode { data: data(bytes), acl: told_acl(&acl), stat })
 }
 
 /// Where two trees differ, up to the first few places.
 #[must_use]
 pub fn differences<'a>(
-    expected: &'a BTreeMap<String, Seen>,
-    actual: &'a BTreeMap<String, Seen>,
-    told: impl Fn(&Seen) -> String,
-    told_actual: impl Fn(&Seen) -> String,
+    expected: &'a BTreeMap<String, ObservedNode>,
+    actual: &'a BTreeMap<String, ObservedNode>,
+    format_expected: impl Fn(&ObservedNode) -> String,
+    format_actual: impl Fn(&ObservedNode) -> String,
 ) -> Vec<String> {
     const SHOWN: usize = 10;
     let paths = expected.keys().chain(actual.keys());
     let mut differences: Vec<String> = paths
         .filter_map(|path| {
-            let left = expected.get(path).map(&told);
-            let right = actual.get(path).map(&told_actual);
+            let left = expected.get(path).map(&format_expected);
+            let right = actual.get(path).map(&format_actual);
             (left != right).then(|| format!("{path:?}:\n  {left:?}\n  {right:?}"))
         })
         .collect();

@@ -14,7 +14,7 @@ const BOB: &str = "bob:fyVmFCwVbTJYrznoSu1koqYEYF0=";
 /// Names of nodes: plain ones, and valid ones that look odd.
 const NAMES: [&str; 12] = ["a", "b", "c", "d", "e", "f", "g", "é", "x y", "...", ".a", "\u{a0}"];
 /// Paths that are not valid, each in its own way.
-const ODD_PATHS: [&str; 14] = [
+const INVALID_PATHS: [&str; 14] = [
     "",
     "a",
     "a/b",
@@ -52,7 +52,7 @@ impl Generator {
             OpCode::Multi => self.multi(),
             OpCode::DeleteContainer => {
                 // Java checks no ACL here and ours does (C-049), so the parent must be open.
-                let path = self.doomed();
+                let path = self.delete_target();
                 let is_open = self.model.has_open_parent(&path);
                 encoded(&PathRequest { path: if is_open { path } else { "/none/a".into() }.into() })
             }
@@ -76,7 +76,7 @@ impl Generator {
     fn simple(&mut self, op: OpCode, body: &mut Vec<u8>) {
         match op {
             OpCode::Delete => {
-                let path = self.doomed();
+                let path = self.delete_target();
                 let version = self.model.node(&path).version;
                 DeleteRequest { path: path.into(), version: self.version(version) }.write(body);
             }
@@ -93,7 +93,7 @@ impl Generator {
             }
             OpCode::Check => {
                 let path = if self.draw.chance(4) {
-                    self.draw.one(&ODD_PATHS).into()
+                    self.draw.choose(&INVALID_PATHS).into()
                 } else {
                     self.target()
                 };
@@ -107,7 +107,7 @@ impl Generator {
 
     fn create(&mut self, op: OpCode, body: &mut Vec<u8>) {
         let (mut flags, ttl_ms) = self.mode(op);
-        let mut path = self.birthplace();
+        let mut path = self.create_target();
         if path.starts_with("/zookeeper/") && matches!(flags, 1 | 3) {
             // A session's nodes go in no order: whether others still count when the limit goes would be chance.
             flags -= 1;
@@ -137,7 +137,7 @@ impl Generator {
             let op = self.draw.weighted(WITHIN);
             // Now and then what may not stand there.
             let number = if self.draw.chance(2) {
-                self.draw.one(&[3, 4, 7, 14, 20, 0, 99])
+                self.draw.choose(&[3, 4, 7, 14, 20, 0, 99])
             } else {
                 op.code()
             };
@@ -149,18 +149,18 @@ impl Generator {
     }
 
     fn reconfig(&mut self) -> Vec<u8> {
-        let joining = self.draw.one(&[
+        let joining = self.draw.choose(&[
             None,
             Some(""),
             Some("server.2=127.0.0.1:2888:3888;2181"),
             Some("nonsense"),
         ]);
-        let leaving = self.draw.one(&[None, Some("1"), Some("x")]);
+        let leaving = self.draw.choose(&[None, Some("1"), Some("x")]);
         encoded(&ReconfigRequest {
             joining_servers: joining.map(Into::into),
             leaving_servers: leaving.map(Into::into),
             new_members: None,
-            config_id: self.draw.one(&[-1, 0, 7]),
+            config_id: self.draw.choose(&[-1, 0, 7]),
         })
     }
 
@@ -170,17 +170,17 @@ impl Generator {
         let found = match draw.below(100) {
             0..66 => self.model.any(draw),
             66..78 => self.model.restricted(draw),
-            78..83 => return draw.one(&SYSTEM_PATHS).into(),
-            83..87 => return draw.one(&ODD_PATHS).into(),
+            78..83 => return draw.choose(&SYSTEM_PATHS).into(),
+            83..87 => return draw.choose(&INVALID_PATHS).into(),
             87..89 => return self.quota_path(),
-            89..92 => return draw.one(&["/q/n", "/q/b"]).into(),
+            89..92 => return draw.choose(&["/q/n", "/q/b"]).into(),
             _ => return self.absent(),
         };
         found.unwrap_or("/none").into()
     }
 
     /// A node to delete: mostly one that can be.
-    fn doomed(&mut self) -> String {
+    fn delete_target(&mut self) -> String {
         let draw = &mut self.draw;
         let found = match draw.below(100) {
             0..58 => self.model.leaf(draw),
@@ -190,8 +190,8 @@ impl Generator {
                 let parent = self.model.restricted(draw).unwrap_or("/none");
                 return format!("{parent}/a");
             }
-            86..90 => return draw.one(&SYSTEM_PATHS[..4]).into(),
-            90..94 => return draw.one(&ODD_PATHS).into(),
+            86..90 => return draw.choose(&SYSTEM_PATHS[..4]).into(),
+            90..94 => return draw.choose(&INVALID_PATHS).into(),
             94..96 => return self.quota_path(),
             _ => return self.absent(),
         };
@@ -199,7 +199,7 @@ impl Generator {
     }
 
     /// The name of a node to create: mostly one that can be.
-    fn birthplace(&mut self) -> String {
+    fn create_target(&mut self) -> String {
         const DEPTH_MAX: usize = 5;
         let name = self.name();
         let draw = &mut self.draw;
@@ -210,21 +210,21 @@ impl Generator {
             70..75 => return format!("{}/a", self.absent()),
             75..80 => self.model.ephemeral(draw),
             80..85 => self.model.restricted(draw),
-            85..88 => return draw.one(&ODD_PATHS).into(),
-            88..98 => Some(draw.one(&["/q/n", "/q/b"])),
+            85..88 => return draw.choose(&INVALID_PATHS).into(),
+            88..98 => Some(draw.choose(&["/q/n", "/q/b"])),
             _ => return self.quota_path(),
         };
         format!("{}/{name}", parent.unwrap_or_default())
     }
 
     fn quota_path(&mut self) -> String {
-        let folder = self.draw.one(&["", "/n", "/b"]);
-        let leaf = self.draw.one(&["", "/zookeeper_limits", "/zookeeper_stats"]);
+        let folder = self.draw.choose(&["", "/n", "/b"]);
+        let leaf = self.draw.choose(&["", "/zookeeper_limits", "/zookeeper_stats"]);
         format!("/zookeeper/quota/q{folder}{leaf}")
     }
 
     fn name(&mut self) -> String {
-        let name = self.draw.one(&NAMES);
+        let name = self.draw.choose(&NAMES);
         if self.draw.chance(60) { format!("{name}{}", self.draw.below(40)) } else { name.into() }
     }
 
@@ -239,14 +239,14 @@ impl Generator {
             0..60 => -1,
             60..88 => current,
             88..96 => current + 1,
-            _ => self.draw.one(&[-2, i32::MIN, i32::MAX]),
+            _ => self.draw.choose(&[-2, i32::MIN, i32::MAX]),
         }
     }
 
     /// Data that its place can bear: quota nodes hold text that is parsed.
     fn data_for(&mut self, path: &str) -> Option<Vec<u8>> {
         if path.ends_with("zookeeper_limits") {
-            Some(self.draw.one(&LIMITS).into())
+            Some(self.draw.choose(&LIMITS).into())
         } else if path.ends_with("zookeeper_stats") {
             Some(b"count=0,bytes=0".into())
         } else {
@@ -272,14 +272,14 @@ impl Generator {
         match op {
             OpCode::CreateContainer => (self.draw.weighted(CONTAINER_FLAGS), 0),
             OpCode::CreateTtl => match self.draw.below(100) {
-                0..80 => (self.draw.one(&[5, 5, 6]), self.draw.one(&TTLS_MS)),
+                0..80 => (self.draw.choose(&[5, 5, 6]), self.draw.choose(&TTLS_MS)),
                 80..90 => (
-                    self.draw.one(&[5, 6]),
-                    self.draw.one(&[0, -1, 0x100_0000_0000, i64::MIN, i64::MAX]),
+                    self.draw.choose(&[5, 6]),
+                    self.draw.choose(&[0, -1, 0x100_0000_0000, i64::MIN, i64::MAX]),
                 ),
                 // With a negative ttl Apache ZooKeeper would accept these and then stop at them for ever.
-                90..95 => (self.draw.one(&[0, 1, 2, 3, 4]), self.draw.one(&TTLS_MS)),
-                _ => (self.draw.one(&[7, -1]), 1000),
+                90..95 => (self.draw.choose(&[0, 1, 2, 3, 4]), self.draw.choose(&TTLS_MS)),
+                _ => (self.draw.choose(&[7, -1]), 1000),
             },
             _ => (self.draw.weighted(FLAGS), 0),
         }
@@ -304,19 +304,19 @@ impl Generator {
             85..87 => vec![of("ip", "127.0.0.1", Perms::ALL)],
             87..88 => vec![of("ip", "127.0.0.0/8", Perms::ALL & !Perms::DELETE)],
             88..89 => vec![of("ip", "10.1.0.0/16", Perms::ALL)],
-            89..90 => vec![Acl::world(self.draw.one(&[0, 32, -1, 31 | 64]))],
+            89..90 => vec![Acl::world(self.draw.choose(&[0, 32, -1, 31 | 64]))],
             90..91 => vec![of("digest", ALICE, Perms::ADMIN), Acl::world(Perms::CREATE)],
             91 => vec![],
             92 => return None,
             93 => vec![of("world", "somebody", Perms::ALL)],
             94 => vec![of("nosuch", "x", Perms::ALL)],
             95 => vec![of("digest", "nocolon", Perms::ALL)],
-            96 => vec![of("ip", self.draw.one(&["1.2.3", "1.2.3.4/33", "x"]), 31)],
-            97 => vec![open(), of(self.draw.one(&["sasl", "x509", "super"]), "x", 31)],
+            96 => vec![of("ip", self.draw.choose(&["1.2.3", "1.2.3.4/33", "x"]), 31)],
+            97 => vec![open(), of(self.draw.choose(&["sasl", "x509", "super"]), "x", 31)],
             98 => vec![Acl {
                 perms: 31,
                 id: Id {
-                    scheme: self.draw.one(&[None, Some("world".into()), Some("auth".into())]),
+                    scheme: self.draw.choose(&[None, Some("world".into()), Some("auth".into())]),
                     id: None,
                 },
             }],

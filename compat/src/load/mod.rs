@@ -4,8 +4,8 @@
 //! Whatever becomes of the server, each subtree must then be exactly what it was behind one of its worker's writes,
 //! not before the last that was acknowledged: nothing lost, nothing twice, nothing in part, nothing out of order.
 
-mod plan;
-pub mod seen;
+mod generator;
+pub mod observed;
 mod subtree;
 mod worker;
 mod write;
@@ -18,11 +18,11 @@ use std::sync::mpsc::{self, Sender};
 use std::thread;
 use std::time::Duration;
 
-use crate::pulse::Pulse;
+use crate::availability_probe::AvailabilityProbe;
 use crate::{Kind, Settings};
 use anyhow::{Context, Result, ensure};
 use base::Zxid;
-pub use seen::{Seen, SeenTree};
+pub use observed::{ObservedNode, ObservedTree};
 pub use worker::{DEPTH, Worker};
 
 /// A server that takes all of the load and does nothing of its own accord: no session expires, nothing is reaped.
@@ -38,15 +38,15 @@ pub fn settings(folder: &Path) -> Settings {
 }
 
 /// How long a burst may take to be answered.
-const PATIENCE: Duration = Duration::from_secs(60);
+const BURST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How a burst ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum End {
+pub enum BurstEnd {
     /// The workers wait for all answers and stay connected.
-    Answered,
+    Drained,
     /// The server goes while requests are under way.
-    Cut,
+    Interrupted,
 }
 
 /// What a burst came to.
@@ -65,7 +65,7 @@ pub struct Control {
     acknowledged: AtomicUsize,
     reached: Sender<Result<()>>,
     draining: AtomicBool,
-    cut: AtomicBool,
+    interrupted: AtomicBool,
 }
 
 impl Control {
@@ -80,8 +80,8 @@ impl Control {
         self.draining.load(Ordering::Acquire)
     }
 
-    fn is_cut(&self) -> bool {
-        self.cut.load(Ordering::Acquire)
+    fn is_interrupted(&self) -> bool {
+        self.interrupted.load(Ordering::Acquire)
     }
 }
 
@@ -96,8 +96,8 @@ impl Load {
     ///
     /// # Errors
     /// When a worker cannot begin.
-    pub fn begin(address: SocketAddr, workers: u64, seed: u64) -> Result<Load> {
-        let begin = |n| Worker::begin(address, format!("/w{n:02}"), seed ^ (n << 48));
+    pub fn new(address: SocketAddr, workers: u64, seed: u64) -> Result<Load> {
+        let begin = |n| Worker::new(address, format!("/w{n:02}"), seed ^ (n << 48));
         Ok(Load { workers: (0..workers).map(begin).collect::<Result<_>>()? })
     }
 
@@ -110,7 +110,7 @@ impl Load {
         });
         let oldest = releases.min();
         for worker in &mut self.workers {
-            worker.plan.java = oldest;
+            worker.generator.java = oldest;
         }
         self
     }
@@ -123,16 +123,16 @@ impl Load {
         &mut self,
         address: SocketAddr,
         goal: usize,
-        how: End,
+        how: BurstEnd,
         end: impl FnOnce() -> Result<()>,
     ) -> Result<Burst> {
-        let (reached, told) = mpsc::channel();
+        let (reached, results) = mpsc::channel();
         let control = Control {
             goal,
             acknowledged: AtomicUsize::new(0),
             reached,
             draining: AtomicBool::new(false),
-            cut: AtomicBool::new(false),
+            interrupted: AtomicBool::new(false),
         };
         let control = &control;
         let outcome = thread::scope(|scope| {
@@ -142,9 +142,10 @@ impl Load {
                     let _ = control.reached.send(worker.run(address, control));
                 });
             }
-            let reached = told.recv_timeout(PATIENCE).context("too few answers in time");
-            let told_to = if how == End::Cut { &control.cut } else { &control.draining };
-            told_to.store(true, Ordering::Release);
+            let reached = results.recv_timeout(BURST_TIMEOUT).context("too few answers in time");
+            let flag =
+                if how == BurstEnd::Interrupted { &control.interrupted } else { &control.draining };
+            flag.store(true, Ordering::Release);
             let outcome = reached.and_then(|reached| reached).and_then(|()| end());
             if outcome.is_err() {
                 control.draining.store(true, Ordering::Release);
@@ -152,7 +153,7 @@ impl Load {
             outcome
         });
         outcome?;
-        told.try_iter().collect::<Result<Vec<()>>>()?;
+        results.try_iter().collect::<Result<Vec<()>>>()?;
         Ok(Burst {
             acknowledged: control.acknowledged.load(Ordering::Relaxed),
             outstanding: self.workers.iter().map(Worker::outstanding).sum(),
@@ -163,19 +164,20 @@ impl Load {
     ///
     /// # Errors
     /// Where it is not, in detail.
-    pub fn settle(&mut self, tree: &SeenTree) -> Result<()> {
-        self.workers.iter_mut().try_for_each(|worker| worker.settle(tree))?;
+    pub fn verify(&mut self, tree: &ObservedTree) -> Result<()> {
+        self.workers.iter_mut().try_for_each(|worker| worker.verify(tree))?;
         let roots: BTreeSet<&str> = self.workers.iter().map(Worker::root).collect();
         let ours = |path: &str| path.get(..4).is_some_and(|root| roots.contains(root));
-        let others =
-            |path: &str| path == "/" || path == Pulse::PATH || path.starts_with("/zookeeper");
-        let stranger = tree.keys().find(|path| !ours(path) && !others(path));
-        ensure!(stranger.is_none(), "nobody wrote {stranger:?}");
-        self.see_that_zxids_differ()
+        let others = |path: &str| {
+            path == "/" || path == AvailabilityProbe::PATH || path.starts_with("/zookeeper")
+        };
+        let unexpected = tree.keys().find(|path| !ours(path) && !others(path));
+        ensure!(unexpected.is_none(), "nobody wrote {unexpected:?}");
+        self.assert_unique_zxids()
     }
 
     /// No two writes are the same transaction.
-    fn see_that_zxids_differ(&self) -> Result<()> {
+    fn assert_unique_zxids(&self) -> Result<()> {
         let mut zxids: Vec<Zxid> = self.workers.iter().flat_map(Worker::zxids).collect();
         zxids.sort_unstable();
         let twice = zxids.windows(2).find(|pair| pair[0] == pair[1]);

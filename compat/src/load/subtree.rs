@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use base::SessionId;
 use wire::{CreateMode, ErrorCode, Stat};
 
-use super::seen::Seen;
-use super::write::{Answer, Write, acl};
+use super::observed::ObservedNode;
+use super::write::{Reply, Write, acl};
 
 /// The place of a write among all that a worker ever sent.
 pub type Ordinal = u64;
@@ -25,7 +25,7 @@ pub struct Node {
     /// Children that it has.
     pub children: i32,
     /// Children that it ever had: what numbers sequential nodes.
-    pub ever: i32,
+    pub children_created: i32,
     /// The session that it goes with, or none.
     pub owner: SessionId,
     /// The write that created it.
@@ -33,7 +33,7 @@ pub struct Node {
     /// The write that last changed its data.
     pub written_by: Ordinal,
     /// The write that last created or deleted a child.
-    pub peopled_by: Ordinal,
+    pub children_changed_by: Ordinal,
 }
 
 impl Node {
@@ -44,17 +44,17 @@ impl Node {
             acl,
             aversion: 0,
             children: 0,
-            ever: 0,
+            children_created: 0,
             owner,
             created_by: by,
             written_by: by,
-            peopled_by: by,
+            children_changed_by: by,
         }
     }
 
     /// Whether it is what a client saw, as far as that can be foretold.
     #[must_use]
-    pub fn is(&self, seen: &Seen) -> bool {
+    pub fn matches(&self, seen: &ObservedNode) -> bool {
         self.stat(&seen.stat) == seen.stat
             && seen.data.as_deref() == Some(&self.data)
             && seen.acl == acl(self.acl)
@@ -64,7 +64,7 @@ impl Node {
     fn stat(&self, seen: &Stat) -> Stat {
         Stat {
             version: self.version,
-            cversion: 2 * self.ever - self.children,
+            cversion: 2 * self.children_created - self.children,
             aversion: self.aversion,
             ephemeral_owner: self.owner.0,
             data_length: i32::try_from(self.data.len()).unwrap_or(i32::MAX),
@@ -78,14 +78,14 @@ impl Node {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
     /// The answer that is due.
-    pub answer: Answer,
+    pub answer: Reply,
     /// The nodes that are new, changed or gone.
     pub touched: Vec<String>,
 }
 
 impl Outcome {
     fn failed(code: ErrorCode) -> Outcome {
-        Outcome { answer: Answer::error(code), touched: Vec::new() }
+        Outcome { answer: Reply::error(code), touched: Vec::new() }
     }
 }
 
@@ -126,22 +126,22 @@ impl Subtree {
             Write::Delete { path, version } => self.delete(path, *version, writer.ordinal),
             Write::SetData { path, data, version } => {
                 let node = self.node(path)?;
-                expect(*version, node.version)?;
+                check_version(*version, node.version)?;
                 node.version += 1;
                 node.data.clone_from(data);
                 node.written_by = writer.ordinal;
-                Ok(Outcome { answer: Answer::Set(node.version), touched: vec![path.clone()] })
+                Ok(Outcome { answer: Reply::Set(node.version), touched: vec![path.clone()] })
             }
             Write::SetAcl { path, acl, version } => {
                 let node = self.node(path)?;
-                expect(*version, node.aversion)?;
+                check_version(*version, node.aversion)?;
                 node.aversion += 1;
                 node.acl = *acl;
-                Ok(Outcome { answer: Answer::Set(node.aversion), touched: vec![path.clone()] })
+                Ok(Outcome { answer: Reply::Set(node.aversion), touched: vec![path.clone()] })
             }
             Write::Check { path, version } => {
-                expect(*version, self.node(path)?.version)?;
-                Ok(Outcome { answer: Answer::Done, touched: Vec::new() })
+                check_version(*version, self.node(path)?.version)?;
+                Ok(Outcome { answer: Reply::Done, touched: Vec::new() })
             }
             Write::Multi(parts) => Ok(self.multi(writer, parts)),
             Write::Close => Ok(self.close(writer)),
@@ -153,42 +153,42 @@ impl Subtree {
     }
 
     fn create(&mut self, path: &str, mode: CreateMode, node: Node) -> Result<Outcome, ErrorCode> {
-        let above = parent(path);
-        let number = self.node(above)?.ever;
+        let parent_path = parent(path);
+        let number = self.node(parent_path)?.children_created;
         let name =
             if mode.is_sequential() { format!("{path}{number:010}") } else { path.to_owned() };
         if self.nodes.contains_key(&name) {
             return Err(ErrorCode::NodeExists);
         }
-        let parent = self.node(above)?;
+        let parent = self.node(parent_path)?;
         if parent.owner != SessionId::NONE {
             return Err(ErrorCode::NoChildrenForEphemerals);
         }
         parent.children += 1;
-        parent.ever += 1;
-        parent.peopled_by = node.created_by;
+        parent.children_created += 1;
+        parent.children_changed_by = node.created_by;
         self.nodes.insert(name.clone(), node);
-        let touched = vec![above.to_owned(), name.clone()];
-        Ok(Outcome { answer: Answer::Created(name), touched })
+        let touched = vec![parent_path.to_owned(), name.clone()];
+        Ok(Outcome { answer: Reply::Created(name), touched })
     }
 
     fn delete(&mut self, path: &str, version: i32, by: Ordinal) -> Result<Outcome, ErrorCode> {
         let node = self.node(path)?;
-        expect(version, node.version)?;
+        check_version(version, node.version)?;
         if node.children > 0 {
             return Err(ErrorCode::NotEmpty);
         }
-        Ok(Outcome { answer: Answer::Done, touched: self.remove(path, by) })
+        Ok(Outcome { answer: Reply::Done, touched: self.remove(path, by) })
     }
 
     fn remove(&mut self, path: &str, by: Ordinal) -> Vec<String> {
         self.nodes.remove(path);
-        let above = parent(path);
-        if let Some(parent) = self.nodes.get_mut(above) {
+        let parent_path = parent(path);
+        if let Some(parent) = self.nodes.get_mut(parent_path) {
             parent.children -= 1;
-            parent.peopled_by = by;
+            parent.children_changed_by = by;
         }
-        vec![above.to_owned(), path.to_owned()]
+        vec![parent_path.to_owned(), path.to_owned()]
     }
 
     fn multi(&mut self, writer: Writer, parts: &[Write]) -> Outcome {
@@ -198,20 +198,20 @@ impl Subtree {
             *self = trial;
             let (answers, touched): (_, Vec<_>) =
                 outcomes.into_iter().map(|outcome| (outcome.answer, outcome.touched)).unzip();
-            return Outcome { answer: Answer::Multi(answers), touched: touched.concat() };
+            return Outcome { answer: Reply::Multi(answers), touched: touched.concat() };
         };
         let answers = outcomes.into_iter().enumerate().map(|(n, outcome)| match n {
-            n if n < bad => Answer::Failed(0),
+            n if n < bad => Reply::Failed(0),
             n if n == bad => outcome.answer,
-            _ => Answer::error(ErrorCode::RuntimeInconsistency),
+            _ => Reply::error(ErrorCode::RuntimeInconsistency),
         });
-        Outcome { answer: Answer::Multi(answers.collect()), touched: Vec::new() }
+        Outcome { answer: Reply::Multi(answers.collect()), touched: Vec::new() }
     }
 
     fn close(&mut self, writer: Writer) -> Outcome {
         let ephemerals: Vec<String> = self.ephemerals(writer.session).cloned().collect();
         let touched = ephemerals.iter().flat_map(|path| self.remove(path, writer.ordinal));
-        Outcome { answer: Answer::Done, touched: touched.collect() }
+        Outcome { answer: Reply::Done, touched: touched.collect() }
     }
 
     /// The nodes that go with a session.
@@ -225,6 +225,6 @@ fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(parent, _)| parent)
 }
 
-fn expect(version: i32, actual: i32) -> Result<(), ErrorCode> {
+fn check_version(version: i32, actual: i32) -> Result<(), ErrorCode> {
     if version == -1 || version == actual { Ok(()) } else { Err(ErrorCode::BadVersion) }
 }

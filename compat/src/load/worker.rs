@@ -8,10 +8,10 @@ use base::Zxid;
 use wire::CreateMode;
 
 use super::Control;
-use super::plan::Plan;
-use super::seen::{Seen, SeenTree};
+use super::generator::WriteGenerator;
+use super::observed::{ObservedNode, ObservedTree};
 use super::subtree::{Node, Ordinal, Subtree, Writer};
-use super::write::{Answer, Write};
+use super::write::{Reply, Write};
 use crate::client::{Frame, Session};
 
 /// How many writes a worker keeps under way.
@@ -23,11 +23,11 @@ const SHOWN: usize = 12;
 
 /// A write that was sent and not yet settled.
 #[derive(Clone, Debug)]
-struct Sent {
+struct SentWrite {
     writer: Writer,
     write: Write,
     xid: i32,
-    due: Answer,
+    expected: Reply,
 }
 
 /// A session that is the only one to change its subtree.
@@ -37,16 +37,16 @@ struct Sent {
 #[derive(Debug)]
 pub struct Worker {
     root: String,
-    pub(super) plan: Plan,
+    pub(super) generator: WriteGenerator,
     session: Option<Session>,
     /// The state behind all writes that are settled.
-    settled: Subtree,
+    verified: Subtree,
     /// The state behind all writes that were sent.
-    ahead: Subtree,
+    predicted: Subtree,
     /// Acknowledged since the last settlement.
-    acknowledged: Vec<Sent>,
+    acknowledged: Vec<SentWrite>,
     /// Under way, or lost with the connection.
-    outstanding: VecDeque<Sent>,
+    outstanding: VecDeque<SentWrite>,
     /// The transactions of the writes that are known, by replies or by what they left.
     zxids: BTreeMap<Ordinal, Zxid>,
     next: Ordinal,
@@ -59,17 +59,17 @@ impl Worker {
     ///
     /// # Errors
     /// When there is no session, or the root cannot be created.
-    pub fn begin(address: SocketAddr, root: String, seed: u64) -> Result<Worker> {
+    pub fn new(address: SocketAddr, root: String, seed: u64) -> Result<Worker> {
         let mut session = Session::open(address, SESSION_TIMEOUT_MS)?;
         session.create(&root, b"", CreateMode::Persistent)?;
         let subtree = Subtree::new(&root);
         Ok(Worker {
             root,
-            plan: Plan::new(seed),
+            generator: WriteGenerator::new(seed),
             zxids: [(0, session.last_zxid)].into(),
             session: Some(session),
-            settled: subtree.clone(),
-            ahead: subtree,
+            verified: subtree.clone(),
+            predicted: subtree,
             acknowledged: Vec::new(),
             outstanding: VecDeque::new(),
             next: 1,
@@ -105,14 +105,14 @@ impl Worker {
     /// # Errors
     /// When an answer is wrong, or the server goes although nobody ends it.
     pub fn run(&mut self, address: SocketAddr, control: &Control) -> Result<()> {
-        let told = format!("the worker of {}", self.root);
+        let label = format!("the worker of {}", self.root);
         match self.run_to_end(address, control) {
             Ok(true) => Ok(()),
-            Ok(false) if control.is_cut() => Ok(()),
-            Ok(false) => bail!("{told}: the server hung up"),
+            Ok(false) if control.is_interrupted() => Ok(()),
+            Ok(false) => bail!("{label}: the server hung up"),
             // Whoever is cut off while it connects learns of it in many ways.
-            Err(_) if control.is_cut() && self.session.is_none() => Ok(()),
-            Err(error) => Err(error.context(told)),
+            Err(_) if control.is_interrupted() && self.session.is_none() => Ok(()),
+            Err(error) => Err(error.context(label)),
         }
     }
 
@@ -143,14 +143,14 @@ impl Worker {
         let Some(session) = &mut self.session else { return Ok(false) };
         let mut closing = false;
         while self.outstanding.len() < DEPTH && !closing {
-            let write = self.plan.draw(&self.ahead, self.next);
+            let write = self.generator.draw(&self.predicted, self.next);
             let writer = Writer { session: session.id, ordinal: self.next };
-            let due = self.ahead.apply(writer, &write).answer;
+            let expected = self.predicted.apply(writer, &write).answer;
             let mut body = Vec::new();
             write.request().write(&mut body);
             let xid = session.queue(write.op(), &body);
             closing = write == Write::Close;
-            self.outstanding.push_back(Sent { writer, write, xid, due });
+            self.outstanding.push_back(SentWrite { writer, write, xid, expected });
             self.next += 1;
         }
         session.connection.flush()?;
@@ -163,7 +163,7 @@ impl Worker {
         let sent = self.outstanding.pop_front().context("a reply to nothing")?;
         let before = std::mem::replace(&mut session.last_zxid, frame.header.zxid);
         sent.check(&frame, before).with_context(|| format!("{sent:?}\n{frame:?}"))?;
-        self.successes += usize::from(sent.due.is_success());
+        self.successes += usize::from(sent.expected.is_success());
         self.zxids.insert(sent.writer.ordinal, frame.header.zxid);
         self.acknowledged.push(sent);
         control.acknowledge();
@@ -175,9 +175,9 @@ impl Worker {
     /// # Errors
     /// When there is none: something acknowledged is missing, or something is there that nobody wrote, twice, in part
     /// or out of order.
-    pub fn settle(&mut self, tree: &SeenTree) -> Result<()> {
+    pub fn verify(&mut self, tree: &ObservedTree) -> Result<()> {
         for sent in self.acknowledged.drain(..) {
-            self.settled.apply(sent.writer, &sent.write);
+            self.verified.apply(sent.writer, &sent.write);
         }
         let mut differing: BTreeSet<String> = self.differing(tree);
         let mut trail = vec![self.describe(&differing, None, tree)];
@@ -188,8 +188,8 @@ impl Worker {
             if sent.write == Write::Close {
                 self.session = None;
             }
-            for path in self.settled.apply(sent.writer, &sent.write).touched {
-                if same(self.settled.nodes.get(&path), tree.get(&path)) {
+            for path in self.verified.apply(sent.writer, &sent.write).touched {
+                if same(self.verified.nodes.get(&path), tree.get(&path)) {
                     differing.remove(&path);
                 } else {
                     differing.insert(path);
@@ -203,34 +203,39 @@ impl Worker {
     }
 
     /// The paths of the subtree where the state behind all settled writes is not what was seen.
-    fn differing(&self, tree: &SeenTree) -> BTreeSet<String> {
+    fn differing(&self, tree: &ObservedTree) -> BTreeSet<String> {
         let below = format!("{}/", self.root);
         let seen = tree.keys().filter(|path| **path == self.root || path.starts_with(&below));
-        let paths = seen.chain(self.settled.nodes.keys());
-        let due = |path: &String| self.settled.nodes.get(path);
-        paths.filter(|path| !same(due(path), tree.get(*path))).cloned().collect()
+        let paths = seen.chain(self.verified.nodes.keys());
+        let expected = |path: &String| self.verified.nodes.get(path);
+        paths.filter(|path| !same(expected(path), tree.get(*path))).cloned().collect()
     }
 
-    fn describe(&self, differing: &BTreeSet<String>, by: Option<&Sent>, tree: &SeenTree) -> String {
+    fn describe(
+        &self,
+        differing: &BTreeSet<String>,
+        by: Option<&SentWrite>,
+        tree: &ObservedTree,
+    ) -> String {
         let mut text = match by {
             None => "behind the last acknowledged write:".to_owned(),
             Some(sent) => format!("behind write {}, {:?}:", sent.writer.ordinal, sent.write),
         };
         for path in differing.iter().take(SHOWN) {
-            let (due, seen) = (self.settled.nodes.get(path), tree.get(path));
-            text += &format!("\n  {path}\n    due  {due:?}\n    seen {seen:?}");
+            let (expected, seen) = (self.verified.nodes.get(path), tree.get(path));
+            text += &format!("\n  {path}\n    due  {expected:?}\n    seen {seen:?}");
         }
         text
     }
 
     /// Zxids of writes whose answers were lost show in the nodes; all must grow with the writes.
-    fn learn_zxids(&mut self, tree: &SeenTree) -> Result<()> {
-        for (path, node) in &self.settled.nodes {
+    fn learn_zxids(&mut self, tree: &ObservedTree) -> Result<()> {
+        for (path, node) in &self.verified.nodes {
             let stat = tree.get(path).with_context(|| path.clone())?.stat;
             for (ordinal, zxid) in [
                 (node.created_by, stat.czxid),
                 (node.written_by, stat.mzxid),
-                (node.peopled_by, stat.pzxid),
+                (node.children_changed_by, stat.pzxid),
             ] {
                 let known = *self.zxids.entry(ordinal).or_insert(zxid);
                 ensure!(known == zxid, "{path}: write {ordinal} was {known:?}: {stat:?}, {node:?}");
@@ -252,11 +257,12 @@ impl Worker {
     pub fn resume(&mut self, address: SocketAddr) -> Result<()> {
         let ended = self.outstanding.iter().any(|sent| sent.write == Write::Close);
         self.outstanding.clear();
-        self.ahead = self.settled.clone();
+        self.predicted = self.verified.clone();
         let Some(lost) = self.session.take() else { return Ok(()) };
         // It may have an election behind it, or another one before it.
-        let renewed = if ended { lost.renew(address) } else { lost.renew_once_caught_up(address) };
-        match renewed {
+        let reconnected =
+            if ended { lost.reconnect(address) } else { lost.reconnect_with_retry(address) };
+        match reconnected {
             Ok(session) => self.session = Some(session),
             Err(_) if ended => {}
             Err(error) => {
@@ -267,21 +273,21 @@ impl Worker {
     }
 }
 
-impl Sent {
+impl SentWrite {
     fn check(&self, frame: &Frame, before: Zxid) -> Result<()> {
         ensure!(frame.header.xid == self.xid, "the reply to another request");
         ensure!(frame.header.zxid > before, "zxid {before:?} came before");
-        let answer = Answer::decode(&self.write, frame)?;
-        ensure!(answer == self.due, "{answer:?}");
+        let answer = Reply::decode(&self.write, frame)?;
+        ensure!(answer == self.expected, "{answer:?}");
         Ok(())
     }
 }
 
 /// Whether a node is there and as it should be, or neither.
-fn same(due: Option<&Node>, seen: Option<&Seen>) -> bool {
-    match (due, seen) {
+fn same(expected: Option<&Node>, seen: Option<&ObservedNode>) -> bool {
+    match (expected, seen) {
         (None, None) => true,
-        (Some(due), Some(seen)) => due.is(seen),
+        (Some(expected), Some(seen)) => expected.matches(seen),
         _ => false,
     }
 }

@@ -140,7 +140,7 @@ impl Write {
 
 /// What can be foretold of an answer by whoever is the only one to change a subtree.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum Reply {
     /// An error code.
     Failed(i32),
     /// The name that the node got.
@@ -150,22 +150,22 @@ pub enum Answer {
     /// Just done.
     Done,
     /// Those of a multi's parts.
-    Multi(Vec<Answer>),
+    Multi(Vec<Reply>),
 }
 
-impl Answer {
+impl Reply {
     /// The refusal of a request.
     #[must_use]
-    pub const fn error(code: ErrorCode) -> Answer {
-        Answer::Failed(code.code())
+    pub const fn error(code: ErrorCode) -> Reply {
+        Reply::Failed(code.code())
     }
 
     /// Whether something was changed.
     #[must_use]
     pub fn is_success(&self) -> bool {
         match self {
-            Answer::Failed(_) => false,
-            Answer::Multi(parts) => parts.iter().all(Answer::is_success),
+            Reply::Failed(_) => false,
+            Reply::Multi(parts) => parts.iter().all(Reply::is_success),
             _ => true,
         }
     }
@@ -174,49 +174,49 @@ impl Answer {
     ///
     /// # Errors
     /// When it is malformed, or a stat is another's.
-    pub fn decode(write: &Write, frame: &Frame) -> Result<Answer> {
+    pub fn decode(write: &Write, frame: &Frame) -> Result<Reply> {
         if frame.header.err != 0 {
-            return Ok(Answer::Failed(frame.header.err));
+            return Ok(Reply::Failed(frame.header.err));
         }
         let mut input = reader(&frame.body);
         Ok(match write.op() {
-            OpCode::Create => Answer::Created(input.read::<Text<'_>>()?.into_owned()),
+            OpCode::Create => Reply::Created(input.read::<Text<'_>>()?.into_owned()),
             OpCode::Create2 | OpCode::CreateContainer | OpCode::CreateTtl => {
                 let path: Text<'_> = input.read()?;
                 created(path, &input.read()?, frame)?
             }
             OpCode::SetData => set(&input.read()?, frame)?,
-            OpCode::SetAcl => Answer::Set(input.read::<Stat>()?.aversion),
+            OpCode::SetAcl => Reply::Set(input.read::<Stat>()?.aversion),
             OpCode::Multi => {
                 let results = read_results(&mut input)?.into_iter();
-                Answer::Multi(results.map(|result| part(result, frame)).collect::<Result<_>>()?)
+                Reply::Multi(results.map(|result| part(result, frame)).collect::<Result<_>>()?)
             }
-            _ => Answer::Done,
+            _ => Reply::Done,
         })
     }
 }
 
-fn part(result: MultiResult<'_>, frame: &Frame) -> Result<Answer> {
+fn part(result: MultiResult<'_>, frame: &Frame) -> Result<Reply> {
     Ok(match result {
-        MultiResult::Create(path) => Answer::Created(path.into_owned()),
+        MultiResult::Create(path) => Reply::Created(path.into_owned()),
         MultiResult::Create2(path, stat) => created(path, &stat, frame)?,
-        MultiResult::Delete | MultiResult::Check => Answer::Done,
+        MultiResult::Delete | MultiResult::Check => Reply::Done,
         MultiResult::SetData(stat) => set(&stat, frame)?,
-        MultiResult::Error(code) => Answer::Failed(code),
+        MultiResult::Error(code) => Reply::Failed(code),
         MultiResult::Children(_) | MultiResult::Data(..) => bail!("a read in a multi"),
     })
 }
 
-fn created(path: Text<'_>, stat: &Stat, frame: &Frame) -> Result<Answer> {
+fn created(path: Text<'_>, stat: &Stat, frame: &Frame) -> Result<Reply> {
     let zxid = frame.header.zxid;
     ensure!(
         (stat.czxid, stat.mzxid, stat.pzxid) == (zxid, zxid, zxid),
         "created by {zxid:?}: {stat:?}"
     );
-    Ok(Answer::Created(path.into_owned()))
+    Ok(Reply::Created(path.into_owned()))
 }
 
-fn set(stat: &Stat, frame: &Frame) -> Result<Answer> {
+fn set(stat: &Stat, frame: &Frame) -> Result<Reply> {
     ensure!(stat.mzxid == frame.header.zxid, "set by {:?}: {stat:?}", frame.header.zxid);
-    Ok(Answer::Set(stat.version))
+    Ok(Reply::Set(stat.version))
 }

@@ -25,19 +25,19 @@ const GETS: [(&str, &str); 2] =
 /// A program on a client library.
 struct Library {
     name: &'static str,
-    words: Vec<PathBuf>,
+    args: Vec<PathBuf>,
 }
 
 impl Library {
     /// Runs it, and reads the figure that it prints.
-    fn measure(&self, words: &[&str]) -> Result<f64> {
-        let mut command = Command::new(&self.words[0]);
+    fn measure(&self, args: &[&str]) -> Result<f64> {
+        let mut command = Command::new(&self.args[0]);
         command.env("LD_LIBRARY_PATH", debian().join("usr/lib/x86_64-linux-gnu"));
         command.env("PYTHONPATH", cache().join("kazoo"));
-        let said = command.args(&self.words[1..]).args(words).output()?;
-        let complaint = String::from_utf8_lossy(&said.stderr);
-        ensure!(said.status.success(), "{} {words:?}: {}: {complaint}", self.name, said.status);
-        Ok(String::from_utf8(said.stdout)?.trim().parse()?)
+        let output = command.args(&self.args[1..]).args(args).output()?;
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "{} {args:?}: {}: {stderr}", self.name, output.status);
+        Ok(String::from_utf8(output.stdout)?.trim().parse()?)
     }
 }
 
@@ -105,9 +105,9 @@ fn build(folder: &Path) -> Result<[Library; 4]> {
 
     let python = workspace::cache().join("venv/bin/python");
     Ok([
-        Library { name: "ours", words: vec![rust.clone(), "ours".into()] },
-        Library { name: "crate `zookeeper-client`", words: vec![rust, "crate".into()] },
-        Library { name: "C", words: vec![c] },
-        Library { name: "kazoo", words: vec![python, source.join("client.py")] },
+        Library { name: "ours", args: vec![rust.clone(), "ours".into()] },
+        Library { name: "crate `zookeeper-client`", args: vec![rust, "crate".into()] },
+        Library { name: "C", args: vec![c] },
+        Library { name: "kazoo", args: vec![python, source.join("client.py")] },
     ])
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 use anyhow::Result;
 
 use super::plot::{self, Pair, Ratio, Series};
-use super::record::Ledger;
+use super::record::RecordStore;
 use super::row::{Goal, Row, Unit, Work};
 use super::rows::ROWS;
 use super::subject::Subject;
@@ -35,7 +35,7 @@ cargo xtask bench --list     what there is
 ///
 /// # Errors
 /// When they cannot be written.
-pub fn write(docs: &Path, ledger: &Ledger) -> Result<()> {
+pub fn write(docs: &Path, ledger: &RecordStore) -> Result<()> {
     let plots = docs.join("benchmarks");
     fs::create_dir_all(&plots)?;
     fs::write(plots.join("throughput.svg"), throughput(ledger))?;
@@ -45,15 +45,15 @@ pub fn write(docs: &Path, ledger: &Ledger) -> Result<()> {
     Ok(fs::write(docs.join("benchmarks.md"), page(ledger))?)
 }
 
-fn page(ledger: &Ledger) -> String {
+fn page(ledger: &RecordStore) -> String {
     let mut page = INTRODUCTION.to_owned();
-    for (plot, says) in [
+    for (plot, caption) in [
         ("throughput", "Throughput as a multiple of Apache ZooKeeper's"),
         ("latency", "99th percentile of latency"),
         ("memory-and-time", "Memory and time of everything else"),
         ("steady", "Throughput over ten minutes"),
     ] {
-        let _ = write!(page, "\n![{says}](benchmarks/{plot}.svg)\n");
+        let _ = write!(page, "\n![{caption}](benchmarks/{plot}.svg)\n");
     }
     page.push_str("\n## Rows\n\n");
     page.push_str(
@@ -61,7 +61,7 @@ fn page(ledger: &Ledger) -> String {
     );
     page.push_str("|---|---|---|---|---|---|---|---|\n");
     for row in ROWS.iter().filter(|row| !ledger.newest(row.id).is_empty()) {
-        for (index, figure) in row.figures.iter().enumerate() {
+        for (index, figure) in row.metrics.iter().enumerate() {
             let (id, title) = if index == 0 { (row.id, row.title) } else { ("", "") };
             let line = Line { id, title, summary: Summary::of(row, *figure, ledger) };
             page.push_str(&line.markdown());
@@ -128,7 +128,7 @@ fn spread_shown(spread: Spread, unit: Unit) -> String {
 }
 
 /// What a server could not do at all.
-fn failures(ledger: &Ledger) -> String {
+fn failures(ledger: &RecordStore) -> String {
     let mut text = String::new();
     for row in ROWS {
         let failures: BTreeSet<(Subject, &str)> = ledger
@@ -149,7 +149,7 @@ fn failures(ledger: &Ledger) -> String {
 }
 
 /// On what, when, how often, and how.
-fn setup(ledger: &Ledger) -> String {
+fn setup(ledger: &RecordStore) -> String {
     let mut text = String::from("\n## How it was measured\n\n");
     text.push_str("| row | rounds | commit | day | machine | taken by others | what it is done on | load |\n|---|---|---|---|---|---|---|---|\n");
     let mut machines: Vec<String> = Vec::new();
@@ -173,7 +173,7 @@ fn setup(ledger: &Ledger) -> String {
             last.day,
             number + 1,
             stolen * 100.0,
-            on(row),
+            describe_setup(row),
             command(row)
         );
     }
@@ -185,8 +185,8 @@ fn setup(ledger: &Ledger) -> String {
 }
 
 /// The stage in words: what differs from a server as it is by default.
-fn on(row: &Row) -> String {
-    let stage = row.stage;
+fn describe_setup(row: &Row) -> String {
+    let stage = row.setup;
     let mut words = vec![stage.name.to_owned()];
     words.extend(stage.lines.iter().map(|line| format!("`{line}`")));
     if stage.subjects.contains(&Subject::Java) {
@@ -198,11 +198,11 @@ fn on(row: &Row) -> String {
 /// What `rookeeper bench` was asked, where that says it all.
 fn command(row: &Row) -> String {
     match &row.work {
-        Work::Filling => "`bench fill -c 32 -p 16`".into(),
+        Work::Fill => "`bench fill -c 32 -p 16`".into(),
         Work::Load(traffic)
         | Work::LoadOnFollower(traffic)
         | Work::Snapshots(traffic)
-        | Work::Disturbing(traffic)
+        | Work::Interference(traffic)
         | Work::Steady(traffic, _) => {
             format!(
                 "`bench load -c {} -p {} --mix {}`",
@@ -215,11 +215,11 @@ fn command(row: &Row) -> String {
         ),
         Work::IdleSessions(count) => format!("`bench sessions --count {count} --hold`"),
         Work::Burst(count) => format!("`bench sessions --count {count}`"),
-        Work::Strangers(count) => format!("`bench load -c 4 --rate 200`, {count} strangers"),
+        Work::BadClients(count) => format!("`bench load -c 4 --rate 200`, {count} strangers"),
         Work::FanOut(watchers) => format!("`bench fan-out --watchers {watchers} --events 11`"),
         Work::Watches(_) => "`bench watches --hold`".into(),
-        Work::Return(..) => "`bench load -c 4 --rate 200`".into(),
-        Work::Departure(_) => "one client that writes and tries the next server".into(),
+        Work::Rejoin(..) => "`bench load -c 4 --rate 200`".into(),
+        Work::Failover(_) => "one client that writes and tries the next server".into(),
         Work::Start(_) => "start until `srvr` is answered".into(),
         Work::Size => "`strip`".into(),
         Work::Waiters(_) | Work::Instances(_) => {
@@ -230,18 +230,18 @@ fn command(row: &Row) -> String {
 }
 
 /// Every summary of a row's figures with this key.
-fn each<'a>(
-    ledger: &'a Ledger,
+fn summaries<'a>(
+    ledger: &'a RecordStore,
     key: &'a str,
 ) -> impl Iterator<Item = (&'static Row, Summary)> + 'a {
     ROWS.iter().flat_map(move |row| {
-        let figures = row.figures.iter().filter(move |figure| figure.key == key);
+        let figures = row.metrics.iter().filter(move |figure| figure.key == key);
         figures.map(move |figure| (row, Summary::of(row, *figure, ledger)))
     })
 }
 
-fn throughput(ledger: &Ledger) -> String {
-    let lines: Vec<Ratio> = each(ledger, "ops_per_s")
+fn throughput(ledger: &RecordStore) -> String {
+    let lines: Vec<Ratio> = summaries(ledger, "ops_per_s")
         .filter_map(|(row, summary)| {
             let Spread { min, median, max } = summary.times?;
             let goal = summary.figure.goals.iter().find_map(|goal| match goal {
@@ -249,24 +249,24 @@ fn throughput(ledger: &Ledger) -> String {
                 _ => None,
             });
             let name = format!("{} {}", row.id, row.title);
-            Some(Ratio { name: cut(&name), spread: [min, median, max], goal })
+            Some(Ratio { name: truncate(&name), spread: [min, median, max], goal })
         })
         .collect();
     plot::ratios("Throughput", &lines)
 }
 
-fn latency(ledger: &Ledger) -> String {
+fn latency(ledger: &RecordStore) -> String {
     let lines: Vec<Pair> =
-        each(ledger, "p99_us").filter_map(|(row, summary)| pair(row, &summary)).collect();
+        summaries(ledger, "p99_us").filter_map(|(row, summary)| pair(row, &summary)).collect();
     plot::pairs("Latency, 99th percentile", "milliseconds; medians of all rounds", &lines)
 }
 
 /// What has one figure that people ask for, whatever its unit: as a multiple of ours it fits one axis.
-fn memory_and_time(ledger: &Ledger) -> String {
+fn memory_and_time(ledger: &RecordStore) -> String {
     let keys = ["rss_bytes", "bytes_each", "last_us", "elapsed_s", "start_s", "cpu_s_per_million"];
     let lines: Vec<Pair> = keys
         .iter()
-        .flat_map(|key| each(ledger, key))
+        .flat_map(|key| summaries(ledger, key))
         .filter_map(|(row, summary)| {
             let Pair { name, values: [java, ours], shown } = pair(row, &summary)?;
             Some(Pair { name, values: [java / ours, 1.0], shown })
@@ -284,14 +284,14 @@ fn pair(row: &Row, summary: &Summary) -> Option<Pair> {
     let unit = summary.figure.unit;
     let scale = if unit == Unit::Microseconds { 1000.0 } else { 1.0 };
     Some(Pair {
-        name: cut(&format!("{} {}", row.id, row.title)),
+        name: truncate(&format!("{} {}", row.id, row.title)),
         values: [java / scale, ours / scale],
         shown: [shown(java, unit), shown(ours, unit)],
     })
     .filter(|pair| pair.values.iter().all(|value| *value > 0.0))
 }
 
-fn steady(ledger: &Ledger) -> String {
+fn steady(ledger: &RecordStore) -> String {
     let series: Vec<Series> = ledger
         .newest("STEADY")
         .into_iter()
@@ -308,7 +308,7 @@ fn steady(ledger: &Ledger) -> String {
 }
 
 /// A name that fits its place.
-fn cut(name: &str) -> String {
+fn truncate(name: &str) -> String {
     const ROOM: usize = 36;
     match name.char_indices().nth(ROOM) {
         Some((end, _)) => format!("{}…", &name[..end]),
@@ -318,13 +318,13 @@ fn cut(name: &str) -> String {
 
 #[cfg(test)]
 mod harness {
+    use super::super::fixture::Measurements;
     use super::super::machine::Machine;
     use super::super::record::Record;
-    use super::super::scene::Figures;
     use super::*;
 
-    fn ledger(folder: &Path) -> Ledger {
-        let mut ledger = Ledger::open(folder.join("records.jsonl")).unwrap();
+    fn ledger(folder: &Path) -> RecordStore {
+        let mut ledger = RecordStore::open(folder.join("records.jsonl")).unwrap();
         let machine = Machine { cpu: "a processor".into(), system: "a system".into() };
         for round in 0..3 {
             for (subject, speed) in [
@@ -333,7 +333,8 @@ mod harness {
                 (Subject::Null, 1.6e6),
             ] {
                 let figures = [("ops_per_s", speed + f64::from(round)), ("p99_us", 1e8 / speed)];
-                let figures: Figures = figures.map(|(key, value)| (key.to_owned(), value)).into();
+                let figures: Measurements =
+                    figures.map(|(key, value)| (key.to_owned(), value)).into();
                 let record = Record {
                     row: "R5".into(),
                     subject,
@@ -353,7 +354,7 @@ mod harness {
     }
 
     #[test]
-    fn the_page_says_what_was_measured_and_what_was_asked() {
+    fn page_lists_measurements() {
         let folder = tempfile::tempdir().unwrap();
         write(folder.path(), &ledger(folder.path())).unwrap();
         let page = fs::read_to_string(folder.path().join("benchmarks.md")).unwrap();

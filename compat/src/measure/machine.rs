@@ -24,7 +24,7 @@ impl Machine {
     ///
     /// # Errors
     /// When the system does not say.
-    pub fn this() -> Result<Self> {
+    pub fn current() -> Result<Self> {
         let cpuinfo = fs::read_to_string("/proc/cpuinfo")?;
         let model = cpuinfo
             .lines()
@@ -159,11 +159,11 @@ mod harness {
     use super::*;
 
     #[test]
-    fn the_kernel_says_what_is_asked() {
+    fn reads_kernel_counters() {
         listen_drops().unwrap();
         let (stolen, all) = ticks().unwrap();
         assert!(all > 0 && stolen < all);
-        assert!(Machine::this().unwrap().cpu.contains("cores"));
+        assert!(Machine::current().unwrap().cpu.contains("cores"));
     }
 
     #[test]

@@ -4,8 +4,9 @@
 //! line in `docs/benchmarks/records.jsonl` as soon as it is made, from which [`document`] makes the page and the plots.
 
 pub mod clients;
-mod departure;
 pub mod document;
+mod failover;
+pub mod fixture;
 pub mod machine;
 mod plot;
 mod prepared;
@@ -14,7 +15,6 @@ pub mod record;
 pub mod row;
 pub mod rows;
 mod running;
-pub mod scene;
 mod subject;
 pub mod summary;
 mod tool;
@@ -27,11 +27,11 @@ use crate::workspace::{self, git};
 use anyhow::{Context, Result, bail, ensure};
 use tempfile::TempDir;
 
+use self::fixture::{Fixture, Measurements, Scale};
 use self::machine::{Disk, Machine};
-use self::record::{Ledger, Record};
-use self::row::{Row, Stage};
+use self::record::{Record, RecordStore};
+use self::row::{Row, Setup};
 use self::rows::ROWS;
-use self::scene::{Figures, Scale, Scene};
 pub use self::subject::Subject;
 
 /// What to measure.
@@ -50,16 +50,16 @@ impl Plan {
     ///
     /// # Errors
     /// When there is no such row.
-    pub fn stages(&self) -> Result<Vec<(&'static Stage, Vec<&'static Row>)>> {
+    pub fn setups(&self) -> Result<Vec<(&'static Setup, Vec<&'static Row>)>> {
         if let Some(unknown) = self.rows.iter().find(|id| !ROWS.iter().any(|row| row.id == **id)) {
             bail!("no row is called {unknown}: --list shows them");
         }
         let wanted = |row: &&Row| self.rows.is_empty() || self.rows.iter().any(|id| id == row.id);
-        let mut stages: Vec<(&Stage, Vec<&Row>)> = Vec::new();
+        let mut stages: Vec<(&Setup, Vec<&Row>)> = Vec::new();
         for row in ROWS.iter().filter(wanted) {
             match stages.last_mut() {
-                Some((stage, rows)) if *stage == row.stage => rows.push(row),
-                _ => stages.push((row.stage, vec![row])),
+                Some((setup, rows)) if *setup == row.setup => rows.push(row),
+                _ => stages.push((row.setup, vec![row])),
             }
         }
         Ok(stages)
@@ -76,19 +76,19 @@ impl Plan {
         let docs = workspace::root().join("docs");
         let scratch = tempfile::tempdir_in(scratch()?)?;
         let mut bench = Bench {
-            ledger: Ledger::open(docs.join("benchmarks/records.jsonl"))?,
+            ledger: RecordStore::open(docs.join("benchmarks/records.jsonl"))?,
             commit: measured_commit()?,
             day: today()?,
-            machine: Machine::this()?,
+            machine: Machine::current()?,
             disk: Disk::measure(scratch.path())?.to_string(),
             scratch,
         };
         println!("{}; {}", bench.machine.cpu, bench.machine.system);
         println!("disk: {}", bench.disk);
-        for (stage, rows) in self.stages()? {
-            for round in 0..self.rounds.unwrap_or(stage.rounds) {
-                for &subject in stage.subjects {
-                    bench.measure(stage, &rows, subject, round)?;
+        for (setup, rows) in self.setups()? {
+            for round in 0..self.rounds.unwrap_or(setup.rounds) {
+                for &subject in setup.subjects {
+                    bench.measure(setup, &rows, subject, round)?;
                 }
             }
             document::write(&docs, &bench.ledger)?;
@@ -99,15 +99,15 @@ impl Plan {
 
     /// Everything once, at a small part of its size: that it can be run is all that is shown.
     fn smoke(&self) -> Result<()> {
-        for (stage, rows) in self.stages()? {
-            for &subject in stage.subjects {
+        for (setup, rows) in self.setups()? {
+            for &subject in setup.subjects {
                 let folder = tempfile::tempdir()?;
-                let mut scene = Scene::set(stage, subject, &Scale::SMOKE, folder.path())?;
+                let mut scene = Fixture::set_up(setup, subject, &Scale::SMOKE, folder.path())?;
                 for row in rows.iter().filter(|row| row.is_for(subject)) {
                     let figures = scene.work(&row.work);
                     let figures =
                         figures.with_context(|| format!("{} of {}", row.id, subject.title()))?;
-                    let missing = row.figures.iter().find(|f| !figures.contains_key(f.key));
+                    let missing = row.metrics.iter().find(|f| !figures.contains_key(f.key));
                     ensure!(missing.is_none(), "{} lacks {missing:?}", row.id);
                     println!("{:<14} {:<18} {} figures", row.id, subject.title(), figures.len());
                 }
@@ -120,13 +120,13 @@ impl Plan {
 impl Row {
     /// Whether this subject can be asked: the null server holds no tree.
     fn is_for(&self, subject: Subject) -> bool {
-        subject != Subject::Null || !matches!(self.work, row::Work::Filling)
+        subject != Subject::Null || !matches!(self.work, row::Work::Fill)
     }
 }
 
 /// A run that records what it measures.
 struct Bench {
-    ledger: Ledger,
+    ledger: RecordStore,
     commit: String,
     day: String,
     machine: Machine,
@@ -139,7 +139,7 @@ impl Bench {
     /// Does what is not there yet of a round of a stage.
     fn measure(
         &mut self,
-        stage: &Stage,
+        setup: &Setup,
         rows: &[&Row],
         subject: Subject,
         round: u32,
@@ -156,8 +156,8 @@ impl Bench {
         }
         machine::settle();
         let folder = tempfile::tempdir_in(self.scratch.path())?;
-        let mut scene = Scene::set(stage, subject, &Scale::FULL, folder.path())
-            .with_context(|| format!("{} on {}", subject.title(), stage.name));
+        let mut scene = Fixture::set_up(setup, subject, &Scale::FULL, folder.path())
+            .with_context(|| format!("{} on {}", subject.title(), setup.name));
         for row in rows {
             let before = machine::ticks()?;
             let found = match &mut scene {
@@ -170,7 +170,7 @@ impl Bench {
             let (figures, failure) = match found {
                 Ok(figures) => (figures, None),
                 Err(error) if subject == Subject::Java => {
-                    (Figures::new(), Some(first_line(&format!("{error:#}"))))
+                    (Measurements::new(), Some(first_line(&format!("{error:#}"))))
                 }
                 Err(error) => {
                     return Err(error.context(format!("{} of {}", row.id, subject.title())));
@@ -181,7 +181,7 @@ impl Bench {
                 row.id,
                 subject.title(),
                 round + 1,
-                told(row, &figures)
+                format_figures(row, &figures)
             );
             self.ledger.add(Record {
                 row: row.id.into(),
@@ -201,8 +201,8 @@ impl Bench {
 }
 
 /// A row's figures in a line.
-fn told(row: &Row, figures: &Figures) -> String {
-    let shown = row.figures.iter().filter_map(|figure| {
+fn format_figures(row: &Row, figures: &Measurements) -> String {
+    let shown = row.metrics.iter().filter_map(|figure| {
         let value = figures.get(figure.key)?;
         Some(format!("{} {}", figure.name, summary::shown(*value, figure.unit)))
     });
@@ -259,12 +259,12 @@ mod harness {
             rows: ids.iter().map(|&id| id.to_owned()).collect(),
             ..Plan::default()
         };
-        let stages = plan(&["W3", "R4", "T1"]).stages().unwrap();
+        let stages = plan(&["W3", "R4", "T1"]).setups().unwrap();
         let ids: Vec<Vec<_>> =
             stages.iter().map(|(_, rows)| rows.iter().map(|row| row.id).collect()).collect();
         assert_eq!(ids, [vec!["R4", "W3"], vec!["T1"]]);
-        assert!(plan(&["R9"]).stages().unwrap_err().to_string().contains("R9"));
-        let all: usize = plan(&[]).stages().unwrap().iter().map(|(_, rows)| rows.len()).sum();
+        assert!(plan(&["R9"]).setups().unwrap_err().to_string().contains("R9"));
+        let all: usize = plan(&[]).setups().unwrap().iter().map(|(_, rows)| rows.len()).sum();
         assert_eq!(all, ROWS.len());
     }
 }

@@ -177,10 +177,10 @@ pub fn over_time(title: &str, subtitle: &str, series: &[Series]) -> String {
             .enumerate()
             .map(|(index, value)| format!("{:.1},{:.1}", 100.0 + step * index as f64, y(*value)))
             .collect();
-        let colour = if line.ours { OURS } else { JAVA };
+        let color = if line.ours { OURS } else { JAVA };
         let _ = write!(
             svg,
-            "<polyline points='{}' fill='none' stroke='{colour}' stroke-width='2'/>",
+            "<polyline points='{}' fill='none' stroke='{color}' stroke-width='2'/>",
             points.join(" ")
         );
     }
@@ -223,9 +223,9 @@ fn name(svg: &mut String, y: f64, name: &str) {
 }
 
 fn legend(svg: &mut String) {
-    for (x, colour, whose) in [(600.0, JAVA, "Apache ZooKeeper"), (740.0, OURS, "Rookeeper")] {
-        let _ = write!(svg, "<circle cx='{x}' cy='24' r='6' fill='{colour}'/>");
-        text(svg, (x + 11.0, 28.0), "start", whose);
+    for (x, color, caption) in [(600.0, JAVA, "Apache ZooKeeper"), (740.0, OURS, "Rookeeper")] {
+        let _ = write!(svg, "<circle cx='{x}' cy='24' r='6' fill='{color}'/>");
+        text(svg, (x + 11.0, 28.0), "start", caption);
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::workspace;
 use anyhow::{Context, Result};
 
-use super::row::Filling;
+use super::row::TreeSpec;
 use super::subject::Subject;
 use super::tool::Tool;
 use crate::{Kind, Release, Server, Settings};
@@ -28,11 +28,11 @@ pub fn snapshot(count: u32, data_dir: &Path) -> Result<()> {
 }
 
 fn log_of(count: u32) -> Result<PathBuf> {
-    made(&format!("log-{count}"), |folder| {
+    cached_dir(&format!("log-{count}"), |folder| {
         let settings = Settings::new(folder).line("snapCount=1000000000");
         let mut server = Server::start(Kind::rookeeper(), &settings)?;
         let tool = Tool { address: server.addr(), subject: Subject::Rookeeper, value_bytes: 100 };
-        tool.fill(Filling { keys: count, shape: "flat", value_bytes: Some(100) })?;
+        tool.fill(TreeSpec { keys: count, shape: "flat", value_bytes: Some(100) })?;
         server.terminate()?;
         Ok(())
     })
@@ -41,7 +41,7 @@ fn log_of(count: u32) -> Result<PathBuf> {
 /// Apache ZooKeeper writes one whenever it starts.
 fn snapshot_of(count: u32) -> Result<PathBuf> {
     let log = log_of(count)?;
-    made(&format!("snapshot-{count}"), |folder| {
+    cached_dir(&format!("snapshot-{count}"), |folder| {
         let settings = Settings { jvm: vec!["-Xmx4g".into()], ..Settings::new(folder) };
         copy(&log, &settings.data_dir)?;
         Server::start(Kind::Java(Release::V3_9), &settings)?.terminate()?;
@@ -59,17 +59,17 @@ fn snapshot_of(count: u32) -> Result<PathBuf> {
 }
 
 /// The data directory `name`, which `make` makes in a folder if it is not there; half of one is never taken for it.
-fn made(name: &str, make: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
+fn cached_dir(name: &str, make: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
     let all = workspace::cache().join("bench").join("data");
     let folder = all.join(name);
     if !folder.is_dir() {
-        let half = all.join(format!("{name}.making"));
-        if half.exists() {
-            fs::remove_dir_all(&half)?;
+        let staging = all.join(format!("{name}.making"));
+        if staging.exists() {
+            fs::remove_dir_all(&staging)?;
         }
-        fs::create_dir_all(&half)?;
-        make(&half).with_context(|| format!("making {name}"))?;
-        fs::rename(&half, &folder)?;
+        fs::create_dir_all(&staging)?;
+        make(&staging).with_context(|| format!("making {name}"))?;
+        fs::rename(&staging, &folder)?;
     }
     Ok(folder.join("data"))
 }

@@ -11,8 +11,8 @@ use rookeeper_recipes::{
 };
 use tokio::task::JoinSet;
 
-use super::scene::{Figures, figures};
-use crate::Partner;
+use super::fixture::{Measurements, figures};
+use crate::ForeignClient;
 use crate::server::four_letter_word;
 
 const LOCK: &str = "/lock";
@@ -23,25 +23,25 @@ const SERVICE: &str = "orders";
 const CHANGES: u32 = 11;
 
 /// Requests of one client under way.
-const AT_ONCE: usize = 256;
+const IN_FLIGHT_MAX: usize = 256;
 
 /// Hands a lock from one to the next until all have had it.
 pub(super) fn waiters(
     address: SocketAddr,
-    partner: Option<Partner>,
+    foreign_client: Option<ForeignClient>,
     count: u32,
-) -> Result<Figures> {
+) -> Result<Measurements> {
     block_on(async {
         let (sessions, others) = (sessions(address).await?, sessions(address).await?);
         let lock = Mutex::new(&sessions, LOCK);
         let held = lock.acquire().await?;
-        let mut line = Line::up(&others, partner, count)?;
+        let mut line = LockWaiters::start(&others, foreign_client, count)?;
         while lock.participants().await?.len() <= count as usize {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         let (woken, begun) = (watches_fired(address)?, Instant::now());
         held.release().await?;
-        line.end().await?;
+        line.join().await?;
         let took = begun.elapsed() / count;
         let woken = watches_fired(address)? - woken;
         Ok(figures([("handover_us", micros(took)), ("woken", woken / f64::from(count))]))
@@ -49,28 +49,32 @@ pub(super) fn waiters(
 }
 
 /// All who wait for a lock, and give it back at once.
-enum Line {
+enum LockWaiters {
     Ours(JoinSet<Result<(), rookeeper_recipes::Error>>),
-    Curators(Partner),
+    Curators(ForeignClient),
 }
 
-impl Line {
-    fn up(sessions: &Sessions, partner: Option<Partner>, count: u32) -> Result<Line> {
-        if let Some(mut partner) = partner {
-            partner.begin(&format!("line-up {LOCK} {count}"))?;
-            return Ok(Line::Curators(partner));
+impl LockWaiters {
+    fn start(
+        sessions: &Sessions,
+        foreign_client: Option<ForeignClient>,
+        count: u32,
+    ) -> Result<LockWaiters> {
+        if let Some(mut foreign_client) = foreign_client {
+            foreign_client.send(&format!("line-up {LOCK} {count}"))?;
+            return Ok(LockWaiters::Curators(foreign_client));
         }
         let wait = |_| {
             let lock = Mutex::new(sessions, LOCK);
             async move { lock.acquire().await?.release().await }
         };
-        Ok(Line::Ours((0..count).map(wait).collect()))
+        Ok(LockWaiters::Ours((0..count).map(wait).collect()))
     }
 
-    async fn end(&mut self) -> Result<()> {
+    async fn join(&mut self) -> Result<()> {
         match self {
-            Line::Curators(partner) => partner.end().map(drop),
-            Line::Ours(tasks) => {
+            LockWaiters::Curators(foreign_client) => foreign_client.receive().map(drop),
+            LockWaiters::Ours(tasks) => {
                 while let Some(done) = tasks.join_next().await {
                     done??;
                 }
@@ -83,16 +87,17 @@ impl Line {
 /// Follows a service while an instance after the other goes, and comes again.
 pub(super) fn instances(
     address: SocketAddr,
-    partner: Option<Partner>,
+    foreign_client: Option<ForeignClient>,
     count: u32,
-) -> Result<Figures> {
+) -> Result<Measurements> {
     block_on(async {
-        let (client, followers) = (sessions(address).await?.client(), sessions(address).await?);
+        let (client, watcher_sessions) =
+            (sessions(address).await?.client(), sessions(address).await?);
         for folder in [SERVICES.to_owned(), format!("{SERVICES}/{SERVICE}")] {
             client.create(&folder, b"").await?;
         }
         let numbers: Vec<u32> = (0..count).collect();
-        for numbers in numbers.chunks(AT_ONCE) {
+        for numbers in numbers.chunks(IN_FLIGHT_MAX) {
             let mut creates: JoinSet<Result<()>> =
                 numbers.iter().map(|&number| register(client.clone(), number)).collect();
             while let Some(created) = creates.join_next().await {
@@ -100,8 +105,8 @@ pub(super) fn instances(
             }
         }
         let begun = Instant::now();
-        let mut follower = Follower::new(&followers, partner);
-        follower.wait_for(count).await?;
+        let mut watcher = ServiceWatcher::new(&watcher_sessions, foreign_client);
+        watcher.wait_for(count).await?;
         let known = begun.elapsed();
 
         let woken = watches_fired(address)?;
@@ -109,11 +114,11 @@ pub(super) fn instances(
         for number in 0..CHANGES.min(count) {
             let begun = Instant::now();
             client.delete(&instance(number).0).await?;
-            follower.wait_for(count - 1).await?;
+            watcher.wait_for(count - 1).await?;
             delays.push(begun.elapsed());
             let begun = Instant::now();
             register(client.clone(), number).await?;
-            follower.wait_for(count).await?;
+            watcher.wait_for(count).await?;
             delays.push(begun.elapsed());
         }
         let woken = (watches_fired(address)? - woken) / delays.len() as f64;
@@ -141,19 +146,19 @@ async fn register(client: Client, number: u32) -> Result<()> {
 }
 
 /// Who knows all instances.
-enum Follower {
+enum ServiceWatcher {
     Ours { _instances: Instances, changes: InstanceChanges, count: u32 },
-    Curators(Partner),
+    Curators(ForeignClient),
 }
 
-impl Follower {
-    fn new(sessions: &Sessions, partner: Option<Partner>) -> Follower {
-        match partner {
-            Some(partner) => Follower::Curators(partner),
+impl ServiceWatcher {
+    fn new(sessions: &Sessions, foreign_client: Option<ForeignClient>) -> ServiceWatcher {
+        match foreign_client {
+            Some(foreign_client) => ServiceWatcher::Curators(foreign_client),
             None => {
                 let instances = Services::new(sessions, SERVICES).follow(SERVICE);
                 let changes = instances.changes();
-                Follower::Ours { _instances: instances, changes, count: 0 }
+                ServiceWatcher::Ours { _instances: instances, changes, count: 0 }
             }
         }
     }
@@ -161,10 +166,10 @@ impl Follower {
     /// Waits until it knows so many.
     async fn wait_for(&mut self, expected: u32) -> Result<()> {
         match self {
-            Follower::Curators(partner) => {
-                partner.ask(&format!("await-instances {SERVICES} {SERVICE} {expected}")).map(drop)
-            }
-            Follower::Ours { changes, count, .. } => {
+            ServiceWatcher::Curators(foreign_client) => foreign_client
+                .call(&format!("await-instances {SERVICES} {SERVICE} {expected}"))
+                .map(drop),
+            ServiceWatcher::Ours { changes, count, .. } => {
                 while *count != expected {
                     match changes.next().await.context("the instances are followed no more")? {
                         InstanceChange::Registered(_) => *count += 1,

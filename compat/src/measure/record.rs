@@ -8,8 +8,8 @@ use std::path::PathBuf;
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
+use super::fixture::Measurements;
 use super::machine::Machine;
-use super::scene::Figures;
 use super::subject::Subject;
 
 /// One measurement.
@@ -32,7 +32,7 @@ pub struct Record {
     /// Share of the machine's CPU time that others took meanwhile, where a hypervisor says so.
     pub stolen: f64,
     /// What was found; empty if the subject could not do it.
-    pub figures: Figures,
+    pub figures: Measurements,
     /// Why there are no figures.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
@@ -40,12 +40,12 @@ pub struct Record {
 
 /// All records, in the order in which they were made.
 #[derive(Debug, Default)]
-pub struct Ledger {
+pub struct RecordStore {
     path: PathBuf,
     records: Vec<Record>,
 }
 
-impl Ledger {
+impl RecordStore {
     /// Reads what is there; no file is an empty ledger.
     ///
     /// # Errors
@@ -89,9 +89,9 @@ impl Ledger {
             text += &serde_json::to_string(record)?;
             text.push('\n');
         }
-        let half = self.path.with_extension("half");
-        fs::write(&half, text)?;
-        Ok(fs::rename(half, &self.path)?)
+        let staging = self.path.with_extension("half");
+        fs::write(&staging, text)?;
+        Ok(fs::rename(staging, &self.path)?)
     }
 
     /// Whether this was measured already, on this commit and machine.
@@ -126,19 +126,19 @@ mod harness {
             machine: Machine { cpu: "one".into(), system: "two".into() },
             disk: "fast".into(),
             stolen: 0.0,
-            figures: Figures::from([("ops_per_s".into(), 7.5)]),
+            figures: Measurements::from([("ops_per_s".into(), 7.5)]),
             failure: None,
         }
     }
 
     #[test]
-    fn a_run_goes_on_where_it_was() {
+    fn reopened_store_keeps_its_records() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("not/there/yet/records.jsonl");
-        let mut ledger = Ledger::open(path.clone()).unwrap();
+        let mut ledger = RecordStore::open(path.clone()).unwrap();
         ledger.add(record("R1", 0, "a")).unwrap();
         ledger.add(record("R2", 0, "a")).unwrap();
-        let ledger = Ledger::open(path).unwrap();
+        let ledger = RecordStore::open(path).unwrap();
         let machine = record("", 0, "").machine;
         assert!(ledger.has("R1", Subject::Rookeeper, 0, ("a", &machine)));
         assert!(!ledger.has("R1", Subject::Rookeeper, 1, ("a", &machine)));
@@ -147,17 +147,17 @@ mod harness {
     }
 
     #[test]
-    fn rounds_of_an_older_commit_go() {
+    fn new_commit_replaces_older_records() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("records.jsonl");
-        let mut ledger = Ledger::open(path.clone()).unwrap();
+        let mut ledger = RecordStore::open(path.clone()).unwrap();
         let java = Record { subject: Subject::Java, ..record("R1", 0, "a") };
         for old in [java, record("R1", 0, "a"), record("R1", 1, "a"), record("R2", 0, "a")] {
             ledger.add(old).unwrap();
         }
         ledger.add(record("R1", 0, "b")).unwrap();
         ledger.add(record("R1", 1, "b")).unwrap();
-        let ledger = Ledger::open(path).unwrap();
+        let ledger = RecordStore::open(path).unwrap();
         let commits = |row| ledger.newest(row).iter().map(|r| r.commit.clone()).collect::<Vec<_>>();
         assert_eq!((commits("R1"), commits("R2")), (vec!["b".into(); 2], vec!["a".to_string()]));
     }

@@ -10,20 +10,20 @@ pub struct Row {
     /// What it measures, in a few words.
     pub title: &'static str,
     /// The server and tree that it is done on.
-    pub stage: &'static Stage,
+    pub setup: &'static Setup,
     /// What is done.
     pub work: Work,
     /// What is shown of it.
-    pub figures: &'static [Figure],
+    pub metrics: &'static [Metric],
 }
 
 /// A server that was just started, with the tree that it holds. Rows of one stage share it.
 #[derive(Debug, PartialEq)]
-pub struct Stage {
+pub struct Setup {
     /// Its name, for progress.
     pub name: &'static str,
     /// What is there when the work begins.
-    pub tree: Option<Filling>,
+    pub tree: Option<TreeSpec>,
     /// Lines of `zoo.cfg`, for both kinds of server.
     pub lines: &'static [&'static str],
     /// The largest heap of the JVM, as `-Xmx` takes it.
@@ -38,7 +38,7 @@ pub struct Stage {
     pub rounds: u32,
 }
 
-impl Stage {
+impl Setup {
     /// Bytes of each value, as far as they are all alike.
     #[must_use]
     pub fn value_bytes(&self) -> u32 {
@@ -48,7 +48,7 @@ impl Stage {
 
 /// A tree as `rookeeper bench fill` makes it.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Filling {
+pub struct TreeSpec {
     /// Znodes.
     pub keys: u32,
     /// flat, deep or production.
@@ -74,17 +74,17 @@ pub struct Traffic {
 #[derive(Debug, Clone, Copy)]
 pub enum Work {
     /// Nothing more than the stage has done: the filling's own figures, and the memory after it.
-    Filling,
+    Fill,
     /// A load on the stage's tree.
     Load(Traffic),
     /// The same by way of a follower.
     LoadOnFollower(Traffic),
     /// The leader goes, and comes back.
-    Departure(Going),
+    Failover(FailoverCause),
     /// A follower that was killed comes back after so many operations of a load, while a quiet client asks the leader.
-    Return(Traffic, u64),
+    Rejoin(Traffic, u64),
     /// A load beside a quiet client of which it is measured how much it is delayed.
-    Disturbing(Traffic),
+    Interference(Traffic),
     /// A number of operations, of which the server's CPU time is measured.
     Cpu(Traffic, u64),
     /// The same with other numbers of I/O threads, each on a server of its own.
@@ -94,17 +94,17 @@ pub enum Work {
     /// Sessions that do nothing, and what each adds to the server's memory.
     IdleSessions(u32),
     /// Watches, and what each adds to the memory.
-    Watches(Watched),
+    Watches(WatchLayout),
     /// Changes of one znode that so many sessions watch.
     FanOut(u32),
     /// A quiet client, alone and then while so many strangers come.
-    Strangers(u32),
+    BadClients(u32),
     /// So many sessions opened at once.
     Burst(u32),
     /// A load with and without snapshots going on all the time.
     Snapshots(Traffic),
     /// The time from the start of the process until it serves.
-    Start(Data),
+    Start(StartData),
     /// The bytes that are installed: the stripped binary, or the jars, to which a JVM comes.
     Size,
     /// So many wait for one lock: Curator's on Apache ZooKeeper, ours on ours.
@@ -117,20 +117,20 @@ pub enum Work {
 
 /// How a server goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Going {
+pub enum FailoverCause {
     /// SIGKILL.
     Killed,
     /// SIGTERM.
-    Asked,
+    Terminated,
     /// The same, and the others after it, each once the one before is back.
-    InTurn,
+    RollingRestart,
     /// Its epoch has no more zxids.
-    UsedUp,
+    ZxidRollover,
 }
 
 /// Where watches are.
 #[derive(Debug, Clone, Copy)]
-pub enum Watched {
+pub enum WatchLayout {
     /// One session's, each on a znode of its own.
     Sparse(u32),
     /// The same, each on a path at which there is nothing: the server keeps the path as well.
@@ -146,7 +146,7 @@ pub enum Watched {
 
 /// What a server finds when it starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Data {
+pub enum StartData {
     /// Nothing.
     Nothing,
     /// A snapshot of so many znodes.
@@ -157,7 +157,7 @@ pub enum Data {
 
 /// A figure of a row, as it is shown.
 #[derive(Debug, Clone, Copy)]
-pub struct Figure {
+pub struct Metric {
     /// Its key in the records.
     pub key: &'static str,
     /// Its name, in a few words.

@@ -9,32 +9,32 @@ use std::process::{Child, Command, Stdio};
 use crate::workspace;
 use anyhow::{Context, Result, bail};
 
-use super::row::Stage;
+use super::row::Setup;
 use super::subject::Subject;
 use super::usage::Usage;
 use crate::ensemble::Ensemble;
-use crate::slow_disk::delaying_syncs;
+use crate::slow_disk::with_fsync_delay;
 use crate::{Server, Settings};
 
 /// How a server of this stage is set up, in `folder`.
 #[must_use]
-pub fn settings(stage: &Stage, folder: &Path) -> Settings {
+pub fn settings(setup: &Setup, folder: &Path) -> Settings {
     let mut settings =
-        Settings { jvm: vec![format!("-Xmx{}", stage.heap)], ..Settings::new(folder) };
-    settings.lines.extend(stage.lines.iter().map(|&line| line.to_owned()));
-    if stage.sync_delay_us > 0 {
-        settings = delaying_syncs(settings, stage.sync_delay_us);
+        Settings { jvm: vec![format!("-Xmx{}", setup.heap)], ..Settings::new(folder) };
+    settings.lines.extend(setup.lines.iter().map(|&line| line.to_owned()));
+    if setup.sync_delay_us > 0 {
+        settings = with_fsync_delay(settings, setup.sync_delay_us);
     }
     settings
 }
 
 /// A server that runs. Dropping it kills it.
 #[derive(Debug)]
-pub enum Running {
+pub enum RunningServer {
     /// Ours or Java's.
-    Real(Server),
+    Standalone(Server),
     /// Several of them, with the number of the one that leads.
-    Several(Ensemble, usize),
+    Replicated(Ensemble, usize),
     /// The null server.
     Null(NullServer),
 }
@@ -46,23 +46,23 @@ pub struct NullServer {
     address: SocketAddr,
 }
 
-impl Running {
+impl RunningServer {
     /// Starts the server that a stage asks for.
     ///
     /// # Errors
     /// When it does not serve.
-    pub fn start(subject: Subject, stage: &Stage, folder: &Path) -> Result<Self> {
+    pub fn start(subject: Subject, setup: &Setup, folder: &Path) -> Result<Self> {
         match subject.kind() {
-            Some(kind) if stage.members > 1 => {
-                let kinds = vec![kind; stage.members];
+            Some(kind) if setup.members > 1 => {
+                let kinds = vec![kind; setup.members];
                 let all =
-                    (1..=stage.members).map(|id| settings(stage, &folder.join(id.to_string())));
-                let ensemble = Ensemble::start_plainly(&kinds, all.collect())?;
+                    (1..=setup.members).map(|id| settings(setup, &folder.join(id.to_string())));
+                let ensemble = Ensemble::start_with_settings(&kinds, all.collect())?;
                 let leader = ensemble.leader()?;
-                Ok(Self::Several(ensemble, leader))
+                Ok(Self::Replicated(ensemble, leader))
             }
-            Some(kind) => Ok(Self::Real(Server::start(kind, &settings(stage, folder))?)),
-            None => Ok(Self::Null(NullServer::start(stage, folder)?)),
+            Some(kind) => Ok(Self::Standalone(Server::start(kind, &settings(setup, folder))?)),
+            None => Ok(Self::Null(NullServer::start(setup, folder)?)),
         }
     }
 
@@ -70,8 +70,8 @@ impl Running {
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         match self {
-            Self::Real(server) => server.addr(),
-            Self::Several(ensemble, leader) => ensemble.addr(*leader),
+            Self::Standalone(server) => server.addr(),
+            Self::Replicated(ensemble, leader) => ensemble.addr(*leader),
             Self::Null(server) => server.address,
         }
     }
@@ -80,10 +80,10 @@ impl Running {
     #[must_use]
     pub fn follower(&self) -> Option<SocketAddr> {
         match self {
-            Self::Several(ensemble, leader) => {
+            Self::Replicated(ensemble, leader) => {
                 Some(ensemble.addr((leader + 1) % ensemble.servers.len()))
             }
-            Self::Real(_) | Self::Null(_) => None,
+            Self::Standalone(_) | Self::Null(_) => None,
         }
     }
 
@@ -93,17 +93,17 @@ impl Running {
     /// When there is no such process any more.
     pub fn usage(&self) -> Result<Usage> {
         Usage::of(match self {
-            Self::Real(server) => server.pid(),
-            Self::Several(ensemble, leader) => ensemble.servers[*leader].pid(),
+            Self::Standalone(server) => server.pid(),
+            Self::Replicated(ensemble, leader) => ensemble.servers[*leader].pid(),
             Self::Null(server) => server.child.id(),
         })
     }
 }
 
 impl NullServer {
-    fn start(stage: &Stage, folder: &Path) -> Result<Self> {
+    fn start(setup: &Setup, folder: &Path) -> Result<Self> {
         fs::create_dir_all(folder)?;
-        let value_bytes = stage.value_bytes();
+        let value_bytes = setup.value_bytes();
         let mut command = Command::new(workspace::binary());
         command.args(["bench", "null", "--port", "0", "--value-bytes", &value_bytes.to_string()]);
         command.arg("--dir").arg(folder).stdin(Stdio::null()).stdout(Stdio::piped());

@@ -1,7 +1,7 @@
 //! What the rounds of a row come to.
 
-use super::record::{Ledger, Record};
-use super::row::{Figure, Goal, Row, Unit};
+use super::record::{Record, RecordStore};
+use super::row::{Goal, Metric, Row, Unit};
 use super::subject::Subject;
 
 /// The least, the middle and the most of some rounds.
@@ -30,7 +30,7 @@ impl Spread {
 #[derive(Debug, Clone)]
 pub struct Summary {
     /// Which figure.
-    pub figure: Figure,
+    pub figure: Metric,
     /// Apache ZooKeeper's.
     pub java: Option<Spread>,
     /// Ours.
@@ -59,7 +59,7 @@ pub enum Verdict {
 impl Summary {
     /// Of a figure of a row.
     #[must_use]
-    pub fn of(row: &Row, figure: Figure, ledger: &Ledger) -> Self {
+    pub fn of(row: &Row, figure: Metric, ledger: &RecordStore) -> Self {
         let values = |row, subject| -> Vec<(u32, f64)> {
             let records = ledger.newest(row).into_iter();
             let of_subject = records.filter(|record: &&Record| record.subject == subject);
@@ -179,14 +179,14 @@ fn grouped(value: f64) -> String {
 mod harness {
     use super::*;
 
-    const SPEED: Figure =
-        Figure { key: "ops_per_s", name: "throughput", unit: Unit::PerSecond, goals: &[] };
+    const SPEED: Metric =
+        Metric { key: "ops_per_s", name: "throughput", unit: Unit::PerSecond, goals: &[] };
 
     fn summary(java: f64, ours: f64, null: f64, unit: Unit) -> Summary {
         let one = |value| Spread::of(&[value]);
         let times = if unit.more_is_better() { ours / java } else { java / ours };
         Summary {
-            figure: Figure { unit, ..SPEED },
+            figure: Metric { unit, ..SPEED },
             java: one(java),
             ours: one(ours),
             null: one(null),
@@ -222,7 +222,7 @@ mod harness {
     }
 
     #[test]
-    fn values_are_shown_in_a_unit_that_fits() {
+    fn values_are_formatted_in_a_suitable_unit() {
         let shown = [
             shown(1_234_567.4, Unit::PerSecond),
             shown(123.0, Unit::PerSecond),

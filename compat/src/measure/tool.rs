@@ -9,11 +9,11 @@ use crate::workspace;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use super::row::{Filling, Traffic};
+use super::row::{Traffic, TreeSpec};
 use super::subject::Subject;
 
 /// Seconds that a server may be silent before a run fails: a collection of a large heap takes some.
-const PATIENCE_S: &str = "120";
+const TIMEOUT_S: &str = "120";
 
 /// The tool, pointed at a server.
 #[derive(Debug, Clone, Copy)]
@@ -28,7 +28,7 @@ pub struct Tool {
 
 /// How long a load goes on.
 #[derive(Debug, Clone, Copy)]
-pub enum Extent {
+pub enum RunLength {
     /// A time after a warm-up.
     Time {
         /// The time that counts.
@@ -43,7 +43,7 @@ pub enum Extent {
 impl Tool {
     fn command(&self, name: &str) -> Command {
         let mut command = Command::new(workspace::binary());
-        command.args(["bench", name, "--json", "--patience", PATIENCE_S]);
+        command.args(["bench", name, "--json", "--patience", TIMEOUT_S]);
         command.args(["--server", &self.address.to_string()]);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command
@@ -53,7 +53,7 @@ impl Tool {
     ///
     /// # Errors
     /// When the tool fails.
-    pub fn fill(&self, tree: Filling) -> Result<(String, Value)> {
+    pub fn fill(&self, tree: TreeSpec) -> Result<(String, Value)> {
         let mut command = self.command("fill");
         command.args(["-c", "32", "-p", "16", "--keys", &tree.keys.to_string()]);
         command.args(["--tree", tree.shape]);
@@ -69,17 +69,17 @@ impl Tool {
     ///
     /// # Errors
     /// When the tool fails.
-    pub fn load(&self, traffic: &Traffic, extent: Extent, path: Option<&str>) -> Result<Value> {
+    pub fn load(&self, traffic: &Traffic, extent: RunLength, path: Option<&str>) -> Result<Value> {
         let mut command = self.command("load");
         command.args(["--mix", traffic.mix, "-c", &traffic.connections.to_string()]);
         command.args(["-p", &traffic.outstanding.to_string()]);
         command.args(["--multi-size", &traffic.multi_size.to_string()]);
         match extent {
-            Extent::Time { measured, warm_up } => {
+            RunLength::Time { measured, warm_up } => {
                 command.args(["--seconds", &measured.as_secs_f64().to_string()]);
                 command.args(["--warm-up", &warm_up.as_secs_f64().to_string()]);
             }
-            Extent::Operations(count) => {
+            RunLength::Operations(count) => {
                 command.args(["--operations", &count.to_string()]);
             }
         }
@@ -118,7 +118,7 @@ impl Tool {
     ///
     /// # Errors
     /// When the tool fails before all is ready.
-    pub fn hold(&self, name: &str, arguments: &[&str]) -> Result<Held> {
+    pub fn hold(&self, name: &str, arguments: &[&str]) -> Result<HeldResources> {
         let mut command = self.command(name);
         command.arg("--hold").args(arguments).stdin(Stdio::piped()).stderr(Stdio::inherit());
         let mut child = command.spawn().context("the tool does not start")?;
@@ -126,7 +126,7 @@ impl Tool {
         let mut stdout = BufReader::new(child.stdout.take().context("no pipe")?);
         let mut line = String::new();
         stdout.read_line(&mut line)?;
-        let held = Held { child, stdin: Some(stdin), stdout };
+        let held = HeldResources { child, stdin: Some(stdin), stdout };
         ensure!(line.trim() == "ready", "{name} is not ready: {line}");
         Ok(held)
     }
@@ -134,13 +134,13 @@ impl Tool {
 
 /// Something that the tool keeps. Dropping it kills the tool.
 #[derive(Debug)]
-pub struct Held {
+pub struct HeldResources {
     child: Child,
     stdin: Option<ChildStdin>,
     stdout: BufReader<ChildStdout>,
 }
 
-impl Held {
+impl HeldResources {
     /// Lets it go and hands back the report.
     ///
     /// # Errors
@@ -155,7 +155,7 @@ impl Held {
     }
 }
 
-impl Drop for Held {
+impl Drop for HeldResources {
     fn drop(&mut self) {
         // Gone already is good as well.
         let _ = self.child.kill();
@@ -166,11 +166,11 @@ impl Drop for Held {
 /// Runs it to its end and reads its one object.
 fn finish(mut command: Command) -> Result<Value> {
     let output = command.output().context("the tool does not start")?;
-    let words: Vec<_> = command.get_args().map(|word| word.to_string_lossy()).collect();
+    let args: Vec<_> = command.get_args().map(|word| word.to_string_lossy()).collect();
     ensure!(
         output.status.success(),
         "rookeeper {} ended with {}:\n{}",
-        words.join(" "),
+        args.join(" "),
         output.status,
         String::from_utf8_lossy(&output.stderr)
     );

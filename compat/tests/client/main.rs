@@ -13,7 +13,7 @@ use anyhow::Result;
 use compat::workspace;
 use compat::{Kind, Release};
 
-use crate::cases::{Case, Scene, is_whole};
+use crate::cases::{Case, Fixture, is_full_run};
 use crate::parts::Failures;
 
 macro_rules! define_table {
@@ -29,15 +29,15 @@ cases::with_cases!(define_table);
 /// Runs all cases against one ensemble, because Java servers are slow to start.
 fn run_cases(kinds: &[Kind]) -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut scene = Scene::start(kinds, folder.path())?;
+    let mut fixture = Fixture::start(kinds, folder.path())?;
     let mut failures = Failures::default();
     for &(name, root, case) in CASES {
-        if failures.run(name, || scene.run(root, case)).is_some() {
+        if failures.run(name, || fixture.run(root, case)).is_some() {
             continue;
         }
         // Without servers, every remaining case would only wait for its timeout.
         let check = "ensemble is down; skipping the remaining cases";
-        if failures.run(check, || scene.ensemble.wait_until_serving()).is_none() {
+        if failures.run(check, || fixture.ensemble.wait_until_serving()).is_none() {
             break;
         }
     }
@@ -45,7 +45,7 @@ fn run_cases(kinds: &[Kind]) -> Result<()> {
 }
 
 #[test]
-fn it_does_what_it_says_with_others() -> Result<()> {
+fn client_cases_pass_on_ensembles_and_apache() -> Result<()> {
     let kinds = [Kind::under_test(), Kind::Java(Release::V3_8), Kind::Java(Release::V3_9)];
     let all: Vec<Vec<Kind>> = [1, 3]
         .iter()
@@ -54,7 +54,7 @@ fn it_does_what_it_says_with_others() -> Result<()> {
     let others = &all[1..];
     let first = usize::try_from(workspace::seed()? % others.len() as u64)?;
     let mut failures = Failures::default();
-    for number in 0..if is_whole() { others.len() } else { 1 } {
+    for number in 0..if is_full_run() { others.len() } else { 1 } {
         let kinds = &others[(first + number) % others.len()];
         let what = format!("{} x {}", kinds.len(), kinds[0]);
         failures.run(&what, || run_cases(kinds));

@@ -17,12 +17,12 @@ use crate::ours;
 use crate::restores::{assert_same_tree, create};
 
 /// Starts server `id` with these `server.N` lines, and does not wait for it.
-fn begin(kind: Kind, mut settings: Settings, id: usize, lines: &[String]) -> Result<Server> {
+fn spawn_member(kind: Kind, mut settings: Settings, id: usize, lines: &[String]) -> Result<Server> {
     settings.lines.extend(["initLimit=10".into(), "syncLimit=5".into()]);
     settings.lines.extend_from_slice(lines);
     fs::create_dir_all(&settings.data_dir)?;
     fs::write(settings.data_dir.join("myid"), id.to_string())?;
-    Server::begin(kind, &settings)
+    Server::spawn(kind, &settings)
 }
 
 fn shell(script: &str) -> Result<()> {
@@ -39,10 +39,10 @@ fn start_named(folder: &Path) -> Result<Ensemble> {
         let mut settings = load::settings(&folder.join(id.to_string()));
         settings.wrapper =
             ["unshare", "--mount", "sh", "-c", &script, "sh"].map(String::from).into();
-        begin(Kind::under_test(), settings, id, &lines)
+        spawn_member(Kind::under_test(), settings, id, &lines)
     });
-    let mut ensemble = Ensemble { servers: servers.collect::<Result<_>>()?, wires: None };
-    (0..3).try_for_each(|member| ensemble.await_write(member))?;
+    let mut ensemble = Ensemble { servers: servers.collect::<Result<_>>()?, proxy: None };
+    (0..3).try_for_each(|member| ensemble.wait_for_write(member))?;
     Ok(ensemble)
 }
 
@@ -50,7 +50,7 @@ const HOSTS: &str = "127.0.0.11 zoo1\n127.0.0.12 zoo2\n127.0.0.13 zoo3\n";
 
 #[test]
 fn a_leader_is_elected_while_names_do_not_resolve() -> Result<()> {
-    Network::around("addresses::a_leader_is_elected_while_names_do_not_resolve", 0, |_| {
+    Network::run_isolated("addresses::a_leader_is_elected_while_names_do_not_resolve", 0, |_| {
         shell("ip link set lo up")?;
         let folder = tempfile::tempdir()?;
         fs::write(folder.path().join("hosts"), HOSTS)?;
@@ -58,30 +58,34 @@ fn a_leader_is_elected_while_names_do_not_resolve() -> Result<()> {
         fs::write(folder.path().join("hosts"), "")?;
         let members = ensemble.leader_first()?;
         ensemble.servers[members[0]].kill9()?;
-        ensemble.await_write(members[1])
+        ensemble.wait_for_write(members[1])
     })
 }
 
 #[test]
 fn an_ensemble_forms_while_its_ipv6_addresses_drop_packets() -> Result<()> {
-    Network::around("addresses::an_ensemble_forms_while_its_ipv6_addresses_drop_packets", 0, |_| {
-        // Packets for 2001:db8::11 to 13 go to a neighbor that does not exist.
-        shell(
+    Network::run_isolated(
+        "addresses::an_ensemble_forms_while_its_ipv6_addresses_drop_packets",
+        0,
+        |_| {
+            // Packets for 2001:db8::11 to 13 go to a neighbor that does not exist.
+            shell(
             "ip link set lo up; ip link add near type veth peer name far
              ip link set near up; ip link set far up; ip address add 2001:db8::1/64 dev near nodad
              for n in 11 12 13; do ip neighbor add 2001:db8::$n lladdr 02:00:00:00:00:$n dev near; done",
         )?;
-        let folder = tempfile::tempdir()?;
-        let both = HOSTS.replace("127.0.0.", "2001:db8::") + HOSTS;
-        fs::write(folder.path().join("hosts"), both)?;
-        start_named(folder.path()).map(drop)
-    })
+            let folder = tempfile::tempdir()?;
+            let both = HOSTS.replace("127.0.0.", "2001:db8::") + HOSTS;
+            fs::write(folder.path().join("hosts"), both)?;
+            start_named(folder.path()).map(drop)
+        },
+    )
 }
 
 /// Java and ours share an ensemble, so each also parses the other's member list.
 #[test]
 fn ipv6_addresses_are_read_and_written_as_java_does() -> Result<()> {
-    Network::around("addresses::ipv6_addresses_are_read_and_written_as_java_does", 0, |_| {
+    Network::run_isolated("addresses::ipv6_addresses_are_read_and_written_as_java_does", 0, |_| {
         shell(
             "ip link set lo up; ip address add fe80::2/64 dev lo nodad
              echo 1 > /proc/sys/net/ipv6/bindv6only",
@@ -104,12 +108,12 @@ fn ipv6_addresses_are_read_and_written_as_java_does() -> Result<()> {
         let servers = (1..).zip(kinds).map(|(id, kind)| {
             let mut settings = load::settings(&folder.path().join(id.to_string()));
             settings.port = Some(port(id, 0));
-            begin(kind, settings.line("clientPortAddress=0.0.0.0"), id, &lines)
+            spawn_member(kind, settings.line("clientPortAddress=0.0.0.0"), id, &lines)
         });
-        let mut ensemble = Ensemble { servers: servers.collect::<Result<_>>()?, wires: None };
+        let mut ensemble = Ensemble { servers: servers.collect::<Result<_>>()?, proxy: None };
         let mut lists = Vec::new();
         for member in 0..3 {
-            ensemble.await_write(member)?;
+            ensemble.wait_for_write(member)?;
             let mut session = Session::open(ensemble.addr(member), 30_000)?;
             lists.push(String::from_utf8(
                 session.get_data("/zookeeper/config", false)?.0.unwrap_or_default(),
@@ -127,8 +131,8 @@ fn a_proxy_in_front_of_a_dead_member_is_dialed_with_a_backoff() -> Result<()> {
     ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
     let proxy = TcpListener::bind(ensemble.peer_addrs(0)[1])?;
     proxy.set_nonblocking(true)?;
-    ensemble.servers[1..].iter_mut().try_for_each(Server::begin_again)?;
-    ensemble.await_write(1)?;
+    ensemble.servers[1..].iter_mut().try_for_each(Server::respawn)?;
+    ensemble.wait_for_write(1)?;
     let (end, mut dialed) = (Instant::now() + Duration::from_secs(5), 0);
     while Instant::now() < end {
         match proxy.accept() {
@@ -150,23 +154,23 @@ fn assert_unlisted_server_follows(kind: Kind, id: usize, role: &str) -> Result<(
     };
     let settings = |id: usize| load::settings(&folder.path().join(id.to_string()));
     let mut lines: Vec<String> = (2..=4).map(|id| line(id, "participant")).collect();
-    let servers = (2..=4).map(|id| begin(Kind::under_test(), settings(id), id, &lines));
-    let mut ensemble = Ensemble { servers: servers.collect::<Result<_>>()?, wires: None };
+    let servers = (2..=4).map(|id| spawn_member(Kind::under_test(), settings(id), id, &lines));
+    let mut ensemble = Ensemble { servers: servers.collect::<Result<_>>()?, proxy: None };
     create(&mut ensemble, 0, "/before")?;
     lines.extend([line(id, role), format!("peerType={role}")]);
-    ensemble.servers.push(begin(kind, settings(id), id, &lines)?);
+    ensemble.servers.push(spawn_member(kind, settings(id), id, &lines)?);
     create(&mut ensemble, 3, "/after")?;
     assert_same_tree(&mut ensemble, 3)?;
 
     // It has no vote: with the leader it is no quorum.
     let leader = ensemble.leader()?;
     let kind = if role == "observer" { "observers" } else { "non_voting_followers" };
-    let rows = ensemble.servers[leader].word("mntr")?;
+    let rows = ensemble.servers[leader].four_letter("mntr")?;
     ensure!(rows.contains(&format!("zk_synced_{kind}\t1\n")), "{rows}");
     for follower in (0..3).filter(|member| *member != leader) {
         ensemble.servers[follower].kill9()?;
     }
-    ensemble.await_refusal(&[leader])
+    ensemble.wait_until_not_serving(&[leader])
 }
 
 #[test]

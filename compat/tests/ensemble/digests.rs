@@ -12,7 +12,7 @@ use compat::load;
 use compat::{Kind, Release, Server, workspace};
 
 use crate::restores::{assert_same_tree, copy_data, create};
-use crate::{await_said, names, ours};
+use crate::{names, ours, wait_for_log};
 
 const MISMATCH: &str = "digest mismatch";
 const RESYNC: &str = "resyncing by snapshot";
@@ -33,14 +33,14 @@ fn fork(folder: &Path, writes: [usize; 2]) -> Result<Ensemble> {
     let backup = |server: &Server| server.settings().folder.join("backup");
     let run_epoch = |ensemble: &mut Ensemble, members: usize, path: &str, writes: usize| {
         // Member 3 joins later. It could otherwise force a second election, and so another epoch.
-        ensemble.servers[..2].iter_mut().try_for_each(Server::begin_again)?;
-        (0..2).try_for_each(|member| ensemble.await_write(member))?;
+        ensemble.servers[..2].iter_mut().try_for_each(Server::respawn)?;
+        (0..2).try_for_each(|member| ensemble.wait_for_write(member))?;
         ensemble.servers[2..members].iter_mut().try_for_each(Server::restart)?;
         create(ensemble, 0, path)?;
-        (0..=writes).try_for_each(|_| ensemble.await_write(members - 1))?;
+        (0..=writes).try_for_each(|_| ensemble.wait_for_write(members - 1))?;
         ensemble.servers.iter_mut().try_for_each(Server::kill9)
     };
-    (0..3).try_for_each(|member| ensemble.await_write(member))?;
+    (0..3).try_for_each(|member| ensemble.wait_for_write(member))?;
     ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
     ensemble.servers.iter().try_for_each(|it| copy_data(&files(it), &backup(it)))?;
     run_epoch(&mut ensemble, 3, "/only-at-3", writes[0])?;
@@ -53,12 +53,12 @@ fn fork(folder: &Path, writes: [usize; 2]) -> Result<Ensemble> {
 fn a_member_resyncs_when_a_quorum_confirms_the_leader() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = fork(folder.path(), [0, 10])?;
-    ensemble.servers[..2].iter_mut().try_for_each(Server::begin_again)?;
-    ensemble.await_write(0)?;
-    ensemble.servers[2].begin_again()?;
-    await_said(&ensemble.servers[2], MISMATCH)?;
-    ensemble.await_write(2)?;
-    await_said(&ensemble.servers[2], RESYNC)?;
+    ensemble.servers[..2].iter_mut().try_for_each(Server::respawn)?;
+    ensemble.wait_for_write(0)?;
+    ensemble.servers[2].respawn()?;
+    wait_for_log(&ensemble.servers[2], MISMATCH)?;
+    ensemble.wait_for_write(2)?;
+    wait_for_log(&ensemble.servers[2], RESYNC)?;
     assert_same_tree(&mut ensemble, 2)?;
     ensure!(ensemble.read(2)?.contains_key("/acknowledged"));
     ensure!(!names(&files(&ensemble.servers[2]), "replaced.log.")?.is_empty());
@@ -70,15 +70,17 @@ fn a_corrupt_leader_replaces_no_tree() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = fork(folder.path(), [10, 0])?;
     // Member 3 has the highest zxid, and wins.
-    ensemble.servers[1..].iter_mut().try_for_each(Server::begin_again)?;
-    ensemble.await_write(2)?;
-    ensemble.servers[0].begin_again()?;
-    ensemble.await_write(0)?;
+    ensemble.servers[1..].iter_mut().try_for_each(Server::respawn)?;
+    ensemble.wait_for_write(2)?;
+    ensemble.servers[0].respawn()?;
+    ensemble.wait_for_write(0)?;
     thread::sleep(3 * TICK);
     for member in 0..2 {
         let log = ensemble.servers[member].log();
         ensure!(log.contains(MISMATCH) && !log.contains(RESYNC), "{log}");
-        ensure!(!ensemble.servers[member].word("mntr")?.contains("digest_mismatches_count\t0"));
+        ensure!(
+            !ensemble.servers[member].four_letter("mntr")?.contains("digest_mismatches_count\t0")
+        );
         ensure!(ensemble.read(member)?.contains_key("/acknowledged"));
     }
     Ok(())
@@ -92,7 +94,7 @@ fn a_fuzzy_snapshot_from_java_raises_no_alarm() -> Result<()> {
     let mut ensemble = Ensemble::start(&[Kind::under_test(), java.clone(), java], folder.path())?;
     ensemble.servers[0].kill9()?;
     let leader = ensemble.leader()?;
-    ensemble.await_write(leader)?;
+    ensemble.wait_for_write(leader)?;
     let bench = |arguments: &[&str]| {
         let mut bench = Command::new(workspace::binary());
         bench.arg("bench").args(arguments).args(["--keys", "20000", "--server"]);
@@ -108,7 +110,7 @@ fn a_fuzzy_snapshot_from_java_raises_no_alarm() -> Result<()> {
         ensemble.servers[0].kill9()?;
         fs::remove_dir_all(files(&ensemble.servers[0]))?;
         ensemble.servers[0].restart()?;
-        ensemble.await_write(0)
+        ensemble.wait_for_write(0)
     });
     let was_loaded = writes.try_wait()?.is_none();
     writes.kill().and_then(|()| writes.wait())?;
@@ -116,7 +118,10 @@ fn a_fuzzy_snapshot_from_java_raises_no_alarm() -> Result<()> {
     ensure!(was_loaded, "the load has ended early");
     let log = ensemble.servers[0].log();
     ensure!(log.contains("whole state was taken"), "no snapshot was sent\n{log}");
-    ensure!(ensemble.servers[0].word("mntr")?.contains("digest_mismatches_count\t0"), "{log}");
+    ensure!(
+        ensemble.servers[0].four_letter("mntr")?.contains("digest_mismatches_count\t0"),
+        "{log}"
+    );
     ensure!(!log.contains("ERROR"), "{log}");
     Ok(())
 }

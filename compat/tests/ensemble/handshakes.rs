@@ -12,7 +12,7 @@ use crate::ours;
 #[test]
 fn every_role_closes_a_new_client_that_has_seen_a_later_zxid() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start_observed(&ours(3), folder.path(), load::settings, 1)?;
+    let ensemble = Ensemble::start_with_observers(&ours(3), folder.path(), load::settings, 1)?;
     let request = ConnectRequest {
         protocol_version: 0,
         last_zxid_seen: Zxid(99 << 32),
@@ -32,7 +32,7 @@ fn every_role_closes_a_new_client_that_has_seen_a_later_zxid() -> Result<()> {
 fn a_new_leader_shows_its_epoch_in_srvr() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ensemble = Ensemble::start(&ours(2), folder.path())?;
-    let srvr = ensemble.servers[ensemble.leader()?].word("srvr")?;
+    let srvr = ensemble.servers[ensemble.leader()?].four_letter("srvr")?;
     ensure!(srvr.contains("00000000\nMode: leader"), "{srvr}");
     Ok(())
 }

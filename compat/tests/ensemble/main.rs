@@ -2,15 +2,15 @@
 //! same in the end.
 
 mod addresses;
+mod deployments;
 mod digests;
 mod handshakes;
-mod healing;
 mod outages;
 mod peers;
-mod reading;
+mod reads;
 mod restores;
+mod resync;
 mod sessions;
-mod trial;
 
 use std::fs;
 use std::iter;
@@ -23,7 +23,7 @@ use anyhow::{Context, Result, ensure};
 use base::{Prng, SessionId, Zxid};
 use compat::client::{Connection, Session, encoded};
 use compat::ensemble::Ensemble;
-use compat::load::{self, End, Load};
+use compat::load::{self, BurstEnd, Load};
 use compat::network::Network;
 use compat::workspace;
 use compat::{Kind, Release, Server};
@@ -49,19 +49,19 @@ fn ours(count: usize) -> Vec<Kind> {
 }
 
 #[test]
-fn what_was_acknowledged_survives_whoever_is_killed() -> Result<()> {
-    survive_on_hosts("what_was_acknowledged_survives_whoever_is_killed", &ours(3))
+fn three_servers_keep_acknowledged_writes_through_kills() -> Result<()> {
+    check_kills_on_hosts("three_servers_keep_acknowledged_writes_through_kills", &ours(3))
 }
 
 #[test]
-fn what_was_acknowledged_survives_whoever_is_killed_of_five() -> Result<()> {
-    survive_on_hosts("what_was_acknowledged_survives_whoever_is_killed_of_five", &ours(5))
+fn five_servers_keep_acknowledged_writes_through_kills() -> Result<()> {
+    check_kills_on_hosts("five_servers_keep_acknowledged_writes_through_kills", &ours(5))
 }
 
-fn survive_on_hosts(test: &str, kinds: &[Kind]) -> Result<()> {
-    Network::around(test, kinds.len(), |network| {
+fn check_kills_on_hosts(test: &str, kinds: &[Kind]) -> Result<()> {
+    Network::run_isolated(test, kinds.len(), |network| {
         let folder = tempfile::tempdir()?;
-        survive(
+        check_kills(
             Ensemble::start_on(network, kinds, folder.path(), load::settings)?,
             kinds,
             kills(KILLS)?,
@@ -75,20 +75,20 @@ fn kills(usually: usize) -> Result<usize> {
 
 /// One of Apache's among them: it follows, leads, and dies like the others.
 #[test]
-fn what_was_acknowledged_survives_beside_an_apache_zookeeper() -> Result<()> {
+fn mixed_ensemble_keeps_acknowledged_writes_through_kills() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let kinds = [Kind::rookeeper(), Kind::Java(Release::V3_9), Kind::rookeeper()];
-    survive(Ensemble::start(&kinds, folder.path())?, &kinds, kills(KILLS_BESIDE_JAVA)?)
+    check_kills(Ensemble::start(&kinds, folder.path())?, &kinds, kills(KILLS_BESIDE_JAVA)?)
 }
 
 /// Kills under load, so often: the leader, followers, or all. But for the last, no more than a majority can do without.
-fn survive(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<()> {
+fn check_kills(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<()> {
     let seed = workspace::seed()?;
     let (mut prng, count) = (Prng::new(seed), kinds.len());
     let mut any = |count: usize| usize::try_from(prng.below(count as u64)).unwrap_or(0);
     // Where the clients are.
     let mut at = any(count);
-    let mut load = Load::begin(ensemble.addr(at), WORKERS, seed)?.led_by(kinds);
+    let mut load = Load::new(ensemble.addr(at), WORKERS, seed)?.led_by(kinds);
     let (begun, mut acknowledged, mut outstanding) = (Instant::now(), 0, 0);
     for kill in 0..kills {
         let leader = ensemble.leader()?;
@@ -101,7 +101,7 @@ fn survive(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<()> {
             _ => (0..count).collect(),
         };
         // Who has another server, and that its leader, notices nothing.
-        let how = if victims.contains(&leader) { End::Cut } else { End::Answered };
+        let how = if victims.contains(&leader) { BurstEnd::Interrupted } else { BurstEnd::Drained };
         let servers = &mut ensemble.servers;
         let burst = load.burst(address, goal, how, || {
             victims.iter().try_for_each(|victim| servers[*victim].kill9())
@@ -109,16 +109,16 @@ fn survive(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<()> {
         let burst = burst.with_context(|| {
             format!("seed {seed}, kill {kill}: {victims:?} of leader {leader}\n{}", ensemble.logs())
         })?;
-        victims.iter().try_for_each(|victim| ensemble.servers[*victim].begin_again())?;
-        if how == End::Answered {
+        victims.iter().try_for_each(|victim| ensemble.servers[*victim].respawn())?;
+        if how == BurstEnd::Drained {
             // They come back under load.
             load.burst(address, goal, how, || Ok(())).with_context(|| ensemble.logs())?;
         }
         ensemble.wait_until_serving()?;
         ensemble
-            .see_that_all_agree(&mut load)
+            .assert_converged(&mut load)
             .with_context(|| format!("seed {seed}, kill {kill}"))?;
-        if how == End::Cut {
+        if how == BurstEnd::Interrupted {
             at = any(count);
             load.resume(ensemble.addr(at))
                 .with_context(|| format!("seed {seed}, kill {kill}\n{}", ensemble.logs()))?;
@@ -144,17 +144,17 @@ fn survive(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<()> {
 /// Only the leader knows what was acknowledged elsewhere: a follower does not answer a sync by itself.
 #[test]
 fn a_sync_waits_for_the_leader() -> Result<()> {
-    a_sync_waits(1, &[0])
+    check_sync_blocks(1, &[0])
 }
 
 /// Others may have chosen another meanwhile, and written.
 #[test]
 fn a_sync_waits_until_a_majority_has_confirmed_the_leader() -> Result<()> {
-    a_sync_waits(0, &[1, 2])
+    check_sync_blocks(0, &[1, 2])
 }
 
 /// Members are counted from the leader.
-fn a_sync_waits(at: usize, for_whom: &[usize]) -> Result<()> {
+fn check_sync_blocks(at: usize, paused: &[usize]) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
     let leader = ensemble.leader()?;
@@ -162,32 +162,33 @@ fn a_sync_waits(at: usize, for_whom: &[usize]) -> Result<()> {
     let (mut reader, mut other) =
         (Session::open(address, 30_000)?, Session::open(address, 30_000)?);
     let mut signal = |signal| {
-        for_whom.iter().try_for_each(|it| ensemble.servers[(leader + it) % 3].signal(signal))
+        paused.iter().try_for_each(|it| ensemble.servers[(leader + it) % 3].signal(signal))
     };
     signal(Signal::STOP)?;
     reader.queue(OpCode::Sync, &encoded(&PathRequest { path: "/".into() }));
     reader.connection.flush()?;
     other.ping()?;
-    reader.connection.set_patience(Duration::from_millis(100))?;
+    reader.connection.set_timeout(Duration::from_millis(100))?;
     let answer = reader.connection.next_frame();
     ensure!(answer.is_err(), "{answer:?} while they stand still");
     signal(Signal::CONT)?;
-    reader.connection.set_patience(Duration::from_secs(30))?;
+    reader.connection.set_timeout(Duration::from_secs(30))?;
     reader.reply()?.into_body()?;
     Ok(())
 }
 
 /// If it may (`readonlymode.enabled`), a server without a leader shows what it has to those who only read.
 #[test]
-fn who_only_reads_is_served_without_a_leader() -> Result<()> {
+fn read_only_mode_serves_reads_without_a_leader() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let may_show = |folder: &Path| load::settings(folder).property("readonlymode.enabled=true");
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), may_show)?;
+    let read_only_settings =
+        |folder: &Path| load::settings(folder).property("readonlymode.enabled=true");
+    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), read_only_settings)?;
     let alone = ensemble.addr(0);
     Session::open(alone, 30_000)?.create("/a", b"1", CreateMode::Persistent)?;
     ensemble.servers[1..].iter_mut().try_for_each(Server::kill9)?;
-    await_word(&ensemble.servers[0], "isro", "ro")?;
-    let mut reader = Session::open_to_read(alone, 30_000)?;
+    wait_for_four_letter_reply(&ensemble.servers[0], "isro", "ro")?;
+    let mut reader = Session::open_read_only(alone, 30_000)?;
     ensure!(reader.is_read_only);
     ensure!(reader.get_data("/a", false)?.0 == Some(b"1".to_vec()));
     for (op, body) in [
@@ -198,19 +199,28 @@ fn who_only_reads_is_served_without_a_leader() -> Result<()> {
         ensure!(refused == ErrorCode::NotReadOnly.code(), "{op:?} is answered {refused}");
     }
     ensure!(Session::open(alone, 30_000).is_err(), "who wants to write is served");
-    let renewed = reader.renew(alone);
+    let renewed = reader.reconnect(alone);
     ensure!(renewed.is_err(), "who wants to write by now is served");
-    ensure!(unheard_of(alone, Zxid::ZERO)?.is_some(), "whose session is gone is left waiting");
-    ensure!(unheard_of(alone, Zxid(i64::MAX))?.is_none(), "a living session is said to be over");
-    ensemble.servers[1..].iter_mut().try_for_each(Server::begin_again)?;
-    await_word(&ensemble.servers[0], "isro", "rw")?;
-    let mut writer = Session::open_to_read(alone, 30_000)?;
+    ensure!(
+        reconnect_unknown_session(alone, Zxid::ZERO)?.is_some(),
+        "whose session is gone is left waiting"
+    );
+    ensure!(
+        reconnect_unknown_session(alone, Zxid(i64::MAX))?.is_none(),
+        "a living session is said to be over"
+    );
+    ensemble.servers[1..].iter_mut().try_for_each(Server::respawn)?;
+    wait_for_four_letter_reply(&ensemble.servers[0], "isro", "rw")?;
+    let mut writer = Session::open_read_only(alone, 30_000)?;
     ensure!(!writer.is_read_only);
     writer.delete("/a")
 }
 
 /// What is said to a reader whose session this server has not heard of, and who has seen so much.
-fn unheard_of(address: SocketAddr, last_zxid_seen: Zxid) -> Result<Option<ConnectResponse>> {
+fn reconnect_unknown_session(
+    address: SocketAddr,
+    last_zxid_seen: Zxid,
+) -> Result<Option<ConnectResponse>> {
     let session = SessionId(0x0200_0000_0000_0001);
     let password = session_password(session);
     Connection::open(address)?.handshake(&ConnectRequest {
@@ -223,19 +233,19 @@ fn unheard_of(address: SocketAddr, last_zxid_seen: Zxid) -> Result<Option<Connec
     })
 }
 
-fn await_word(server: &Server, word: &str, answer: &str) -> Result<()> {
+fn wait_for_four_letter_reply(server: &Server, word: &str, answer: &str) -> Result<()> {
     let end = Instant::now() + Duration::from_secs(60);
-    while server.word(word)? != answer {
+    while server.four_letter(word)? != answer {
         ensure!(Instant::now() < end, "{word} is not answered {answer}\n{}", server.log_tail());
         thread::sleep(Duration::from_millis(10));
     }
     Ok(())
 }
 
-fn await_said(server: &Server, words: &str) -> Result<()> {
+fn wait_for_log(server: &Server, pattern: &str) -> Result<()> {
     let end = Instant::now() + Duration::from_secs(60);
-    while !server.log().contains(words) {
-        ensure!(Instant::now() < end, "it does not say: {words}\n{}", server.log_tail());
+    while !server.log().contains(pattern) {
+        ensure!(Instant::now() < end, "it does not say: {pattern}\n{}", server.log_tail());
         thread::sleep(Duration::from_millis(10));
     }
     Ok(())

@@ -11,19 +11,19 @@ use anyhow::{Context, Result, ensure};
 use base::{ServerId, Zxid};
 use compat::client::{Session, encoded};
 use compat::ensemble::Ensemble;
-use compat::load::{self, End, Load};
-use compat::shapes::PAUSE_MAX;
-use compat::slow_disk::delaying_syncs;
+use compat::load::{self, BurstEnd, Load};
+use compat::partitions::PAUSE_MAX;
+use compat::slow_disk::with_fsync_delay;
 use compat::small_disk::SmallDisk;
 use compat::workspace;
 use compat::{Kind, Release, Server, Settings};
 use rustix::process::Signal;
 use wire::{CreateMode, LearnerInfo, PacketKind, QuorumPacket};
 
-use crate::{ACKNOWLEDGED, WORKERS, await_said, names, ours};
+use crate::{ACKNOWLEDGED, WORKERS, names, ours, wait_for_log};
 
 /// Who lacks more than is kept does not get it from the log.
-const WHOLE_STATES: &str = "snapshotSizeFactor=-1";
+const FORCE_SNAP_SYNC: &str = "snapshotSizeFactor=-1";
 
 /// The others soon notice: five ticks.
 fn settings(folder: &Path) -> Settings {
@@ -33,29 +33,33 @@ fn settings(folder: &Path) -> Settings {
 /// The leader is struck while another member's clients write; they go on as soon as somebody else leads.
 fn replace_the_leader(
     ensemble: &mut Ensemble,
-    strike: impl FnOnce(&mut Ensemble, usize) -> Result<()>,
-    mend: impl FnOnce(&mut Ensemble, usize) -> Result<()>,
+    inject_fault: impl FnOnce(&mut Ensemble, usize) -> Result<()>,
+    repair: impl FnOnce(&mut Ensemble, usize) -> Result<()>,
 ) -> Result<()> {
     let leader = ensemble.leader()?;
     let other = (leader + 1) % ensemble.servers.len();
     let address = ensemble.addr(other);
-    let mut load = Load::begin(address, WORKERS, workspace::seed()?)?;
-    let mut struck = Instant::now();
-    load.burst(address, ACKNOWLEDGED, End::Cut, || {
-        strike(ensemble, leader).inspect(|()| struck = Instant::now())
+    let mut load = Load::new(address, WORKERS, workspace::seed()?)?;
+    let mut injected_at = Instant::now();
+    load.burst(address, ACKNOWLEDGED, BurstEnd::Interrupted, || {
+        inject_fault(ensemble, leader).inspect(|()| injected_at = Instant::now())
     })?;
-    ensemble.await_write(other)?;
-    ensure!(struck.elapsed() < PAUSE_MAX, "writes were back after {:?}", struck.elapsed());
-    load.settle(&ensemble.read(other)?).context("without the old leader")?;
+    ensemble.wait_for_write(other)?;
+    ensure!(
+        injected_at.elapsed() < PAUSE_MAX,
+        "writes were back after {:?}",
+        injected_at.elapsed()
+    );
+    load.verify(&ensemble.read(other)?).context("without the old leader")?;
     load.resume(address)?;
-    load.burst(address, ACKNOWLEDGED, End::Answered, || Ok(()))?;
-    mend(ensemble, leader)?;
-    ensemble.see_that_all_agree(&mut load).context("with the old leader")
+    load.burst(address, ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
+    repair(ensemble, leader)?;
+    ensemble.assert_converged(&mut load).context("with the old leader")
 }
 
 /// What it has under way when it goes on counts for nothing.
 #[test]
-fn a_leader_that_stands_still_is_replaced() -> Result<()> {
+fn paused_leader_is_replaced() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
     replace_the_leader(
@@ -66,15 +70,15 @@ fn a_leader_that_stands_still_is_replaced() -> Result<()> {
 }
 
 #[test]
-fn a_leader_that_is_told_to_end_hands_over() -> Result<()> {
+fn terminated_leader_hands_over() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
     replace_the_leader(
         &mut ensemble,
         |ensemble, leader| ensemble.servers[leader].terminate().map(drop),
         |ensemble, leader| {
-            await_said(&ensemble.servers[leader], "this server has left the ensemble")?;
-            ensemble.servers[leader].begin_again()
+            wait_for_log(&ensemble.servers[leader], "this server has left the ensemble")?;
+            ensemble.servers[leader].respawn()
         },
     )
 }
@@ -88,7 +92,7 @@ fn a_leader_whose_disk_is_full_is_replaced() -> Result<()> {
         .collect::<Result<_>>()?;
     let on_disk = |folder: &Path| {
         let number = folder.file_name().and_then(|name| name.to_str()?.parse::<usize>().ok());
-        settings(folder).data_dir(disks[number.unwrap_or(1) - 1].at().join("data"))
+        settings(folder).data_dir(disks[number.unwrap_or(1) - 1].path().join("data"))
     };
     let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), on_disk)?;
     replace_the_leader(
@@ -97,26 +101,26 @@ fn a_leader_whose_disk_is_full_is_replaced() -> Result<()> {
         |ensemble, leader| {
             let ended = ensemble.servers[leader].wait(Duration::from_secs(30))?;
             ensure!(ended.code() == Some(10), "{ended}");
-            disks[leader].make_room()?;
-            ensemble.servers[leader].begin_again()
+            disks[leader].free_space()?;
+            ensemble.servers[leader].respawn()
         },
     )
 }
 
 /// Neither its silence nor what it has to catch up with holds the others up.
 #[test]
-fn a_follower_that_stands_still_is_not_waited_for() -> Result<()> {
+fn paused_follower_does_not_block_writes() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
     let leader = ensemble.leader()?;
     let (address, follower) = (ensemble.addr(leader), (leader + 1) % 3);
-    let mut load = Load::begin(address, WORKERS, workspace::seed()?)?;
-    load.burst(address, ACKNOWLEDGED, End::Answered, || {
+    let mut load = Load::new(address, WORKERS, workspace::seed()?)?;
+    load.burst(address, ACKNOWLEDGED, BurstEnd::Drained, || {
         ensemble.servers[follower].signal(Signal::STOP)
     })?;
-    load.burst(address, 10 * ACKNOWLEDGED, End::Answered, || Ok(()))?;
+    load.burst(address, 10 * ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
     ensemble.servers[follower].signal(Signal::CONT)?;
-    ensemble.see_that_all_agree(&mut load)
+    ensemble.assert_converged(&mut load)
 }
 
 #[test]
@@ -134,7 +138,7 @@ fn check_slow_disk(slow: usize, leads: bool) -> Result<()> {
     const WRITES: usize = 200;
     let folder = tempfile::tempdir()?;
     let settings = |folder: &Path| match folder.ends_with((slow + 1).to_string()) {
-        true => delaying_syncs(load::settings(folder), 200_000),
+        true => with_fsync_delay(load::settings(folder), 200_000),
         false => load::settings(folder),
     };
     let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
@@ -143,20 +147,20 @@ fn check_slow_disk(slow: usize, leads: bool) -> Result<()> {
         // Of the two that are left the greater id wins.
         ensemble.servers[first].kill9()?;
         ensemble.leader()?;
-        ensemble.servers[first].begin_again()?;
+        ensemble.servers[first].respawn()?;
         ensemble.wait_until_serving()?;
     }
     let leader = ensemble.leader()?;
     ensure!((leader == slow) == leads, "server {} leads", leader + 1);
     let address = ensemble.addr(leader);
     (0..WRITES / 2).try_for_each(|_| Session::open(address, 30_000)?.close())?;
-    let rows = ensemble.servers[slow].word("mntr")?;
+    let rows = ensemble.servers[slow].four_letter("mntr")?;
     let syncs = rows.lines().find_map(|row| row.strip_prefix("zk_cnt_fsynctime\t"));
     let syncs: usize = syncs.context("it does not tell")?.parse()?;
     ensure!(syncs < WRITES / 2, "writes one after the other waited for {syncs} slow syncs");
-    let mut load = Load::begin(address, WORKERS, workspace::seed()?)?;
-    load.burst(address, 5 * ACKNOWLEDGED, End::Answered, || Ok(()))?;
-    ensemble.see_that_all_agree(&mut load)?;
+    let mut load = Load::new(address, WORKERS, workspace::seed()?)?;
+    load.burst(address, 5 * ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
+    ensemble.assert_converged(&mut load)?;
     Ok(())
 }
 
@@ -164,16 +168,16 @@ fn check_slow_disk(slow: usize, leads: bool) -> Result<()> {
 #[test]
 fn a_snapshot_sync_that_outlasts_init_limit_completes() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let settings = |folder: &Path| settings(folder).line("initLimit=4").line(WHOLE_STATES);
+    let settings = |folder: &Path| settings(folder).line("initLimit=4").line(FORCE_SNAP_SYNC);
     let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
     let leader = ensemble.leader()?;
     let (address, lost) = (ensemble.addr(leader), (leader + 1) % 3);
     ensemble.servers[lost].kill9()?;
-    let mut load = Load::begin(address, WORKERS, workspace::seed()?)?;
-    load.burst(address, 3000, End::Answered, || Ok(()))?;
-    let settings = delaying_syncs(ensemble.servers[lost].settings().clone(), 1_100_000);
-    let mut slow = Server::begin(ensemble.servers[lost].kind().clone(), &settings)?;
-    slow.wait_until_it_serves()?;
+    let mut load = Load::new(address, WORKERS, workspace::seed()?)?;
+    load.burst(address, 3000, BurstEnd::Drained, || Ok(()))?;
+    let settings = with_fsync_delay(ensemble.servers[lost].settings().clone(), 1_100_000);
+    let mut slow = Server::spawn(ensemble.servers[lost].kind().clone(), &settings)?;
+    slow.wait_until_ready()?;
     let sent = ensemble.servers[leader].log().matches("whole state was sent").count();
     ensure!(sent == 1, "{sent} snapshots were sent\n{}", slow.log_tail());
     Ok(())
@@ -190,9 +194,9 @@ fn a_follower_with_a_stalled_disk_keeps_its_sessions_alive() -> Result<()> {
     let leader = ensemble.leader()?;
     let stalled = (leader + 1) % 3;
     ensemble.servers[stalled].kill9()?;
-    let settings = delaying_syncs(ensemble.servers[stalled].settings().clone(), 1_500_000);
-    let mut slow = Server::begin(ensemble.servers[stalled].kind().clone(), &settings)?;
-    slow.wait_until_it_serves()?;
+    let settings = with_fsync_delay(ensemble.servers[stalled].settings().clone(), 1_500_000);
+    let mut slow = Server::spawn(ensemble.servers[stalled].kind().clone(), &settings)?;
+    slow.wait_until_ready()?;
     let mut holder = Session::open(slow.addr(), 2000)?;
     holder.create("/lock", b"", CreateMode::Ephemeral)?;
     let mut writer = Session::open(ensemble.addr(leader), 30_000)?;
@@ -211,52 +215,58 @@ fn a_follower_with_a_stalled_disk_keeps_its_sessions_alive() -> Result<()> {
 /// A Java leader gives up after `initLimit`, however far the member is. Each attempt must free what
 /// the one before has staged.
 #[test]
-fn states_that_are_taken_in_vain_do_not_pile_up() -> Result<()> {
+fn aborted_snapshot_transfers_do_not_accumulate() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let settings = |folder: &Path| load::settings(folder).line("tickTime=400").line(WHOLE_STATES);
+    let settings =
+        |folder: &Path| load::settings(folder).line("tickTime=400").line(FORCE_SNAP_SYNC);
     let kinds = vec![Kind::Java(Release::V3_9); 3];
     let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings)?;
     let leader = ensemble.leader()?;
     let address = ensemble.addr(leader);
     let lost = (leader + 1) % 3;
     ensemble.servers[lost].kill9()?;
-    let mut load = Load::begin(address, WORKERS, workspace::seed()?)?;
+    let mut load = Load::new(address, WORKERS, workspace::seed()?)?;
     // More transactions than are kept for others.
-    load.burst(address, 3000, End::Answered, || Ok(()))?;
-    let settings = delaying_syncs(ensemble.servers[lost].settings().clone(), 5_000_000);
-    let mut slow = Server::begin(Kind::under_test(), &settings)?;
+    load.burst(address, 3000, BurstEnd::Drained, || Ok(()))?;
+    let settings = with_fsync_delay(ensemble.servers[lost].settings().clone(), 5_000_000);
+    let mut slow = Server::spawn(Kind::under_test(), &settings)?;
     let deadline = Instant::now() + Duration::from_secs(240);
-    let mut crowded = 0;
+    let mut overlapping_polls = 0;
     while ensemble.servers[leader].log().matches("Sending snapshot").count() < 3 {
         ensure!(slow.is_running() && Instant::now() < deadline, "{}", slow.log_tail());
-        let (threads, files) =
-            (takers(&slow)?, names(&slow.data_dir().join("version-2"), "taken.")?);
+        let (threads, files) = (
+            snapshot_receiver_threads(&slow)?,
+            names(&slow.data_dir().join("version-2"), "taken.")?,
+        );
         // One that has let go needs a moment to end.
-        crowded = if threads > 1 { crowded + 1 } else { 0 };
-        ensure!(crowded < 25 && files.len() <= 1, "{threads} threads take states, into {files:?}");
+        overlapping_polls = if threads > 1 { overlapping_polls + 1 } else { 0 };
+        ensure!(
+            overlapping_polls < 25 && files.len() <= 1,
+            "{threads} threads take states, into {files:?}"
+        );
         thread::sleep(Duration::from_millis(20));
     }
     slow.kill9()?;
-    ensemble.servers[lost].begin_again()?;
+    ensemble.servers[lost].respawn()?;
     ensemble.wait_until_serving()?;
-    ensemble.see_that_all_agree(&mut load)
+    ensemble.assert_converged(&mut load)
 }
 
 /// Nothing comes of it any more, and nobody says why: whoever was just taking its state goes on with the third member.
 #[test]
-fn a_leader_that_falls_silent_while_it_sends_its_state_is_given_up() -> Result<()> {
+fn learner_abandons_a_stalled_snapshot_transfer() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let whole_states = |folder: &Path| settings(folder).line(WHOLE_STATES);
-    let mut ensemble = Ensemble::start_wired(&ours(3), folder.path(), whole_states, false)?;
+    let snap_settings = |folder: &Path| settings(folder).line(FORCE_SNAP_SYNC);
+    let mut ensemble = Ensemble::start_proxied(&ours(3), folder.path(), snap_settings, false)?;
     let old = ensemble.leader()?;
     let (lost, other) = ((old + 1) % 3, (old + 2) % 3);
     ensemble.servers[lost].kill9()?;
     write_much(&mut Session::open(ensemble.addr(old), 30_000)?)?;
-    let wires = ensemble.wires.take().context("there are no wires")?;
-    wires.hold_after(5 << 20, &[(old, lost)]);
-    ensemble.servers[lost].begin_again()?;
+    let proxy = ensemble.proxy.take().context("there are no wires")?;
+    proxy.hold_after(5 << 20, &[(old, lost)]);
+    ensemble.servers[lost].respawn()?;
     let end = Instant::now() + Duration::from_secs(60);
-    while takers(&ensemble.servers[lost])? == 0 {
+    while snapshot_receiver_threads(&ensemble.servers[lost])? == 0 {
         let may_come = ensemble.servers[lost].is_running() && Instant::now() < end;
         ensure!(may_come, "no state is taken\n{}", ensemble.logs());
         thread::sleep(Duration::from_millis(5));
@@ -264,7 +274,7 @@ fn a_leader_that_falls_silent_while_it_sends_its_state_is_given_up() -> Result<(
     ensemble.servers[old].signal(Signal::STOP)?;
     ensemble.read(other).context("without the old leader")?;
     Session::open(ensemble.addr(other), 30_000)?.create("/on", b"", CreateMode::Persistent)?;
-    wires.hold(&[]);
+    proxy.hold(&[]);
     ensemble.servers[old].signal(Signal::CONT)?;
     ensemble.wait_until_serving()?;
     let mut trees = (0..3).map(|member| ensemble.read(member)).collect::<Result<Vec<_>>>()?;
@@ -291,7 +301,7 @@ fn write_much(session: &mut Session) -> Result<()> {
 }
 
 /// How many threads of a server take a leader's state. They come and go meanwhile.
-fn takers(server: &Server) -> Result<usize> {
+fn snapshot_receiver_threads(server: &Server) -> Result<usize> {
     let threads = fs::read_dir(format!("/proc/{}/task", server.pid()))?;
     let names =
         threads.filter_map(|thread| fs::read_to_string(thread.ok()?.path().join("comm")).ok());
@@ -300,7 +310,7 @@ fn takers(server: &Server) -> Result<usize> {
 
 /// In a member's place somebody asks for everything, and takes nothing of it: its socket is soon full.
 #[test]
-fn fault_21_2201_3531_a_learner_that_does_not_read_holds_nobody_up() -> Result<()> {
+fn fault_21_2201_3531_a_learner_that_does_not_read_blocks_no_writes() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
     let leader = ensemble.leader()?;
@@ -311,7 +321,7 @@ fn fault_21_2201_3531_a_learner_that_does_not_read_holds_nobody_up() -> Result<(
     let mut socket = TcpStream::connect(ensemble.peer_addrs(leader)[0])?;
     let server = ServerId(i64::try_from(gone)? + 1);
     let info = LearnerInfo { server, protocol: LearnerInfo::PROTOCOL, config_version: 0 };
-    let mut say = |kind: PacketKind, data: &[u8]| {
+    let mut exchange = |kind: PacketKind, data: &[u8]| {
         let packet =
             QuorumPacket { kind: kind as i32, zxid: Zxid(0), data: Some(data), identities: None };
         socket.write_all(&encoded(&packet))?;
@@ -322,15 +332,15 @@ fn fault_21_2201_3531_a_learner_that_does_not_read_holds_nobody_up() -> Result<(
         let length = usize::try_from(i32::from_be_bytes([a, b, c, d])).unwrap_or(0);
         socket.read_exact(&mut vec![0; length + 4]).map(|()| header)
     };
-    say(PacketKind::FollowerInfo, &encoded(&info))?;
-    let answer = say(PacketKind::AckEpoch, &(-1_i32).to_be_bytes())?;
+    exchange(PacketKind::FollowerInfo, &encoded(&info))?;
+    let answer = exchange(PacketKind::AckEpoch, &(-1_i32).to_be_bytes())?;
     ensure!(answer.starts_with(&(PacketKind::Snap as i32).to_be_bytes()), "{answer:?}");
     for n in 0..1000 {
         session.create(&format!("/meanwhile{n}"), b"", CreateMode::Persistent)?;
     }
     ensure!(ensemble.leader()? == leader, "another leads");
     drop(socket);
-    ensemble.servers[gone].begin_again()?;
+    ensemble.servers[gone].respawn()?;
     ensemble.wait_until_serving()?;
     let mut session = Session::open(ensemble.addr(gone), 30_000)?;
     ensure!(session.exists("/meanwhile999", false)?.is_some(), "it is behind");

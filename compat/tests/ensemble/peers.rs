@@ -8,37 +8,39 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use base::{ServerId, Zxid};
+use compat::bad_clients::connect_bad_client;
 use compat::client::{Session, encoded};
 use compat::ensemble::Ensemble;
-use compat::load::{self, End, Load};
+use compat::load::{self, BurstEnd, Load};
 use compat::network::Network;
-use compat::slow_disk::delaying_syncs;
-use compat::strangers::intrude;
+use compat::slow_disk::with_fsync_delay;
 use compat::workspace;
 use compat::{Kind, Server, ports};
 use wire::{CreateMode, ElectionGreeting, LearnerInfo, OpCode, PacketKind, QuorumPacket};
 
-use crate::{ACKNOWLEDGED, WORKERS, await_said, ours};
+use crate::{ACKNOWLEDGED, WORKERS, ours, wait_for_log};
 
 /// Garbage, silence and other protocols at both ports for members.
 #[test]
-fn strangers_at_the_ports_of_members_change_nothing() -> Result<()> {
+fn bad_clients_on_peer_ports_cause_no_election() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ensemble = Ensemble::start(&ours(3), folder.path())?;
     let leader = ensemble.leader()?;
-    let looks = || ensemble.servers[leader].log().matches("looking for a leader").count();
-    let before = looks();
-    let mut load = Load::begin(ensemble.addr(leader), WORKERS, workspace::seed()?)?;
-    let mut strangers = Vec::new();
-    load.burst(ensemble.addr(leader), ACKNOWLEDGED, End::Answered, || {
+    let elections = || ensemble.servers[leader].log().matches("looking for a leader").count();
+    let before = elections();
+    let mut load = Load::new(ensemble.addr(leader), WORKERS, workspace::seed()?)?;
+    let mut bad_clients = Vec::new();
+    load.burst(ensemble.addr(leader), ACKNOWLEDGED, BurstEnd::Drained, || {
         for address in (0..3).flat_map(|member| ensemble.peer_addrs(member)) {
-            strangers.extend((0..200).map(|n| intrude(address, n)).collect::<Result<Vec<_>, _>>()?);
+            bad_clients.extend(
+                (0..200).map(|n| connect_bad_client(address, n)).collect::<Result<Vec<_>, _>>()?,
+            );
         }
         Ok(())
     })?;
-    load.burst(ensemble.addr(leader), ACKNOWLEDGED, End::Answered, || Ok(()))?;
+    load.burst(ensemble.addr(leader), ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
     ensure!(ensemble.leader()? == leader, "another leads");
-    ensure!(looks() == before, "it has given way");
+    ensure!(elections() == before, "it has given way");
     Ok(())
 }
 
@@ -60,16 +62,16 @@ fn greeting(id: i64) -> Vec<u8> {
     bytes
 }
 
-fn say_until_hung_up_on(address: SocketAddr, said: &[u8]) -> Result<()> {
+fn send_and_wait_for_close(address: SocketAddr, payload: &[u8]) -> Result<()> {
     let mut socket = TcpStream::connect(address)?;
     socket.set_read_timeout(Some(Duration::from_secs(30)))?;
-    socket.write_all(said)?;
+    socket.write_all(payload)?;
     socket.read_to_end(&mut Vec::new()).map(drop).context("it is not hung up on")
 }
 
 /// One of three is down: whatever kept the leader from counting itself would show.
 #[test]
-fn who_cannot_be_a_member_is_refused_with_a_reason() -> Result<()> {
+fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
     use PacketKind::{Ack, FollowerInfo, ObserverInfo, Request};
     let folder = tempfile::tempdir()?;
     let strict = |folder: &_| load::settings(folder).line("rookeeper.strictMembership=true");
@@ -79,22 +81,22 @@ fn who_cannot_be_a_member_is_refused_with_a_reason() -> Result<()> {
     let mut session = Session::open(ensemble.addr(leader), 40_000)?;
     let ([quorum, election], own) = (ensemble.peer_addrs(leader), i64::try_from(leader)? + 1);
     let close = [encoded(&session.id), encoded(&0), encoded(&OpCode::CloseSession.code())].concat();
-    let hasty = [info(FollowerInfo, 3, 0), packet(Request, 0, &close), packet(Ack, 0, &[])];
-    for (port, said, reason) in [
+    let out_of_order = [info(FollowerInfo, 3, 0), packet(Request, 0, &close), packet(Ack, 0, &[])];
+    for (port, payload, reason) in [
         (quorum, info(FollowerInfo, 9, 0), "there is no line server.9 here"),
         (quorum, info(FollowerInfo, own, 0), "like this server's"),
         (quorum, info(ObserverInfo, 3, 0), "says that it votes"),
         (quorum, info(FollowerInfo, 3, 1 << 30), "its acceptedEpoch cannot be"),
         (quorum, packet(FollowerInfo, 0, &encoded(&3_i64)), "a ZooKeeper before 3.4"),
-        (quorum, hasty.concat(), "out of turn"),
+        (quorum, out_of_order.concat(), "out of turn"),
         (quorum, Vec::new(), "quorum port: it says nothing"),
         (election, greeting(9), "election port: there is no line server.9 here"),
         (election, greeting(own), "election port: its myid"),
         (election, [greeting(3), encoded(&i32::MAX)].concat(), "about elections cannot be read"),
         (election, Vec::new(), "election port: it says nothing"),
     ] {
-        say_until_hung_up_on(port, &said).context(reason)?;
-        await_said(&ensemble.servers[leader], reason)?;
+        send_and_wait_for_close(port, &payload).context(reason)?;
+        wait_for_log(&ensemble.servers[leader], reason)?;
         session.create("/n", b"", CreateMode::PersistentSequential).context(reason)?;
     }
     Ok(())
@@ -115,31 +117,31 @@ fn a_member_comes_back_under_its_name_with_another_address() -> Result<()> {
         settings.lines.extend([line(1), line(2), "initLimit=10".into(), "syncLimit=5".into()]);
         fs::create_dir_all(&settings.data_dir)?;
         fs::write(settings.data_dir.join("myid"), id.to_string())?;
-        Server::begin(Kind::under_test(), &settings)
+        Server::spawn(Kind::under_test(), &settings)
     };
     fs::write(&hosts, "127.0.0.11 zoo1\n127.0.0.12 zoo2\n")?;
-    let mut ensemble = Ensemble { servers: vec![begin(1)?, begin(2)?], wires: None };
-    ensemble.await_write(0)?;
+    let mut ensemble = Ensemble { servers: vec![begin(1)?, begin(2)?], proxy: None };
+    ensemble.wait_for_write(0)?;
     fs::write(&hosts, "127.0.0.13 zoo1\n127.0.0.12 zoo2\n")?;
-    ensemble.servers[0].begin_again()?;
-    ensemble.await_write(0)
+    ensemble.servers[0].respawn()?;
+    ensemble.wait_for_write(0)
 }
 
 /// Two call one whose machine is gone. With the usual five seconds the first would have given up by the time that the second does.
 #[test]
 fn a_call_is_given_up_after_cnx_timeout() -> Result<()> {
     const GIVEN_UP: &str = "connect timed out";
-    Network::around("peers::a_call_is_given_up_after_cnx_timeout", 3, |network| {
+    Network::run_isolated("peers::a_call_is_given_up_after_cnx_timeout", 3, |network| {
         let folder = tempfile::tempdir()?;
         let mut ensemble = Ensemble::start_on(network, &ours(3), folder.path(), |folder| {
             let timeout_ms = if folder.ends_with("1") { 3_600_000 } else { 6000 };
             load::settings(folder).line(format!("cnxTimeout={timeout_ms}"))
         })?;
         network.drop_packets(&[(0, 2), (1, 2)])?;
-        ensemble.servers[..2].iter_mut().try_for_each(Server::begin_again)?;
-        await_said(&ensemble.servers[1], GIVEN_UP)?;
+        ensemble.servers[..2].iter_mut().try_for_each(Server::respawn)?;
+        wait_for_log(&ensemble.servers[1], GIVEN_UP)?;
         ensure!(!ensemble.servers[0].log().contains(GIVEN_UP), "{}", ensemble.logs());
-        ensemble.await_write(0)
+        ensemble.wait_for_write(0)
     })
 }
 
@@ -149,19 +151,19 @@ fn a_peer_type_that_the_server_line_contradicts_is_warned_of() -> Result<()> {
     let ensemble = Ensemble::start_with(&ours(2), folder.path(), |folder| {
         load::settings(folder).line("peerType=observer")
     })?;
-    await_said(&ensemble.servers[0], "the line server.1 says otherwise, and counts")
+    wait_for_log(&ensemble.servers[0], "the line server.1 says otherwise, and counts")
 }
 
 #[test]
-fn nobody_waits_for_a_member_that_loads() -> Result<()> {
+fn loading_member_rejects_peers_and_clients() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = Ensemble::start(&ours(2), folder.path())?;
     ensemble.servers[0].kill9()?;
     let files = ensemble.servers[0].data_dir().join("version-2");
     fs::remove_dir_all(&files)?;
     // It does not get past its first sync.
-    let settings = delaying_syncs(ensemble.servers[0].settings().clone(), 100_000_000);
-    let mut loading = Server::begin(Kind::under_test(), &settings)?;
+    let settings = with_fsync_delay(ensemble.servers[0].settings().clone(), 100_000_000);
+    let mut loading = Server::spawn(Kind::under_test(), &settings)?;
     let end = Instant::now() + Duration::from_secs(60);
     while !files.exists() {
         ensure!(Instant::now() < end, "{}", loading.log_tail());
@@ -171,8 +173,8 @@ fn nobody_waits_for_a_member_that_loads() -> Result<()> {
         ensure!(TcpStream::connect(address).is_err(), "{address} takes calls");
     }
     // C-045.
-    ensure!(loading.word("ruok")? == "imok");
-    ensure!(loading.word("srvr")?.contains("not currently serving"));
+    ensure!(loading.four_letter("ruok")? == "imok");
+    ensure!(loading.four_letter("srvr")?.contains("not currently serving"));
     let mut client = TcpStream::connect(loading.addr())?;
     client.set_read_timeout(Some(Duration::from_secs(30)))?;
     client.write_all(&encoded(&45))?;

@@ -13,12 +13,12 @@ use compat::ensemble::Ensemble;
 use compat::workspace;
 use wire::CreateMode;
 
-use crate::{await_said, names, ours};
+use crate::{names, ours, wait_for_log};
 
 const QUARANTINED: &str = "quarantined, so this server neither votes nor serves";
 
 pub fn create(ensemble: &mut Ensemble, member: usize, path: &str) -> Result<()> {
-    ensemble.await_write(member)?;
+    ensemble.wait_for_write(member)?;
     let mut session = Session::open(ensemble.addr(member), 30_000)?;
     session.create(path, b"", CreateMode::Persistent)?;
     session.close()
@@ -60,13 +60,13 @@ fn diverge(folder: &Path, reset: fn(&Path, &Path) -> Result<()>) -> Result<Ensem
     let backup = |server: &Server| server.settings().folder.join("backup");
     ensemble.servers[..2].iter().try_for_each(|it| copy_data(&files(it), &backup(it)))?;
     for round in 0..3 {
-        ensemble.servers.iter_mut().try_for_each(Server::begin_again)?;
+        ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
         create(&mut ensemble, 2, &format!("/later-{round}"))?;
         stop_all(&mut ensemble)?;
     }
     for server in &mut ensemble.servers[..2] {
         reset(&backup(server), &files(server))?;
-        server.begin_again()?;
+        server.respawn()?;
     }
     create(&mut ensemble, 0, "/acknowledged")?;
     Ok(ensemble)
@@ -80,13 +80,13 @@ fn assert_stays_out(reset: fn(&Path, &Path) -> Result<()>) -> Result<()> {
     let elections =
         |ensemble: &Ensemble| ensemble.servers[leader].log().matches("looking for").count();
     let before = elections(&ensemble);
-    ensemble.servers[2].begin_again()?;
-    await_said(&ensemble.servers[2], QUARANTINED)?;
-    await_said(&ensemble.servers[leader], "rejected a member that is ahead of the leader")?;
+    ensemble.servers[2].respawn()?;
+    wait_for_log(&ensemble.servers[2], QUARANTINED)?;
+    wait_for_log(&ensemble.servers[leader], "rejected a member that is ahead of the leader")?;
     ensure!(elections(&ensemble) == before, "the leader was deposed\n{}", ensemble.logs());
 
     ensemble.servers[leader].kill9()?;
-    ensemble.servers[2].begin_again()?;
+    ensemble.servers[2].respawn()?;
     let log = ensemble.servers[2].log_path();
     // Its first vote is cast right before it logs that it is looking.
     let is_looking_again = |log: String| {
@@ -99,13 +99,13 @@ fn assert_stays_out(reset: fn(&Path, &Path) -> Result<()>) -> Result<()> {
     }
     // Long enough for an election, which the member would win if it voted.
     thread::sleep(Duration::from_secs(1));
-    ensemble.await_refusal(&[1 - leader, 2])?;
-    ensemble.servers[leader].begin_again()?;
+    ensemble.wait_until_not_serving(&[1 - leader, 2])?;
+    ensemble.servers[leader].respawn()?;
     for member in 0..2 {
         let tree = ensemble.read(member)?;
         ensure!(tree.contains_key("/acknowledged") && !tree.contains_key("/later-2"));
     }
-    ensemble.await_refusal(&[2])?;
+    ensemble.wait_until_not_serving(&[2])?;
 
     let doctor = rookeeper(&["doctor"], &ensemble.servers[2])?;
     ensure!(!doctor.status.success() && String::from_utf8(doctor.stdout)?.contains(QUARANTINED));
@@ -114,7 +114,7 @@ fn assert_stays_out(reset: fn(&Path, &Path) -> Result<()>) -> Result<()> {
     ensemble.servers[2].kill9()?;
     let resync = rookeeper(&["recover", "resync"], &ensemble.servers[2])?;
     ensure!(resync.status.success(), "{resync:?}");
-    ensemble.servers[2].begin_again()?;
+    ensemble.servers[2].respawn()?;
     assert_same_tree(&mut ensemble, 2)?;
     let files = ensemble.servers[2].data_dir().join("version-2");
     ensure!(!names(&files, "replaced.log.")?.is_empty(), "the old logs were not kept");
@@ -136,14 +136,14 @@ fn a_member_that_is_ahead_of_a_wiped_quorum_stays_out() -> Result<()> {
 fn the_operator_can_keep_the_history_of_a_quarantined_member() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = diverge(folder.path(), copy_data)?;
-    ensemble.servers[2].begin_again()?;
-    await_said(&ensemble.servers[2], QUARANTINED)?;
+    ensemble.servers[2].respawn()?;
+    wait_for_log(&ensemble.servers[2], QUARANTINED)?;
     stop_all(&mut ensemble)?;
     ensure!(rookeeper(&["recover", "keep-history"], &ensemble.servers[2])?.status.success());
     let [first, second, wanted] =
         [0, 1, 2].map(|n| ensemble.servers[n].data_dir().join("version-2"));
     [first, second].iter().try_for_each(|files| copy_data(&wanted, files))?;
-    ensemble.servers.iter_mut().try_for_each(Server::begin_again)?;
+    ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
     for member in 0..3 {
         let tree = ensemble.read(member)?;
         ensure!(tree.contains_key("/later-2") && !tree.contains_key("/acknowledged"));
@@ -165,7 +165,7 @@ fn restored_files_are_refused_until_the_operator_accepts_them() -> Result<()> {
     for name in names(&backup, "log.")?.into_iter().chain(names(&backup, "snapshot.")?) {
         fs::copy(backup.join(&name), files.join(&name))?;
     }
-    let refusal = Server::refusal(server.kind(), server.settings())?;
+    let refusal = Server::start_expecting_failure(server.kind(), server.settings())?;
     ensure!(refusal.log.contains("rookeeper recover accept-restored"), "{}", refusal.log);
     ensure!(!rookeeper(&["recover", "resync"], server)?.status.success(), "it has no leader");
     ensure!(rookeeper(&["recover", "accept-restored"], server)?.status.success());

@@ -23,7 +23,7 @@ fn names(ensemble: &Ensemble, member: usize) -> Result<BTreeSet<String>> {
 }
 
 /// Waits until all servers have these names below the root, and nobody else's. One that loses its leader just now hangs up, and is asked again.
-fn await_names(ensemble: &Ensemble, expected: &BTreeSet<String>) -> Result<()> {
+fn wait_for_children(ensemble: &Ensemble, expected: &BTreeSet<String>) -> Result<()> {
     let end = Instant::now() + Duration::from_secs(60);
     loop {
         let all = (0..3).map(|member| names(ensemble, member)).collect::<Vec<_>>();
@@ -57,23 +57,26 @@ fn fault_25_4541_4837_5010_dead_sessions_leave_nothing_anywhere() -> Result<()> 
             owner.connection.flush()?;
         }
         ensemble.servers[leader].kill9()?;
-        ensemble.servers[leader].begin_again()?;
+        ensemble.servers[leader].respawn()?;
         ensemble.wait_until_serving()?;
-        await_names(&ensemble, &expected)?;
+        wait_for_children(&ensemble, &expected)?;
     }
     Ok(())
 }
 
 /// Whatever it created there would stay for ever.
 #[test]
-fn fault_23_2355_a_session_that_has_ended_goes_on_nowhere() -> Result<()> {
+fn fault_23_2355_no_server_accepts_a_closed_session() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ensemble = Ensemble::start(&ours(3), folder.path())?;
     let session = Session::open(ensemble.addr(0), 30_000)?;
     let id = session.id;
     session.close()?;
     for member in 0..3 {
-        ensure!(Session::restore(ensemble.addr(member), id).is_err(), "it goes on at {member}");
+        ensure!(
+            Session::reconnect_by_id(ensemble.addr(member), id).is_err(),
+            "it goes on at {member}"
+        );
     }
     Ok(())
 }
@@ -82,7 +85,7 @@ fn fault_23_2355_a_session_that_has_ended_goes_on_nowhere() -> Result<()> {
 #[test]
 fn fault_26_3471_2725_3113_a_session_becomes_global_while_it_writes_and_ends() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start_with(&ours(3), folder.path(), locally)?;
+    let ensemble = Ensemble::start_with(&ours(3), folder.path(), local_session_settings)?;
     let owned = |path: &'static str| {
         let acl = Some(vec![Acl::world(Perms::ALL)]);
         let (op, flags) = (OpCode::Create, CreateMode::Ephemeral as i32);
@@ -123,27 +126,27 @@ fn fault_26_3471_2725_3113_a_session_becomes_global_while_it_writes_and_ends() -
 fn the_connection_throttle_is_spent_only_on_sessions_and_by_their_weight() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let throttled = |folder: &Path| {
-        let settings = locally(folder).line("connection_throttle_tokens=2");
+        let settings = local_session_settings(folder).line("connection_throttle_tokens=2");
         let settings = settings.line("connection_throttle_weight_enabled=true");
         settings.line("connection_throttle_fill_time=3600000")
     };
     let mut ensemble = Ensemble::start_with(&ours(2), folder.path(), throttled)?;
     ensemble.servers[1].kill9()?;
     ensemble.servers[0].kill9()?;
-    ensemble.servers[0].begin_again()?;
-    crate::await_said(&ensemble.servers[0], "looking for a leader")?;
+    ensemble.servers[0].respawn()?;
+    crate::wait_for_log(&ensemble.servers[0], "looking for a leader")?;
     for _ in 0..10 {
         ensure!(Session::open(ensemble.addr(0), 30_000).is_err(), "it serves without a quorum");
     }
-    ensemble.servers[1].begin_again()?;
+    ensemble.servers[1].respawn()?;
     ensemble.leader()?;
-    crate::await_said(&ensemble.servers[0], "serves clients")?;
+    crate::wait_for_log(&ensemble.servers[0], "serves clients")?;
     let admitted = (0..10).filter(|_| Session::open(ensemble.addr(0), 30_000).is_ok()).count();
     ensure!(admitted == 6, "{admitted} sessions were admitted");
     Ok(())
 }
 
-fn locally(folder: &Path) -> Settings {
+fn local_session_settings(folder: &Path) -> Settings {
     let settings = load::settings(folder).line("localSessionsEnabled=true");
     settings.line("localSessionsUpgradingEnabled=true")
 }
@@ -151,30 +154,30 @@ fn locally(folder: &Path) -> Settings {
 /// A session that only its server knows costs no transaction and cannot move, until it owns a node.
 #[test]
 fn a_session_is_local_until_it_owns_a_node() -> Result<()> {
-    is_local_until_it_owns_a_node(&ours(3))
+    check_session_upgrade(&ours(3))
 }
 
 /// Either kind leads the other.
 #[test]
 fn a_session_is_local_among_both_kinds() -> Result<()> {
     let (rookeeper, java) = (Kind::rookeeper(), Kind::Java(Release::V3_9));
-    is_local_until_it_owns_a_node(&[java.clone(), rookeeper.clone(), rookeeper.clone()])?;
-    is_local_until_it_owns_a_node(&[rookeeper, java.clone(), java])
+    check_session_upgrade(&[java.clone(), rookeeper.clone(), rookeeper.clone()])?;
+    check_session_upgrade(&[rookeeper, java.clone(), java])
 }
 
-fn is_local_until_it_owns_a_node(kinds: &[Kind]) -> Result<()> {
+fn check_session_upgrade(kinds: &[Kind]) -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start_with(kinds, folder.path(), locally)?;
+    let ensemble = Ensemble::start_with(kinds, folder.path(), local_session_settings)?;
     // Through the leader and through others.
     for at in 0..3 {
         let (here, elsewhere) = (ensemble.addr(at), ensemble.addr((at + 1) % 3));
         let mut session = Session::open(here, 30_000)?;
         let (path, owned) = (format!("/{at}"), format!("/{at}/owned"));
         session.create(&path, b"", CreateMode::Persistent)?;
-        ensure!(session.renew(elsewhere).is_err(), "others know of the session");
-        let mut session = session.renew(here)?;
+        ensure!(session.reconnect(elsewhere).is_err(), "others know of the session");
+        let mut session = session.reconnect(here)?;
         session.create(&owned, b"", CreateMode::Ephemeral)?;
-        let mut session = session.renew_once_caught_up(elsewhere)?;
+        let mut session = session.reconnect_with_retry(elsewhere)?;
         ensure!(
             session.exists(&owned, false)?.is_some_and(|it| it.ephemeral_owner == session.id.0)
         );
@@ -189,15 +192,15 @@ fn is_local_until_it_owns_a_node(kinds: &[Kind]) -> Result<()> {
 
 /// A client that goes on elsewhere may leave a connection behind whose end nobody is told of.
 #[test]
-fn a_follower_ends_a_connection_that_says_nothing() -> Result<()> {
+fn follower_closes_an_idle_connection() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ensemble = Ensemble::start_with(&ours(3), folder.path(), |it| {
         load::settings(it).line("tickTime=500")
     })?;
     let leader = ensemble.leader()?;
     let mut left = Session::open(ensemble.addr((leader + 1) % 3), 4000)?;
-    let mut session = left.renew_once_caught_up(ensemble.addr((leader + 2) % 3))?;
-    left.connection.set_patience(Duration::from_millis(50))?;
+    let mut session = left.reconnect_with_retry(ensemble.addr((leader + 2) % 3))?;
+    left.connection.set_timeout(Duration::from_millis(50))?;
     let end = Instant::now() + Duration::from_secs(30);
     loop {
         session.ping()?;
@@ -224,7 +227,7 @@ fn fault_23_2355_a_session_ends_on_a_server_that_dies_meanwhile() -> Result<()> 
         owner.connection.flush()?;
         ensemble.servers[victim].kill9()?;
         owner.reply()?.into_body()?;
-        ensemble.servers[victim].begin_again()?;
+        ensemble.servers[victim].respawn()?;
         ensemble.wait_until_serving()?;
         for member in 0..3 {
             let mut session = Session::open(ensemble.addr(member), 30_000)?;

@@ -8,22 +8,22 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::{Dialogue, ports, workspace};
+use compat::{ChildProcess, ports, workspace};
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::PATIENCE;
+use crate::TIMEOUT;
 
 /// Distances from a client port to the quorum and election ports.
 const OFFSETS: [u16; 2] = [707, 1707];
 
-fn start(port: u16, dir: &Path) -> Result<Dialogue> {
+fn start(port: u16, dir: &Path) -> Result<ChildProcess> {
     let mut command = Command::new(workspace::binary());
     command.args(["ensemble", "--servers", "2", "--port", &port.to_string(), "--dir"]);
-    Dialogue::start(command.arg(dir))
+    ChildProcess::start(command.arg(dir))
 }
 
-fn await_pid(ensemble: &mut Dialogue, id: u8) -> Result<Pid> {
-    let line = ensemble.hear(&format!("server {id} is process "))?;
+fn wait_for_pid(ensemble: &mut ChildProcess, id: u8) -> Result<Pid> {
+    let line = ensemble.wait_for_line(&format!("server {id} is process "))?;
     line.rsplit(' ').next().and_then(|pid| Pid::from_raw(pid.parse().ok()?)).context(line)
 }
 
@@ -59,19 +59,19 @@ fn a_member_that_fails_to_start_stops_the_others() -> Result<()> {
 fn members_restart_on_request_and_do_not_outlive_it() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = start(ports::free_with(2, &OFFSETS), folder.path())?;
-    kill_process(await_pid(&mut ensemble, 2)?, Signal::KILL)?;
-    ensemble.hear("type: start 2")?;
-    ensemble.say("start 2")?;
-    let second = await_pid(&mut ensemble, 2)?;
-    ensemble.hear("is server 2 of 2")?;
-    ensemble.ask("start 3", "no server 3")?;
+    kill_process(wait_for_pid(&mut ensemble, 2)?, Signal::KILL)?;
+    ensemble.wait_for_line("type: start 2")?;
+    ensemble.send_line("start 2")?;
+    let second = wait_for_pid(&mut ensemble, 2)?;
+    ensemble.wait_for_line("is server 2 of 2")?;
+    ensemble.request("start 3", "no server 3")?;
 
     fs::write(folder.path().join("control"), "restart 1\n")?;
-    let first = await_pid(&mut ensemble, 1)?;
-    ensemble.hear("is server 1 of 2")?;
+    let first = wait_for_pid(&mut ensemble, 1)?;
+    ensemble.wait_for_line("is server 1 of 2")?;
 
     ensemble.signal(Signal::KILL)?;
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while is_running(first) || is_running(second) {
         ensure!(Instant::now() < deadline, "a server is still running");
         thread::sleep(Duration::from_millis(10));

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::{Dialogue, ports};
+use compat::{ChildProcess, ports};
 
 use crate::Installation;
 
@@ -21,11 +21,11 @@ impl Installation {
         let own = format!("server.1={own_host}:{port}:{}", port + 1);
         let other = format!("server.2=127.0.0.1:{}:{}", port + 2, port + 3);
         self.configure("conf/zoo.cfg", &format!("initLimit=5\nsyncLimit=2\n{own}\n{other}\n"))?;
-        self.types("mkdir data; echo 1 > data/myid", "")
+        self.expect_output("mkdir data; echo 1 > data/myid", "")
     }
 
-    fn fails(&self, line: &str, expected: &[&str]) -> Result<()> {
-        let (output, succeeds) = self.try_typing(line)?;
+    fn expect_failure(&self, line: &str, expected: &[&str]) -> Result<()> {
+        let (output, succeeds) = self.run(line)?;
         ensure!(!succeeds && expected.iter().all(|it| output.contains(it)), "{line}: {output}");
         Ok(())
     }
@@ -34,64 +34,68 @@ impl Installation {
 /// The member tries for two seconds to bind an address that is reserved for documentation.
 #[test]
 fn start_reports_a_late_failure() -> Result<()> {
-    let here = Installation::new()?;
-    here.configure_member("192.0.2.1")?;
-    here.fails("bin/zkServer.sh start", &["FAILED TO START", "cannot listen on"])?;
-    here.types("test ! -e data/zookeeper_server.pid", "")
+    let installation = Installation::new()?;
+    installation.configure_member("192.0.2.1")?;
+    installation
+        .expect_failure("bin/zkServer.sh start", &["FAILED TO START", "cannot listen on"])?;
+    installation.expect_output("test ! -e data/zookeeper_server.pid", "")
 }
 
 #[test]
 fn status_tells_a_missing_quorum_from_a_stopped_server() -> Result<()> {
-    let here = Installation::new()?;
-    here.configure_member("127.0.0.1")?;
-    here.types("bin/zkServer.sh start", "STARTED")?;
-    here.fails("bin/zkServer.sh status", &["It is probably not running.", "no quorum"])
+    let installation = Installation::new()?;
+    installation.configure_member("127.0.0.1")?;
+    installation.expect_output("bin/zkServer.sh start", "STARTED")?;
+    installation
+        .expect_failure("bin/zkServer.sh status", &["It is probably not running.", "no quorum"])
 }
 
 #[test]
 fn a_stale_pid_file_harms_no_other_program() -> Result<()> {
-    let here = Installation::new()?;
-    here.configure("conf/zoo.cfg", "")?;
-    let mut bystander = Dialogue::start(Command::new("sh").args(["-c", "echo $$; exec cat"]))?;
-    let plant = format!("mkdir -p data; echo {} > data/zookeeper_server.pid", bystander.hear("")?);
-    here.types(&plant, "")?;
-    here.types("bin/zkServer.sh stop", "stale")?;
-    bystander.ask("alive", "alive")?;
-    here.types(&plant, "")?;
-    here.types("bin/zkServer.sh start", "STARTED")?;
+    let installation = Installation::new()?;
+    installation.configure("conf/zoo.cfg", "")?;
+    let mut bystander = ChildProcess::start(Command::new("sh").args(["-c", "echo $$; exec cat"]))?;
+    let plant =
+        format!("mkdir -p data; echo {} > data/zookeeper_server.pid", bystander.wait_for_line("")?);
+    installation.expect_output(&plant, "")?;
+    installation.expect_output("bin/zkServer.sh stop", "stale")?;
+    bystander.request("alive", "alive")?;
+    installation.expect_output(&plant, "")?;
+    installation.expect_output("bin/zkServer.sh start", "STARTED")?;
 
     // The stale file of a second server names this one.
-    here.types("sed 's/data$/other/' conf/zoo.cfg > conf/other.cfg", "")?;
-    here.types("mkdir other; cp data/zookeeper_server.pid other", "")?;
-    here.types("bin/zkServer.sh stop other.cfg", "stale")?;
-    here.types("bin/zkServer.sh status", "Mode: standalone")
+    installation.expect_output("sed 's/data$/other/' conf/zoo.cfg > conf/other.cfg", "")?;
+    installation.expect_output("mkdir other; cp data/zookeeper_server.pid other", "")?;
+    installation.expect_output("bin/zkServer.sh stop other.cfg", "stale")?;
+    installation.expect_output("bin/zkServer.sh status", "Mode: standalone")
 }
 
 #[test]
 fn the_configuration_is_found_in_etc_zookeeper() -> Result<()> {
-    let here = Installation::new()?;
-    here.types("mkdir -p etc/zookeeper", "")?;
-    here.configure("etc/zookeeper/zoo.cfg", "")?;
-    here.types("bin/zkServer.sh print-cmd", "/etc/zookeeper/zoo.cfg")?;
-    here.configure("conf/zoo.cfg", "")?;
-    here.types("bin/zkServer.sh print-cmd", "/conf/zoo.cfg")
+    let installation = Installation::new()?;
+    installation.expect_output("mkdir -p etc/zookeeper", "")?;
+    installation.configure("etc/zookeeper/zoo.cfg", "")?;
+    installation.expect_output("bin/zkServer.sh print-cmd", "/etc/zookeeper/zoo.cfg")?;
+    installation.configure("conf/zoo.cfg", "")?;
+    installation.expect_output("bin/zkServer.sh print-cmd", "/conf/zoo.cfg")
 }
 
 #[test]
 fn the_scripts_read_every_separator_and_line_ending() -> Result<()> {
-    let here = Installation::new()?;
-    fs::write(here.path().join("a.cfg"), "a: 1\r\nb 2\rc = 3\nab=4\n")?;
+    let installation = Installation::new()?;
+    fs::write(installation.path().join("a.cfg"), "a: 1\r\nb 2\rc = 3\nab=4\n")?;
     let read = ". bin/zkEnv.sh; for key in a b c; do setting $key a.cfg; done | xargs";
-    here.types(read, "1 2 3\n")
+    installation.expect_output(read, "1 2 3\n")
 }
 
 #[test]
 fn doctor_names_pitfalls_and_keys_with_a_new_effect() -> Result<()> {
-    let here = Installation::new()?;
-    here.configure("zoo.cfg", "dataLogDir=./log # fast disk\nensembleAuthName=live\n")?;
-    here.types(
+    let installation = Installation::new()?;
+    installation.configure("zoo.cfg", "dataLogDir=./log # fast disk\nensembleAuthName=live\n")?;
+    installation.expect_output(
         "bin/rookeeper doctor zoo.cfg",
         "line 3: dataLogDir=./log # fast disk: the comment",
     )?;
-    here.types("bin/rookeeper doctor zoo.cfg", "line 4: ensembleAuthName now takes effect")
+    installation
+        .expect_output("bin/rookeeper doctor zoo.cfg", "line 4: ensembleAuthName now takes effect")
 }

@@ -1,10 +1,10 @@
 //! Access control lists: counted wrong, lost, or shown to those who must not see them.
 
 use base::SessionId;
-use compat::handmade::{Node, Snapshot, created, entry, log};
+use compat::fixtures::{Node, Snapshot, created, entry, log};
 use wire::{Acl, CreateMode, CreateTxn, ErrorCode, Perms, SetAclRequest, Txn, WriteRequest};
 
-use crate::{Place, acl_of, create, digest, open, write};
+use crate::{Fixture, acl_of, create, digest, open, write};
 
 /// What `user:secret` is as an id, and how it is shown to those who may not administer.
 const USER: &str = "user:5w9W4eL3797Y4Wq8AcKUPPk8ha4=";
@@ -13,8 +13,8 @@ const MASKED: &str = "user:x";
 /// A list is shared by all nodes that have the same one: it must be there as long as any of them.
 #[test]
 fn fault_28_3306_shared_lists_stay_as_long_as_they_are_used() {
-    let place = Place::new().property("zookeeper.snapCount=20");
-    let mut server = place.start();
+    let fixture = Fixture::new().property("zookeeper.snapCount=20");
+    let mut server = fixture.start();
     let mut session = open(&server);
     session.auth_digest("user:secret").unwrap();
     let shared = [digest(Perms::ALL, USER), Acl::world(Perms::READ)];
@@ -40,7 +40,7 @@ fn fault_28_3306_shared_lists_stay_as_long_as_they_are_used() {
         session.delete(&path).unwrap();
         if round % 10 == 9 {
             server.restart().unwrap();
-            session = session.renew(server.addr()).unwrap();
+            session = session.reconnect(server.addr()).unwrap();
             session.auth_digest("user:secret").unwrap();
         }
     }
@@ -48,9 +48,9 @@ fn fault_28_3306_shared_lists_stay_as_long_as_they_are_used() {
     assert_eq!(acl_of(&mut session, "/untouched").unwrap(), ["1 world:anyone"]);
     let expected = [format!("31 digest:{USER}"), "1 world:anyone".to_owned()];
     assert_eq!(acl_of(&mut session, "/first").unwrap(), expected);
-    let mut stranger = open(&server);
-    assert!(stranger.get_data("/first", false).is_ok());
-    assert!(stranger.set_data("/first", b"x").is_err());
+    let mut anonymous = open(&server);
+    assert!(anonymous.get_data("/first", false).is_ok());
+    assert!(anonymous.set_data("/first", b"x").is_err());
 }
 
 /// The fresh tree, with one more node whose list has a number that the snapshot does not explain.
@@ -65,11 +65,11 @@ fn snapshot_without_list() -> Snapshot {
 /// behind the snapshot has it.
 #[test]
 fn fault_28_4846_a_list_that_a_snapshot_lacks_comes_from_the_log() {
-    let place = Place::new();
+    let fixture = Fixture::new();
     let kept = CreateTxn { acl: Some(vec![digest(Perms::ALL, USER)]), ..created("/kept") };
-    place.put("snapshot.1", &snapshot_without_list().encode());
-    place.put("log.2", &log(&[entry(2, SessionId::NONE, Txn::Create(kept))]));
-    let server = place.start();
+    fixture.put("snapshot.1", &snapshot_without_list().encode());
+    fixture.put("log.2", &log(&[entry(2, SessionId::NONE, Txn::Create(kept))]));
+    let server = fixture.start();
     let mut session = open(&server);
     assert_eq!(acl_of(&mut session, "/kept"), Err(ErrorCode::NoAuth.code()));
     session.auth_digest("user:secret").unwrap();
@@ -83,9 +83,9 @@ fn fault_28_4846_a_list_that_a_snapshot_lacks_comes_from_the_log() {
 fn fault_28_4846_a_node_whose_list_is_lost_is_closed_to_all() {
     let superuser =
         "zookeeper.DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
-    let place = Place::new().property(superuser);
-    place.put("snapshot.1", &snapshot_without_list().encode());
-    let mut server = place.start();
+    let fixture = Fixture::new().property(superuser);
+    fixture.put("snapshot.1", &snapshot_without_list().encode());
+    let mut server = fixture.start();
     for _ in 0..2 {
         let log = server.log();
         assert!(log.contains("acl-lost") && log.contains("/kept"), "{log}");
@@ -105,20 +105,20 @@ fn fault_28_4846_a_node_whose_list_is_lost_is_closed_to_all() {
 /// CVE-2019-0201: getACL told hashes of passwords to whoever could read, or to everybody.
 #[test]
 fn cve_2019_0201_hashes_are_shown_to_administrators_alone() {
-    let place = Place::new();
-    let server = place.start();
+    let fixture = Fixture::new();
+    let server = fixture.start();
     let mut owner = open(&server);
     owner.auth_digest("user:secret").unwrap();
     for (path, everybody) in [("/none", 0), ("/read", Perms::READ), ("/admin", Perms::ADMIN)] {
         let acl = [digest(Perms::ALL, USER), Acl::world(everybody)];
         assert_eq!(write(&mut owner, &create(path, &acl, 0)), 0);
     }
-    let mut stranger = open(&server);
-    let told = |session: &mut _, path| acl_of(session, path).map(|acl| acl[0].clone());
-    assert_eq!(told(&mut stranger, "/none"), Err(ErrorCode::NoAuth.code()));
-    assert_eq!(told(&mut stranger, "/read"), Ok(format!("31 digest:{MASKED}")));
-    assert_eq!(told(&mut stranger, "/admin"), Ok(format!("31 digest:{USER}")));
+    let mut anonymous = open(&server);
+    let first_entry = |session: &mut _, path| acl_of(session, path).map(|acl| acl[0].clone());
+    assert_eq!(first_entry(&mut anonymous, "/none"), Err(ErrorCode::NoAuth.code()));
+    assert_eq!(first_entry(&mut anonymous, "/read"), Ok(format!("31 digest:{MASKED}")));
+    assert_eq!(first_entry(&mut anonymous, "/admin"), Ok(format!("31 digest:{USER}")));
     for path in ["/none", "/read", "/admin"] {
-        assert_eq!(told(&mut owner, path), Ok(format!("31 digest:{USER}")));
+        assert_eq!(first_entry(&mut owner, path), Ok(format!("31 digest:{USER}")));
     }
 }

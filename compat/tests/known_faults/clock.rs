@@ -7,7 +7,7 @@ use compat::client::Session;
 use compat::workspace;
 use wire::CreateMode;
 
-use crate::{Place, open};
+use crate::{Fixture, open};
 
 const TIMEOUT_MS: i32 = 3000;
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
@@ -15,8 +15,8 @@ const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 /// 1366, 1626: a day forwards ended every session, a day back let the dead live on.
 #[test]
 fn fault_35_1366_1626_jumps_of_the_wall_clock_do_not_touch_sessions() {
-    let mut place = Place::new().line("tickTime=200");
-    let faketime = place.folder.path().join("faketime");
+    let mut fixture = Fixture::new().line("tickTime=200");
+    let faketime = fixture.folder.path().join("faketime");
     let set_clock = |offset: &str| fs::write(&faketime, format!("{offset}\n")).unwrap();
     set_clock("+0");
     let library = "deb/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1";
@@ -28,9 +28,9 @@ fn fault_35_1366_1626_jumps_of_the_wall_clock_do_not_touch_sessions() {
         ("FAKETIME_NO_CACHE", "1".into()),
         ("FAKETIME_DONT_FAKE_MONOTONIC", "1".into()),
     ] {
-        place.settings.env.push((name.into(), value));
+        fixture.settings.env.push((name.into(), value));
     }
-    let server = place.start();
+    let server = fixture.start();
     let mut watcher = open(&server);
     let mut living = Session::open(server.addr(), TIMEOUT_MS).unwrap();
     living.create("/living", b"", CreateMode::Ephemeral).unwrap();

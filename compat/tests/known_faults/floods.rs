@@ -8,7 +8,7 @@ use compat::Server;
 use compat::client::{Connection, Session, encoded, watch_body};
 use wire::{CreateMode, OpCode, SetDataRequest};
 
-use crate::{PATIENCE, Place, open};
+use crate::{Fixture, TIMEOUT, open};
 
 const MIB: usize = 1 << 20;
 
@@ -21,8 +21,8 @@ fn descriptors(server: &Server) -> usize {
     server.open_files().unwrap()
 }
 
-fn await_that(what: &str, mut seen: impl FnMut() -> bool) {
-    let end = Instant::now() + PATIENCE;
+fn wait_until(what: &str, mut seen: impl FnMut() -> bool) {
+    let end = Instant::now() + TIMEOUT;
     while !seen() {
         assert!(Instant::now() < end, "never: {what}");
         std::thread::sleep(Duration::from_millis(5));
@@ -33,8 +33,8 @@ fn await_that(what: &str, mut seen: impl FnMut() -> bool) {
 #[test]
 fn fault_34_2146_claimed_lengths_take_no_memory() {
     const CLIENTS: usize = 400;
-    let place = Place::new();
-    let server = place.start();
+    let fixture = Fixture::new();
+    let server = fixture.start();
     let mut bystander = open(&server);
     let before = resident(&server);
     let claim = 0xf_ffffu32.to_be_bytes();
@@ -63,32 +63,32 @@ fn fault_34_2146_claimed_lengths_take_no_memory() {
 /// 3242: a limit on all connections holds, and costs those who are in nothing.
 #[test]
 fn fault_34_3242_a_flood_of_connections_is_turned_away() {
-    let place = Place::new().line("maxCnxns=20");
-    let server = place.start();
+    let fixture = Fixture::new().line("maxCnxns=20");
+    let server = fixture.start();
     let mut inside = open(&server);
     let flood: Vec<TcpStream> =
         (0..1000).filter_map(|_| TcpStream::connect(server.addr()).ok()).collect();
-    await_that("what is too many is closed", || descriptors(&server) < 60);
+    wait_until("what is too many is closed", || descriptors(&server) < 60);
     inside.create("/served", b"", CreateMode::Ephemeral).unwrap();
     drop(flood);
-    await_that("there is room again", || Session::open(server.addr(), 30_000).is_ok());
+    wait_until("there is room again", || Session::open(server.addr(), 30_000).is_ok());
 }
 
 /// 3243: who asks and does not listen holds back itself alone, and memory stays what it is.
 #[test]
-fn fault_34_3243_a_client_that_does_not_listen_is_not_answered_into_memory() {
+fn fault_34_3243_replies_to_a_slow_reader_use_bounded_memory() {
     const ANSWER: usize = 500_000;
-    let place = Place::new();
-    let server = place.start();
+    let fixture = Fixture::new();
+    let server = fixture.start();
     let mut other = open(&server);
     other.create("/large", &vec![1; ANSWER], CreateMode::Persistent).unwrap();
     let before = resident(&server);
-    let mut deaf = open(&server);
+    let mut slow_reader = open(&server);
     // 1 GB of answers, if they were made.
     for _ in 0..2000 {
-        deaf.queue(OpCode::GetData, &watch_body("/large", false));
+        slow_reader.queue(OpCode::GetData, &watch_body("/large", false));
     }
-    deaf.connection.flush().unwrap();
+    slow_reader.connection.flush().unwrap();
     for _ in 0..100 {
         other.get_data("/large", false).unwrap();
     }
@@ -96,18 +96,18 @@ fn fault_34_3243_a_client_that_does_not_listen_is_not_answered_into_memory() {
     assert!(grown < 64 * MIB, "{grown} bytes");
     // It gets all of them once it listens.
     for _ in 0..2000 {
-        assert!(deaf.reply().unwrap().body.len() > ANSWER);
+        assert!(slow_reader.reply().unwrap().body.len() > ANSWER);
     }
 }
 
 /// The same for writes: what is under way has a bound, and all of it is done in the end.
 #[test]
-fn fault_34_3243_a_flood_of_writes_is_taken_as_it_can_be_written() {
+fn fault_34_3243_a_flood_of_writes_uses_bounded_memory() {
     const CLIENTS: usize = 8;
     const WRITES: usize = 40;
     const BYTES: usize = 200_000;
-    let place = Place::new();
-    let server = place.start();
+    let fixture = Fixture::new();
+    let server = fixture.start();
     let address = server.addr();
     let writing = |number: usize| {
         let mut session = Session::open(address, 30_000).unwrap();
@@ -139,11 +139,11 @@ fn fault_34_3243_a_flood_of_writes_is_taken_as_it_can_be_written() {
 #[test]
 fn fault_34_4736_3112_no_descriptor_is_left_behind() {
     const ROUNDS: usize = 60;
-    let place = Place::new().property("zookeeper.nio.sessionlessCnxnTimeout=200");
-    let server = place.start();
+    let fixture = Fixture::new().property("zookeeper.nio.sessionlessCnxnTimeout=200");
+    let server = fixture.start();
     drop(open(&server));
     let mut steady = open(&server);
-    await_that("connections of the start are gone", || descriptors(&server) < 40);
+    wait_until("connections of the start are gone", || descriptors(&server) < 40);
     let before = descriptors(&server);
     let mut silent = Vec::new();
     for _ in 0..ROUNDS {
@@ -157,9 +157,9 @@ fn fault_34_4736_3112_no_descriptor_is_left_behind() {
         let mut garbage = Connection::open(server.addr()).unwrap();
         garbage.queue_bytes(b"\xff\xff\xff\xffgarbage");
         garbage.flush().unwrap();
-        server.word("ruok").unwrap();
+        server.four_letter("ruok").unwrap();
     }
-    await_that("all descriptors are given back", || descriptors(&server) <= before);
+    wait_until("all descriptors are given back", || descriptors(&server) <= before);
     steady.ping().unwrap();
     assert_eq!(silent.len(), ROUNDS);
 }

@@ -3,7 +3,7 @@
 
 use base::{Prng, SessionId};
 use compat::client::Session;
-use compat::handmade::{self, Node, Snapshot};
+use compat::fixtures::{self, Node, Snapshot};
 use compat::workspace;
 use storage::{Case, Layout, RealDisk, RecoveryOptions, recover};
 use wire::{
@@ -11,7 +11,7 @@ use wire::{
 };
 
 use crate::history::{History, State};
-use crate::{Place, create, digest, open};
+use crate::{Fixture, create, digest, open};
 
 const STAYS: SessionId = SessionId(0x0100_0000_0000_0001);
 const GOES: SessionId = SessionId(0x0100_0000_0000_0002);
@@ -91,30 +91,30 @@ fn history() -> History {
 }
 
 /// Lays down the snapshot `begun` and the log behind it, as a server leaves them that rolled the log there.
-fn lay_down(place: &Place, history: &History, begun: usize, prng: &mut Prng) {
+fn write_files(fixture: &Fixture, history: &History, begun: usize, prng: &mut Prng) {
     let snapshot = history.fuzzy_snapshot(begun, prng);
-    place.put(&format!("snapshot.{begun:x}"), &snapshot.encode());
-    place.put(&format!("log.{:x}", begun + 1), &handmade::log(&history.entries[begun..]));
+    fixture.put(&format!("snapshot.{begun:x}"), &snapshot.encode());
+    fixture.put(&format!("log.{:x}", begun + 1), &fixtures::log(&history.entries[begun..]));
 }
 
 #[test]
-fn fault_24_a_fuzzy_snapshot_is_made_whole_by_its_log() {
+fn fault_24_log_replay_completes_a_fuzzy_snapshot() {
     let history = history();
     let seed = workspace::seed().unwrap();
     for trial in 0..TRIALS {
-        let place = Place::new();
+        let fixture = Fixture::new();
         let mut prng = Prng::new(seed.wrapping_add(trial));
         let begun = usize::try_from(prng.below(history.entries.len() as u64)).unwrap();
-        lay_down(&place, &history, begun, &mut prng);
-        let data_dir = &place.settings.data_dir;
+        write_files(&fixture, &history, begun, &mut prng);
+        let data_dir = &fixture.settings.data_dir;
         let layout = Layout::new(data_dir, data_dir);
         let recovered = recover(&RealDisk, &layout, &RecoveryOptions::default(), &mut |_| {});
         let mut recovered =
             recovered.unwrap_or_else(|error| panic!("seed {seed}, {trial}: {error}"));
         let differing = difference(&State::of(&mut recovered.tree), history.end());
         assert!(differing.is_empty(), "seed {seed}, trial {trial}, from {begun}:\n{differing}");
-        let said: Vec<Case> = recovered.notes().map(|finding| finding.case).collect();
-        assert!(said.is_empty(), "seed {seed}, trial {trial}: false alarms {said:?}");
+        let findings: Vec<Case> = recovered.warnings().map(|finding| finding.case).collect();
+        assert!(findings.is_empty(), "seed {seed}, trial {trial}: false alarms {findings:?}");
     }
 }
 
@@ -133,31 +133,31 @@ fn difference(actual: &State, expected: &State) -> String {
 /// Where Apache's servers lose a node since 3.9.4: the log deletes `/x`, which leaves its successor's child without a parent, and so the
 /// child cannot be created again.
 #[test]
-fn fault_24_a_node_made_anew_has_its_children() {
-    let place = Place::new();
+fn fault_24_a_recreated_node_keeps_its_children() {
+    let fixture = Fixture::new();
     let mut snapshot = Snapshot::fresh();
     let root = snapshot.nodes[0].clone();
     let overtaken = ["/x", "/x/c"].map(|path| Node { path: path.into(), ..root.clone() });
     snapshot.nodes.extend(overtaken);
-    place.put("snapshot.1", &snapshot.encode());
+    fixture.put("snapshot.1", &snapshot.encode());
     let delete = Txn::Delete(DeleteTxn { path: "/x".into() });
     let entries = [
-        handmade::create(1, "/x"),
-        handmade::entry(2, SessionId::NONE, delete),
-        handmade::create(3, "/x"),
-        handmade::create(4, "/x/c"),
+        fixtures::create(1, "/x"),
+        fixtures::entry(2, SessionId::NONE, delete),
+        fixtures::create(3, "/x"),
+        fixtures::create(4, "/x/c"),
     ];
-    place.put("log.1", &handmade::log(&entries));
-    assert_eq!(open(&place.start()).children("/x", false).unwrap(), ["c"]);
+    fixture.put("log.1", &fixtures::log(&entries));
+    assert_eq!(open(&fixture.start()).children("/x", false).unwrap(), ["c"]);
 }
 
 /// The same by way of the process: what clients see, and what they do next.
 #[test]
-fn fault_24_3249_numbers_go_on_behind_a_fuzzy_snapshot() {
+fn fault_24_3249_sequence_numbers_continue_after_a_fuzzy_snapshot() {
     let history = history();
-    let place = Place::new();
-    lay_down(&place, &history, 3, &mut Prng::new(1));
-    let server = place.start();
+    let fixture = Fixture::new();
+    write_files(&fixture, &history, 3, &mut Prng::new(1));
+    let server = fixture.start();
     let mut session = open(&server);
     let names = session.children("/p", false).unwrap();
     assert_eq!(names, ["q-0000000005", "q-0000000006", "stays", "x", "y"]);
@@ -167,7 +167,7 @@ fn fault_24_3249_numbers_go_on_behind_a_fuzzy_snapshot() {
     let stat = session.exists("/p", false).unwrap().unwrap();
     assert_eq!((stat.mzxid, stat.version), (expected.mzxid, expected.version));
     // The session that stays is in the log behind the snapshot at most: its owner may come back.
-    let back = Session::restore(server.addr(), STAYS).unwrap();
+    let back = Session::reconnect_by_id(server.addr(), STAYS).unwrap();
     assert_eq!(back.id, STAYS);
-    assert!(Session::restore(server.addr(), GOES).is_err());
+    assert!(Session::reconnect_by_id(server.addr(), GOES).is_err());
 }

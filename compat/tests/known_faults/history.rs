@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 
 use base::{Prng, SessionId, Zxid};
-use compat::handmade::{Node, Snapshot, TIME_MS};
-use tree::{Authenticator, DigestScheme, Origin, Overlay, Rules, Tree};
+use compat::fixtures::{Node, Snapshot, TIME_MS};
+use tree::{Authenticator, DigestScheme, Overlay, Rules, Tree, TxnContext};
 use wire::{Acl, Id, Limits, LogEntry, StatPersisted, WriteRequest};
 
 /// A node as it was: data, stat, ACL.
-pub type Was = (Option<Vec<u8>>, StatPersisted, Vec<Acl<'static>>);
+pub type NodeState = (Option<Vec<u8>>, StatPersisted, Vec<Acl<'static>>);
 
 /// The tree and the sessions after a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct State {
     pub sessions: BTreeMap<i64, i32>,
-    pub nodes: BTreeMap<String, Was>,
+    pub nodes: BTreeMap<String, NodeState>,
 }
 
 impl State {
@@ -23,7 +23,7 @@ impl State {
         let lists: BTreeMap<i64, Vec<Acl<'static>>> =
             view.acls().map(|(number, list)| (number, list.to_vec())).collect();
         let mut nodes = BTreeMap::new();
-        view.show(tree, |node| {
+        view.visit(tree, |node| {
             let acl = lists.get(&node.acl_id).cloned().unwrap_or_default();
             nodes.insert(node.path.to_owned(), (node.data.map(<[u8]>::to_vec), node.stat, acl));
             true
@@ -90,10 +90,10 @@ impl History {
     fn add(
         &mut self,
         session: SessionId,
-        prepare: impl FnOnce(&mut Overlay, &Tree, &Origin<'_>, &mut Vec<u8>),
+        prepare: impl FnOnce(&mut Overlay, &Tree, &TxnContext<'_>, &mut Vec<u8>),
     ) {
         let zxid = Zxid(i64::try_from(self.states.len()).expect("a short history"));
-        let origin = Origin {
+        let origin = TxnContext {
             session,
             cxid: 1,
             zxid,
@@ -104,7 +104,7 @@ impl History {
         prepare(&mut self.overlay, &self.tree, &origin, &mut payload);
         let entry = LogEntry::decode(&payload, Limits::default()).expect("a transaction");
         self.tree.apply(&entry.header, &entry.txn, &mut |_| {});
-        self.overlay.caught_up(zxid);
+        self.overlay.prune_applied(zxid);
         let mut framed = Vec::new();
         storage::frame_entry(&payload, &mut framed);
         self.entries.push(framed);

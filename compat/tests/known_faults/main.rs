@@ -23,34 +23,34 @@ use std::time::Duration;
 
 use base::SessionId;
 use compat::client::{Session, encoded, reader};
-use compat::{Kind, Refusal, Server, Settings};
+use compat::{Kind, Server, Settings, StartFailure};
 use tempfile::TempDir;
 use wire::{Acl, AclResponse, CreateRequest, ErrorCode, Id, OpCode, PathRequest, WriteRequest};
 
 /// How long anything may take on a busy machine before it counts as never.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A server's own client port and directory, with short logs.
-struct Place {
+struct Fixture {
     folder: TempDir,
     settings: Settings,
 }
 
-impl Place {
-    fn new() -> Place {
+impl Fixture {
+    fn new() -> Fixture {
         let folder = tempfile::tempdir().expect("a folder");
         let settings = Settings::new(folder.path()).property("zookeeper.preAllocSize=64");
-        Place { folder, settings }
+        Fixture { folder, settings }
     }
 
     /// With another line in the configuration file.
-    fn line(mut self, line: &str) -> Place {
+    fn line(mut self, line: &str) -> Fixture {
         self.settings = self.settings.line(line);
         self
     }
 
     /// With another system property.
-    fn property(mut self, property: &str) -> Place {
+    fn property(mut self, property: &str) -> Fixture {
         self.settings = self.settings.property(property);
         self
     }
@@ -72,15 +72,16 @@ impl Place {
     }
 
     /// Starts once, so that there is a database, and ends.
-    fn founded(self) -> Place {
+    fn initialized(self) -> Fixture {
         self.start().terminate().expect("the server ends");
         fs::remove_file(self.folder.path().join("server.log")).expect("a log");
         self
     }
 
     /// The words of a start that must be refused, and its code.
-    fn refusal(&self) -> Refusal {
-        Server::refusal(&Kind::rookeeper(), &self.settings).expect("the server ends")
+    fn start_failure(&self) -> StartFailure {
+        Server::start_expecting_failure(&Kind::rookeeper(), &self.settings)
+            .expect("the server ends")
     }
 }
 
@@ -129,7 +130,7 @@ fn error_of<T>(answer: anyhow::Result<T>) -> Option<ErrorCode> {
 }
 
 /// A session that some file made by hand speaks of.
-const SOMEBODY: SessionId = SessionId(0x0100_0000_0000_0007);
+const FIXTURE_SESSION: SessionId = SessionId(0x0100_0000_0000_0007);
 
 /// The document names every test, and no test that is not there.
 #[test]

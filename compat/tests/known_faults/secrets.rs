@@ -6,33 +6,33 @@ use compat::client::encoded;
 use compat::ports;
 use wire::{Acl, AuthPacket, ErrorCode, Id, OpCode, Perms, ReplyHeader, RequestHeader};
 
-use crate::{Place, create, digest, error_of, open, write};
+use crate::{Fixture, create, digest, error_of, open, write};
 
 /// CVE-2026-24308: values of keys that hold secrets, and what clients prove themselves with.
 #[test]
-fn cve_2026_24308_no_secret_is_logged_however_much_is() {
+fn cve_2026_24308_no_secret_is_logged_at_trace_level() {
     const SUPER: &str = "D/InIHSb7yEEbrWz8b9l71RjZJU=";
     const USER: &str = "5w9W4eL3797Y4Wq8AcKUPPk8ha4=";
-    let mut place = Place::new()
+    let mut fixture = Fixture::new()
         .property(&format!("zookeeper.DigestAuthenticationProvider.superDigest=super:{SUPER}"))
         .property("zookeeper.ssl.keyStore.password=hunter-two")
         .line("ssl.trustStore.password=hunter-three")
         .line("ssl.quorum.keyStore.password=hunter-four")
         .line("my.own.password=hunter-five");
-    place.settings.env.push(("RUST_LOG".into(), "trace".into()));
-    let mut server = place.start();
+    fixture.settings.env.push(("RUST_LOG".into(), "trace".into()));
+    let mut server = fixture.start();
     let mut session = open(&server);
     session.auth_digest("user:secret").unwrap();
     session.auth_digest("super:test-is-not-the-password").unwrap();
     let acl = [digest(Perms::ALL, "user:5w9W4eL3797Y4Wq8AcKUPPk8ha4="), Acl::world(Perms::READ)];
     assert_eq!(write(&mut session, &create("/n", &acl, 0)), 0);
-    let mut liar = open(&server);
-    assert!(liar.auth_digest("no-colon-hunter-six").is_err() || liar.ping().is_ok());
+    let mut impostor = open(&server);
+    assert!(impostor.auth_digest("no-colon-hunter-six").is_err() || impostor.ping().is_ok());
     for word in ["conf", "envi", "cons", "dump", "mntr"] {
-        let answer = server.word(word).unwrap();
+        let answer = server.four_letter(word).unwrap();
         assert!(!answer.contains("hunter") && !answer.contains(SUPER), "{word}: {answer}");
     }
-    let renewed = session.renew(server.addr()).unwrap();
+    let renewed = session.reconnect(server.addr()).unwrap();
     server.terminate().unwrap();
     let log = server.log();
     let password: String = renewed.password.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -46,20 +46,20 @@ fn cve_2026_24308_no_secret_is_logged_however_much_is() {
 /// Credentials of the scheme `ip` are not believed: the address is that of the socket.
 #[test]
 fn an_address_cannot_be_claimed() {
-    let place = Place::new();
-    let server = place.start();
+    let fixture = Fixture::new();
+    let server = fixture.start();
     let acl = [Acl { perms: Perms::ALL, id: Id::new("ip", "10.0.0.1") }];
     assert_eq!(write(&mut open(&server), &create("/theirs", &acl, 0)), 0);
-    let mut liar = open(&server);
+    let mut impostor = open(&server);
     let packet = AuthPacket { kind: 0, scheme: Some("ip".into()), auth: Some(b"10.0.0.1") };
     let header = RequestHeader { xid: ReplyHeader::AUTH_XID, op: OpCode::Auth.code() };
-    liar.connection.queue(header, &encoded(&packet));
-    liar.connection.flush().unwrap();
-    assert_eq!(liar.reply().unwrap().header.err, 0);
-    assert_eq!(error_of(liar.get_data("/theirs", false)), Some(ErrorCode::NoAuth));
-    let told = liar.call(OpCode::WhoAmI, &[]).unwrap();
-    let told = String::from_utf8_lossy(&told.body).into_owned();
-    assert!(told.contains("127.0.0.1") && !told.contains("10.0.0.1"), "{told}");
+    impostor.connection.queue(header, &encoded(&packet));
+    impostor.connection.flush().unwrap();
+    assert_eq!(impostor.reply().unwrap().header.err, 0);
+    assert_eq!(error_of(impostor.get_data("/theirs", false)), Some(ErrorCode::NoAuth));
+    let identities = impostor.call(OpCode::WhoAmI, &[]).unwrap();
+    let identities = String::from_utf8_lossy(&identities.body).into_owned();
+    assert!(identities.contains("127.0.0.1") && !identities.contains("10.0.0.1"), "{identities}");
 }
 
 /// CVE-2018-8012, 2023-44981, 2024-51504, 2025-58457, 2026-24281: quorum ports, the admin server and TLS are not
@@ -67,13 +67,13 @@ fn an_address_cannot_be_claimed() {
 #[test]
 fn cve_2024_51504_no_port_is_open_but_the_clients() {
     let first = ports::free(4);
-    let place = Place::new()
+    let fixture = Fixture::new()
         .line("admin.enableServer=true")
         .line(&format!("admin.serverPort={first}"))
         .line(&format!("secureClientPort={}", first + 1))
         .line(&format!("metricsProvider.httpPort={}", first + 2))
         .line("metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider");
-    let server = place.start();
+    let server = fixture.start();
     assert_eq!(listening(server.pid()), [server.addr().port()]);
 }
 

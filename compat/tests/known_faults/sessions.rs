@@ -10,9 +10,9 @@ use compat::Server;
 use compat::client::{Connection, Session, create_body};
 use wire::{ConnectRequest, CreateMode, OpCode, PASSWORD_LEN};
 
-use crate::{PATIENCE, Place, open};
+use crate::{Fixture, TIMEOUT, open};
 
-fn renewal(session: SessionId, password: &[u8; PASSWORD_LEN]) -> ConnectRequest<'_> {
+fn connect_request(session: SessionId, password: &[u8; PASSWORD_LEN]) -> ConnectRequest<'_> {
     ConnectRequest {
         protocol_version: 0,
         last_zxid_seen: Zxid::ZERO,
@@ -26,26 +26,26 @@ fn renewal(session: SessionId, password: &[u8; PASSWORD_LEN]) -> ConnectRequest<
 /// C-002. Ids are public in every ephemeral's stat: who knows one and not the password must not cut its owner off.
 #[test]
 fn fault_25b_a_wrong_password_does_not_end_the_owners_connection() {
-    let place = Place::new();
-    let server = place.start();
+    let fixture = Fixture::new();
+    let server = fixture.start();
     let mut owner = open(&server);
     owner.create("/mine", b"", CreateMode::Ephemeral).unwrap();
     owner.get_data("/mine", true).unwrap();
     for password in [[0; PASSWORD_LEN], [7; PASSWORD_LEN]] {
         let mut attacker = Connection::open(server.addr()).unwrap();
-        let response = attacker.handshake(&renewal(owner.id, &password)).unwrap().unwrap();
+        let response = attacker.handshake(&connect_request(owner.id, &password)).unwrap().unwrap();
         assert_eq!((response.timeout_ms, response.session), (0, SessionId::NONE));
         assert!(attacker.drain_to_end().unwrap().is_empty());
         assert_eq!(owner.ping().unwrap().header.err, 0);
     }
     let mut attacker = Connection::open(server.addr()).unwrap();
-    let none = ConnectRequest { password: None, ..renewal(owner.id, &[0; PASSWORD_LEN]) };
+    let none = ConnectRequest { password: None, ..connect_request(owner.id, &[0; PASSWORD_LEN]) };
     assert_eq!(attacker.handshake(&none).unwrap().unwrap().timeout_ms, 0);
     open(&server).set_data("/mine", b"x").unwrap();
     owner.ping().unwrap();
     assert_eq!(owner.events.len(), 1, "its watches are as they were");
     // With the right one the session moves.
-    let renewed = owner.renew(server.addr()).unwrap();
+    let renewed = owner.reconnect(server.addr()).unwrap();
     assert!(owner.connection.drain_to_end().unwrap().is_empty());
     assert_eq!(renewed.id, owner.id);
 }
@@ -54,14 +54,14 @@ fn fault_25b_a_wrong_password_does_not_end_the_owners_connection() {
 #[test]
 fn fault_25b_2738_a_burst_of_connects_does_not_overrun_the_limit() {
     const LIMIT: usize = 7;
-    let place = Place::new().line(&format!("maxClientCnxns={LIMIT}"));
-    let server = place.start();
+    let fixture = Fixture::new().line(&format!("maxClientCnxns={LIMIT}"));
+    let server = fixture.start();
     let address = server.addr();
     // The harness asked whether it serves: that connection must be gone first.
-    await_quiet(&server);
+    wait_until_no_clients(&server);
     let connect = || {
         let mut connection = Connection::open(address).unwrap();
-        let asked = renewal(SessionId::NONE, &[0; PASSWORD_LEN]);
+        let asked = connect_request(SessionId::NONE, &[0; PASSWORD_LEN]);
         let response = connection.handshake(&asked).unwrap();
         response.map(|_| connection)
     };
@@ -73,25 +73,25 @@ fn fault_25b_2738_a_burst_of_connects_does_not_overrun_the_limit() {
     assert!(connect().is_none());
     drop(taken);
     // Places are free again once their connections are gone.
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     while connect().is_none() {
         assert!(Instant::now() < end, "no place is ever free again");
     }
 }
 
 /// Waits until nobody is connected but who asks.
-fn await_quiet(server: &Server) {
-    let end = Instant::now() + PATIENCE;
-    while !server.word("srvr").unwrap().contains("Connections: 1\n") {
+fn wait_until_no_clients(server: &Server) {
+    let end = Instant::now() + TIMEOUT;
+    while !server.four_letter("srvr").unwrap().contains("Connections: 1\n") {
         assert!(Instant::now() < end, "connections are never closed");
     }
 }
 
 /// Nothing is made for a session whose end is under way: its nodes would stay for ever.
 #[test]
-fn fault_25_1496_no_ephemeral_is_born_behind_a_closing_session() {
-    let place = Place::new();
-    let mut server = place.start();
+fn fault_25_1496_no_ephemeral_is_created_after_close_session() {
+    let fixture = Fixture::new();
+    let mut server = fixture.start();
     let mut other = open(&server);
     for round in 0..50 {
         let mut session = open(&server);
@@ -115,8 +115,8 @@ fn fault_25_1496_no_ephemeral_is_born_behind_a_closing_session() {
 /// The same at a restart: whatever the log says of a session that is not there any more, its ephemerals are gone.
 #[test]
 fn fault_25_1367_ephemerals_of_dead_sessions_do_not_come_back() {
-    let place = Place::new();
-    let mut server = place.start();
+    let fixture = Fixture::new();
+    let mut server = fixture.start();
     let mut lives = open(&server);
     lives.create("/lives", b"", CreateMode::Ephemeral).unwrap();
     let mut dies = open(&server);
@@ -128,18 +128,18 @@ fn fault_25_1367_ephemerals_of_dead_sessions_do_not_come_back() {
         server.restart().unwrap();
         assert_eq!(open(&server).children("/", false).unwrap(), ["lives", "zookeeper"]);
     }
-    lives.renew(server.addr()).unwrap().close().unwrap();
+    lives.reconnect(server.addr()).unwrap().close().unwrap();
     assert_eq!(open(&server).children("/", false).unwrap(), ["zookeeper"]);
 }
 
 /// Many sessions end at once, with many nodes; one that is alive keeps being heard meanwhile.
 #[test]
-fn fault_27_1049_a_flood_of_expiries_leaves_the_living_alone() {
+fn fault_27_1049_mass_expiry_spares_live_sessions() {
     const SESSIONS: usize = 200;
     const NODES: usize = 20;
     const TIMEOUT_MS: i32 = 3000;
-    let place = Place::new().line("tickTime=100").line("maxSessionTimeout=60000");
-    let server = place.start();
+    let fixture = Fixture::new().line("tickTime=100").line("maxSessionTimeout=60000");
+    let server = fixture.start();
     let mut watcher = open(&server);
     let mut living = Session::open(server.addr(), TIMEOUT_MS).unwrap();
     let ended = AtomicBool::new(false);
@@ -177,8 +177,8 @@ fn fault_27_1049_a_flood_of_expiries_leaves_the_living_alone() {
 fn fault_27_1863_4537_replies_are_neither_lost_nor_out_of_order() {
     const CLIENTS: usize = 8;
     const ROUNDS: usize = 300;
-    let place = Place::new();
-    let server = place.start();
+    let fixture = Fixture::new();
+    let server = fixture.start();
     let address = server.addr();
     let work = |number: usize| {
         let mut session = Session::open(address, 30_000).unwrap();
@@ -213,17 +213,17 @@ fn fault_27_1863_4537_replies_are_neither_lost_nor_out_of_order() {
 /// 3905 and its like: who is turned away at the handshake has no session, and leaves none behind.
 #[test]
 fn fault_3905_a_refused_handshake_leaves_no_session_behind() {
-    let place = Place::new();
-    let server = place.start();
+    let fixture = Fixture::new();
+    let server = fixture.start();
     for _ in 0..5 {
         let mut connection = Connection::open(server.addr()).unwrap();
         let ahead = ConnectRequest {
             last_zxid_seen: Zxid(i64::MAX),
-            ..renewal(SessionId::NONE, &[0; PASSWORD_LEN])
+            ..connect_request(SessionId::NONE, &[0; PASSWORD_LEN])
         };
         assert_eq!(connection.handshake(&ahead).unwrap(), None);
         drop(TcpStream::connect(server.addr()).unwrap());
     }
-    let mntr = server.word("mntr").unwrap();
+    let mntr = server.four_letter("mntr").unwrap();
     assert!(mntr.contains("zk_global_sessions\t0"), "{mntr}");
 }

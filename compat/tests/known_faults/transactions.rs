@@ -2,14 +2,14 @@
 
 use base::SessionId;
 use compat::client::create_body;
-use compat::handmade::{self, created, entry, log};
+use compat::fixtures::{self, created, entry, log};
 use compat::{Kind, Release, Server};
 use wire::{
     Acl, CreateMode, CreateRequest, CreateTtlTxn, ErrorCode, Id, OpCode, Perms, SubTxn, Txn,
     WriteRequest,
 };
 
-use crate::{Place, SOMEBODY, create, error_of, open, write};
+use crate::{FIXTURE_SESSION, Fixture, create, error_of, open, write};
 
 /// Longer than any entry that Java reads by default: twice `jute.maxbuffer`.
 const ENTRY_BYTES_MAX: usize = 2 * 0xf_ffff;
@@ -18,8 +18,8 @@ const ENTRY_BYTES_MAX: usize = 2 * 0xf_ffff;
 #[test]
 fn fault_31b_4306_a_session_may_leave_more_ephemerals_than_a_transaction_holds() {
     const NAME: usize = 1000;
-    let place = Place::new();
-    let mut server = place.start();
+    let fixture = Fixture::new();
+    let mut server = fixture.start();
     let mut other = open(&server);
     other.create("/kept", b"data", CreateMode::Persistent).unwrap();
     let mut session = open(&server);
@@ -46,10 +46,10 @@ fn fault_31b_4306_a_session_may_leave_more_ephemerals_than_a_transaction_holds()
 /// C-005. The lists of a request grow while it is prepared: an entry `auth` becomes all that its owner has proved to
 /// be. What counts is how long the transaction will be.
 #[test]
-fn fault_33_3496_a_transaction_too_long_to_be_read_is_refused_at_the_door() {
+fn fault_33_3496_a_transaction_too_long_to_be_read_is_rejected() {
     const PARTS: usize = 300;
-    let place = Place::new();
-    let mut server = place.start();
+    let fixture = Fixture::new();
+    let mut server = fixture.start();
     let mut session = open(&server);
     let name = "n".repeat(ENTRY_BYTES_MAX / PARTS);
     session.auth_digest(&format!("{name}:secret")).unwrap();
@@ -72,8 +72,8 @@ fn fault_33_3496_a_transaction_too_long_to_be_read_is_refused_at_the_door() {
 /// The same where `jute.maxbuffer` is small: what is written fits what is read.
 #[test]
 fn fault_33_3496_the_limit_is_that_of_the_configuration() {
-    let place = Place::new().property("jute.maxbuffer=2000");
-    let mut server = place.start();
+    let fixture = Fixture::new().property("jute.maxbuffer=2000");
+    let mut server = fixture.start();
     let mut session = open(&server);
     let name = "n".repeat(900);
     session.auth_digest(&format!("{name}:secret")).unwrap();
@@ -104,8 +104,9 @@ fn create_ttl(path: &str, flags: i32, ttl_ms: i64) -> WriteRequest<'_> {
 #[test]
 fn fault_33b_a_ttl_that_no_server_can_apply_is_refused() {
     for extended in [false, true] {
-        let place = Place::new().property(&format!("zookeeper.extendedTypesEnabled={extended}"));
-        let mut server = place.start();
+        let fixture =
+            Fixture::new().property(&format!("zookeeper.extendedTypesEnabled={extended}"));
+        let mut server = fixture.start();
         let mut session = open(&server);
         for flags in 0..=4 {
             for ttl_ms in [-1, i64::MIN, 0, 1000] {
@@ -121,7 +122,7 @@ fn fault_33b_a_ttl_that_no_server_can_apply_is_refused() {
         }
         session.create("/after", b"", CreateMode::Persistent).unwrap();
         server.restart().unwrap();
-        let names = session.renew(server.addr()).unwrap().children("/", false).unwrap();
+        let names = session.reconnect(server.addr()).unwrap().children("/", false).unwrap();
         assert_eq!(names, ["after", "zookeeper"]);
     }
 }
@@ -140,17 +141,18 @@ fn fault_33b_a_log_of_javas_with_a_poisonous_transaction_is_survived() {
     Txn::CreateTtl(poison("/poison-2")).write(&mut part);
     let multi = Txn::Multi(vec![SubTxn { op: OpCode::CreateTtl.code(), data: Some(&part) }]);
     let entries = [
-        entry(1, SOMEBODY, Txn::CreateSession(30_000)),
-        handmade::create(2, "/before"),
-        entry(3, SOMEBODY, Txn::CreateTtl(poison("/poison"))),
-        entry(4, SOMEBODY, multi),
+        entry(1, FIXTURE_SESSION, Txn::CreateSession(30_000)),
+        fixtures::create(2, "/before"),
+        entry(3, FIXTURE_SESSION, Txn::CreateTtl(poison("/poison"))),
+        entry(4, FIXTURE_SESSION, multi),
         entry(5, SessionId::NONE, Txn::Create(created("/after"))),
     ];
     for extended in [false, true] {
-        let place =
-            Place::new().property(&format!("zookeeper.extendedTypesEnabled={extended}")).founded();
-        place.put("log.1", &log(&entries));
-        let mut server = place.start();
+        let fixture = Fixture::new()
+            .property(&format!("zookeeper.extendedTypesEnabled={extended}"))
+            .initialized();
+        fixture.put("log.1", &log(&entries));
+        let mut server = fixture.start();
         for _ in 0..2 {
             let mut session = open(&server);
             assert_eq!(session.children("/", false).unwrap(), ["after", "before", "zookeeper"]);
@@ -164,16 +166,16 @@ fn fault_33b_a_log_of_javas_with_a_poisonous_transaction_is_survived() {
 
 /// A transaction of a type that no one knows: refused with its place, rather than passed over.
 #[test]
-fn fault_33b_an_unknown_transaction_stops_the_start_with_its_place() {
-    let place = Place::new().founded();
-    let mut payload = handmade::payload(2, SOMEBODY, Txn::Error(-101));
+fn fault_33b_an_unknown_transaction_stops_the_start_with_file_and_zxid() {
+    let fixture = Fixture::new().initialized();
+    let mut payload = fixtures::payload(2, FIXTURE_SESSION, Txn::Error(-101));
     payload[31] = 98;
     let mut unknown = Vec::new();
     storage::frame_entry(&payload, &mut unknown);
-    place.put("log.1", &log(&[handmade::create(1, "/before"), unknown]));
-    let refusal = place.refusal();
+    fixture.put("log.1", &log(&[fixtures::create(1, "/before"), unknown]));
+    let refusal = fixture.start_failure();
     assert_eq!(refusal.code, Some(1));
-    let file = place.file("log.1").display().to_string();
+    let file = fixture.file("log.1").display().to_string();
     for words in [&file, "0x1", "log-undecodable"] {
         assert!(refusal.log.contains(words), "{words:?} is missing:\n{}", refusal.log);
     }
@@ -182,7 +184,7 @@ fn fault_33b_an_unknown_transaction_stops_the_start_with_its_place() {
 /// A judge of the judge: Java itself does not survive what ours refuses, so the rows above are needed.
 #[test]
 fn fault_33b_java_itself_does_not_start_on_such_a_log() {
-    let place = Place::new().founded();
+    let fixture = Fixture::new().initialized();
     let poison = CreateTtlTxn {
         path: "/poison".into(),
         data: None,
@@ -190,7 +192,8 @@ fn fault_33b_java_itself_does_not_start_on_such_a_log() {
         parent_cversion: 1,
         ttl_ms: -1,
     };
-    place.put("log.1", &log(&[entry(1, SOMEBODY, Txn::CreateTtl(poison))]));
-    let refusal = Server::refusal(&Kind::Java(Release::V3_9), &place.settings).unwrap();
+    fixture.put("log.1", &log(&[entry(1, FIXTURE_SESSION, Txn::CreateTtl(poison))]));
+    let refusal =
+        Server::start_expecting_failure(&Kind::Java(Release::V3_9), &fixture.settings).unwrap();
     assert!(refusal.log.contains("Exception"), "{}", refusal.log);
 }

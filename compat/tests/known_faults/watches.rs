@@ -6,10 +6,10 @@ use wire::{
     RequestHeader, SetWatchesRequest,
 };
 
-use crate::{Place, create, open, write};
+use crate::{Fixture, create, open, write};
 
 /// Events that have come, as type and path; a ping behind them shows that there are no more.
-fn heard(session: &mut Session) -> Vec<(i32, String)> {
+fn received_events(session: &mut Session) -> Vec<(i32, String)> {
     session.ping().unwrap();
     let events = session.events.drain(..).map(|frame| {
         let event = event(&frame).unwrap();
@@ -40,8 +40,8 @@ fn of(event: EventType, path: &str) -> (i32, String) {
 /// A client that comes back hears what it missed, once, and nothing that it had heard.
 #[test]
 fn fault_26_1412_watches_set_again_fire_for_what_was_missed_alone() {
-    let place = Place::new();
-    let mut server = place.start();
+    let fixture = Fixture::new();
+    let mut server = fixture.start();
     let mut session = open(&server);
     for path in ["/changed", "/same", "/gone", "/parent", "/quiet"] {
         session.create(path, b"", CreateMode::Persistent).unwrap();
@@ -54,7 +54,7 @@ fn fault_26_1412_watches_set_again_fire_for_what_was_missed_alone() {
     other.create("/born", b"", CreateMode::Persistent).unwrap();
     server.restart().unwrap();
 
-    let mut session = session.renew(server.addr()).unwrap();
+    let mut session = session.reconnect(server.addr()).unwrap();
     let paths = |paths: &[&'static str]| paths.iter().map(|path| (*path).into()).collect();
     set_watches(
         &mut session,
@@ -68,7 +68,7 @@ fn fault_26_1412_watches_set_again_fire_for_what_was_missed_alone() {
         },
     );
     assert_eq!(
-        heard(&mut session),
+        received_events(&mut session),
         [
             of(EventType::NodeDataChanged, "/changed"),
             of(EventType::NodeDeleted, "/gone"),
@@ -83,7 +83,7 @@ fn fault_26_1412_watches_set_again_fire_for_what_was_missed_alone() {
     other.create("/gone", b"", CreateMode::Persistent).unwrap();
     other.create("/quiet/child", b"", CreateMode::Persistent).unwrap();
     assert_eq!(
-        heard(&mut session),
+        received_events(&mut session),
         [
             of(EventType::NodeDataChanged, "/same"),
             of(EventType::NodeCreated, "/unborn"),
@@ -93,9 +93,9 @@ fn fault_26_1412_watches_set_again_fire_for_what_was_missed_alone() {
 }
 
 #[test]
-fn fault_26_4475_a_recursive_watch_is_not_told_of_children_changing() {
-    let place = Place::new();
-    let server = place.start();
+fn fault_26_4475_a_recursive_watch_gets_no_children_changed_event() {
+    let fixture = Fixture::new();
+    let server = fixture.start();
     let mut session = open(&server);
     session.create("/a", b"", CreateMode::Persistent).unwrap();
     add_watch(&mut session, "/a", AddWatchMode::PersistentRecursive);
@@ -105,7 +105,7 @@ fn fault_26_4475_a_recursive_watch_is_not_told_of_children_changing() {
         other.set_data("/a/b", b"x").unwrap();
         other.delete("/a/b").unwrap();
         assert_eq!(
-            heard(&mut session),
+            received_events(&mut session),
             [
                 of(EventType::NodeCreated, "/a/b"),
                 of(EventType::NodeDataChanged, "/a/b"),
@@ -117,22 +117,22 @@ fn fault_26_4475_a_recursive_watch_is_not_told_of_children_changing() {
     session.children("/a", true).unwrap();
     other.create("/a/c", b"", CreateMode::Persistent).unwrap();
     let both = [of(EventType::NodeCreated, "/a/c"), of(EventType::NodeChildrenChanged, "/a")];
-    assert_eq!(heard(&mut session), both);
+    assert_eq!(received_events(&mut session), both);
 }
 
 /// CVE-2024-23944: a persistent watch told the names of nodes that its owner may not read. The ACL is looked at when
 /// the watch fires, for each watcher by itself.
 #[test]
-fn cve_2024_23944_a_watch_tells_only_those_who_may_read() {
-    let place = Place::new();
-    let server = place.start();
+fn cve_2024_23944_watch_events_require_read_permission() {
+    let fixture = Fixture::new();
+    let server = fixture.start();
     let mut owner = open(&server);
     owner.auth_digest("owner:secret").unwrap();
     owner.create("/a", b"", CreateMode::Persistent).unwrap();
-    let mut stranger = open(&server);
+    let mut anonymous = open(&server);
     let mut friend = open(&server);
     friend.auth_digest("owner:secret").unwrap();
-    for watcher in [&mut stranger, &mut friend] {
+    for watcher in [&mut anonymous, &mut friend] {
         add_watch(watcher, "/a", AddWatchMode::PersistentRecursive);
         add_watch(watcher, "/a/hidden", AddWatchMode::Persistent);
         watcher.exists("/a/hidden", true).unwrap();
@@ -142,9 +142,9 @@ fn cve_2024_23944_a_watch_tells_only_those_who_may_read() {
     owner.set_data("/a/hidden", b"x").unwrap();
     owner.create("/a/open", b"", CreateMode::Persistent).unwrap();
     owner.delete("/a/hidden").unwrap();
-    assert_eq!(heard(&mut stranger), [of(EventType::NodeCreated, "/a/open")]);
+    assert_eq!(received_events(&mut anonymous), [of(EventType::NodeCreated, "/a/open")]);
     assert_eq!(
-        heard(&mut friend),
+        received_events(&mut friend),
         [
             of(EventType::NodeCreated, "/a/hidden"),
             of(EventType::NodeDataChanged, "/a/hidden"),
@@ -153,7 +153,7 @@ fn cve_2024_23944_a_watch_tells_only_those_who_may_read() {
         ]
     );
     // Who proves to be the owner later is told from then on.
-    stranger.auth_digest("owner:secret").unwrap();
+    anonymous.auth_digest("owner:secret").unwrap();
     assert_eq!(write(&mut owner, &create("/a/hidden", &own, 0)), 0);
-    assert_eq!(heard(&mut stranger), [of(EventType::NodeCreated, "/a/hidden")]);
+    assert_eq!(received_events(&mut anonymous), [of(EventType::NodeCreated, "/a/hidden")]);
 }

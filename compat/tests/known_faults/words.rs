@@ -6,7 +6,7 @@ use compat::client::{encoded, watch_body};
 use compat::server::four_letter_word;
 use wire::{AddWatchMode, AddWatchRequest, CreateMode, OpCode};
 
-use crate::{Place, open};
+use crate::{Fixture, open};
 
 const WORDS: [&str; 17] = [
     "conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok", "srst",
@@ -17,17 +17,17 @@ const WORDS: [&str; 17] = [
 /// operator lists it.
 #[test]
 fn cve_2017_5637_words_are_answered_only_if_they_are_listed() {
-    let place = Place::new().line("4lw.commands.whitelist=");
-    let server = place.start();
+    let fixture = Fixture::new().line("4lw.commands.whitelist=");
+    let server = fixture.start();
     for word in WORDS {
         let answer = four_letter_word(server.addr(), word).unwrap();
         assert_eq!(answer, format!("{word} is not executed because it is not in the whitelist.\n"));
     }
-    assert!(server.word("srvr").unwrap().contains("Mode: standalone"));
-    let place = Place::new().line("4lw.commands.whitelist=ruok, mntr");
-    let server = place.start();
-    assert_eq!(server.word("ruok").unwrap(), "imok");
-    assert!(server.word("wchp").unwrap().contains("not in the whitelist"));
+    assert!(server.four_letter("srvr").unwrap().contains("Mode: standalone"));
+    let fixture = Fixture::new().line("4lw.commands.whitelist=ruok, mntr");
+    let server = fixture.start();
+    assert_eq!(server.four_letter("ruok").unwrap(), "imok");
+    assert!(server.four_letter("wchp").unwrap().contains("not in the whitelist"));
 }
 
 /// Listed, they still must not stop the server.
@@ -35,8 +35,8 @@ fn cve_2017_5637_words_are_answered_only_if_they_are_listed() {
 fn cve_2017_5637_costly_words_do_not_hold_up_clients() {
     const WATCHES: usize = 5_000;
     const ASKING: usize = 4;
-    let place = Place::new();
-    let server = place.start();
+    let fixture = Fixture::new();
+    let server = fixture.start();
     let mut session = open(&server);
     let persistent = AddWatchMode::PersistentRecursive;
     let body = encoded(&AddWatchRequest { path: "/everything".into(), mode: persistent });

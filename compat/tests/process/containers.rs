@@ -7,14 +7,14 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use compat::client::Session;
-use compat::slow_disk::delaying_syncs;
+use compat::slow_disk::with_fsync_delay;
 use compat::{Kind, Server, Settings, ports};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use wire::CreateMode;
 
-use crate::refusing::without_privilege;
-use crate::{PATIENCE, await_that, folder, settings, start};
+use crate::start_failures::without_privilege;
+use crate::{TIMEOUT, folder, settings, start, wait_until};
 
 fn wrapped(settings: Settings, wrapper: &[&str]) -> Settings {
     Settings { wrapper: wrapper.iter().map(|word| (*word).to_owned()).collect(), ..settings }
@@ -33,8 +33,8 @@ fn waiting_member(folder: &TempDir) -> Settings {
     settings
 }
 
-fn await_imok(server: &Server) {
-    await_that("imok", || server.word("ruok").is_ok_and(|answer| answer == "imok"));
+fn wait_for_imok(server: &Server) {
+    wait_until("imok", || server.four_letter("ruok").is_ok_and(|answer| answer == "imok"));
 }
 
 #[test]
@@ -42,23 +42,23 @@ fn process_1_answers_probes_and_signals_while_it_waits_for_its_address() {
     let folder = folder();
     let wrapper = ["unshare", "--map-root-user", "--pid", "--kill-child"];
     let mut outer =
-        Server::begin(Kind::under_test(), &wrapped(waiting_member(&folder), &wrapper)).unwrap();
-    await_imok(&outer);
-    assert!(outer.word("srvr").unwrap().contains("not currently serving"));
+        Server::spawn(Kind::under_test(), &wrapped(waiting_member(&folder), &wrapper)).unwrap();
+    wait_for_imok(&outer);
+    assert!(outer.four_letter("srvr").unwrap().contains("not currently serving"));
     let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", outer.pid())).unwrap();
     let server = Pid::from_raw(children.trim().parse().unwrap()).unwrap();
     kill_process(server, Signal::QUIT).unwrap();
-    await_that("the status", || outer.log().contains("status mode=\"starting\""));
+    wait_until("the status", || outer.log().contains("status mode=\"starting\""));
     kill_process(server, Signal::TERM).unwrap();
-    assert_eq!(outer.wait(PATIENCE).unwrap().code(), Some(143));
+    assert_eq!(outer.wait(TIMEOUT).unwrap().code(), Some(143));
 }
 
 #[test]
 fn a_standalone_server_answers_ruok_and_keeps_clients_waiting_while_it_loads() {
     let folder = folder();
     let server =
-        Server::begin(Kind::under_test(), &delaying_syncs(settings(&folder), 500_000)).unwrap();
-    await_imok(&server);
+        Server::spawn(Kind::under_test(), &with_fsync_delay(settings(&folder), 500_000)).unwrap();
+    wait_for_imok(&server);
     assert!(!server.log().contains("data loaded"));
     Session::open(server.addr(), 30_000).unwrap().ping().unwrap();
 }
@@ -67,18 +67,18 @@ fn a_standalone_server_answers_ruok_and_keeps_clients_waiting_while_it_loads() {
 fn sigquit_logs_the_status() {
     let folder = folder();
     let mut server = start(&settings(&folder));
-    await_that("the start", || server.log().contains("serves clients"));
-    await_that("the status", || {
+    wait_until("the start", || server.log().contains("serves clients"));
+    wait_until("the status", || {
         server.signal(Signal::QUIT).unwrap();
         server.log().contains("status mode=\"standalone\" zxid=0x0")
     });
-    assert_eq!(server.word("ruok").unwrap(), "imok");
+    assert_eq!(server.four_letter("ruok").unwrap(), "imok");
 }
 
 /// Makes the server log a warning.
 fn send_garbage(server: &Server) {
     let mut socket = TcpStream::connect(server.addr()).unwrap();
-    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     socket.write_all(&[0x7f; 4]).unwrap();
     assert_eq!(socket.read(&mut [0]).unwrap(), 0);
 }
@@ -128,7 +128,7 @@ fn files_of_another_user_stop_no_start_and_a_held_lock_still_does() {
         }
         let other = Settings { folder: folder.path().join("other"), ..settings };
         let assert_refused = || {
-            let refusal = Server::refusal(&Kind::under_test(), &other).unwrap();
+            let refusal = Server::start_expecting_failure(&Kind::under_test(), &other).unwrap();
             assert!(refusal.code == Some(1) && refusal.log.contains("in use"), "{refusal:?}");
         };
         assert_refused();

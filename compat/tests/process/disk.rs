@@ -8,7 +8,7 @@ use compat::strace::traced;
 use compat::{Kind, Server, Settings};
 use wire::{CreateMode, OpCode, ReplyHeader, RequestHeader};
 
-use crate::{PATIENCE, await_that, folder, settings, start};
+use crate::{TIMEOUT, folder, settings, start, wait_until};
 
 /// How the server ends when its disk fails (C-012).
 const DISK_FAILED: Option<i32> = Some(10);
@@ -38,7 +38,7 @@ fn fault_29_3701_a_full_disk_stops_the_server_and_room_starts_it_again() {
     let folder = folder();
     let disk = SmallDisk::mount(&folder.path().join("small"), 30).unwrap();
     disk.fill(3 << 20).unwrap();
-    let settings = settings(&folder).data_dir(disk.at().join("data"));
+    let settings = settings(&folder).data_dir(disk.path().join("data"));
     let mut server = start(&settings);
     let data = vec![7; 100_000];
     let acknowledged = {
@@ -46,13 +46,13 @@ fn fault_29_3701_a_full_disk_stops_the_server_and_room_starts_it_again() {
         create_until_gone(&mut session, &data)
     };
     assert!(acknowledged >= 10, "{acknowledged}");
-    assert_eq!(server.wait(PATIENCE).unwrap().code(), DISK_FAILED);
+    assert_eq!(server.wait(TIMEOUT).unwrap().code(), DISK_FAILED);
     let log = server.log();
-    let file = disk.at().join("data/version-2/log.1");
+    let file = disk.path().join("data/version-2/log.1");
     for words in [file.to_str().unwrap(), "No space left", "free space"] {
         assert!(log.contains(words), "{words:?} is missing:\n{log}");
     }
-    disk.make_room().unwrap();
+    disk.free_space().unwrap();
     server.restart().unwrap();
     check(&server, acknowledged, &data);
 }
@@ -95,7 +95,7 @@ fn fault_29_2247_a_failed_write_or_sync_is_never_acknowledged() {
         if call == "fdatasync" {
             assert_eq!(acknowledged, 3, "header, session and three creates were synced");
         }
-        assert_eq!(server.wait(PATIENCE).unwrap().code(), DISK_FAILED, "{}", server.log());
+        assert_eq!(server.wait(TIMEOUT).unwrap().code(), DISK_FAILED, "{}", server.log());
         let log = server.log();
         assert!(log.contains(words) && log.contains("version-2/log."), "{call}: {log}");
 
@@ -116,8 +116,8 @@ fn a_snapshot_that_cannot_be_written_does_not_end_the_server() {
     for n in 0..30 {
         session.create(&format!("/n{n}"), b"x", CreateMode::Persistent).unwrap();
     }
-    await_that("a failed snapshot is counted", || {
-        let mntr = server.word("mntr").unwrap();
+    wait_until("a failed snapshot is counted", || {
+        let mntr = server.four_letter("mntr").unwrap();
         let count = mntr.lines().find_map(|line| line.strip_prefix("zk_snapshot_error_count\t"));
         count.is_some_and(|count| count != "0")
     });
@@ -129,7 +129,7 @@ fn a_snapshot_that_cannot_be_written_does_not_end_the_server() {
 
 /// A client with many requests under way is not read while the disk does nothing. That is no silence of its own.
 #[test]
-fn a_disk_that_stands_ends_no_session() {
+fn stalled_disk_expires_no_session() {
     let folder = folder();
     let settings = settings(&folder).line("tickTime=500");
     start(&settings).terminate().unwrap();
@@ -156,9 +156,9 @@ fn a_disk_that_stands_ends_no_session() {
         std::thread::sleep(Duration::from_millis(100));
     }
     // Nothing has become durable yet.
-    session.connection.set_patience(Duration::from_millis(10)).unwrap();
+    session.connection.set_timeout(Duration::from_millis(10)).unwrap();
     assert!(session.connection.next_frame().is_err(), "the disk does not stand");
-    session.connection.set_patience(PATIENCE).unwrap();
+    session.connection.set_timeout(TIMEOUT).unwrap();
     for _ in 0..requests + pings {
         assert!(session.connection.next_frame().unwrap().is_some(), "the session is over");
     }

@@ -7,19 +7,19 @@ use std::time::{Duration, Instant};
 use compat::client::{Session, create_body};
 use wire::{CreateMode, ErrorCode, OpCode, Record, RequestHeader, SetDataRequest};
 
-use crate::{PATIENCE, folder, settings, start};
+use crate::{TIMEOUT, folder, settings, start};
 
 /// The longest frame by default (`jute.maxbuffer`).
 const FRAME_BYTES_MAX: usize = 0xf_ffff;
 
 fn open(server: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect(server).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     stream
 }
 
 /// All that the server says until it hangs up.
-fn last_words(mut stream: TcpStream) -> Vec<u8> {
+fn read_until_closed(mut stream: TcpStream) -> Vec<u8> {
     let mut words = Vec::new();
     match stream.read_to_end(&mut words) {
         Ok(_) => words,
@@ -30,7 +30,7 @@ fn last_words(mut stream: TcpStream) -> Vec<u8> {
 }
 
 #[test]
-fn what_is_no_handshake_ends_the_connection_without_a_word() {
+fn invalid_handshake_closes_the_connection_without_a_reply() {
     let folder = folder();
     let server = start(&settings(&folder));
     let mut bystander = Session::open(server.addr(), 30_000).unwrap();
@@ -49,7 +49,7 @@ fn what_is_no_handshake_ends_the_connection_without_a_word() {
     ] {
         let mut stream = open(server.addr());
         stream.write_all(bytes).unwrap();
-        assert_eq!(last_words(stream), b"", "{bytes:?}");
+        assert_eq!(read_until_closed(stream), b"", "{bytes:?}");
     }
     bystander.ping().unwrap();
     let log = server.log();
@@ -76,12 +76,12 @@ fn a_frame_at_the_limit_is_taken_and_one_beyond_ends_the_connection() {
     session.connection.flush().unwrap();
     assert!(session.connection.drain_to_end().unwrap().is_empty());
     // It cost the connection; the session is as it was.
-    let mut session = session.renew(server.addr()).unwrap();
+    let mut session = session.reconnect(server.addr()).unwrap();
     assert_eq!(session.get_data("/n", false).unwrap().1.version, 1);
 }
 
 #[test]
-fn half_a_frame_and_no_more_ends_the_connection_alone() {
+fn partial_frame_closes_only_its_connection() {
     let folder = folder();
     let server = start(&settings(&folder));
     let mut bystander = Session::open(server.addr(), 30_000).unwrap();
@@ -89,14 +89,14 @@ fn half_a_frame_and_no_more_ends_the_connection_alone() {
         let mut stream = open(server.addr());
         stream.write_all(bytes).unwrap();
         stream.shutdown(Shutdown::Write).unwrap();
-        assert_eq!(last_words(stream), b"");
+        assert_eq!(read_until_closed(stream), b"");
     }
     // Within a session: the connection ends, the session does not.
     let mut session = Session::open(server.addr(), 30_000).unwrap();
     session.create("/mine", b"", CreateMode::Ephemeral).unwrap();
     session.connection.queue_bytes(&[0, 0, 0, 8, 0]);
     session.connection.flush().unwrap();
-    let renewed = session.renew(server.addr()).unwrap();
+    let renewed = session.reconnect(server.addr()).unwrap();
     assert_eq!(renewed.id, session.id);
     assert!(bystander.exists("/mine", false).unwrap().is_some());
 }
@@ -105,7 +105,7 @@ fn half_a_frame_and_no_more_ends_the_connection_alone() {
 #[test]
 fn a_connection_without_a_session_is_closed_in_time() {
     let folder = folder();
-    let patience = Duration::from_millis(300);
+    let timeout = Duration::from_millis(300);
     let server = start(&settings(&folder).property("zookeeper.nio.sessionlessCnxnTimeout=300"));
     let begun = Instant::now();
     let silent = [b"".as_slice(), b"\0\0\0", b"\0\0\0\x2d\0\0"].map(|bytes| {
@@ -115,8 +115,8 @@ fn a_connection_without_a_session_is_closed_in_time() {
     });
     let mut session = Session::open(server.addr(), 30_000).unwrap();
     for stream in silent {
-        assert_eq!(last_words(stream), b"");
-        assert!(begun.elapsed() >= patience);
+        assert_eq!(read_until_closed(stream), b"");
+        assert!(begun.elapsed() >= timeout);
     }
     session.ping().unwrap();
 }

@@ -5,7 +5,7 @@ use compat::ensemble::Ensemble;
 use compat::{Kind, Server, Settings};
 use wire::{CreateMode, DeleteRequest, OpCode};
 
-use crate::{await_that, folder, settings, start};
+use crate::{folder, settings, start, wait_until};
 
 const LIMIT_BYTES: u64 = 64 << 20;
 
@@ -65,7 +65,7 @@ fn check_deleting_ends_the_refusal(data_bytes: usize) {
     send_all(&mut session, OpCode::Delete, deletes);
     for _ in ["after the deletes", "after a restart"] {
         let mut session = open(&server);
-        await_that("a create succeeds", || {
+        wait_until("a create succeeds", || {
             session.create("/new", b"", CreateMode::PersistentSequential).is_ok()
         });
         assert_eq!(session.get_data("/5", false).unwrap().0, Some(vec![7; data_bytes]));
@@ -94,7 +94,7 @@ fn a_mass_expiry_stays_within_the_limit() {
     assert_eq!(create_all(&mut owner, 0..COUNT, 0, CreateMode::Ephemeral), COUNT);
     drop(owner);
     let (mut reader, mut has_read_meanwhile) = (open(&server), false);
-    await_that("the ephemerals are gone", || {
+    wait_until("the ephemerals are gone", || {
         let left = reader.exists("/", false).unwrap().unwrap().num_children - 1;
         has_read_meanwhile |= (1..COUNT).contains(&usize::try_from(left).unwrap());
         left == 0
@@ -115,7 +115,7 @@ fn a_member_that_receives_a_snapshot_stays_within_the_limit() {
     ensemble.read(behind).unwrap();
     ensemble.servers[behind].terminate().unwrap();
     assert_eq!(create_all(&mut session, 30_000..31_000, 0, CreateMode::Persistent), 1000);
-    ensemble.servers[behind].begin_again().unwrap();
+    ensemble.servers[behind].respawn().unwrap();
     assert!(ensemble.read(behind).unwrap().contains_key("/30999"));
     assert!(ensemble.servers[behind].log().contains("whole state was taken"));
     assert_peak_within_limit(&ensemble.servers[behind]);

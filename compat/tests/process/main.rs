@@ -4,16 +4,16 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod auth;
+mod bad_clients;
 mod containers;
 mod disk;
-mod ending;
 mod frames;
 mod growth;
 mod memory;
 mod ordering;
-mod refusing;
 mod sessions;
-mod strangers;
+mod shutdown;
+mod start_failures;
 
 use std::time::{Duration, Instant};
 
@@ -21,7 +21,7 @@ use compat::{Kind, Server, Settings};
 use tempfile::TempDir;
 
 /// How long anything may take on a busy machine before it counts as never.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn folder() -> TempDir {
     tempfile::tempdir().expect("a folder")
@@ -37,9 +37,9 @@ fn start(settings: &Settings) -> Server {
 }
 
 /// Looks until `seen` is there; for what nobody tells.
-fn await_that(what: &str, mut seen: impl FnMut() -> bool) {
-    let end = Instant::now() + PATIENCE;
-    while !seen() {
+fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
+    let end = Instant::now() + TIMEOUT;
+    while !condition() {
         assert!(Instant::now() < end, "never: {what}");
         std::thread::sleep(Duration::from_millis(5));
     }

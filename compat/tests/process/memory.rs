@@ -3,16 +3,16 @@
 use std::io::Write;
 use std::net::TcpStream;
 
+use compat::bad_clients::raise_file_limit;
 use compat::client::{Session, create_body, encoded, watch_body};
 use compat::ensemble::Ensemble;
-use compat::strangers::make_room;
 use compat::{Kind, Server, Settings};
 use rustix::process::Signal;
 use tempfile::TempDir;
 use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, SetDataRequest};
 
-use crate::strangers::beside_a_client;
-use crate::{await_that, folder, settings, start};
+use crate::bad_clients::with_healthy_client;
+use crate::{folder, settings, start, wait_until};
 
 const LIMIT_BYTES: u64 = 256 << 20;
 
@@ -38,16 +38,16 @@ fn open(server: &Server) -> Session {
 }
 
 /// The system would have killed it otherwise.
-fn see_that_all_comes_back(server: &Server) {
-    await_that("memory is given back", || server.usage().unwrap().rss_bytes < LIMIT_BYTES / 4);
+fn assert_memory_released(server: &Server) {
+    wait_until("memory is given back", || server.usage().unwrap().rss_bytes < LIMIT_BYTES / 4);
     let peak = server.usage().unwrap().peak_bytes;
     println!("{} MiB at most of {}", peak >> 20, LIMIT_BYTES >> 20);
     assert!(peak < LIMIT_BYTES, "{peak} bytes");
 }
 
 #[test]
-fn who_piles_up_half_requests_replies_or_watches_is_cut_off() {
-    make_room(0).unwrap();
+fn clients_that_exceed_memory_budgets_are_disconnected() {
+    raise_file_limit(0).unwrap();
     let folder = folder();
     let server = limited(&folder);
     let almost = [&1_000_000_u32.to_be_bytes()[..], &vec![0; 999_999]].concat();
@@ -61,17 +61,17 @@ fn who_piles_up_half_requests_replies_or_watches_is_cut_off() {
         };
         (0..count).map(each).collect()
     };
-    beside_a_client(&server, || {
-        let strangers: Vec<_> =
+    with_healthy_client(&server, || {
+        let bad_clients: Vec<_> =
             (0..400).map(|_| TcpStream::connect(server.addr()).unwrap()).collect();
-        strangers.iter().for_each(|mut stranger| drop(stranger.write_all(&almost)));
-        let stammerers = flood(300, &|_, session| session.connection.queue_bytes(&almost));
+        bad_clients.iter().for_each(|mut bad_client| drop(bad_client.write_all(&almost)));
+        let partial_senders = flood(300, &|_, session| session.connection.queue_bytes(&almost));
         let watchers = flood(8, &|number, session| {
             for path in (0..600).map(|it| format!("/{number}/{it}/{}", "x".repeat(100_000))) {
                 session.queue(OpCode::Exists, &watch_body(&path, true));
             }
         });
-        let deaf = flood(100, &|_, session| {
+        let slow_readers = flood(100, &|_, session| {
             for _ in 0..50 {
                 session.queue(OpCode::GetData, &watch_body("/large", false));
             }
@@ -79,18 +79,18 @@ fn who_piles_up_half_requests_replies_or_watches_is_cut_off() {
         for words in
             ["no handshake is so long", "come in part", "too many paths", "does not listen"]
         {
-            await_that(words, || server.log().contains(words));
+            wait_until(words, || server.log().contains(words));
         }
-        drop((strangers, stammerers, watchers, deaf));
+        drop((bad_clients, partial_senders, watchers, slow_readers));
     });
-    see_that_all_comes_back(&server);
+    assert_memory_released(&server);
 }
 
 #[test]
-fn a_tree_that_fills_the_memory_grows_no_more_and_can_be_tidied_up() {
+fn full_memory_rejects_creates_and_allows_deletes() {
     let folder = folder();
     let server = limited(&folder);
-    beside_a_client(&server, || {
+    with_healthy_client(&server, || {
         let (mut writer, data) = (open(&server), vec![7; 100_000]);
         let mut create = |number| {
             let body = create_body(&format!("/{number}"), Some(&data), CreateMode::Persistent);
@@ -104,42 +104,43 @@ fn a_tree_that_fills_the_memory_grows_no_more_and_can_be_tidied_up() {
         let mut operator = open(&server);
         assert!(operator.exists(&format!("/{}", refused[0].0), false).unwrap().is_none());
         created.iter().for_each(|(number, _)| operator.delete(&format!("/{number}")).unwrap());
-        await_that("it is taken again", || create(0).is_none());
+        wait_until("it is taken again", || create(0).is_none());
     });
-    see_that_all_comes_back(&server);
+    assert_memory_released(&server);
     // What the allocator gives back may end a shortage for a moment.
-    let said = ["memory is short", "memory again"].map(|words| server.log().matches(words).count());
-    assert!((1..10).contains(&said[0]) && said[0] == said[1], "{}", server.log());
+    let counts =
+        ["memory is short", "memory again"].map(|words| server.log().matches(words).count());
+    assert!((1..10).contains(&counts[0]) && counts[0] == counts[1], "{}", server.log());
 }
 
 /// What is left of a long request or reply is not kept in the buffer of all of it.
 #[test]
-fn a_few_bytes_take_little_room() {
+fn large_buffers_are_released() {
     let folder = folder();
     let server = limited(&folder);
     let part = MultiHeader { op: OpCode::GetData.code(), done: false, err: -1 };
     let part = [encoded(&part), watch_body("/large", false)].concat();
     let too_much = [part.repeat(80), encoded(&MultiHeader::END)].concat();
     let mut sessions: Vec<Session> = (0..306).map(|_| open(&server)).collect();
-    let (deaf, stammerers) = sessions.split_at_mut(6);
-    for session in deaf {
+    let (slow_readers, partial_senders) = sessions.split_at_mut(6);
+    for session in slow_readers {
         for _ in 0..6 {
             session.queue(OpCode::MultiRead, &too_much);
             session.queue(OpCode::GetData, &watch_body("/large", false));
         }
         session.connection.flush().unwrap();
     }
-    for session in stammerers {
+    for session in partial_senders {
         session.queue(OpCode::Ping, &large());
         session.connection.queue_bytes(&[0]);
         session.connection.flush().unwrap();
         session.reply().unwrap();
     }
-    see_that_all_comes_back(&server);
+    assert_memory_released(&server);
 }
 
 #[test]
-fn who_only_asks_for_much_at_once_has_to_wait_and_no_more() {
+fn large_bursts_are_delayed_not_disconnected() {
     let folder = folder();
     let server = limited(&folder);
     let set = encoded(&SetDataRequest { path: "/large".into(), data: Some(&large()), version: -1 });
@@ -159,18 +160,18 @@ fn who_only_asks_for_much_at_once_has_to_wait_and_no_more() {
 }
 
 #[test]
-fn members_keep_no_more_for_each_other_than_they_can() {
+fn peer_buffers_stay_within_the_memory_limit() {
     let (folder, kinds) = (folder(), vec![Kind::under_test(); 3]);
     let settings = |folder: &std::path::Path| within_limit(Settings::new(folder));
     let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings).unwrap();
     let leader = ensemble.leader().unwrap();
-    let (mut writer, stands) = (open(&ensemble.servers[leader]), (leader + 1) % 3);
+    let (mut writer, paused) = (open(&ensemble.servers[leader]), (leader + 1) % 3);
     writer.create("/large", b"", CreateMode::Persistent).unwrap();
-    ensemble.servers[stands].signal(Signal::STOP).unwrap();
+    ensemble.servers[paused].signal(Signal::STOP).unwrap();
     for _ in 0..300 {
         writer.set_data("/large", &large()).unwrap();
     }
-    ensemble.servers[stands].signal(Signal::CONT).unwrap();
-    assert_eq!(ensemble.read(stands).unwrap()["/large"].stat.version, 300);
-    ensemble.servers.iter().for_each(see_that_all_comes_back);
+    ensemble.servers[paused].signal(Signal::CONT).unwrap();
+    assert_eq!(ensemble.read(paused).unwrap()["/large"].stat.version, 300);
+    ensemble.servers.iter().for_each(assert_memory_released);
 }

@@ -66,7 +66,7 @@ fn an_event_comes_before_any_reply_that_shows_the_change() {
             }
         }
     });
-    let (mut armed, mut seen, mut told) = (None, 0, 0);
+    let (mut armed, mut seen, mut event_count) = (None, 0, 0);
     let mut last = Zxid::ZERO;
     for _ in 0..8 {
         watcher.queue(OpCode::GetData, &watch_body("/n", true));
@@ -75,10 +75,10 @@ fn an_event_comes_before_any_reply_that_shows_the_change() {
         watcher.queue(OpCode::GetData, &watch_body("/n", true));
         watcher.connection.flush().unwrap();
         let reply = watcher.reply().unwrap();
-        for heard in watcher.events.drain(..) {
-            assert_eq!(event(&heard).unwrap().event_type, EventType::NodeDataChanged as i32);
+        for received in watcher.events.drain(..) {
+            assert_eq!(event(&received).unwrap().event_type, EventType::NodeDataChanged as i32);
             assert!(armed.take().is_some(), "one watch, one event");
-            told += 1;
+            event_count += 1;
         }
         let version = data_and_stat(&reply).1.version;
         if let Some(watched) = armed {
@@ -89,11 +89,11 @@ fn an_event_comes_before_any_reply_that_shows_the_change() {
         (last, seen) = (reply.header.zxid, version);
     }
     writing.join().unwrap();
-    assert!(told > 0, "reads and writes never met");
+    assert!(event_count > 0, "reads and writes never met");
 }
 
 #[test]
-fn a_writer_hears_its_own_event_before_its_reply() {
+fn writer_receives_its_own_event_before_its_reply() {
     let folder = folder();
     let server = start(&settings(&folder));
     let mut session = Session::open(server.addr(), 30_000).unwrap();
@@ -104,14 +104,14 @@ fn a_writer_hears_its_own_event_before_its_reply() {
     session.connection.flush().unwrap();
     let frames: Vec<Frame> =
         (0..3).map(|_| session.connection.next_frame().unwrap().unwrap()).collect();
-    let heard: Vec<(i32, String)> = frames[..2]
+    let received: Vec<(i32, String)> = frames[..2]
         .iter()
         .map(|frame| event(frame).unwrap())
         .map(|event| (event.event_type, event.path.into_owned()))
         .collect();
     let created = (EventType::NodeCreated as i32, "/n".to_owned());
     let children = (EventType::NodeChildrenChanged as i32, "/".to_owned());
-    assert_eq!(heard, [created, children]);
+    assert_eq!(received, [created, children]);
     assert!(!frames[2].is_event());
     assert!(frames.iter().all(|frame| frame.header.zxid == frames[2].header.zxid));
 }

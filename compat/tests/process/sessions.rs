@@ -12,7 +12,7 @@ use wire::{
     SetWatchesRequest,
 };
 
-use crate::{await_that, folder, settings, start};
+use crate::{folder, settings, start, wait_until};
 
 fn request(session: SessionId, password: &[u8]) -> ConnectRequest<'_> {
     ConnectRequest {
@@ -30,7 +30,7 @@ fn quick(settings: Settings) -> Settings {
     settings.line("tickTime=100").line("minSessionTimeout=200").line("maxSessionTimeout=30000")
 }
 
-fn renew_fails(server: SocketAddr, session: &Session) -> bool {
+fn reconnect_fails(server: SocketAddr, session: &Session) -> bool {
     let mut connection = Connection::open(server).unwrap();
     let asked = request(session.id, &session.password);
     let response = connection.handshake(&asked).unwrap().expect("an answer");
@@ -46,21 +46,21 @@ fn a_silent_session_expires_with_its_nodes_and_its_connection() {
     let server = start(&quick(settings(&folder)));
     let mut watcher = Session::open(server.addr(), 30_000).unwrap();
     let mut silent = Session::open(server.addr(), 3000).unwrap();
-    let heard = Instant::now();
+    let last_seen = Instant::now();
     silent.create("/mine", b"", CreateMode::Ephemeral).unwrap();
     assert!(watcher.exists("/mine", true).unwrap().is_some());
     let frame = watcher.connection.next_frame().unwrap().unwrap();
-    assert!(heard.elapsed() >= Duration::from_millis(silent.timeout_ms.unsigned_abs().into()));
+    assert!(last_seen.elapsed() >= Duration::from_millis(silent.timeout_ms.unsigned_abs().into()));
     let deleted = event(&frame).unwrap();
     assert_eq!((deleted.event_type, &*deleted.path), (EventType::NodeDeleted as i32, "/mine"));
     assert!(silent.connection.drain_to_end().unwrap().is_empty());
-    assert!(renew_fails(server.addr(), &silent));
+    assert!(reconnect_fails(server.addr(), &silent));
     assert_eq!(watcher.exists("/mine", false).unwrap(), None);
 }
 
 /// C-031: a server that was stopped, or whose machine was, has not heard what clients said meanwhile: that is read first.
 #[test]
-fn a_server_that_stood_still_ends_no_session_for_that() {
+fn server_pause_expires_no_session() {
     let folder = folder();
     let mut server = start(&quick(settings(&folder)));
     let mut session = Session::open(server.addr(), 1000).unwrap();
@@ -77,12 +77,12 @@ fn a_server_that_stood_still_ends_no_session_for_that() {
         assert_eq!(session.connection.next_frame().unwrap().unwrap().header.xid, ping.xid);
     }
     assert!(session.exists("/mine", false).unwrap().is_some());
-    await_that("it is said", || server.log().contains("ms late"));
+    wait_until("it is said", || server.log().contains("ms late"));
 }
 
 /// It had so much under way that it was not read for a while: once it has all answers, its silence counts again.
 #[test]
-fn who_was_held_back_and_falls_silent_expires() {
+fn idle_session_expires_after_backpressure_ends() {
     let folder = folder();
     let server = start(&quick(settings(&folder)));
     let mut silent = Session::open(server.addr(), 4000).unwrap();
@@ -95,7 +95,7 @@ fn who_was_held_back_and_falls_silent_expires() {
         silent.reply().unwrap();
     }
     let mut other = Session::open(server.addr(), 40_000).unwrap();
-    await_that("its node is gone", || other.exists("/mine", false).unwrap().is_none());
+    wait_until("its node is gone", || other.exists("/mine", false).unwrap().is_none());
     drop(silent);
 }
 
@@ -110,7 +110,7 @@ fn a_closed_connection_does_not_end_the_session() {
         let Session { connection, .. } = &mut first;
         *connection = Connection::open(server.addr()).unwrap();
         assert!(other.exists("/mine", false).unwrap().is_some());
-        first.renew(server.addr()).unwrap()
+        first.reconnect(server.addr()).unwrap()
     };
     assert_eq!((renewed.id, renewed.password), (first.id, first.password));
     assert!(other.exists("/mine", false).unwrap().is_some());
@@ -125,7 +125,7 @@ fn a_session_taken_over_leaves_its_old_connection_and_watches_behind() {
     let mut old = Session::open(server.addr(), 30_000).unwrap();
     old.create("/mine", b"", CreateMode::Ephemeral).unwrap();
     old.get_data("/mine", true).unwrap();
-    let mut new = old.renew(server.addr()).unwrap();
+    let mut new = old.reconnect(server.addr()).unwrap();
     assert!(old.connection.drain_to_end().unwrap().is_empty(), "the old connection just ends");
     new.set_data("/mine", b"x").unwrap();
     new.ping().unwrap();
@@ -160,7 +160,7 @@ fn a_closed_session_cannot_be_renewed() {
 
 /// A client that has seen more than this server must find one that has as well.
 #[test]
-fn a_client_from_the_future_is_turned_away() {
+fn client_with_a_later_zxid_is_rejected() {
     let folder = folder();
     let server = start(&settings(&folder));
     let ahead = ConnectRequest {
@@ -209,7 +209,7 @@ fn encoded_len(request: &ConnectRequest<'_>) -> usize {
 
 /// Clients send what they have to say right behind the handshake, and count on it.
 #[test]
-fn requests_right_behind_the_handshake_are_answered_in_order() {
+fn requests_pipelined_after_the_handshake_are_answered_in_order() {
     let folder = folder();
     let server = start(&settings(&folder));
     let mut connection = Connection::open(server.addr()).unwrap();

@@ -5,39 +5,43 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use compat::workspace;
-use compat::{Dialogue, Server};
+use compat::{ChildProcess, Server};
 use rookeeper_recipes::{LeaderSelector, Queue, ServiceInstance, ServiceType, Services};
 use rustix::process::Signal;
 
 use crate::{block_on, expect, sessions, start, within};
 
 /// `rookeeper` with these arguments, for this server.
-pub fn begin(server: &Server, arguments: &[&str]) -> Result<Dialogue> {
+pub fn spawn(server: &Server, arguments: &[&str]) -> Result<ChildProcess> {
     let mut command = Command::new(workspace::binary());
     command.args(arguments).env("ROOKEEPER_SERVER", server.addr().to_string());
-    Dialogue::start(&mut command)
+    ChildProcess::start(&mut command)
 }
 
 /// What it says and what it ends with.
 pub fn run(server: &Server, arguments: &[&str]) -> Result<(String, Option<i32>)> {
-    let (status, said) = begin(server, arguments)?.finish()?;
-    Ok((said, status.code()))
+    let (status, output) = spawn(server, arguments)?.finish()?;
+    Ok((output, status.code()))
 }
 
 /// Runs it again and again until it says something that is as it should be.
-fn until(server: &Server, arguments: &[&str], is_right: impl Fn(&str) -> bool) -> Result<String> {
+fn wait_for_output(
+    server: &Server,
+    arguments: &[&str],
+    is_right: impl Fn(&str) -> bool,
+) -> Result<String> {
     let end = Instant::now() + Duration::from_secs(30);
     loop {
-        let (said, _) = run(server, arguments)?;
-        if is_right(&said) {
-            return Ok(said);
+        let (output, _) = run(server, arguments)?;
+        if is_right(&output) {
+            return Ok(output);
         }
-        ensure!(Instant::now() < end, "{}: {said}", arguments.join(" "));
+        ensure!(Instant::now() < end, "{}: {output}", arguments.join(" "));
     }
 }
 
 /// Runs it, and has it say just this and end well.
-pub fn says(server: &Server, arguments: &[&str], expected: &str) -> Result<()> {
+pub fn expect_output(server: &Server, arguments: &[&str], expected: &str) -> Result<()> {
     expect(&arguments.join(" "), &run(server, arguments)?, &(expected.to_owned(), Some(0)))
 }
 
@@ -47,10 +51,10 @@ fn a_service_is_registered_while_its_command_runs() -> Result<()> {
     let binary = workspace::binary().display().to_string();
     let register = ["service", "register", "orders", "10.0.0.5:80", "--id", "a", "--", &binary];
     let list = ["service", "list", "orders"];
-    says(&server, &[&register[..], &list].concat(), "10.0.0.5:80\tUP\ta")?;
+    expect_output(&server, &[&register[..], &list].concat(), "10.0.0.5:80\tUP\ta")?;
     let pick = ["service", "pick", "orders"];
-    says(&server, &[&register[..], &pick].concat(), "10.0.0.5:80\tUP\ta")?;
-    says(&server, &list, "")
+    expect_output(&server, &[&register[..], &pick].concat(), "10.0.0.5:80\tUP\ta")?;
+    expect_output(&server, &list, "")
 }
 
 #[test]
@@ -59,7 +63,7 @@ fn several_locks_are_held_together() -> Result<()> {
     let binary = workspace::binary().display().to_string();
     let both = ["lock", "/locks/left", "--and", "/locks/right", "--wait", "0", "--"];
     let one = ["lock", "/locks/right", "--wait", "0", "--", "echo", "alone"];
-    says(&server, &[&both[..], &["echo", "both"]].concat(), "both")?;
+    expect_output(&server, &[&both[..], &["echo", "both"]].concat(), "both")?;
     let taken = run(&server, &[&both[..], &[&binary], &one].concat())?;
     expect("the other lock", &taken.1, &Some(124))
 }
@@ -70,26 +74,26 @@ fn a_member_is_listed_while_its_command_runs() -> Result<()> {
     let binary = workspace::binary().display().to_string();
     let join = ["member", "join", "/cluster", "10.0.0.7", "--id", "b", "--", &binary];
     let list = ["member", "list", "/cluster"];
-    says(&server, &[&join[..], &list].concat(), "b\t10.0.0.7")?;
-    says(&server, &list, "")
+    expect_output(&server, &[&join[..], &list].concat(), "b\t10.0.0.7")?;
+    expect_output(&server, &list, "")
 }
 
 #[test]
 fn a_barrier_blocks_until_it_is_removed() -> Result<()> {
     let (_folder, server) = start()?;
-    says(&server, &["barrier", "set", "/gate"], "")?;
+    expect_output(&server, &["barrier", "set", "/gate"], "")?;
     let wait = ["barrier", "wait", "/gate", "--wait", "0"];
     expect("a barrier", &run(&server, &wait)?, &(String::new(), Some(124)))?;
-    says(&server, &["barrier", "remove", "/gate"], "")?;
-    says(&server, &["barrier", "wait", "/gate"], "")?;
-    says(&server, &["barrier", "meet", "/race", "1", "--", "echo", "go"], "go")
+    expect_output(&server, &["barrier", "remove", "/gate"], "")?;
+    expect_output(&server, &["barrier", "wait", "/gate"], "")?;
+    expect_output(&server, &["barrier", "meet", "/race", "1", "--", "echo", "go"], "go")
 }
 
 #[test]
 fn a_counter_is_incremented_and_read() -> Result<()> {
     let (_folder, server) = start()?;
-    says(&server, &["count", "/orders", "2"], "2")?;
-    says(&server, &["count", "/orders"], "2")
+    expect_output(&server, &["count", "/orders", "2"], "2")?;
+    expect_output(&server, &["count", "/orders"], "2")
 }
 
 #[test]
@@ -97,15 +101,15 @@ fn configuration_is_applied_and_versioned() -> Result<()> {
     let (folder, server) = start()?;
     let file = folder.path().join("orders.properties");
     std::fs::write(&file, "pool.size=20\ntext=a\\nb\n")?;
-    says(&server, &["config", "set", "orders", "pool.size=1", "old=x"], "")?;
+    expect_output(&server, &["config", "set", "orders", "pool.size=1", "old=x"], "")?;
     let apply = ["config", "apply", "orders", &file.to_string_lossy(), "--prune"];
-    says(&server, &apply, "-\told\n~\tpool.size\n+\ttext")?;
-    says(&server, &["config", "get", "orders"], "pool.size=20\ntext=a\\nb")?;
+    expect_output(&server, &apply, "-\told\n~\tpool.size\n+\ttext")?;
+    expect_output(&server, &["config", "get", "orders"], "pool.size=20\ntext=a\\nb")?;
 
     let (versioned, _) = run(&server, &["config", "get", "orders", "--with-version"])?;
     let version = versioned.lines().next().and_then(|line| line.strip_prefix("# version "));
     let version = version.context("no version")?;
-    says(&server, &["config", "set", "orders", "--since", version, "a=1"], "")?;
+    expect_output(&server, &["config", "set", "orders", "--since", version, "a=1"], "")?;
     let late = run(&server, &["config", "set", "orders", "--since", version, "a=2"])?;
     expect("a late change", &late.1, &Some(1))
 }
@@ -113,11 +117,11 @@ fn configuration_is_applied_and_versioned() -> Result<()> {
 #[test]
 fn a_queue_keeps_an_item_until_its_command_succeeds() -> Result<()> {
     let (_folder, server) = start()?;
-    says(&server, &["queue", "put", "/letters", "a", "b"], "")?;
+    expect_output(&server, &["queue", "put", "/letters", "a", "b"], "")?;
     let fails = ["queue", "take", "/letters", "--", "sh", "-c", "cat; exit 3"];
     expect("a command that fails", &run(&server, &fails)?, &("a".to_owned(), Some(3)))?;
-    says(&server, &["queue", "take", "/letters"], "a")?;
-    says(&server, &["queue", "take", "/letters"], "b")?;
+    expect_output(&server, &["queue", "take", "/letters"], "a")?;
+    expect_output(&server, &["queue", "take", "/letters"], "b")?;
     let nothing = run(&server, &["queue", "take", "/letters", "--wait", "0"])?;
     expect("an empty queue", &nothing, &(String::new(), Some(124)))
 }
@@ -125,64 +129,64 @@ fn a_queue_keeps_an_item_until_its_command_succeeds() -> Result<()> {
 #[test]
 fn an_alias_is_resolved() -> Result<()> {
     let (_folder, server) = start()?;
-    says(&server, &["name", "bind", "shop/database", "10.0.0.1:5432"], "")?;
-    says(&server, &["name", "bind", "database", "--alias", "shop/database"], "")?;
-    says(&server, &["name", "resolve", "database"], "10.0.0.1:5432")
+    expect_output(&server, &["name", "bind", "shop/database", "10.0.0.1:5432"], "")?;
+    expect_output(&server, &["name", "bind", "database", "--alias", "shop/database"], "")?;
+    expect_output(&server, &["name", "resolve", "database"], "10.0.0.1:5432")
 }
 
 #[test]
 fn service_watch_prints_changes() -> Result<()> {
     let (_folder, server) = start()?;
-    let mut watcher = begin(&server, &["service", "watch", "orders"])?;
-    let program = begin(&server, &["service", "register", "orders", "10.0.0.5:80", "--id", "a"])?;
-    watcher.hear("+\t10.0.0.5:80\tUP\ta")?;
-    says(&server, &["service", "status", "orders", "a", "OUT_OF_SERVICE"], "")?;
-    watcher.hear("~\t10.0.0.5:80\tOUT_OF_SERVICE\ta")?;
+    let mut watcher = spawn(&server, &["service", "watch", "orders"])?;
+    let program = spawn(&server, &["service", "register", "orders", "10.0.0.5:80", "--id", "a"])?;
+    watcher.wait_for_line("+\t10.0.0.5:80\tUP\ta")?;
+    expect_output(&server, &["service", "status", "orders", "a", "OUT_OF_SERVICE"], "")?;
+    watcher.wait_for_line("~\t10.0.0.5:80\tOUT_OF_SERVICE\ta")?;
     program.signal(Signal::TERM)?;
     program.finish()?;
-    watcher.hear("-\t10.0.0.5:80").map(drop)
+    watcher.wait_for_line("-\t10.0.0.5:80").map(drop)
 }
 
 #[test]
 fn config_watch_prints_changes() -> Result<()> {
     let (folder, server) = start()?;
     let kept = folder.path().join("kept").display().to_string();
-    let mut watcher = begin(&server, &["config", "watch", "orders", "--keep", &kept])?;
-    says(&server, &["config", "set", "orders", "pool.size=7"], "")?;
-    watcher.hear("pool.size=7").map(drop)
+    let mut watcher = spawn(&server, &["config", "watch", "orders", "--keep", &kept])?;
+    expect_output(&server, &["config", "set", "orders", "pool.size=7"], "")?;
+    watcher.wait_for_line("pool.size=7").map(drop)
 }
 
 #[test]
 fn name_watch_prints_changes() -> Result<()> {
     let (_folder, server) = start()?;
-    let mut watcher = begin(&server, &["name", "watch"])?;
+    let mut watcher = spawn(&server, &["name", "watch"])?;
     let bind = ["name", "bind", "shop/db", "10.0.0.1:5432", "--metadata", "role=primary"];
-    says(&server, &bind, "")?;
-    watcher.hear("+\tshop/db\t10.0.0.1:5432 role=primary")?;
-    says(&server, &["name", "resolve", "shop/db", "--metadata"], "role=primary")?;
-    says(&server, &["name", "unbind", "shop/db"], "")?;
-    watcher.hear("-\tshop/db").map(drop)
+    expect_output(&server, &bind, "")?;
+    watcher.wait_for_line("+\tshop/db\t10.0.0.1:5432 role=primary")?;
+    expect_output(&server, &["name", "resolve", "shop/db", "--metadata"], "role=primary")?;
+    expect_output(&server, &["name", "unbind", "shop/db"], "")?;
+    watcher.wait_for_line("-\tshop/db").map(drop)
 }
 
 #[test]
 fn member_watch_prints_changes() -> Result<()> {
     let (_folder, server) = start()?;
-    let mut watcher = begin(&server, &["member", "watch", "/cluster"])?;
-    let member = begin(&server, &["member", "join", "/cluster", "10.0.0.7", "--id", "b"])?;
-    watcher.hear("+\tb\t10.0.0.7")?;
+    let mut watcher = spawn(&server, &["member", "watch", "/cluster"])?;
+    let member = spawn(&server, &["member", "join", "/cluster", "10.0.0.7", "--id", "b"])?;
+    watcher.wait_for_line("+\tb\t10.0.0.7")?;
     member.signal(Signal::TERM)?;
     member.finish()?;
-    watcher.hear("-\tb").map(drop)
+    watcher.wait_for_line("-\tb").map(drop)
 }
 
 #[test]
 fn job_watch_prints_changes() -> Result<()> {
     let (_folder, server) = start()?;
-    let mut watcher = begin(&server, &["job", "watch", "/jobs"])?;
-    says(&server, &["job", "assign", "/jobs", "book", "page"], "")?;
-    watcher.hear("book")?;
-    says(&server, &["job", "work", "/jobs", "--", "cat"], "page")?;
-    watcher.hear("done\t100%\tbook").map(drop)
+    let mut watcher = spawn(&server, &["job", "watch", "/jobs"])?;
+    expect_output(&server, &["job", "assign", "/jobs", "book", "page"], "")?;
+    watcher.wait_for_line("book")?;
+    expect_output(&server, &["job", "work", "/jobs", "--", "cat"], "page")?;
+    watcher.wait_for_line("done\t100%\tbook").map(drop)
 }
 
 /// Several instances of one id are told apart, and have one status.
@@ -206,9 +210,9 @@ fn numbered_instances_may_have_one_id() -> Result<()> {
         let all = services.instances("shop").await?;
         expect("instances", &all.len(), &2)?;
         ensure!(all.iter().all(|instance| instance.status() == "DOWN"), "{all:?}");
-        let mut watcher = begin(&server, &["service", "watch", "shop"])?;
+        let mut watcher = spawn(&server, &["service", "watch", "shop"])?;
         for _ in 0..2 {
-            watcher.hear("+\th:")?;
+            watcher.wait_for_line("+\th:")?;
         }
         drop(registrations);
         Ok(())
@@ -234,8 +238,8 @@ fn check_two_holders(options: &[&str], third_options: &[&str]) -> Result<()> {
     let lock = ["lock", "/locks/shared", "--wait", "0"];
     let mut holders = Vec::new();
     for _ in 0..2 {
-        let mut holder = begin(&server, &[&lock[..], options, &HOLD].concat())?;
-        holder.hear("here")?;
+        let mut holder = spawn(&server, &[&lock[..], options, &HOLD].concat())?;
+        holder.wait_for_line("here")?;
         holders.push(holder);
     }
     let late = run(&server, &[&lock[..], third_options, &["--", "true"]].concat())?;
@@ -245,13 +249,13 @@ fn check_two_holders(options: &[&str], third_options: &[&str]) -> Result<()> {
 #[test]
 fn a_revocable_lock_is_released_on_request() -> Result<()> {
     let (_folder, server) = start()?;
-    let mut holder = begin(&server, &[&["lock", "/locks/a", "--revocable"], &HOLD[..]].concat())?;
-    holder.hear("here")?;
-    says(&server, &["lock", "/locks/a", "--revoke"], "")?;
-    let (status, said) = holder.finish()?;
-    ensure!(status.code() == Some(125) && said.contains("wants it back"), "{status}: {said}");
-    let (said, code) = run(&server, &["lock", "/locks/a", "--revoke"])?;
-    ensure!(code == Some(1) && said.contains("nobody has"), "{code:?}: {said}");
+    let mut holder = spawn(&server, &[&["lock", "/locks/a", "--revocable"], &HOLD[..]].concat())?;
+    holder.wait_for_line("here")?;
+    expect_output(&server, &["lock", "/locks/a", "--revoke"], "")?;
+    let (status, output) = holder.finish()?;
+    ensure!(status.code() == Some(125) && output.contains("wants it back"), "{status}: {output}");
+    let (output, code) = run(&server, &["lock", "/locks/a", "--revoke"])?;
+    ensure!(code == Some(1) && output.contains("nobody has"), "{code:?}: {output}");
     Ok(())
 }
 
@@ -266,10 +270,10 @@ fn a_lock_serializes_scripts() -> Result<()> {
     let mut script = Command::new("sh");
     script.args(["-c", &format!("for i in 1 2 3 4 5; do {once} || exit 1; done")]);
     script.env("ROOKEEPER_SERVER", server.addr().to_string());
-    let scripts = [(); 3].map(|()| Dialogue::start(&mut script));
+    let scripts = [(); 3].map(|()| ChildProcess::start(&mut script));
     for script in scripts {
-        let (status, said) = script?.finish()?;
-        ensure!(status.success(), "a command has failed: {said}");
+        let (status, output) = script?.finish()?;
+        ensure!(status.success(), "a command has failed: {output}");
     }
     expect("number", &std::fs::read_to_string(file)?.trim(), &"15")
 }
@@ -278,19 +282,19 @@ fn a_lock_serializes_scripts() -> Result<()> {
 #[test]
 fn losing_a_lock_ends_the_command() -> Result<()> {
     let (_folder, server) = start()?;
-    let sleep = |script| begin(&server, &["lock", "/locks/a", "--", "sh", "-c", script]);
+    let sleep = |script| spawn(&server, &["lock", "/locks/a", "--", "sh", "-c", script]);
     let mut holder = sleep("echo here; sleep 1000; echo still here")?;
-    holder.hear("here")?;
+    holder.wait_for_line("here")?;
     block_on(async {
         let client = sessions(&server).await?.client();
         let lock = client.children("/locks/a").await?.names.remove(0);
         Ok(client.delete(&format!("/locks/a/{lock}")).await?)
     })?;
-    let (status, said) = holder.finish()?;
-    ensure!(status.code() == Some(125) && !said.contains("still"), "{status}: {said}");
+    let (status, output) = holder.finish()?;
+    ensure!(status.code() == Some(125) && !output.contains("still"), "{status}: {output}");
 
     let mut holder = sleep("echo here; exec sleep 1000")?;
-    holder.hear("here")?;
+    holder.wait_for_line("here")?;
     holder.signal(Signal::KILL)?;
     holder.finish()?;
     Ok(())
@@ -298,32 +302,32 @@ fn losing_a_lock_ends_the_command() -> Result<()> {
 
 /// Nobody has what is waited for, and nobody can say so.
 #[test]
-fn a_server_that_dies_is_not_taken_for_others() -> Result<()> {
+fn server_loss_is_not_reported_as_a_wait_timeout() -> Result<()> {
     let (_folder, mut server) = start()?;
-    says(&server, &["barrier", "set", "/closed"], "")?;
-    let mut waiting = begin(&server, &["barrier", "wait", "--wait", "4", "/closed"])?;
-    let connections = || server.word("cons").map(|told| told.matches("sid=0x").count());
+    expect_output(&server, &["barrier", "set", "/closed"], "")?;
+    let mut waiting = spawn(&server, &["barrier", "wait", "--wait", "4", "/closed"])?;
+    let connections = || server.four_letter("cons").map(|cons| cons.matches("sid=0x").count());
     while connections()? == 0 {
         std::thread::sleep(Duration::from_millis(10));
     }
     server.kill9()?;
-    waiting.hear("no server answers")?;
-    let (status, said) = waiting.finish()?;
-    ensure!(status.code() == Some(125), "{status}: {said}");
+    waiting.wait_for_line("no server answers")?;
+    let (status, output) = waiting.finish()?;
+    ensure!(status.code() == Some(125), "{status}: {output}");
     Ok(())
 }
 
 /// What a script has started has as much time to end as the script.
 #[test]
-fn whoever_has_to_end_has_time_for_it() -> Result<()> {
+fn child_processes_get_the_grace_period() -> Result<()> {
     let (folder, server) = start()?;
     let saved = folder.path().join("saved");
     let work = format!(
         "sh -c 'trap \"sleep 0.5; echo > {}; exit\" TERM; echo here; while :; do sleep 0.1; done'; true",
         saved.display()
     );
-    let mut holder = begin(&server, &["lock", "/locks/a", "--", "sh", "-c", &work])?;
-    holder.hear("here")?;
+    let mut holder = spawn(&server, &["lock", "/locks/a", "--", "sh", "-c", &work])?;
+    holder.wait_for_line("here")?;
     block_on(async {
         let client = sessions(&server).await?.client();
         let lock = client.children("/locks/a").await?.names.remove(0);
@@ -336,7 +340,7 @@ fn whoever_has_to_end_has_time_for_it() -> Result<()> {
 
 /// At a terminal, whatever a command has started ends with it.
 #[test]
-fn nothing_goes_on_that_has_lost_its_lock() -> Result<()> {
+fn losing_a_lock_ends_child_processes_on_a_terminal() -> Result<()> {
     let (_folder, server) = start()?;
     // Whoever is left holds the pipe open, and `finish` waits for that.
     let lock = format!(
@@ -345,15 +349,16 @@ fn nothing_goes_on_that_has_lost_its_lock() -> Result<()> {
     );
     let mut terminal = Command::new("script");
     terminal.args(["-qec", &lock, "/dev/null"]);
-    let mut holder = Dialogue::start(terminal.env("ROOKEEPER_SERVER", server.addr().to_string()))?;
-    holder.hear("here")?;
+    let mut holder =
+        ChildProcess::start(terminal.env("ROOKEEPER_SERVER", server.addr().to_string()))?;
+    holder.wait_for_line("here")?;
     block_on(async {
         let client = sessions(&server).await?.client();
         let lock = client.children("/locks/a").await?.names.remove(0);
         Ok(client.delete(&format!("/locks/a/{lock}")).await?)
     })?;
-    let (status, said) = holder.finish()?;
-    ensure!(status.code() == Some(125) && !said.contains("still"), "{status}: {said}");
+    let (status, output) = holder.finish()?;
+    ensure!(status.code() == Some(125) && !output.contains("still"), "{status}: {output}");
     Ok(())
 }
 
@@ -361,33 +366,33 @@ fn nothing_goes_on_that_has_lost_its_lock() -> Result<()> {
 #[test]
 fn losing_a_queue_item_ends_the_command() -> Result<()> {
     let (_folder, server) = start()?;
-    says(&server, &["queue", "put", "/parcels", "a"], "")?;
+    expect_output(&server, &["queue", "put", "/parcels", "a"], "")?;
     let script = "echo fence $ROOKEEPER_FENCE; sleep 1000; echo still here";
-    let mut worker = begin(&server, &["queue", "take", "/parcels", "--", "sh", "-c", script])?;
-    worker.hear("fence ")?;
+    let mut worker = spawn(&server, &["queue", "take", "/parcels", "--", "sh", "-c", script])?;
+    worker.wait_for_line("fence ")?;
     block_on(async {
         let client = sessions(&server).await?.client();
         let claim = client.children("/parcels-claims").await?.names.remove(0);
         Ok(client.delete(&format!("/parcels-claims/{claim}")).await?)
     })?;
-    let (status, said) = worker.finish()?;
-    ensure!(status.code() == Some(125) && !said.contains("still"), "{status}: {said}");
-    says(&server, &["queue", "take", "/parcels"], "a")
+    let (status, output) = worker.finish()?;
+    ensure!(status.code() == Some(125) && !output.contains("still"), "{status}: {output}");
+    expect_output(&server, &["queue", "take", "/parcels"], "a")
 }
 
 /// A new instance takes the name of an old one, which goes without it.
 #[test]
 fn a_new_instance_replaces_one_with_the_same_id() -> Result<()> {
     let (_folder, server) = start()?;
-    let register = |address| begin(&server, &["service", "register", "shop", address, "--id", "a"]);
+    let register = |address| spawn(&server, &["service", "register", "shop", address, "--id", "a"]);
     let list = ["service", "list", "shop"];
     let old = register("10.0.0.1:1")?;
-    until(&server, &list, |said| said.starts_with("10.0.0.1:1"))?;
+    wait_for_output(&server, &list, |output| output.starts_with("10.0.0.1:1"))?;
     let _new = register("10.0.0.1:2")?;
-    until(&server, &list, |said| said.starts_with("10.0.0.1:2"))?;
+    wait_for_output(&server, &list, |output| output.starts_with("10.0.0.1:2"))?;
     old.signal(Signal::TERM)?;
     old.finish()?;
-    says(&server, &["service", "list", "shop"], "10.0.0.1:2\tUP\ta")
+    expect_output(&server, &["service", "list", "shop"], "10.0.0.1:2\tUP\ta")
 }
 
 /// Who takes one item after the other ends with a signal, even if none is there.
@@ -395,9 +400,9 @@ fn a_new_instance_replaces_one_with_the_same_id() -> Result<()> {
 fn a_queue_worker_exits_on_sigterm() -> Result<()> {
     let (_folder, server) = start()?;
     let take = ["queue", "take", "/work", "--forever", "--", "sh", "-c", "cat; echo"];
-    let mut worker = begin(&server, &take)?;
-    says(&server, &["queue", "put", "/work", "a page"], "")?;
-    worker.hear("a page")?;
+    let mut worker = spawn(&server, &take)?;
+    expect_output(&server, &["queue", "put", "/work", "a page"], "")?;
+    worker.wait_for_line("a page")?;
     block_on(async {
         let queue = Queue::new(&sessions(&server).await?, "/work");
         let done = async {
@@ -414,32 +419,32 @@ fn a_queue_worker_exits_on_sigterm() -> Result<()> {
 #[test]
 fn failed_jobs_are_retried_and_reported() -> Result<()> {
     let (_folder, server) = start()?;
-    says(&server, &["job", "assign", "/jobs", "book", "page"], "")?;
+    expect_output(&server, &["job", "assign", "/jobs", "book", "page"], "")?;
     let fails = ["job", "work", "/jobs", "--", "false"];
     expect("a job that fails", &run(&server, &fails)?, &(String::new(), Some(1)))?;
     let script = "cat; echo; echo 50% half; echo 3 sheets of $ROOKEEPER_JOB";
     let work = ["job", "work", "/jobs", "--", "sh", "-c", script];
-    says(&server, &work, "page\n50% half\n3 sheets of book")?;
+    expect_output(&server, &work, "page\n50% half\n3 sheets of book")?;
     let (list, _) = run(&server, &["job", "list", "/jobs"])?;
     let is_reported = list.starts_with("done\t100%\tbook") && list.ends_with("3 sheets of book");
     ensure!(is_reported, "{list}");
 
     // One that always fails does not keep the others from being done.
-    says(&server, &["job", "assign", "/tasks", "bad", "bad"], "")?;
-    says(&server, &["job", "assign", "/tasks", "good", "good"], "")?;
+    expect_output(&server, &["job", "assign", "/tasks", "bad", "bad"], "")?;
+    expect_output(&server, &["job", "assign", "/tasks", "good", "good"], "")?;
     let script =
         "w=$(cat); echo \"$w\"; echo 40% first; echo 60% last; [ $w = good ] && sleep 1000";
     let work = ["job", "work", "/tasks", "--forever", "--", "sh", "-c", script];
-    let mut worker = begin(&server, &work)?;
-    worker.hear("good")?;
+    let mut worker = spawn(&server, &work)?;
+    worker.wait_for_line("good")?;
     let list = ["job", "list", "/tasks"];
-    let said = until(&server, &list, |said| said.contains("running\t60%\tgood"))?;
-    ensure!(said.contains("waiting") && said.contains("it has ended with 1: last"), "{said}");
+    let output = wait_for_output(&server, &list, |output| output.contains("running\t60%\tgood"))?;
+    ensure!(output.contains("waiting") && output.contains("it has ended with 1: last"), "{output}");
     worker.signal(Signal::TERM)?;
     worker.finish()?;
     // That was not its fault: it keeps its place, and is not said to have failed.
-    let (said, _) = run(&server, &list)?;
-    ensure!(said.contains("waiting\t60%\tgood") && !said.contains("143"), "{said}");
+    let (output, _) = run(&server, &list)?;
+    ensure!(output.contains("waiting\t60%\tgood") && !output.contains("143"), "{output}");
     Ok(())
 }
 
@@ -448,22 +453,22 @@ fn failed_jobs_are_retried_and_reported() -> Result<()> {
 fn out_of_service_status_survives_session_loss() -> Result<()> {
     let (_folder, server) = start()?;
     let register = ["service", "register", "bank", "10.0.0.1:1", "--id", "a", "--timeout", "4"];
-    let program = begin(&server, &register)?;
+    let program = spawn(&server, &register)?;
     let list = ["service", "list", "bank"];
     let out = "10.0.0.1:1\tOUT_OF_SERVICE\ta";
-    until(&server, &list, |said| said == "10.0.0.1:1\tUP\ta")?;
+    wait_for_output(&server, &list, |output| output == "10.0.0.1:1\tUP\ta")?;
     // Its program has heard of that and watches again. Once it has done so twice, it has taken in what it heard first.
     for _ in 0..2 {
-        says(&server, &["service", "status", "bank", "a", "OUT_OF_SERVICE"], "")?;
+        expect_output(&server, &["service", "status", "bank", "a", "OUT_OF_SERVICE"], "")?;
         let end = Instant::now() + Duration::from_secs(30);
-        while !server.word("wchp")?.contains("/services/bank/a\n") {
+        while !server.four_letter("wchp")?.contains("/services/bank/a\n") {
             ensure!(Instant::now() < end, "it does not watch");
         }
     }
     program.signal(Signal::STOP)?;
-    until(&server, &list, str::is_empty)?;
+    wait_for_output(&server, &list, str::is_empty)?;
     program.signal(Signal::CONT)?;
-    expect("the instance", &until(&server, &list, |said| !said.is_empty())?, &out)?;
+    expect("the instance", &wait_for_output(&server, &list, |output| !output.is_empty())?, &out)?;
     program.signal(Signal::TERM)?;
     program.finish()?;
     Ok(())
@@ -473,11 +478,11 @@ fn out_of_service_status_survives_session_loss() -> Result<()> {
 #[test]
 fn deleted_settings_count_as_a_change() -> Result<()> {
     let (_folder, server) = start()?;
-    says(&server, &["config", "set", "bank", "a=1"], "")?;
+    expect_output(&server, &["config", "set", "bank", "a=1"], "")?;
     let (versioned, _) = run(&server, &["config", "get", "bank", "--with-version"])?;
     let version = versioned.lines().next().and_then(|line| line.strip_prefix("# version "));
     let version = version.context("no version")?;
-    says(&server, &["config", "set", "bank", "--remove", "a"], "")?;
+    expect_output(&server, &["config", "set", "bank", "--remove", "a"], "")?;
     // So long an empty container stays.
     std::thread::sleep(Duration::from_millis(1200));
     let late = run(&server, &["config", "set", "bank", "--since", version, "a=2"])?;
@@ -488,13 +493,13 @@ fn deleted_settings_count_as_a_change() -> Result<()> {
 #[test]
 fn leadership_passes_to_the_next_candidate() -> Result<()> {
     let (_folder, server) = start()?;
-    let stand = |id| {
+    let start_candidate = |id| {
         let script = ["--", "sh", "-c", "echo leads; sleep 1000"];
-        begin(&server, &[&["elect", "/office", "--id", id], &script[..]].concat())
+        spawn(&server, &[&["elect", "/office", "--id", id], &script[..]].concat())
     };
-    let mut first = stand("first")?;
-    first.hear("leads")?;
-    let mut second = stand("second")?;
+    let mut first = start_candidate("first")?;
+    first.wait_for_line("leads")?;
+    let mut second = start_candidate("second")?;
     block_on(async {
         let sessions = sessions(&server).await?;
         let selector = LeaderSelector::new(&sessions, "/office", "");
@@ -504,11 +509,11 @@ fn leadership_passes_to_the_next_candidate() -> Result<()> {
         };
         within("the second candidate", both).await?
     })?;
-    says(&server, &["elect", "/office"], "leads\tfirst\nwaits\tsecond")?;
+    expect_output(&server, &["elect", "/office"], "leads\tfirst\nwaits\tsecond")?;
     first.signal(Signal::TERM)?;
     // The signal has ended the command, and that tells the rest.
     expect("end", &first.finish()?.0.code(), &Some(128 + 15))?;
-    second.hear("leads")?;
+    second.wait_for_line("leads")?;
     second.signal(Signal::TERM)?;
     second.finish()?;
     Ok(())

@@ -4,20 +4,20 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Result;
-use compat::Partner;
+use compat::ForeignClient;
 use rookeeper_recipes::{
-    Barrier, ByDue, ById, ByPriority, Cache, Counter, DoubleBarrier, LeaderLatch, LeaderSelector,
-    Member, Mutex, Numbers, PersistentNode, Plain, Queue, ReadWriteLock, Semaphore,
+    Barrier, ById, ByPriority, Cache, Counter, Delayed, DoubleBarrier, IdAllocator, LeaderLatch,
+    LeaderSelector, Member, Mutex, PersistentNode, Plain, Queue, ReadWriteLock, Semaphore,
     ServiceInstance, Services, Sessions, SharedValue, TtlNode, acquire_all,
 };
 
-use crate::sharing::{count, count_in_turns, lend_two, write_beside_readers};
+use crate::sharing::{check_mutual_exclusion, check_read_write_lock, check_two_leases, count};
 use crate::{block_on, expect, sessions, start, within};
 
 /// Runs `test` on a new server, together with a Curator program.
-fn run(test: impl AsyncFnOnce(&Sessions, &mut Partner) -> Result<()>) -> Result<()> {
+fn run(test: impl AsyncFnOnce(&Sessions, &mut ForeignClient) -> Result<()>) -> Result<()> {
     let (folder, server) = start()?;
-    let mut java = Partner::on_curator(&server.addr().to_string(), folder.path())?;
+    let mut java = ForeignClient::on_curator(&server.addr().to_string(), folder.path())?;
     block_on(async { test(&sessions(&server).await?, &mut java).await })
 }
 
@@ -48,12 +48,12 @@ fn counters_are_shared() -> Result<()> {
 
 #[test]
 fn persistent_and_ttl_nodes_are_shared() -> Result<()> {
-    run(kept)
+    run(persistent_nodes)
 }
 
 #[test]
 fn caches_and_groups_are_shared() -> Result<()> {
-    run(views)
+    run(caches_and_groups)
 }
 
 #[test]
@@ -61,180 +61,183 @@ fn services_are_shared() -> Result<()> {
     run(services)
 }
 
-async fn locks(sessions: &Sessions, java: &mut Partner) -> Result<()> {
+async fn locks(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     let mutex = Mutex::new(sessions, "/locks/mutex");
-    count_in_turns(sessions, java, "mutex", "/locks/mutex", async || mutex.acquire().await).await?;
-    let single = Semaphore::new(sessions, "/locks/single", 1);
-    count_in_turns(sessions, java, "semaphore", "/locks/single", async || single.acquire().await)
+    check_mutual_exclusion(sessions, java, "mutex", "/locks/mutex", async || mutex.acquire().await)
         .await?;
+    let single = Semaphore::new(sessions, "/locks/single", 1);
+    check_mutual_exclusion(sessions, java, "semaphore", "/locks/single", async || {
+        single.acquire().await
+    })
+    .await?;
     let two = Semaphore::new(sessions, "/locks/two", 2);
-    lend_two(java, &two).await?;
+    check_two_leases(java, &two).await?;
     let both = ReadWriteLock::new(sessions, "/locks/both");
-    write_beside_readers(sessions, java, &both, "/locks/both").await?;
-    several_at_once(sessions, java).await?;
-    asked_back(sessions, java).await
+    check_read_write_lock(sessions, java, &both, "/locks/both").await?;
+    multi_lock(sessions, java).await?;
+    revocation(sessions, java).await
 }
 
-async fn several_at_once(sessions: &Sessions, java: &mut Partner) -> Result<()> {
+async fn multi_lock(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     let (client, paths) = (sessions.client(), ["/locks/left", "/locks/right"]);
     client.create("/count-multi", b"0").await?;
-    java.begin(&format!("count-under multi {} /count-multi 20", paths.join("+")))?;
+    java.send(&format!("count-under multi {} /count-multi 20", paths.join("+")))?;
     let locks = paths.map(|path| Mutex::new(sessions, path));
     for _ in 0..20 {
         let held = acquire_all(&locks).await?;
         count(&client, "/count-multi").await?;
         drop(held);
     }
-    java.end()?;
+    java.receive()?;
     expect("counted", &client.get("/count-multi").await?.data, b"40")
 }
 
 /// Whoever has a lock is asked for it, and gives it back.
-async fn asked_back(sessions: &Sessions, java: &mut Partner) -> Result<()> {
+async fn revocation(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     let (client, mutex) = (sessions.client(), Mutex::new(sessions, "/locks/wanted"));
-    java.begin("give-back /locks/wanted")?;
+    java.send("give-back /locks/wanted")?;
     let taken = async { while client.get("/locks/wanted-taken").await.is_err() {} };
     within("its holder", taken).await?;
     mutex.revoke(&mutex.participants().await?[0]).await?;
-    expect("lock", &java.end()?, &"given back")?;
+    expect("lock", &java.receive()?, &"given back")?;
     let held = mutex.acquire().await?;
-    java.ask("revoke /locks/wanted")?;
+    java.call("revoke /locks/wanted")?;
     within("the wish", held.revoked()).await?;
     Ok(held.release().await?)
 }
 
-async fn elections(sessions: &Sessions, java: &mut Partner) -> Result<()> {
+async fn elections(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     let (client, path) = (sessions.client(), "/offices/selector");
     client.create("/terms", b"0").await?;
-    java.begin(&format!("count-under selector {path} /terms 10"))?;
+    java.send(&format!("count-under selector {path} /terms 10"))?;
     let selector = LeaderSelector::new(sessions, path, "rust");
     for _ in 0..10 {
         selector.lead(|_| count(&client, "/terms")).await??;
     }
-    java.end()?;
-    java.begin("count-under latch /offices/latch /terms 10")?;
+    java.receive()?;
+    java.send("count-under latch /offices/latch /terms 10")?;
     for _ in 0..10 {
         let mut latch = LeaderLatch::new(sessions, "/offices/latch", "rust");
         within("the latch", latch.wait_until_leading()).await?;
         count(&client, "/terms").await?;
     }
-    java.end()?;
+    java.receive()?;
     expect("terms", &client.get("/terms").await?.data, b"40")
 }
 
-async fn queues(sessions: &Sessions, java: &mut Partner) -> Result<()> {
+async fn queues(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     let queue = Queue::new(sessions, "/queues/queue");
-    java.ask("put queue /queues/queue a b")?;
+    java.call("put queue /queues/queue a b")?;
     for expected in ["a", "b"] {
         let taken = within("an item", queue.take()).await??;
         expect("taken", &taken.items()[0], &expected.as_bytes())?;
         taken.done().await?;
     }
     queue.put(b"c").await?;
-    queue.put_together(&[b"d", b"e"]).await?;
-    expect("taken", &java.ask("take queue /queues/queue 3")?, &"[c, d, e]")?;
+    queue.put_batch(&[b"d", b"e"]).await?;
+    expect("taken", &java.call("take queue /queues/queue 3")?, &"[c, d, e]")?;
 
     let simple: Queue<Plain> = Queue::ordered(sessions, "/queues/simple");
-    java.ask("put simple /queues/simple a b")?;
+    java.call("put simple /queues/simple a b")?;
     expect("popped", &within("an item", simple.pop()).await??[0], b"a")?;
     simple.put(b"c").await?;
-    expect("taken", &java.ask("take simple /queues/simple 2")?, &"[b, c]")?;
+    expect("taken", &java.call("take simple /queues/simple 2")?, &"[b, c]")?;
 
     let priority: Queue<ByPriority> = Queue::ordered(sessions, "/queues/priority");
-    java.ask("put priority /queues/priority 5:low -5:high")?;
+    java.call("put priority /queues/priority 5:low -5:high")?;
     priority.put(0, b"middle").await?;
     for expected in ["high", "middle"] {
         expect("taken", &within("an item", priority.pop()).await??[0], &expected.as_bytes())?;
     }
     priority.put(-7, b"urgent").await?;
-    expect("taken", &java.ask("take priority /queues/priority 2")?, &"[urgent, low]")?;
+    expect("taken", &java.call("take priority /queues/priority 2")?, &"[urgent, low]")?;
 
-    let delay: Queue<ByDue> = Queue::ordered(sessions, "/queues/delay");
-    java.ask("put delay /queues/delay 3000:late 1:soon")?;
+    let delay: Queue<Delayed> = Queue::ordered(sessions, "/queues/delay");
+    java.call("put delay /queues/delay 3000:late 1:soon")?;
     for expected in ["soon", "late"] {
         expect("taken", &within("an item", delay.pop()).await??[0], &expected.as_bytes())?;
     }
     delay.put(Duration::from_secs(3), b"late").await?;
     delay.put(Duration::ZERO, b"soon").await?;
-    expect("taken", &java.ask("take delay /queues/delay 2")?, &"[soon, late]")?;
+    expect("taken", &java.call("take delay /queues/delay 2")?, &"[soon, late]")?;
 
     let named: Queue<ById> = Queue::ordered(sessions, "/queues/id");
-    java.ask("put id /queues/id x:a y:b")?;
+    java.call("put id /queues/id x:a y:b")?;
     expect("removed", &named.remove("x").await?, &1)?;
     named.put("z", b"c").await?;
-    expect("taken", &java.ask("take id /queues/id 2")?, &"[b, c]")
+    expect("taken", &java.call("take id /queues/id 2")?, &"[b, c]")
 }
 
-async fn barriers(sessions: &Sessions, java: &mut Partner) -> Result<()> {
+async fn barriers(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     let barrier = Barrier::new(sessions, "/barriers/one");
     barrier.set().await?;
-    java.begin("wait-on-barrier /barriers/one")?;
+    java.send("wait-on-barrier /barriers/one")?;
     barrier.remove().await?;
-    expect("barrier", &java.end()?, &"free")?;
-    java.ask("set-barrier /barriers/one")?;
-    java.begin("remove-barrier /barriers/one")?;
+    expect("barrier", &java.receive()?, &"free")?;
+    java.call("set-barrier /barriers/one")?;
+    java.send("remove-barrier /barriers/one")?;
     within("the barrier", barrier.wait()).await??;
-    java.end()?;
-    java.begin("meet /barriers/two 2")?;
+    java.receive()?;
+    java.send("meet /barriers/two 2")?;
     let inside = DoubleBarrier::new(sessions, "/barriers/two", 2).enter("rust").await?;
     inside.leave().await?;
-    expect("barrier", &java.end()?, &"met")
+    expect("barrier", &java.receive()?, &"met")
 }
 
-async fn counters(sessions: &Sessions, java: &mut Partner) -> Result<()> {
+async fn counters(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     for (kind, counter) in [
         ("long", Counter::long(sessions, "/counters/long")),
         ("int", Counter::int(sessions, "/counters/int")),
         ("shared", Counter::int(sessions, "/counters/shared")),
     ] {
-        java.begin(&format!("add {kind} /counters/{kind} 30"))?;
+        java.send(&format!("add {kind} /counters/{kind} 30"))?;
         for _ in 0..30 {
             counter.add(1).await?;
         }
-        java.end()?;
+        java.receive()?;
         expect(kind, &counter.get().await?, &60)?;
     }
-    java.begin("append /counters/letters 30")?;
+    java.send("append /counters/letters 30")?;
     let letters = SharedValue::new(sessions, "/counters/letters");
     for _ in 0..30 {
         letters.update(|now| Some([now.unwrap_or_default(), b"r"].concat())).await?;
     }
-    java.end()?;
+    java.receive()?;
     let letters = letters.get().await?.unwrap_or_default();
     let count = |letter| letters.iter().filter(|it| **it == letter).count();
     expect("letters", &(count(b'j'), count(b'r')), &(30, 30))?;
 
-    java.begin("numbers /counters/numbers 30")?;
-    let numbers = Numbers::new(Counter::long(sessions, "/counters/numbers"), 10);
+    java.send("numbers /counters/numbers 30")?;
+    let numbers = IdAllocator::new(Counter::long(sessions, "/counters/numbers"), 10);
     let mut all = BTreeSet::new();
     for _ in 0..30 {
         all.insert(numbers.next().await?);
     }
-    let theirs = java.end()?;
+    let theirs = java.receive()?;
     all.extend(theirs.split(' ').map(str::parse).collect::<Result<Vec<i64>, _>>()?);
     expect("different numbers", &all.len(), &60)
 }
 
 /// What each keeps is there as long as one of them lives who wants it.
-async fn kept(sessions: &Sessions, java: &mut Partner) -> Result<()> {
+async fn persistent_nodes(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     let client = sessions.client();
-    let comes = async |path: &str, data: &[u8]| {
+    let wait_for_data = async |path: &str, data: &[u8]| {
         while !client.get(path).await.is_ok_and(|node| node.data == data) {
             tokio::task::yield_now().await;
         }
     };
-    java.ask("keep /kept java")?;
+    java.call("keep /kept java")?;
     client.delete("/kept").await?;
-    within("a node that is kept", comes("/kept", b"java")).await?;
-    java.ask("let-go /kept")?;
+    within("a node that is kept", wait_for_data("/kept", b"java")).await?;
+    java.call("let-go /kept")?;
     let ours = PersistentNode::new(sessions, "/kept", b"rust");
-    within("a node that is kept", comes("/kept", b"rust")).await?;
+    within("a node that is kept", wait_for_data("/kept", b"rust")).await?;
     drop(ours);
 
-    java.ask("keep-for /touched 1500")?;
+    java.call("keep-for /touched 1500")?;
     let ours = TtlNode::new(sessions, "/touched", b"rust", Duration::from_millis(1500));
-    within("a node that two keep", comes("/touched", b"rust")).await?;
-    java.ask("let-go /touched")?;
+    within("a node that two keep", wait_for_data("/touched", b"rust")).await?;
+    java.call("let-go /touched")?;
     // Nobody may have touched it yet.
     let touches = async || client.get("/touched/touch").await.map_or(0, |node| node.stat.version);
     // Each comes in half the time that the node has.
@@ -255,10 +258,10 @@ async fn kept(sessions: &Sessions, java: &mut Partner) -> Result<()> {
     within("its end", gone).await
 }
 
-async fn views(sessions: &Sessions, java: &mut Partner) -> Result<()> {
+async fn caches_and_groups(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     let client = sessions.client();
     client.create("/seen", b"top").await?;
-    java.ask("follow /seen")?;
+    java.call("follow /seen")?;
     let ours = Cache::tree(sessions, "/seen");
     client.create("/seen/a", b"1").await?;
     client.create("/seen/a/b", b"2").await?;
@@ -266,7 +269,7 @@ async fn views(sessions: &Sessions, java: &mut Partner) -> Result<()> {
     // Each of them hears of it a moment later.
     let expected = "{/seen=top, /seen/a=3, /seen/a/b=2}";
     let both = async {
-        while java.ask("seen /seen")? != expected || ours.entries().len() < 3 {
+        while java.call("seen /seen")? != expected || ours.entries().len() < 3 {
             tokio::task::yield_now().await;
         }
         Ok::<(), anyhow::Error>(())
@@ -274,9 +277,9 @@ async fn views(sessions: &Sessions, java: &mut Partner) -> Result<()> {
     within("the same view", both).await??;
 
     let me = Member::join(sessions, "/group", "rust", b"");
-    java.ask("join /group java")?;
+    java.call("join /group java")?;
     let all = async {
-        while java.ask("members /group")? != "[java, rust]" || me.members().len() < 2 {
+        while java.call("members /group")? != "[java, rust]" || me.members().len() < 2 {
             tokio::task::yield_now().await;
         }
         Ok::<(), anyhow::Error>(())
@@ -284,16 +287,16 @@ async fn views(sessions: &Sessions, java: &mut Partner) -> Result<()> {
     within("the same group", all).await?
 }
 
-async fn services(sessions: &Sessions, java: &mut Partner) -> Result<()> {
+async fn services(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     let services = Services::new(sessions, "/services");
-    java.ask("register /services orders java-1 80")?;
+    java.call("register /services orders java-1 80")?;
     let theirs = services.instances("orders").await?;
     expect("uri", &theirs[0].uri(), &"http://10.0.0.1:80")?;
     expect("payload", &theirs[0].payload.as_ref().map(|it| it.get()), &Some("\"text\""))?;
     let mine = ServiceInstance::new("orders", "rust-1", "10.0.0.2", 81).with_payload(&"mine")?;
     let registration = services.register(mine).await?;
     let both = "[java-1@10.0.0.1:80/text, rust-1@10.0.0.2:81/mine]";
-    expect("instances", &java.ask("instances /services orders")?, &both)?;
+    expect("instances", &java.call("instances /services orders")?, &both)?;
     registration.unregister().await?;
-    expect("instances", &java.ask("instances /services orders")?, &"[java-1@10.0.0.1:80/text]")
+    expect("instances", &java.call("instances /services orders")?, &"[java-1@10.0.0.1:80/text]")
 }

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use compat::connection_cutter::{ConnectionCutter, Cut};
 use compat::ensemble::Ensemble;
-use compat::knife::{Cut, Knife};
 use compat::workspace;
 use compat::{Kind, Server, Settings};
 use rookeeper_client::{Client, Retry};
@@ -30,13 +30,13 @@ const QUEUE: &str = "/queue";
 
 /// Something outside of the tree. It remembers the greatest number that it was shown, and refuses whoever comes with a lesser one.
 #[derive(Debug, Default)]
-struct Ledger {
+struct FencedCounter {
     fence: i64,
     count: usize,
 }
 
-impl Ledger {
-    fn admits(&mut self, fence: i64) -> bool {
+impl FencedCounter {
+    fn check_token(&mut self, fence: i64) -> bool {
         self.fence = self.fence.max(fence);
         self.fence == fence
     }
@@ -44,8 +44,8 @@ impl Ledger {
 
 /// What all workers have done.
 #[derive(Debug)]
-struct Books {
-    ledger: Mutex<Ledger>,
+struct SharedState {
+    counter: Mutex<FencedCounter>,
     counted: watch::Sender<usize>,
     taken: Mutex<BTreeSet<Vec<u8>>>,
     /// Items that somebody has taken out, and knows it.
@@ -58,7 +58,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 #[test]
-fn nothing_is_lost_and_nobody_is_let_in_twice() -> Result<()> {
+fn locks_exclude_and_queues_lose_nothing_under_faults() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = |folder: &std::path::Path| {
         Settings::new(folder).line("tickTime=500").line("minSessionTimeout=1000")
@@ -73,67 +73,68 @@ fn nothing_is_lost_and_nobody_is_let_in_twice() -> Result<()> {
         for item in &items {
             queue.put(item).await?;
         }
-        let books = Arc::new(Books {
-            ledger: Mutex::default(),
+        let shared = Arc::new(SharedState {
+            counter: Mutex::default(),
             counted: watch::Sender::new(0),
             taken: Mutex::default(),
             done: Mutex::default(),
             is_empty: watch::Sender::new(false),
         });
-        let (mut knives, mut workers) = (Vec::new(), JoinSet::new());
+        let (mut cutters, mut workers) = (Vec::new(), JoinSet::new());
         for number in 0..WORKERS {
-            let knife = Knife::default();
+            let cutter = ConnectionCutter::default();
             let client = Client::connect(&servers).session_timeout(Duration::from_secs(1));
-            let client = client.runtime(Arc::new(knife.clone()));
+            let client = client.runtime(Arc::new(cutter.clone()));
             let worker = Sessions::open(client).await?;
-            knives.push(knife);
-            workers.spawn(count(worker.clone(), books.clone()));
-            workers.spawn(empty(worker, books.clone(), number));
+            cutters.push(cutter);
+            workers.spawn(count(worker.clone(), shared.clone()));
+            workers.spawn(drain_queue(worker, shared.clone(), number));
         }
-        let mut faults = Faults { ensemble: &mut ensemble, knives, chance: workspace::seed()? };
+        let mut faults =
+            FaultInjector { ensemble: &mut ensemble, cutters, random_state: workspace::seed()? };
         for number in 0..FAULTS {
             let progress = number * WORKERS * ROUNDS / FAULTS;
-            let mut counted = books.counted.subscribe();
+            let mut counted = shared.counted.subscribe();
             within("progress", counted.wait_for(|count| *count >= progress)).await??;
-            faults.bring(number, &sessions).await.with_context(|| format!("fault {number}"))?;
+            faults.inject(number, &sessions).await.with_context(|| format!("fault {number}"))?;
         }
-        within("an empty queue", until_empty(&sessions, QUEUE)).await??;
-        books.is_empty.send_replace(true);
+        within("an empty queue", wait_until_empty(&sessions, QUEUE)).await??;
+        shared.is_empty.send_replace(true);
         while let Some(worker) = within("the end of a worker", workers.join_next()).await? {
             worker??;
         }
 
-        expect("count", &locked(&books.ledger).count, &*books.counted.borrow())?;
-        ensure!(*locked(&books.taken) == items, "some items were never taken");
+        expect("count", &locked(&shared.counter).count, &*shared.counted.borrow())?;
+        ensure!(*locked(&shared.taken) == items, "some items were never taken");
         for folder in [LOCK.to_owned(), format!("{QUEUE}-claims")] {
-            within(&format!("nobody at {folder}"), until_empty(&sessions, &folder)).await??;
+            within(&format!("nobody at {folder}"), wait_until_empty(&sessions, &folder)).await??;
         }
         Ok(())
     })
 }
 
 /// Has the lock again and again, and counts while it does.
-async fn count(sessions: Sessions, books: Arc<Books>) -> Result<()> {
+async fn count(sessions: Sessions, shared: Arc<SharedState>) -> Result<()> {
     let lock = Lock::new(&sessions, LOCK);
     let mut rounds = 0;
     while rounds < ROUNDS {
         // There may be no server for long.
         let Ok(held) = lock.acquire().await else { continue };
-        let fence = held.fence().0;
+        let fence = held.fencing_token().0;
         let counted = held.run(async {
             let seen = {
-                let mut ledger = locked(&books.ledger);
-                ledger.admits(fence).then_some(ledger.count)?
+                let mut counter = locked(&shared.counter);
+                counter.check_token(fence).then_some(counter.count)?
             };
             // Others may come in here, if they can.
             let _ = sessions.client().exists(LOCK).await;
-            let mut ledger = locked(&books.ledger);
-            ledger.admits(fence).then(|| ledger.count = seen + 1)
+            let mut counter = locked(&shared.counter);
+            counter.check_token(fence).then(|| counter.count = seen + 1)
         });
         match counted.await {
             Ok(Some(())) => {
                 rounds += 1;
-                books.counted.send_modify(|count| *count += 1);
+                shared.counted.send_modify(|count| *count += 1);
             }
             Ok(None) => within("word of a loss", held.lost()).await?,
             Err(error) => ensure!(matches!(error, Error::Lost { .. }), "{error}"),
@@ -145,10 +146,10 @@ async fn count(sessions: Sessions, books: Arc<Books>) -> Result<()> {
 }
 
 /// Takes items until there are no more.
-async fn empty(sessions: Sessions, books: Arc<Books>, number: usize) -> Result<()> {
+async fn drain_queue(sessions: Sessions, shared: Arc<SharedState>, number: usize) -> Result<()> {
     let _alive = PersistentNode::new(&sessions, &format!("/alive/{number}"), b"");
     let queue = Queue::new(&sessions, QUEUE);
-    let mut is_empty = books.is_empty.subscribe();
+    let mut is_empty = shared.is_empty.subscribe();
     loop {
         let taken = tokio::select! {
             biased;
@@ -157,16 +158,16 @@ async fn empty(sessions: Sessions, books: Arc<Books>, number: usize) -> Result<(
         };
         let Ok(taken) = taken else { continue };
         let item = taken.items()[0].clone();
-        locked(&books.taken).insert(item.clone());
+        locked(&shared.taken).insert(item.clone());
         // If somebody else has it, or nobody knows, the queue tells in the end.
         if taken.done().await.is_ok() {
-            let is_first = locked(&books.done).insert(item.clone());
+            let is_first = locked(&shared.done).insert(item.clone());
             ensure!(is_first, "two have taken {item:?} out");
         }
     }
 }
 
-async fn until_empty(sessions: &Sessions, folder: &str) -> Result<()> {
+async fn wait_until_empty(sessions: &Sessions, folder: &str) -> Result<()> {
     loop {
         let client = sessions.client();
         match Retry::exponential().run(&client, || client.children_and_watch(folder)).await {
@@ -182,33 +183,34 @@ async fn until_empty(sessions: &Sessions, folder: &str) -> Result<()> {
     }
 }
 
-struct Faults<'e> {
+struct FaultInjector<'e> {
     ensemble: &'e mut Ensemble,
-    knives: Vec<Knife>,
-    chance: u64,
+    cutters: Vec<ConnectionCutter>,
+    random_state: u64,
 }
 
-impl Faults<'_> {
+impl FaultInjector<'_> {
     fn below(&mut self, count: usize) -> usize {
         // Knuth's multiplier: its upper bits are as good as any.
-        self.chance = self.chance.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        usize::try_from(self.chance >> 33).unwrap_or(0) % count
+        self.random_state =
+            self.random_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        usize::try_from(self.random_state >> 33).unwrap_or(0) % count
     }
 
     /// Six of eight are connections that break within a request or an answer.
-    async fn bring(&mut self, number: usize, sessions: &Sessions) -> Result<()> {
+    async fn inject(&mut self, number: usize, sessions: &Sessions) -> Result<()> {
         let victim = self.below(WORKERS);
         match number % 8 {
             6 => self.end_session(victim, sessions).await,
             7 => {
                 let leader = self.ensemble.leader()?;
                 self.ensemble.servers[leader].kill9()?;
-                self.ensemble.servers[leader].begin_again()
+                self.ensemble.servers[leader].respawn()
             }
             _ => {
                 let bytes = self.below(200);
                 let cut = [Cut::Written(bytes), Cut::Read(bytes)][number % 2];
-                self.knives[victim].cut(cut);
+                self.cutters[victim].cut(cut);
                 Ok(())
             }
         }
@@ -217,7 +219,7 @@ impl Faults<'_> {
     /// Lets a worker have no connection until its session is over.
     async fn end_session(&mut self, victim: usize, sessions: &Sessions) -> Result<()> {
         let (client, path) = (sessions.client(), format!("/alive/{victim}"));
-        self.knives[victim].close(true);
+        self.cutters[victim].set_blocked(true);
         let gone = async {
             loop {
                 // Its own server may be looking for a leader.
@@ -230,17 +232,17 @@ impl Faults<'_> {
             }
         };
         let gone = within("the end of a session", gone).await;
-        self.knives[victim].close(false);
+        self.cutters[victim].set_blocked(false);
         gone?
     }
 }
 
 /// Sessions of which the first ends when it first gives something back.
-async fn doomed(server: &Server) -> Result<Sessions> {
-    let knife = Knife::default();
-    let client = Client::connect(&server.addr().to_string()).runtime(Arc::new(knife.clone()));
+async fn sessions_expiring_on_delete(server: &Server) -> Result<Sessions> {
+    let cutter = ConnectionCutter::default();
+    let client = Client::connect(&server.addr().to_string()).runtime(Arc::new(cutter.clone()));
     let sessions = Sessions::open(client).await?;
-    knife.doom((
+    cutter.kill_session_on((
         server.addr(),
         sessions.client().status().session.context("it has a session")?,
         OpCode::Delete,
@@ -249,21 +251,22 @@ async fn doomed(server: &Server) -> Result<Sessions> {
 }
 
 #[test]
-fn no_lease_is_handed_out_whose_session_ended_while_its_turn_was_given_back() -> Result<()> {
+fn semaphore_returns_no_lease_of_an_expired_session() -> Result<()> {
     let (_folder, server) = start()?;
     block_on(async {
-        let semaphore = Semaphore::new(&doomed(&server).await?, "/leases", 1);
+        let semaphore = Semaphore::new(&sessions_expiring_on_delete(&server).await?, "/leases", 1);
         let _lease = within("a lease", semaphore.acquire()).await??;
         let others = crate::sessions(&server).await?;
-        expect("leases given", &Semaphore::new(&others, "/leases", 1).given().await?, &1)
+        expect("leases given", &Semaphore::new(&others, "/leases", 1).leases_in_use().await?, &1)
     })
 }
 
 #[test]
-fn a_writer_whose_session_ends_while_it_steps_down_is_no_reader() -> Result<()> {
+fn downgrade_fails_if_the_session_expires() -> Result<()> {
     let (_folder, server) = start()?;
     block_on(async {
-        let writing = ReadWriteLock::new(&doomed(&server).await?, LOCK).write().await?;
+        let writing =
+            ReadWriteLock::new(&sessions_expiring_on_delete(&server).await?, LOCK).write().await?;
         let reading = within("the answer", writing.downgrade()).await?;
         ensure!(matches!(reading, Err(Error::Lost { .. })), "{reading:?}");
         Ok(())

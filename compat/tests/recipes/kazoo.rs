@@ -1,19 +1,19 @@
 //! One tree with a program on kazoo 2.11.
 
 use anyhow::Result;
-use compat::Partner;
+use compat::ForeignClient;
 use rookeeper_recipes::{
     Barrier, Counter, DoubleBarrier, Kazoo, Layout, LeaderSelector, Member, Mutex, Queue,
     ReadWriteLock, Semaphore, Sessions,
 };
 
-use crate::sharing::{count, count_in_turns, lend_two, write_beside_readers};
+use crate::sharing::{check_mutual_exclusion, check_read_write_lock, check_two_leases, count};
 use crate::{block_on, expect, sessions, start, within};
 
 /// Runs `test` on a new server, together with a kazoo program.
-fn run(test: impl AsyncFnOnce(&Sessions, &mut Partner) -> Result<()>) -> Result<()> {
+fn run(test: impl AsyncFnOnce(&Sessions, &mut ForeignClient) -> Result<()>) -> Result<()> {
     let (_folder, server) = start()?;
-    let mut python = Partner::on_kazoo(&server.addr().to_string())?;
+    let mut python = ForeignClient::on_kazoo(&server.addr().to_string())?;
     block_on(async { test(&sessions(&server).await?, &mut python).await })
 }
 
@@ -52,85 +52,88 @@ fn caches_are_shared() -> Result<()> {
     run(caches)
 }
 
-async fn locks(sessions: &Sessions, python: &mut Partner) -> Result<()> {
+async fn locks(sessions: &Sessions, python: &mut ForeignClient) -> Result<()> {
     let mutex = Mutex::new(sessions, "/locks/one").layout(Layout::Kazoo);
-    count_in_turns(sessions, python, "lock", "/locks/one", async || mutex.acquire().await).await?;
-    let single = Semaphore::new(sessions, "/locks/single", 1).layout(Layout::Kazoo);
-    count_in_turns(sessions, python, "semaphore", "/locks/single", async || single.acquire().await)
+    check_mutual_exclusion(sessions, python, "lock", "/locks/one", async || mutex.acquire().await)
         .await?;
+    let single = Semaphore::new(sessions, "/locks/single", 1).layout(Layout::Kazoo);
+    check_mutual_exclusion(sessions, python, "semaphore", "/locks/single", async || {
+        single.acquire().await
+    })
+    .await?;
     let two = Semaphore::new(sessions, "/locks/two", 2).layout(Layout::Kazoo);
-    lend_two(python, &two).await?;
+    check_two_leases(python, &two).await?;
     let both = ReadWriteLock::new(sessions, "/locks/both").layout(Layout::Kazoo);
-    write_beside_readers(sessions, python, &both, "/locks/both").await
+    check_read_write_lock(sessions, python, &both, "/locks/both").await
 }
 
-async fn elections(sessions: &Sessions, python: &mut Partner) -> Result<()> {
+async fn elections(sessions: &Sessions, python: &mut ForeignClient) -> Result<()> {
     let client = sessions.client();
     client.create("/terms", b"0").await?;
-    python.begin("count-under election /office /terms 10")?;
+    python.send("count-under election /office /terms 10")?;
     let selector = LeaderSelector::new(sessions, "/office", "rust").layout(Layout::Kazoo);
     for _ in 0..10 {
         selector.lead(|_| count(&client, "/terms")).await??;
     }
-    python.end()?;
+    python.receive()?;
     expect("terms", &client.get("/terms").await?.data, b"20")
 }
 
-async fn queues(sessions: &Sessions, python: &mut Partner) -> Result<()> {
+async fn queues(sessions: &Sessions, python: &mut ForeignClient) -> Result<()> {
     let queue: Queue<Kazoo> = Queue::ordered(sessions, "/queues/plain");
-    python.ask("put queue /queues/plain 100:b 5:a")?;
+    python.call("put queue /queues/plain 100:b 5:a")?;
     expect("popped", &within("an item", queue.pop()).await??[0], b"a")?;
     queue.put(7, b"c").await?;
-    expect("taken", &python.ask("take queue /queues/plain 2")?, &"['c', 'b']")?;
+    expect("taken", &python.call("take queue /queues/plain 2")?, &"['c', 'b']")?;
     // Its other queue keeps its items one level below, and who has them beside.
     let queue: Queue<Kazoo> = Queue::ordered(sessions, "/queues/locking/entries");
     let queue = queue.claims("/queues/locking/taken");
-    python.ask("put locking /queues/locking 100:b 5:a")?;
+    python.call("put locking /queues/locking 100:b 5:a")?;
     let taken = within("an item", queue.take()).await??;
     expect("taken", &taken.items()[0], b"a")?;
-    expect("taken", &python.ask("take locking /queues/locking 1")?, &"['b']")?;
+    expect("taken", &python.call("take locking /queues/locking 1")?, &"['b']")?;
     taken.done().await?;
     queue.put(100, b"c").await?;
-    expect("taken", &python.ask("take locking /queues/locking 1")?, &"['c']")
+    expect("taken", &python.call("take locking /queues/locking 1")?, &"['c']")
 }
 
-async fn barriers(sessions: &Sessions, python: &mut Partner) -> Result<()> {
+async fn barriers(sessions: &Sessions, python: &mut ForeignClient) -> Result<()> {
     let barrier = Barrier::new(sessions, "/barriers/one");
-    python.ask("set-barrier /barriers/one")?;
-    python.begin("remove-barrier /barriers/one")?;
+    python.call("set-barrier /barriers/one")?;
+    python.send("remove-barrier /barriers/one")?;
     within("the barrier", barrier.wait()).await??;
-    python.end()?;
+    python.receive()?;
     // kazoo's `leave` hangs if a participant that is still entering creates `ready` again.
-    python.begin("enter /barriers/two 2")?;
+    python.send("enter /barriers/two 2")?;
     let barrier = DoubleBarrier::new(sessions, "/barriers/two", 2);
     let inside = within("the entry", barrier.enter("rust")).await??;
-    expect("barrier", &python.end()?, &"entered")?;
-    python.begin("leave /barriers/two")?;
+    expect("barrier", &python.receive()?, &"entered")?;
+    python.send("leave /barriers/two")?;
     within("the exit", inside.leave()).await??;
-    expect("barrier", &python.end()?, &"left")
+    expect("barrier", &python.receive()?, &"left")
 }
 
-async fn counters(sessions: &Sessions, python: &mut Partner) -> Result<()> {
+async fn counters(sessions: &Sessions, python: &mut ForeignClient) -> Result<()> {
     for (kind, counter) in [
         ("text", Counter::text(sessions, "/counters/text")),
         ("int", Counter::int(sessions, "/counters/int")),
     ] {
         sessions.client().create("/counters", b"").await.ok();
-        python.begin(&format!("add {kind} /counters/{kind} 30"))?;
+        python.send(&format!("add {kind} /counters/{kind} 30"))?;
         for _ in 0..30 {
             counter.add(1).await?;
         }
-        python.end()?;
+        python.receive()?;
         expect(kind, &counter.get().await?, &60)?;
     }
     Ok(())
 }
 
-async fn groups(sessions: &Sessions, python: &mut Partner) -> Result<()> {
+async fn groups(sessions: &Sessions, python: &mut ForeignClient) -> Result<()> {
     let me = Member::join_with(sessions, "/party", "rust", Layout::Kazoo);
-    python.ask("join /party python")?;
+    python.call("join /party python")?;
     let all = async {
-        while python.ask("members /party")? != "['python', 'rust']" || me.members().len() < 2 {
+        while python.call("members /party")? != "['python', 'rust']" || me.members().len() < 2 {
             tokio::task::yield_now().await;
         }
         Ok::<(), anyhow::Error>(())
@@ -138,16 +141,16 @@ async fn groups(sessions: &Sessions, python: &mut Partner) -> Result<()> {
     within("the same party", all).await?
 }
 
-async fn caches(sessions: &Sessions, python: &mut Partner) -> Result<()> {
+async fn caches(sessions: &Sessions, python: &mut ForeignClient) -> Result<()> {
     let client = sessions.client();
     client.create("/seen", b"top").await?;
-    python.ask("follow /seen")?;
+    python.call("follow /seen")?;
     client.create("/seen/a", b"1").await?;
     client.create("/seen/a/b", b"2").await?;
     client.set("/seen", b"changed").await?;
     let expected = "[('/seen', 'changed'), ('/seen/a', '1'), ('/seen/a/b', '2')] changed ['a']";
     let seen = async {
-        while python.ask("seen /seen")? != expected {
+        while python.call("seen /seen")? != expected {
             tokio::task::yield_now().await;
         }
         Ok::<(), anyhow::Error>(())

@@ -1,9 +1,9 @@
 //! What two who share something do at the same time.
 
 use anyhow::{Context, Result, ensure};
-use compat::Partner;
+use compat::ForeignClient;
 use rookeeper_client::Client;
-use rookeeper_recipes::{Error, Held, ReadWriteLock, Semaphore, Sessions};
+use rookeeper_recipes::{Error, LockGuard, ReadWriteLock, Semaphore, Sessions};
 
 use crate::{expect, within};
 
@@ -18,45 +18,45 @@ pub async fn count(client: &Client, counter: &str) -> Result<()> {
 }
 
 /// Both count under what should have them do it one at a time.
-pub async fn count_in_turns(
+pub async fn check_mutual_exclusion(
     sessions: &Sessions,
-    partner: &mut Partner,
+    foreign_client: &mut ForeignClient,
     kind: &str,
     path: &str,
-    acquire: impl AsyncFn() -> Result<Held, Error>,
+    acquire: impl AsyncFn() -> Result<LockGuard, Error>,
 ) -> Result<()> {
     let (client, counter) = (sessions.client(), format!("/count-{kind}"));
     client.create(&counter, b"0").await?;
-    partner.begin(&format!("count-under {kind} {path} {counter} {TIMES}"))?;
+    foreign_client.send(&format!("count-under {kind} {path} {counter} {TIMES}"))?;
     for _ in 0..TIMES {
         let held = acquire().await?;
         held.run(count(&client, &counter)).await??;
         held.release().await?;
     }
-    partner.end().with_context(|| kind.to_owned())?;
+    foreign_client.receive().with_context(|| kind.to_owned())?;
     let counted = String::from_utf8(client.get(&counter).await?.data)?;
     expect(kind, &counted, &(2 * TIMES).to_string())
 }
 
 /// Two leases among two programs, each of which asks for the second of the other's.
-pub async fn lend_two(partner: &mut Partner, two: &Semaphore) -> Result<()> {
+pub async fn check_two_leases(foreign_client: &mut ForeignClient, two: &Semaphore) -> Result<()> {
     let (lease, back) = ("lease /locks/two 2", "return-lease /locks/two");
     let ours = two.acquire().await?;
-    partner.ask(lease)?;
+    foreign_client.call(lease)?;
     ensure!(two.try_acquire().await?.is_none(), "there are more than two leases");
-    partner.begin(lease)?;
+    foreign_client.send(lease)?;
     ours.release().await?;
-    partner.end()?;
+    foreign_client.receive()?;
     ensure!(two.try_acquire().await?.is_none(), "there are more than two leases");
-    partner.ask(back)?;
+    foreign_client.call(back)?;
     within("a lease", two.acquire()).await??.release().await?;
     Ok(())
 }
 
 /// One writes two znodes one after the other, and nobody who reads sees them differ.
-pub async fn write_beside_readers(
+pub async fn check_read_write_lock(
     sessions: &Sessions,
-    partner: &mut Partner,
+    foreign_client: &mut ForeignClient,
     lock: &ReadWriteLock,
     path: &str,
 ) -> Result<()> {
@@ -65,7 +65,7 @@ pub async fn write_beside_readers(
     for one in both {
         client.create(one, b"0").await?;
     }
-    partner.begin(&format!("compare-under {path} {} {} {TIMES}", both[0], both[1]))?;
+    foreign_client.send(&format!("compare-under {path} {} {} {TIMES}", both[0], both[1]))?;
     for number in 0..TIMES {
         let writing = lock.write().await?;
         for one in both {
@@ -73,8 +73,8 @@ pub async fn write_beside_readers(
         }
         writing.release().await?;
     }
-    expect("readers", &partner.end()?, &"equal")?;
-    partner.begin(&format!("write-under {path} {} {} {TIMES}", both[0], both[1]))?;
+    expect("readers", &foreign_client.receive()?, &"equal")?;
+    foreign_client.send(&format!("write-under {path} {} {} {TIMES}", both[0], both[1]))?;
     let last = TIMES.to_string().into_bytes();
     loop {
         let reading = lock.read().await?;
@@ -85,5 +85,5 @@ pub async fn write_beside_readers(
             break;
         }
     }
-    expect("writers", &partner.end()?, &"written")
+    expect("writers", &foreign_client.receive()?, &"written")
 }

@@ -1,13 +1,13 @@
 //! One tree with an application of Spring Boot and Spring Cloud Zookeeper.
 
 use anyhow::{Context, Result};
-use compat::Partner;
+use compat::ForeignClient;
 use rookeeper_recipes::{Configuration, OUT_OF_SERVICE, ServiceInstance, Services, Sessions, UP};
 
 use crate::{block_on, expect, sessions, start, within};
 
 #[test]
-fn a_spring_boot_application_is_one_of_us() -> Result<()> {
+fn interoperates_with_a_spring_boot_application() -> Result<()> {
     let (folder, server) = start()?;
     block_on(async {
         let sessions = sessions(&server).await?;
@@ -16,52 +16,59 @@ fn a_spring_boot_application_is_one_of_us() -> Result<()> {
             .publish("shop", &[("pool.size", Some("10")), ("title", Some("Shop"))])
             .await?;
         configuration.publish("shop,dev", &[("pool.size", Some("2"))]).await?;
-        let mut spring = Partner::on_spring(&server.addr().to_string(), folder.path())?;
-        configures(&configuration, &mut spring).await.context("Spring reads our configuration")?;
-        finds(&sessions, &mut spring).await.context("Spring discovers our instance")?;
-        is_found(&sessions, spring).await.context("we discover the Spring instance")
+        let mut spring = ForeignClient::on_spring(&server.addr().to_string(), folder.path())?;
+        check_configuration(&configuration, &mut spring)
+            .await
+            .context("Spring reads our configuration")?;
+        check_spring_discovers_us(&sessions, &mut spring)
+            .await
+            .context("Spring discovers our instance")?;
+        check_we_discover_spring(&sessions, spring).await.context("we discover the Spring instance")
     })
 }
 
 /// It reads what we publish, and follows.
-async fn configures(configuration: &Configuration, spring: &mut Partner) -> Result<()> {
-    expect("inherited", &spring.ask("property title")?, &"Shop")?;
-    expect("of its profile", &spring.ask("property pool.size")?, &"2")?;
+async fn check_configuration(
+    configuration: &Configuration,
+    spring: &mut ForeignClient,
+) -> Result<()> {
+    expect("inherited", &spring.call("property title")?, &"Shop")?;
+    expect("of its profile", &spring.call("property pool.size")?, &"2")?;
     configuration.publish("shop,dev", &[("pool.size", Some("3"))]).await?;
     let follows = async {
-        while spring.ask("property pool.size")? != "3" {}
+        while spring.call("property pool.size")? != "3" {}
         Ok::<(), anyhow::Error>(())
     };
     within("the new configuration", follows).await?
 }
 
 /// It finds our instance while that takes requests.
-async fn finds(sessions: &Sessions, spring: &mut Partner) -> Result<()> {
+async fn check_spring_discovers_us(sessions: &Sessions, spring: &mut ForeignClient) -> Result<()> {
     let services = Services::new(sessions, "/services");
     let mine = ServiceInstance::new("stock", "rust-1", "127.0.0.1", 81);
     let mut mine = services.register(mine.with_metadata(&[("zone", "a")])).await?;
     let found = "[http://127.0.0.1:81 {instance_status=UP, zone=a}]";
-    expect("our instance", &spring.ask("instances stock")?, &found)?;
-    expect("its choice", &spring.ask("choose stock")?, &"http://127.0.0.1:81")?;
+    expect("our instance", &spring.call("instances stock")?, &found)?;
+    expect("its choice", &spring.call("choose stock")?, &"http://127.0.0.1:81")?;
     mine.update(|it| it.with_status(OUT_OF_SERVICE)).await?;
     let follows = async {
-        while spring.ask("choose stock")? != "null" {}
+        while spring.call("choose stock")? != "null" {}
         Ok::<(), anyhow::Error>(())
     };
     within("the new status", follows).await??;
     mine.unregister().await?;
-    expect("our instance", &spring.ask("instances stock")?, &"[]")
+    expect("our instance", &spring.call("instances stock")?, &"[]")
 }
 
 /// We find it while it is there, and can take it out of service.
-async fn is_found(sessions: &Sessions, mut spring: Partner) -> Result<()> {
+async fn check_we_discover_spring(sessions: &Sessions, mut spring: ForeignClient) -> Result<()> {
     let services = Services::new(sessions, "/services");
     let it = services.instances("shop").await?.pop().context("it is not registered")?;
     expect("status", &it.status(), &UP)?;
-    expect("its own view", &spring.ask("choose shop")?, &it.uri())?;
+    expect("its own view", &spring.call("choose shop")?, &it.uri())?;
     let out = |it: ServiceInstance| it.with_status(OUT_OF_SERVICE);
     expect("an instance", &services.update("shop", &it.id, out).await?, &true)?;
-    expect("its own view", &spring.ask("choose shop")?, &"null")?;
-    spring.leave()?;
+    expect("its own view", &spring.call("choose shop")?, &"null")?;
+    spring.shutdown()?;
     expect("instances", &services.instances("shop").await?.len(), &0)
 }

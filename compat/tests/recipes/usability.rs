@@ -3,9 +3,9 @@
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::{Dialogue, ports, workspace};
+use compat::{ChildProcess, ports, workspace};
 
-use crate::commands::{HOLD, begin, run, says};
+use crate::commands::{HOLD, expect_output, run, spawn};
 use crate::{expect, start};
 
 fn words(line: &str) -> Vec<&str> {
@@ -32,7 +32,7 @@ fn an_option_without_effect_is_refused() -> Result<()> {
         let (output, code) = run(&server, &words(line))?;
         ensure!(code == Some(2) && output.contains(cause), "{line}: {code:?}: {output}");
     }
-    ensure!(server.word("srvr")?.contains("Zxid: 0x0\n"), "a refused command has connected");
+    ensure!(server.four_letter("srvr")?.contains("Zxid: 0x0\n"), "a refused command has connected");
     Ok(())
 }
 
@@ -40,11 +40,11 @@ fn an_option_without_effect_is_refused() -> Result<()> {
 fn a_consumer_of_the_wrong_kind_is_told_the_right_one() -> Result<()> {
     let (_folder, server) = start()?;
     for kind in ["priority", "delay", "id", "plain", "kazoo"] {
-        says(&server, &words(&format!("queue put /{kind} --kind {kind} x")), "")?;
+        expect_output(&server, &words(&format!("queue put /{kind} --kind {kind} x")), "")?;
         let (output, code) = run(&server, &words(&format!("queue take /{kind} --wait 0")))?;
         ensure!(code == Some(124) && output.ends_with(&format!("--kind {kind}")), "{output}");
     }
-    begin(&server, &words("queue take /plain"))?.hear("--kind plain").map(drop)
+    spawn(&server, &words("queue take /plain"))?.wait_for_line("--kind plain").map(drop)
 }
 
 #[test]
@@ -52,14 +52,18 @@ fn config_apply_prints_what_changed() -> Result<()> {
     let (folder, server) = start()?;
     let file = folder.path().join("app.yml").display().to_string();
     std::fs::write(&file, "\u{feff}db:\r\n  size: 2\r\n  hosts: [' a']\r\nsame: 1\r\n")?;
-    says(&server, &words("config set app db.size=1 same=1 old=x"), "")?;
-    says(&server, &["config", "apply", "app", &file], "+\tdb.hosts[0]\n~\tdb.size")?;
-    says(&server, &["config", "apply", "app", &file, "--prune"], "-\told")?;
+    expect_output(&server, &words("config set app db.size=1 same=1 old=x"), "")?;
+    expect_output(&server, &["config", "apply", "app", &file], "+\tdb.hosts[0]\n~\tdb.size")?;
+    expect_output(&server, &["config", "apply", "app", &file, "--prune"], "-\told")?;
 
     let printed = "db.hosts[0]=\\ a\ndb.size=2\nsame=1";
-    says(&server, &words("config get app"), printed)?;
+    expect_output(&server, &words("config get app"), printed)?;
     std::fs::write(&file, printed)?;
-    says(&server, &["config", "apply", "app", &file, "--prune", "--format", "properties"], "")
+    expect_output(
+        &server,
+        &["config", "apply", "app", &file, "--prune", "--format", "properties"],
+        "",
+    )
 }
 
 const HOSTILE: &str = "a\n\tb\x1b[2J";
@@ -71,38 +75,39 @@ fn stored_text_cannot_forge_a_row() -> Result<()> {
     let binary = workspace::binary().display().to_string();
     let join =
         ["member", "join", "/g", HOSTILE, "--id", "m", "--", &binary, "member", "list", "/g"];
-    says(&server, &join, &format!("m\t{ESCAPED}"))?;
+    expect_output(&server, &join, &format!("m\t{ESCAPED}"))?;
     let elect = ["elect", "/e", "--id", HOSTILE, "--", &binary, "elect", "/e"];
-    says(&server, &elect, &format!("leads\t{ESCAPED}"))?;
-    says(&server, &["name", "bind", "n", HOSTILE], "")?;
-    says(&server, &words("name resolve n"), ESCAPED)?;
-    says(&server, &["config", "set", "app", &format!("k={HOSTILE}")], "")?;
-    says(&server, &words("config get app"), r"k=a\n\tb\u001b[2J")?;
+    expect_output(&server, &elect, &format!("leads\t{ESCAPED}"))?;
+    expect_output(&server, &["name", "bind", "n", HOSTILE], "")?;
+    expect_output(&server, &words("name resolve n"), ESCAPED)?;
+    expect_output(&server, &["config", "set", "app", &format!("k={HOSTILE}")], "")?;
+    expect_output(&server, &words("config get app"), r"k=a\n\tb\u001b[2J")?;
 
-    says(&server, &words("job assign /j first"), "")?;
+    expect_output(&server, &words("job assign /j first"), "")?;
     run(&server, &["job", "work", "/j", "--", "printf", "a\tb\x1b"])?;
     let (jobs, _) = run(&server, &words("job list /j"))?;
     ensure!(jobs.ends_with(r"a\tb\u{1b}"), "{jobs}");
 
     let mut instance =
-        begin(&server, &[&words("service register s h:1 --id i"), &HOLD[..]].concat())?;
-    instance.hear("here")?;
-    says(&server, &["service", "status", "s", "i", HOSTILE], "")?;
-    says(&server, &words("service list s"), &format!("h:1\t{ESCAPED}\ti"))?;
-    says(&server, &words("service list --json"), r#"{"name":"s"}"#)
+        spawn(&server, &[&words("service register s h:1 --id i"), &HOLD[..]].concat())?;
+    instance.wait_for_line("here")?;
+    expect_output(&server, &["service", "status", "s", "i", HOSTILE], "")?;
+    expect_output(&server, &words("service list s"), &format!("h:1\t{ESCAPED}\ti"))?;
+    expect_output(&server, &words("service list --json"), r#"{"name":"s"}"#)
 }
 
 #[test]
 fn a_value_is_escaped_on_a_terminal_and_unchanged_in_a_pipe() -> Result<()> {
     let (_folder, server) = start()?;
-    says(&server, &words("config set app k=\x1b[2J"), "")?;
-    says(&server, &words("queue put /q \x1b[2J \x1b[2J"), "")?;
+    expect_output(&server, &words("config set app k=\x1b[2J"), "")?;
+    expect_output(&server, &words("queue put /q \x1b[2J \x1b[2J"), "")?;
     for line in ["config get app k", "queue take /q"] {
-        says(&server, &words(line), "\x1b[2J")?;
+        expect_output(&server, &words(line), "\x1b[2J")?;
         let command =
             format!("{} {line} --server {}", workspace::binary().display(), server.addr());
         let mut terminal = Command::new("script");
-        Dialogue::start(terminal.args(["-qec", &command, "/dev/null"]))?.hear(r"\u{1b}[2J")?;
+        ChildProcess::start(terminal.args(["-qec", &command, "/dev/null"]))?
+            .wait_for_line(r"\u{1b}[2J")?;
     }
     Ok(())
 }
@@ -116,9 +121,10 @@ fn a_waiting_lock_names_the_holder() -> Result<()> {
         ("lock /shared --read", "lock /shared --write"),
         ("lock /pool --at-most 1", "lock /pool --at-most 1"),
     ] {
-        let mut holder = begin(&server, &[&words(holding), &print_parent[..]].concat())?;
-        let holder_name = format!(":{} (session 0x", holder.hear("")?);
-        let notice = begin(&server, &words(&format!("{waiting} -- true")))?.hear("is held by")?;
+        let mut holder = spawn(&server, &[&words(holding), &print_parent[..]].concat())?;
+        let holder_name = format!(":{} (session 0x", holder.wait_for_line("")?);
+        let notice =
+            spawn(&server, &words(&format!("{waiting} -- true")))?.wait_for_line("is held by")?;
         ensure!(notice.contains(&holder_name), "{notice}");
     }
     Ok(())
@@ -127,8 +133,8 @@ fn a_waiting_lock_names_the_holder() -> Result<()> {
 #[test]
 fn a_lock_that_times_out_names_the_holder() -> Result<()> {
     let (_folder, server) = start()?;
-    let mut holder = begin(&server, &[&["lock", "/a"], &HOLD[..]].concat())?;
-    holder.hear("here")?;
+    let mut holder = spawn(&server, &[&["lock", "/a"], &HOLD[..]].concat())?;
+    holder.wait_for_line("here")?;
     let (output, code) = run(&server, &words("lock /a --wait 0 -- true"))?;
     ensure!(output.contains("/a is held by"), "{output}");
     expect("exit code", &code, &Some(124))
@@ -139,7 +145,7 @@ fn a_failed_connection_is_reported_before_the_command_gives_up() -> Result<()> {
     let address = format!("127.0.0.1:{}", ports::free(1));
     let mut command = Command::new(workspace::binary());
     command.args(["barrier", "wait", "/b", "--wait", "1000", "--server", &address]);
-    let notice = Dialogue::start(&mut command)?.hear("cannot connect to")?;
+    let notice = ChildProcess::start(&mut command)?.wait_for_line("cannot connect to")?;
     ensure!(notice.contains(&address), "{notice}");
     Ok(())
 }

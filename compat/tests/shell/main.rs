@@ -1,14 +1,14 @@
 //! Apache ZooKeeper's own shell, `ZooKeeperMain`: one command at a time and a whole session.
 
 mod subtree;
+mod terminal;
 mod transcript;
-mod typing;
 
 use std::process::Command;
 
 use anyhow::{Context, Result};
 use compat::workspace;
-use compat::{Dialogue, Kind, Release, Server, Settings, java};
+use compat::{ChildProcess, Kind, Release, Server, Settings, java};
 
 /// A session: what is typed, and what the answer has to contain.
 const SESSION: &[(&str, &str)] = &[
@@ -79,29 +79,29 @@ const OLD_SESSION: &[(&str, &str)] = &[
 
 #[test]
 fn a_session_with_the_shell_of_3_9() -> Result<()> {
-    talk(Release::V3_9, SESSION)
+    run_session(Release::V3_9, SESSION)
 }
 
 #[test]
 fn a_session_with_the_shell_of_3_4() -> Result<()> {
-    talk(Release::V3_4, OLD_SESSION)
+    run_session(Release::V3_4, OLD_SESSION)
 }
 
 #[test]
 fn one_command_at_a_time() -> Result<()> {
-    try_one_by_one(|server| shell(Release::V3_9, server))
+    check_single_commands(|server| shell(Release::V3_9, server))
 }
 
 #[test]
 fn one_command_at_a_time_with_ours() -> Result<()> {
-    try_one_by_one(|server| {
+    check_single_commands(|server| {
         let mut shell = Command::new(workspace::binary());
         shell.args(["shell", "-server", &server.addr().to_string()]);
         shell
     })
 }
 
-fn try_one_by_one(shell: impl Fn(&Server) -> Command) -> Result<()> {
+fn check_single_commands(shell: impl Fn(&Server) -> Command) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let server = start(&folder)?;
     for (line, answer, code) in [
@@ -110,9 +110,10 @@ fn try_one_by_one(shell: impl Fn(&Server) -> Command) -> Result<()> {
         ("get /gone", "Node does not exist: /gone", 1),
         ("nonsense", "Command not found nonsense", 127),
     ] {
-        let (status, heard) = Dialogue::start(shell(&server).args(line.split(' ')))?.finish()?;
-        assert!(heard.contains(answer), "{line}: {heard}");
-        assert_eq!(status.code(), Some(code), "{line}: {heard}");
+        let (status, output) =
+            ChildProcess::start(shell(&server).args(line.split(' ')))?.finish()?;
+        assert!(output.contains(answer), "{line}: {output}");
+        assert_eq!(status.code(), Some(code), "{line}: {output}");
     }
     Ok(())
 }
@@ -137,18 +138,18 @@ fn an_export_can_be_imported_again() -> Result<()> {
     Ok(())
 }
 
-fn talk(release: Release, session: &[(&str, &str)]) -> Result<()> {
+fn run_session(release: Release, session: &[(&str, &str)]) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let server = start(&folder)?;
-    let mut shell = Dialogue::start(&mut shell(release, &server))?;
-    shell.hear("state:SyncConnected")?;
+    let mut shell = ChildProcess::start(&mut shell(release, &server))?;
+    shell.wait_for_line("state:SyncConnected")?;
     for (line, answer) in session {
-        shell.say(line)?;
+        shell.send_line(line)?;
         if !answer.is_empty() {
-            shell.hear(answer).with_context(|| format!("command `{line}`"))?;
+            shell.wait_for_line(answer).with_context(|| format!("command `{line}`"))?;
         }
     }
-    shell.say("quit")?;
+    shell.send_line("quit")?;
     shell.finish()?;
     Ok(())
 }

@@ -13,18 +13,18 @@ use serde_json::{Value, json};
 use wire::CreateMode;
 
 /// What is said to some lines, on both streams.
-fn says(server: &Server, folder: &Path, lines: &str) -> Result<String> {
+fn run_script(server: &Server, folder: &Path, lines: &str) -> Result<String> {
     let mut shell = Command::new(workspace::binary());
     shell.args(["shell", "-server", &server.addr().to_string()]).current_dir(folder);
     shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = shell.spawn()?;
     let mut input = child.stdin.take().context("it listens")?;
-    let typed = format!("printwatches off\n{lines}\n");
-    let writer = std::thread::spawn(move || input.write_all(typed.as_bytes()));
+    let script = format!("printwatches off\n{lines}\n");
+    let writer = std::thread::spawn(move || input.write_all(script.as_bytes()));
     let output = child.wait_with_output()?;
     writer.join().map_err(|_| anyhow::anyhow!("nobody types"))??;
-    let said = String::from_utf8_lossy(&output.stdout).into_owned();
-    Ok(said + &String::from_utf8_lossy(&output.stderr))
+    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    Ok(printed + &String::from_utf8_lossy(&output.stderr))
 }
 
 #[test]
@@ -32,9 +32,9 @@ fn subtrees_are_shown_copied_and_compared() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let server = super::start(&folder)?;
     let expect = |lines: &str, expected: &[&str]| -> Result<()> {
-        let said = says(&server, folder.path(), lines)?;
-        let missing = expected.iter().find(|words| !said.contains(*words));
-        ensure!(missing.is_none(), "{lines}: {missing:?} is not in\n{said}");
+        let printed = run_script(&server, folder.path(), lines)?;
+        let missing = expected.iter().find(|words| !printed.contains(*words));
+        ensure!(missing.is_none(), "{lines}: {missing:?} is not in\n{printed}");
         Ok(())
     };
     expect("create /app\ncreate /app/db 'host=a\nport=1'", &["Created /app/db"])?;
@@ -90,24 +90,27 @@ fn subtrees_are_shown_copied_and_compared() -> Result<()> {
 
 /// A session that takes a part of the tree for the whole, and bytes that are no text.
 #[test]
-fn what_cannot_be_done_is_said() -> Result<()> {
+fn reports_invalid_utf8_and_chroot_limits() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let server = super::start(&folder)?;
-    let shell = |chroot: &str, typed: &[u8]| -> Result<(String, Option<i32>)> {
+    let shell = |chroot: &str, script: &[u8]| -> Result<(String, Option<i32>)> {
         let input = folder.path().join("typed");
-        fs::write(&input, typed)?;
+        fs::write(&input, script)?;
         let mut shell = Command::new(workspace::binary());
         shell.args(["shell", "-server", &format!("{}{chroot}", server.addr())]);
         let output = shell.stdin(fs::File::open(&input)?).output()?;
-        let said = [output.stdout, output.stderr].concat();
-        Ok((String::from_utf8_lossy(&said).into_owned(), output.status.code()))
+        let printed = [output.stdout, output.stderr].concat();
+        Ok((String::from_utf8_lossy(&printed).into_owned(), output.status.code()))
     };
-    let (said, code) =
+    let (printed, code) =
         shell("", b"create /app one\nset /app \xff\ncreate /app/k two\nset /app \xff")?;
-    ensure!(said.contains("line 4 is not valid UTF-8") && code == Some(1), "{code:?}: {said}");
-    let (said, _) = shell("/app", b"get /k\nconfig -w\nsetquota -n 1 /k")?;
-    ensure!(said.contains("two") && !said.contains("Node does not exist"), "{said}");
-    ensure!(said.contains("quotas are kept outside of /app"), "{said}");
+    ensure!(
+        printed.contains("line 4 is not valid UTF-8") && code == Some(1),
+        "{code:?}: {printed}"
+    );
+    let (printed, _) = shell("/app", b"get /k\nconfig -w\nsetquota -n 1 /k")?;
+    ensure!(printed.contains("two") && !printed.contains("Node does not exist"), "{printed}");
+    ensure!(printed.contains("quotas are kept outside of /app"), "{printed}");
     Ok(())
 }
 
@@ -115,30 +118,30 @@ fn what_cannot_be_done_is_said() -> Result<()> {
 fn scripts_read_json() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let server = super::start(&folder)?;
-    let answers = |line: &str| -> Result<Value> {
+    let run_json = |line: &str| -> Result<Value> {
         let mut shell = Command::new(workspace::binary());
         shell.args(["shell", "--json", "-server", &server.addr().to_string()]);
-        let said = shell.args(line.split(' ')).output()?;
-        ensure!(said.status.success(), "{line}: {}", String::from_utf8_lossy(&said.stderr));
-        serde_json::from_slice(&said.stdout).with_context(|| format!("{line}: {said:?}"))
+        let printed = shell.args(line.split(' ')).output()?;
+        ensure!(printed.status.success(), "{line}: {}", String::from_utf8_lossy(&printed.stderr));
+        serde_json::from_slice(&printed.stdout).with_context(|| format!("{line}: {printed:?}"))
     };
-    ensure!(answers("create /app one")? == json!({ "path": "/app" }));
-    ensure!(answers("create -s /app/n- two")? == json!({ "path": "/app/n-0000000000" }));
-    ensure!(answers("set /app three")?["stat"]["dataVersion"] == 1);
-    let node = answers("get /app")?;
+    ensure!(run_json("create /app one")? == json!({ "path": "/app" }));
+    ensure!(run_json("create -s /app/n- two")? == json!({ "path": "/app/n-0000000000" }));
+    ensure!(run_json("set /app three")?["stat"]["dataVersion"] == 1);
+    let node = run_json("get /app")?;
     ensure!(node["text"] == "three" && node["stat"]["numChildren"] == 1, "{node}");
-    ensure!(answers("ls /app")?["children"] == json!(["n-0000000000"]));
-    ensure!(answers("ls -R /app")? == json!(["/app", "/app/n-0000000000"]));
-    ensure!(answers("stat /app")?["stat"]["dataLength"] == 5);
-    ensure!(answers("getAcl /app")?["acl"][0]["perms"] == "cdrwa");
-    ensure!(answers("grep /app two")?[0]["line"] == "two");
-    ensure!(answers("du /app")?[0] == json!({ "path": "/app", "znodes": 2, "bytes": 8 }));
-    ensure!(answers("get /gone").is_err(), "an error has an exit code");
+    ensure!(run_json("ls /app")?["children"] == json!(["n-0000000000"]));
+    ensure!(run_json("ls -R /app")? == json!(["/app", "/app/n-0000000000"]));
+    ensure!(run_json("stat /app")?["stat"]["dataLength"] == 5);
+    ensure!(run_json("getAcl /app")?["acl"][0]["perms"] == "cdrwa");
+    ensure!(run_json("grep /app two")?[0]["line"] == "two");
+    ensure!(run_json("du /app")?[0] == json!({ "path": "/app", "znodes": 2, "bytes": 8 }));
+    ensure!(run_json("get /gone").is_err(), "an error has an exit code");
     Ok(())
 }
 
 #[test]
-fn much_is_listed_and_read() -> Result<()> {
+fn handles_large_trees_and_values() -> Result<()> {
     const COUNT: usize = 100_000;
     let folder = tempfile::tempdir()?;
     let server = super::start(&folder)?;
@@ -147,26 +150,33 @@ fn much_is_listed_and_read() -> Result<()> {
         .map(|path| format!(r#"{{"path":"{path}","text":"1"}}"#))
         .collect();
     fs::write(folder.path().join("many.json"), format!("[{}]", nodes.join(",")))?;
-    let said =
-        says(&server, folder.path(), "import many.json /many\nls /many\nls -R /many\ntree /many")?;
+    let printed = run_script(
+        &server,
+        folder.path(),
+        "import many.json /many\nls /many\nls -R /many\ntree /many",
+    )?;
     ensure!(
-        said.contains("099998, 099999]") && said.contains("/many/099999\n"),
+        printed.contains("099998, 099999]") && printed.contains("/many/099999\n"),
         "not all is listed"
     );
-    ensure!(said.contains(&format!("{COUNT} znodes")), "not all is drawn");
+    ensure!(printed.contains(&format!("{COUNT} znodes")), "not all is drawn");
     // As much as a znode may hold.
     let large = "x".repeat(1_000_000);
-    let said = says(
+    let printed = run_script(
         &server,
         folder.path(),
         &format!("create /large {large}\nget /large\ndeleteall /many\nls /"),
     )?;
-    ensure!(said.contains(&large) && said.contains("[large, zookeeper]"), "{} bytes", said.len());
+    ensure!(
+        printed.contains(&large) && printed.contains("[large, zookeeper]"),
+        "{} bytes",
+        printed.len()
+    );
     Ok(())
 }
 
 #[test]
-fn what_comes_during_a_move_is_not_lost() -> Result<()> {
+fn znodes_created_during_a_move_are_not_lost() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let server = super::start(&folder)?;
     let mut session = Session::open(server.addr(), 30_000)?;
@@ -174,8 +184,8 @@ fn what_comes_during_a_move_is_not_lost() -> Result<()> {
     for number in 0..5000 {
         session.create(&format!("/from/{number:04}"), b"", CreateMode::Persistent)?;
     }
-    let (said, created) = std::thread::scope(|scope| {
-        let moving = scope.spawn(|| says(&server, folder.path(), "mv /from /to"));
+    let (printed, created) = std::thread::scope(|scope| {
+        let moving = scope.spawn(|| run_script(&server, folder.path(), "mv /from /to"));
         let mut created = Vec::new();
         while !moving.is_finished() {
             let path = format!("/new-{:04}", created.len());
@@ -184,13 +194,13 @@ fn what_comes_during_a_move_is_not_lost() -> Result<()> {
             }
             created.push(path);
         }
-        let said = moving.join().map_err(|_| anyhow::anyhow!("nobody moves"))??;
-        anyhow::Ok((said, created))
+        let printed = moving.join().map_err(|_| anyhow::anyhow!("nobody moves"))??;
+        anyhow::Ok((printed, created))
     })?;
     for path in &created {
         let mut is_at =
             |root| anyhow::Ok(session.exists(&format!("{root}{path}"), false)?.is_some());
-        ensure!(is_at("/from")? || is_at("/to")?, "{path} of {} is lost: {said}", created.len());
+        ensure!(is_at("/from")? || is_at("/to")?, "{path} of {} is lost: {printed}", created.len());
     }
     Ok(())
 }

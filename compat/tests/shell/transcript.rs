@@ -19,18 +19,18 @@ const END_OF_OUTPUT: &str = "printwatches is off";
 const END_OF_ERRORS: &str = "Node does not exist: /end-of-errors";
 
 /// What is said to each line: on the one stream, and on the other.
-type Answers = Vec<(String, String)>;
+type Outputs = Vec<(String, String)>;
 
-fn ask(mut shell: Command, lines: &[&str]) -> Result<Answers> {
+fn run_lines(mut shell: Command, lines: &[&str]) -> Result<Outputs> {
     let streams = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = streams.spawn()?;
-    let mut typed = String::from("printwatches off\n");
+    let mut script = String::from("printwatches off\n");
     for line in ["printwatches"].iter().chain(lines) {
-        typed += &format!("{line}\nprintwatches\ndelete /end-of-errors\n");
+        script += &format!("{line}\nprintwatches\ndelete /end-of-errors\n");
     }
     let mut input = child.stdin.take().context("it listens")?;
     // It may answer before all is said.
-    let writer = std::thread::spawn(move || input.write_all(typed.as_bytes()));
+    let writer = std::thread::spawn(move || input.write_all(script.as_bytes()));
     let output = child.wait_with_output()?;
     writer.join().map_err(|_| anyhow::anyhow!("nobody types"))??;
     let parts = |bytes: &[u8], end: &str| -> Vec<String> {
@@ -40,19 +40,19 @@ fn ask(mut shell: Command, lines: &[&str]) -> Result<Answers> {
             if line == end {
                 parts.push(String::new());
             } else if let Some(part) = parts.last_mut() {
-                *part += &normal(line);
+                *part += &normalize(line);
                 *part += "\n";
             }
         }
         parts
     };
-    let said = parts(&output.stdout, END_OF_OUTPUT);
-    let complained = parts(&output.stderr, END_OF_ERRORS);
+    let stdout = parts(&output.stdout, END_OF_OUTPUT);
+    let stderr = parts(&output.stderr, END_OF_ERRORS);
     // The first command is the mark itself.
-    let said = said.into_iter().skip(2);
-    let answers: Answers = said.zip(complained.into_iter().skip(1)).take(lines.len()).collect();
-    ensure!(answers.len() == lines.len(), "{} answers: {answers:#?}", answers.len());
-    Ok(answers)
+    let stdout = stdout.into_iter().skip(2);
+    let outputs: Outputs = stdout.zip(stderr.into_iter().skip(1)).take(lines.len()).collect();
+    ensure!(outputs.len() == lines.len(), "{} answers: {outputs:#?}", outputs.len());
+    Ok(outputs)
 }
 
 /// A line of Java's log, which goes the same way.
@@ -63,7 +63,7 @@ fn is_log(line: &str) -> bool {
 }
 
 /// The same without what differs by its nature: moments, and who owns an ephemeral znode.
-fn normal(line: &str) -> String {
+fn normalize(line: &str) -> String {
     for key in ["ctime = ", "mtime = ", "ephemeralOwner = 0x1", "ZooKeeper CLI version: "] {
         if line.starts_with(key) {
             return key.to_owned();
@@ -73,12 +73,12 @@ fn normal(line: &str) -> String {
 }
 
 #[test]
-fn ours_says_what_apaches_says() -> Result<()> {
+fn output_matches_the_apache_shell() -> Result<()> {
     let lines: Vec<&str> = LINES.lines().filter(|line| !line.is_empty()).collect();
-    let [theirs, ours] = [theirs, ours].map(|shell| -> Result<Answers> {
+    let [theirs, ours] = [theirs, ours].map(|shell| -> Result<Outputs> {
         let folder = tempfile::tempdir()?;
         let server = super::start(&folder)?;
-        ask(shell(&server)?, &lines)
+        run_lines(shell(&server)?, &lines)
     });
     let (theirs, ours) = (theirs.context("Apache's")?, ours.context("ours")?);
     let mut differing = Vec::new();
@@ -123,10 +123,10 @@ fn check_survives(line: &str) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let server = super::start(&folder)?;
     let lines = ["create /a one", line, "get /a"];
-    let answers = ask(ours(&server)?, &lines).with_context(|| line.to_owned())?;
-    ensure!(!answers[1].1.is_empty(), "{line}: nothing is said to it");
-    ensure!(answers[2].0 == "one\n", "{line}: {answers:?}");
-    let theirs = ask(theirs(&server)?, &lines);
+    let outputs = run_lines(ours(&server)?, &lines).with_context(|| line.to_owned())?;
+    ensure!(!outputs[1].1.is_empty(), "{line}: nothing is said to it");
+    ensure!(outputs[2].0 == "one\n", "{line}: {outputs:?}");
+    let theirs = run_lines(theirs(&server)?, &lines);
     ensure!(theirs.is_err(), "{line}: theirs survives: {theirs:?}");
     Ok(())
 }

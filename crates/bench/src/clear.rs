@@ -6,14 +6,14 @@
 
 use std::time::{Duration, Instant};
 
+use crate::blocking_session::names;
 use crate::connection::{Connection, Reply};
 use crate::decoder::Decoder;
 use crate::encoder::text;
 use crate::error::BenchError;
 use crate::frame::{code, opcode};
-use crate::measure::Watch;
-use crate::once::names;
-use crate::phase::{Extent, Plan, run_phase};
+use crate::measure::ProgressFn;
+use crate::phase::{PhaseConfig, Workload, run_phase};
 use crate::target::Target;
 
 /// Requests outstanding on the one connection.
@@ -21,7 +21,7 @@ const OUTSTANDING: usize = 512;
 
 /// What a removal did.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Cleared {
+pub struct ClearReport {
     /// Znodes deleted.
     pub znodes: u64,
     /// Time that it took.
@@ -32,106 +32,112 @@ pub struct Cleared {
 ///
 /// # Errors
 /// When the server fails a request; what is left then is a smaller subtree.
-pub fn clear(target: &Target, path: &str, watch: Watch<'_>) -> Result<Cleared, BenchError> {
+pub fn clear(
+    target: &Target,
+    path: &str,
+    on_progress: ProgressFn<'_>,
+) -> Result<ClearReport, BenchError> {
     if !path.starts_with('/') || path.len() < 2 {
-        return Err(BenchError::Load("the path to clear begins with a slash and is not the root"));
+        return Err(BenchError::InvalidLoad(
+            "the path to clear begins with a slash and is not the root",
+        ));
     }
-    let mut clearing = Clearing::new(path);
-    let extent = Extent::whole("clearing", 1, OUTSTANDING);
-    let measured = run_phase(target, &extent, &mut clearing, watch)?;
-    Ok(Cleared { znodes: clearing.deleted, elapsed: measured.elapsed })
+    let mut deletion = SubtreeDeletion::new(path);
+    let config = PhaseConfig::unlimited("clearing", 1, OUTSTANDING);
+    let measured = run_phase(target, &config, &mut deletion, on_progress)?;
+    Ok(ClearReport { znodes: deletion.deleted, elapsed: measured.elapsed })
 }
 
 /// A znode with children, and how far they are gone.
 struct Directory {
     path: String,
     /// Where it stands in the one above; `None` at the top.
-    above: Option<usize>,
+    parent: Option<usize>,
     /// The names, each behind its length.
     names: Vec<u8>,
     /// Where the next name begins that was not asked to be deleted.
     next: usize,
     /// Children that are not gone yet.
-    left: u32,
+    remaining: u32,
 }
 
 /// What a request was about.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Asked {
+pub(crate) enum DeleteRequest {
     /// Delete the child whose name begins there.
-    Child { directory: usize, name: usize },
+    DeleteChild { directory: usize, name: usize },
     /// Delete a directory that is empty by now.
-    Emptied(usize),
+    DeleteDirectory(usize),
     /// List a directory.
-    Names(usize),
+    ListChildren(usize),
 }
 
-struct Clearing {
+struct SubtreeDeletion {
     directories: Vec<Directory>,
     /// Places in `directories` that can be used again.
     free: Vec<usize>,
     /// Directories with names that were not asked to be deleted; the deepest last.
     open: Vec<usize>,
     /// Requests about directories that come before any child.
-    urgent: Vec<Asked>,
+    urgent: Vec<DeleteRequest>,
     deleted: u64,
 }
 
-impl Clearing {
+impl SubtreeDeletion {
     fn new(path: &str) -> Self {
-        let mut clearing = Self {
+        let mut deletion = Self {
             directories: Vec::new(),
             free: Vec::new(),
             open: Vec::new(),
             urgent: Vec::new(),
             deleted: 0,
         };
-        clearing.found(path.to_owned(), None);
-        clearing
+        deletion.add_directory(path.to_owned(), None);
+        deletion
     }
 
     /// A znode that has, or may have, children.
-    fn found(&mut self, path: String, above: Option<usize>) {
-        let directory = Directory { path, above, names: Vec::new(), next: 0, left: 0 };
-        let place = self.free.pop().unwrap_or(self.directories.len());
-        if place == self.directories.len() {
+    fn add_directory(&mut self, path: String, parent: Option<usize>) {
+        let directory = Directory { path, parent, names: Vec::new(), next: 0, remaining: 0 };
+        let slot = self.free.pop().unwrap_or(self.directories.len());
+        if slot == self.directories.len() {
             self.directories.push(directory);
         } else {
-            self.directories[place] = directory;
+            self.directories[slot] = directory;
         }
-        self.urgent.push(Asked::Names(place));
+        self.urgent.push(DeleteRequest::ListChildren(slot));
     }
 
-    fn listed(&mut self, place: usize, count: u32, names: &[u8]) {
-        let directory = &mut self.directories[place];
-        (directory.names, directory.next, directory.left) = (names.to_vec(), 0, count);
+    fn on_listed(&mut self, slot: usize, count: u32, names: &[u8]) {
+        let directory = &mut self.directories[slot];
+        (directory.names, directory.next, directory.remaining) = (names.to_vec(), 0, count);
         if count == 0 {
-            self.urgent.push(Asked::Emptied(place));
+            self.urgent.push(DeleteRequest::DeleteDirectory(slot));
         } else {
-            self.open.push(place);
+            self.open.push(slot);
         }
     }
 
-    fn gone(&mut self, above: Option<usize>) {
-        let Some(place) = above else { return };
-        self.directories[place].left -= 1;
-        if self.directories[place].left == 0 {
-            self.urgent.push(Asked::Emptied(place));
+    fn on_child_deleted(&mut self, parent: Option<usize>) {
+        let Some(slot) = parent else { return };
+        self.directories[slot].remaining -= 1;
+        if self.directories[slot].remaining == 0 {
+            self.urgent.push(DeleteRequest::DeleteDirectory(slot));
         }
     }
 
-    fn next(&mut self) -> Option<Asked> {
-        if let Some(asked) = self.urgent.pop() {
-            return Some(asked);
+    fn next(&mut self) -> Option<DeleteRequest> {
+        if let Some(request) = self.urgent.pop() {
+            return Some(request);
         }
-        let place = *self.open.last()?;
-        let directory = &mut self.directories[place];
+        let slot = *self.open.last()?;
+        let directory = &mut self.directories[slot];
         let name = directory.next;
         directory.next += 4 + directory.name(name).len();
         if directory.next >= directory.names.len() {
             self.open.pop();
         }
-        Some(Asked::Child { directory: place, name })
+        Some(DeleteRequest::DeleteChild { directory: slot, name })
     }
 }
 
@@ -148,60 +154,71 @@ impl Directory {
     }
 }
 
-impl Plan for Clearing {
-    type Tag = Asked;
+impl Workload for SubtreeDeletion {
+    type Tag = DeleteRequest;
 
-    fn ask(&mut self, _: usize, connection: &mut Connection<Asked>, since: Instant) -> bool {
-        let Some(asked) = self.next() else { return false };
+    fn queue_request(
+        &mut self,
+        _: usize,
+        connection: &mut Connection<DeleteRequest>,
+        since: Instant,
+    ) -> bool {
+        let Some(request) = self.next() else { return false };
         let directories = &self.directories;
-        match asked {
-            Asked::Child { directory, name } => {
+        match request {
+            DeleteRequest::DeleteChild { directory, name } => {
                 let path = |out: &mut Vec<u8>| directories[directory].append_child(out, name);
-                connection.request(opcode::DELETE, asked, since, |e| e.any_version(path));
+                connection.request(opcode::DELETE, request, since, |e| e.any_version(path));
             }
-            Asked::Emptied(place) => {
-                let path = text(&directories[place].path);
-                connection.request(opcode::DELETE, asked, since, |e| e.any_version(path));
+            DeleteRequest::DeleteDirectory(slot) => {
+                let path = text(&directories[slot].path);
+                connection.request(opcode::DELETE, request, since, |e| e.any_version(path));
             }
-            Asked::Names(place) => {
-                let path = text(&directories[place].path);
-                connection.request(opcode::CHILDREN2, asked, since, |e| e.read(path, false));
+            DeleteRequest::ListChildren(slot) => {
+                let path = text(&directories[slot].path);
+                connection.request(opcode::CHILDREN2, request, since, |e| e.read(path, false));
             }
         }
         true
     }
 
-    fn answer(&mut self, _: usize, reply: Reply<'_, Asked>) -> Result<(), BenchError> {
+    fn handle_reply(
+        &mut self,
+        _: usize,
+        reply: Reply<'_, DeleteRequest>,
+    ) -> Result<(), BenchError> {
         match (reply.tag, reply.code) {
-            (Asked::Child { directory, name }, code::NOT_EMPTY) => {
+            (DeleteRequest::DeleteChild { directory, name }, code::NOT_EMPTY) => {
                 let mut path = Vec::new();
                 self.directories[directory].append_child(&mut path, name);
                 let path = String::from_utf8(path).map_err(|_| BenchError::Malformed("name"))?;
-                self.found(path, Some(directory));
+                self.add_directory(path, Some(directory));
             }
-            (Asked::Child { directory, .. }, code) => {
+            (DeleteRequest::DeleteChild { directory, .. }, code) => {
                 // An ephemeral may have gone by itself.
                 if code != code::NO_NODE {
-                    reply.succeeded("delete")?;
+                    reply.check_ok("delete")?;
                     self.deleted += 1;
                 }
-                self.gone(Some(directory));
+                self.on_child_deleted(Some(directory));
             }
-            (Asked::Emptied(place), code::NOT_EMPTY) => self.urgent.push(Asked::Names(place)),
-            (Asked::Emptied(place), code) => {
+            (DeleteRequest::DeleteDirectory(slot), code::NOT_EMPTY) => {
+                self.urgent.push(DeleteRequest::ListChildren(slot))
+            }
+            (DeleteRequest::DeleteDirectory(slot), code) => {
                 if code != code::NO_NODE {
-                    reply.succeeded("delete")?;
+                    reply.check_ok("delete")?;
                     self.deleted += 1;
                 }
-                let above = self.directories[place].above;
-                self.directories[place].names = Vec::new();
-                self.free.push(place);
-                self.gone(above);
+                let parent = self.directories[slot].parent;
+                self.directories[slot].names = Vec::new();
+                self.free.push(slot);
+                self.on_child_deleted(parent);
             }
-            (Asked::Names(place), _) => {
-                reply.succeeded("getChildren2")?;
+            (DeleteRequest::ListChildren(slot), _) => {
+                reply.check_ok("getChildren2")?;
                 let (count, names) = names(reply.body)?;
-                self.listed(place, count, names);
+                self.on_listed(slot, count, names);
             }
         }
         Ok(())

@@ -9,7 +9,7 @@ use crate::decoder::Decoder;
 use crate::encoder::Encoder;
 use crate::error::BenchError;
 use crate::frame::{EVENT_XID, PING_XID, REPLY_HEADER_BYTES, code, opcode};
-use crate::input::{Input, READ_BYTES_MAX};
+use crate::read_buffer::{READ_BYTES_MAX, ReadBuffer};
 use crate::target::Target;
 
 /// Asked of the server; far longer than any pause of a busy connection, so that it needs no pings.
@@ -49,7 +49,7 @@ pub(crate) struct Reply<'a, T> {
 impl<T> Reply<'_, T> {
     /// An error if the server answered with one.
     #[inline]
-    pub(crate) fn succeeded(&self, operation: &'static str) -> Result<(), BenchError> {
+    pub(crate) fn check_ok(&self, operation: &'static str) -> Result<(), BenchError> {
         if self.code == code::OK {
             Ok(())
         } else {
@@ -62,7 +62,7 @@ impl<T> Reply<'_, T> {
 /// until its reply comes.
 pub(crate) struct Connection<T, S = TcpStream> {
     socket: S,
-    input: Input,
+    input: ReadBuffer,
     output: Vec<u8>,
     outstanding: VecDeque<Outstanding<T>>,
     last_xid: i32,
@@ -70,37 +70,38 @@ pub(crate) struct Connection<T, S = TcpStream> {
     session_timeout: Duration,
     /// True if the handshake includes credentials.
     authenticates: bool,
-    end: End,
+    close_state: CloseState,
 }
 
 /// How far a session's end has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum End {
-    Far,
+enum CloseState {
+    Open,
     /// closeSession was sent with this xid.
-    Asked(i32),
-    Over,
+    Requested(i32),
+    Closed,
 }
 
 impl<T> Connection<T, std::net::TcpStream> {
     /// Connects and opens a session, blocking for at most the target's timeout per step.
     pub(crate) fn open(target: &Target, index: usize) -> Result<Self, BenchError> {
-        let (server, patience) = (target.server(index), target.patience);
-        let named = |error: io::Error| io::Error::new(error.kind(), format!("{server}: {error}"));
-        let socket = std::net::TcpStream::connect_timeout(&server, patience).map_err(named)?;
+        let (server, timeout) = (target.server(index), target.timeout);
+        let with_server =
+            |error: io::Error| io::Error::new(error.kind(), format!("{server}: {error}"));
+        let socket = std::net::TcpStream::connect_timeout(&server, timeout).map_err(with_server)?;
         socket.set_nodelay(true)?;
-        socket.set_read_timeout(Some(patience))?;
-        socket.set_write_timeout(Some(patience))?;
-        let mut connection = Self::over(socket, READ_BYTES_MAX);
-        connection.greet(target);
+        socket.set_read_timeout(Some(timeout))?;
+        socket.set_write_timeout(Some(timeout))?;
+        let mut connection = Self::from_socket(socket, READ_BYTES_MAX);
+        connection.queue_handshake(target);
         connection.flush()?;
-        let begun = Instant::now();
-        while begun.elapsed() < patience {
-            if connection.receive_grant()? {
+        let started = Instant::now();
+        while started.elapsed() < timeout {
+            if connection.receive_handshake()? {
                 return Ok(connection);
             }
         }
-        Err(BenchError::Silent(patience))
+        Err(BenchError::Timeout(timeout))
     }
 
     /// Gives a session to an event loop.
@@ -115,30 +116,30 @@ impl<T> Connection<T, std::net::TcpStream> {
             last_zxid: self.last_zxid,
             session_timeout: self.session_timeout,
             authenticates: self.authenticates,
-            end: self.end,
+            close_state: self.close_state,
         })
     }
 }
 
 impl<T> Connection<T> {
     /// Begins to connect; the session is asked for with [`greet`](Self::greet).
-    pub(crate) fn begin(server: SocketAddr) -> io::Result<Self> {
-        Ok(Self::over(TcpStream::connect(server)?, IDLE_READ_BYTES))
+    pub(crate) fn connect(server: SocketAddr) -> io::Result<Self> {
+        Ok(Self::from_socket(TcpStream::connect(server)?, IDLE_READ_BYTES))
     }
 }
 
 impl<T, S: Read + Write> Connection<T, S> {
-    fn over(socket: S, read_bytes: usize) -> Self {
+    fn from_socket(socket: S, read_bytes: usize) -> Self {
         Self {
             socket,
-            input: Input::new(read_bytes),
+            input: ReadBuffer::new(read_bytes),
             output: Vec::new(),
             outstanding: VecDeque::new(),
             last_xid: 0,
             last_zxid: 0,
             session_timeout: Duration::ZERO,
             authenticates: false,
-            end: End::Far,
+            close_state: CloseState::Open,
         }
     }
 
@@ -157,7 +158,7 @@ impl<T, S: Read + Write> Connection<T, S> {
     }
 
     /// Queues the request for a session, and the target's credentials.
-    pub(crate) fn greet(&mut self, target: &Target) {
+    pub(crate) fn queue_handshake(&mut self, target: &Target) {
         Encoder::new(&mut self.output).connect(SESSION_TIMEOUT_MS);
         if let Some((scheme, id)) = &target.credentials {
             Encoder::new(&mut self.output).auth(scheme, id);
@@ -166,14 +167,14 @@ impl<T, S: Read + Write> Connection<T, S> {
     }
 
     /// Reads from the socket. Returns true once all replies to [`greet`](Self::greet) have come.
-    pub(crate) fn receive_grant(&mut self) -> Result<bool, BenchError> {
+    pub(crate) fn receive_handshake(&mut self) -> Result<bool, BenchError> {
         // A server disconnects after it rejects credentials, so its replies are checked first.
         let received = self.receive();
-        let is_granted = self.is_granted()?;
-        received.map(|()| is_granted)
+        let is_established = self.is_established()?;
+        received.map(|()| is_established)
     }
 
-    fn is_granted(&mut self) -> Result<bool, BenchError> {
+    fn is_established(&mut self) -> Result<bool, BenchError> {
         if self.session_timeout.is_zero() {
             let Some(payload) = self.input.next_frame()? else { return Ok(false) };
             let timeout_ms = Decoder::new(payload, "connect response").connect_response()?;
@@ -204,31 +205,35 @@ impl<T, S: Read + Write> Connection<T, S> {
     }
 
     /// Queues the end of the session. Nothing may be outstanding, and nothing can be asked any more.
-    pub(crate) fn request_end(&mut self) {
+    pub(crate) fn request_close(&mut self) {
         let xid = self.next_xid();
         Encoder::new(&mut self.output).request(xid, opcode::CLOSE, |_| ());
-        self.end = End::Asked(xid);
+        self.close_state = CloseState::Requested(xid);
     }
 
     /// Reads the answer to [`request_end`](Self::request_end), if it is there.
-    pub(crate) fn read_end(&mut self) -> Result<(), BenchError> {
-        while let (End::Asked(expected), Some(payload)) = (self.end, self.input.next_frame()?) {
+    pub(crate) fn read_close_reply(&mut self) -> Result<(), BenchError> {
+        while let (CloseState::Requested(expected), Some(payload)) =
+            (self.close_state, self.input.next_frame()?)
+        {
             let header = Decoder::new(payload, "reply").reply_header()?;
             match header.xid {
                 EVENT_XID | PING_XID => {}
-                xid if xid != expected => return Err(BenchError::Order { expected, found: xid }),
+                xid if xid != expected => {
+                    return Err(BenchError::OutOfOrder { expected, found: xid });
+                }
                 _ if header.code != code::OK => {
                     return Err(BenchError::Code { operation: "closeSession", code: header.code });
                 }
-                _ => self.end = End::Over,
+                _ => self.close_state = CloseState::Closed,
             }
         }
         Ok(())
     }
 
     /// Whether the server has confirmed the session's end.
-    pub(crate) fn ended(&self) -> bool {
-        self.end == End::Over
+    pub(crate) fn is_closed(&self) -> bool {
+        self.close_state == CloseState::Closed
     }
 
     fn next_xid(&mut self) -> i32 {
@@ -247,7 +252,7 @@ impl<T, S: Read + Write> Connection<T, S> {
         let mut sent = 0;
         while sent < self.output.len() {
             match self.socket.write(&self.output[sent..]) {
-                Ok(0) => return Err(self.closed()),
+                Ok(0) => return Err(self.closed_error()),
                 Ok(count) => sent += count,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -262,7 +267,7 @@ impl<T, S: Read + Write> Connection<T, S> {
     pub(crate) fn receive(&mut self) -> Result<(), BenchError> {
         match self.input.fill(&mut self.socket) {
             Ok(true) => Ok(()),
-            Ok(false) => Err(self.closed()),
+            Ok(false) => Err(self.closed_error()),
             Err(error) => Err(error.into()),
         }
     }
@@ -280,20 +285,22 @@ impl<T, S: Read + Write> Connection<T, S> {
             PING_XID => return Ok(Some(Message::Pong)),
             _ => {}
         }
-        let request =
-            self.outstanding.pop_front().ok_or(BenchError::Unasked { found: header.xid })?;
+        let request = self
+            .outstanding
+            .pop_front()
+            .ok_or(BenchError::UnexpectedReply { found: header.xid })?;
         if header.xid != request.xid {
-            return Err(BenchError::Order { expected: request.xid, found: header.xid });
+            return Err(BenchError::OutOfOrder { expected: request.xid, found: header.xid });
         }
         if header.zxid < self.last_zxid {
-            return Err(BenchError::ZxidFell { before: self.last_zxid, after: header.zxid });
+            return Err(BenchError::ZxidDecreased { before: self.last_zxid, after: header.zxid });
         }
         self.last_zxid = header.zxid;
         let (tag, since) = (request.tag, request.since);
         Ok(Some(Message::Reply(Reply { tag, since, code: header.code, body })))
     }
 
-    fn closed(&self) -> BenchError {
+    fn closed_error(&self) -> BenchError {
         BenchError::Closed { outstanding: self.outstanding.len() }
     }
 }
@@ -331,7 +338,8 @@ mod tests {
             stream.extend_from_slice(&zxid.to_be_bytes());
             stream.extend_from_slice(&code.to_be_bytes());
         }
-        let mut connection = Connection::over(Peer(io::Cursor::new(stream)), IDLE_READ_BYTES);
+        let mut connection =
+            Connection::from_socket(Peer(io::Cursor::new(stream)), IDLE_READ_BYTES);
         for _ in 0..2 {
             connection.request(opcode::DELETE, (), Instant::now(), |e| e.any_version(text("/a")));
         }
@@ -339,42 +347,48 @@ mod tests {
         connection.receive()?;
         while let Some(message) = connection.next_message()? {
             if let Message::Reply(reply) = message {
-                reply.succeeded("delete")?;
+                reply.check_ok("delete")?;
             }
         }
         Ok(connection.outstanding())
     }
 
     #[test]
-    fn replies_in_order_pass() {
+    fn accepts_replies_in_order() {
         assert_eq!(after_two_deletes(&[(1, 5, 0), (2, 5, 0)]).unwrap(), 0);
     }
 
     #[test]
-    fn pings_and_events_answer_no_request() {
+    fn pings_and_events_complete_no_request() {
         assert_eq!(after_two_deletes(&[(-2, 5, 0), (1, 5, 0), (-1, -1, 0)]).unwrap(), 1);
     }
 
     #[test]
-    fn a_reply_out_of_order_is_found() {
+    fn detects_out_of_order_reply() {
         let found = after_two_deletes(&[(2, 5, 0), (1, 5, 0)]);
-        assert!(matches!(found, Err(BenchError::Order { expected: 1, found: 2 })), "{found:?}");
+        assert!(
+            matches!(found, Err(BenchError::OutOfOrder { expected: 1, found: 2 })),
+            "{found:?}"
+        );
     }
 
     #[test]
-    fn a_reply_too_many_is_found() {
+    fn detects_unexpected_reply() {
         let found = after_two_deletes(&[(1, 5, 0), (2, 6, 0), (3, 7, 0)]);
-        assert!(matches!(found, Err(BenchError::Unasked { found: 3 })), "{found:?}");
+        assert!(matches!(found, Err(BenchError::UnexpectedReply { found: 3 })), "{found:?}");
     }
 
     #[test]
-    fn a_zxid_that_falls_is_found() {
+    fn detects_decreasing_zxid() {
         let found = after_two_deletes(&[(1, 5, 0), (2, 4, 0)]);
-        assert!(matches!(found, Err(BenchError::ZxidFell { before: 5, after: 4 })), "{found:?}");
+        assert!(
+            matches!(found, Err(BenchError::ZxidDecreased { before: 5, after: 4 })),
+            "{found:?}"
+        );
     }
 
     #[test]
-    fn an_error_code_is_found() {
+    fn detects_error_code() {
         let found = after_two_deletes(&[(1, 5, -101)]);
         assert!(
             matches!(found, Err(BenchError::Code { operation: "delete", code: -101 })),

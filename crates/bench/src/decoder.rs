@@ -64,7 +64,7 @@ impl<'a> Decoder<'a> {
         if usize::try_from(stat.data_bytes) == Ok(value.len()) {
             Ok(value)
         } else {
-            Err(BenchError::Answer {
+            Err(BenchError::WrongReply {
                 operation: "getData",
                 what: "stat and value have different lengths",
             })
@@ -72,21 +72,21 @@ impl<'a> Decoder<'a> {
     }
 
     /// Reads a list of texts; returns how many there are, and their bytes as they stand.
-    pub(crate) fn texts(&mut self) -> Result<(u32, &'a [u8]), BenchError> {
+    pub(crate) fn strings(&mut self) -> Result<(u32, &'a [u8]), BenchError> {
         let count = u32::try_from(self.int()?).map_err(|_| BenchError::Malformed(self.what))?;
         let before = self.bytes;
         let malformed = || BenchError::Malformed(self.what);
         let mut rest = before;
         for _ in 0..count {
-            let (len, behind) = rest.split_first_chunk().ok_or_else(malformed)?;
-            rest = behind.get(u32::from_be_bytes(*len) as usize..).ok_or_else(malformed)?;
+            let (len, tail) = rest.split_first_chunk().ok_or_else(malformed)?;
+            rest = tail.get(u32::from_be_bytes(*len) as usize..).ok_or_else(malformed)?;
         }
         self.bytes = rest;
         Ok((count, &before[..before.len() - self.bytes.len()]))
     }
 
     /// Reads the header of a result of a multi that must be `expected`.
-    pub(crate) fn part(
+    pub(crate) fn expect_multi_result(
         &mut self,
         expected: i32,
         operation: &'static str,
@@ -98,13 +98,13 @@ impl<'a> Decoder<'a> {
         if found == -1 && !done {
             return Err(BenchError::Code { operation, code: self.int()? });
         }
-        Err(BenchError::Answer { operation, what: "a result of another operation" })
+        Err(BenchError::WrongReply { operation, what: "a result of another operation" })
     }
 
-    pub(crate) fn end_of_parts(&mut self, operation: &'static str) -> Result<(), BenchError> {
+    pub(crate) fn expect_multi_end(&mut self, operation: &'static str) -> Result<(), BenchError> {
         match self.multi_header()? {
             (-1, true, -1) => Ok(()),
-            _ => Err(BenchError::Answer { operation, what: "more results than operations" }),
+            _ => Err(BenchError::WrongReply { operation, what: "more results than operations" }),
         }
     }
 
@@ -158,7 +158,10 @@ impl<'a> Decoder<'a> {
 }
 
 /// Passes over the body of an operation within a multi, as far as the null server needs to know it.
-pub(crate) fn skip_part<'a>(input: &mut Decoder<'a>, opcode: i32) -> Result<&'a [u8], BenchError> {
+pub(crate) fn skip_multi_op<'a>(
+    input: &mut Decoder<'a>,
+    opcode: i32,
+) -> Result<&'a [u8], BenchError> {
     let path = input.buffer()?;
     match opcode {
         opcode::CREATE | opcode::CREATE2 => {
@@ -201,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_with_no_time_is_a_refusal() {
+    fn zero_session_timeout_is_a_refusal() {
         let accepted =
             hex("00000000 00007530 0100000000000000 00000010 f22acd4a97e69d6d20a49bb638eadb38 00");
         let refused =
@@ -221,18 +224,18 @@ mod tests {
     }
 
     #[test]
-    fn a_stat_that_tells_another_length_is_found() {
+    fn detects_wrong_data_length_in_stat() {
         let right = get_body(b"xyz", 3);
         assert_eq!(Decoder::new(&right, "reply").value_and_stat().unwrap(), b"xyz");
         let wrong = get_body(b"xyz", 4);
         assert!(matches!(
             Decoder::new(&wrong, "reply").value_and_stat(),
-            Err(BenchError::Answer { .. })
+            Err(BenchError::WrongReply { .. })
         ));
     }
 
     #[test]
-    fn bodies_are_neither_short_nor_long() {
+    fn rejects_truncated_and_oversized_bodies() {
         let body = get_body(b"xyz", 3);
         for length in 0..body.len() {
             let mut decoder = Decoder::new(&body[..length], "reply");
@@ -240,13 +243,13 @@ mod tests {
         }
         assert!(Decoder::new(&[0], "reply").end().is_err());
         assert!(Decoder::new(&hex("7fffffff 2f"), "reply").buffer().is_err());
-        assert!(Decoder::new(&hex("7fffffff 00000000"), "reply").texts().is_err());
+        assert!(Decoder::new(&hex("7fffffff 00000000"), "reply").strings().is_err());
     }
 
     #[test]
-    fn an_error_within_a_multi_is_told() {
+    fn reports_error_inside_a_multi() {
         let bytes = hex("ffffffff 00 ffffff9b ffffff9b ffffffff 01 ffffffff");
-        let found = Decoder::new(&bytes, "reply").part(opcode::CHECK, "check");
+        let found = Decoder::new(&bytes, "reply").expect_multi_result(opcode::CHECK, "check");
         assert!(matches!(found, Err(BenchError::Code { code: -101, .. })), "{found:?}");
     }
 }

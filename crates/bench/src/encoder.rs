@@ -55,7 +55,7 @@ impl<'a> Encoder<'a> {
     /// The body of getData, exists, getChildren and getChildren2.
     #[inline]
     pub(crate) fn read(&mut self, path: impl FnOnce(&mut Vec<u8>), watch: bool) {
-        self.filled(path);
+        self.buffer_with(path);
         self.flag(watch);
     }
 
@@ -64,8 +64,8 @@ impl<'a> Encoder<'a> {
         path: impl FnOnce(&mut Vec<u8>),
         value: impl FnOnce(&mut Vec<u8>),
     ) {
-        self.filled(path);
-        self.filled(value);
+        self.buffer_with(path);
+        self.buffer_with(value);
         self.int(-1);
     }
 
@@ -75,8 +75,8 @@ impl<'a> Encoder<'a> {
         value: impl FnOnce(&mut Vec<u8>),
         mode: CreateMode,
     ) {
-        self.filled(path);
-        self.filled(value);
+        self.buffer_with(path);
+        self.buffer_with(value);
         self.int(1);
         self.int(31);
         self.buffer(b"world");
@@ -86,19 +86,19 @@ impl<'a> Encoder<'a> {
 
     /// The body of delete, and of check within a multi: any version will do.
     pub(crate) fn any_version(&mut self, path: impl FnOnce(&mut Vec<u8>)) {
-        self.filled(path);
+        self.buffer_with(path);
         self.int(-1);
     }
 
     /// What precedes each operation and each result of a multi.
-    pub(crate) fn part(&mut self, opcode: i32) {
+    pub(crate) fn multi_header(&mut self, opcode: i32) {
         self.int(opcode);
         self.flag(false);
         self.int(if opcode < 0 { opcode } else { 0 });
     }
 
     /// What ends a multi.
-    pub(crate) fn end_of_parts(&mut self) {
+    pub(crate) fn multi_end(&mut self) {
         self.int(-1);
         self.flag(true);
         self.int(-1);
@@ -134,7 +134,7 @@ impl<'a> Encoder<'a> {
 
     /// A buffer with the length of whatever `fill` appends.
     #[inline]
-    pub(crate) fn filled(&mut self, fill: impl FnOnce(&mut Vec<u8>)) {
+    pub(crate) fn buffer_with(&mut self, fill: impl FnOnce(&mut Vec<u8>)) {
         let start = self.out.len();
         self.int(0);
         fill(self.out);
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_have_the_bytes_that_zookeeper_expects() {
+    fn requests_match_the_wire_format() {
         check(
             |e| e.connect(30_000),
             "0000002d 00000000 0000000000000000 00007530 0000000000000000 00000010 00000000000000000000000000000000 00",
@@ -200,9 +200,9 @@ mod tests {
         check(
             |e| {
                 e.request(5, opcode::MULTI, |e| {
-                    e.part(opcode::CHECK);
+                    e.multi_header(opcode::CHECK);
                     e.any_version(text("/a"));
-                    e.end_of_parts();
+                    e.multi_end();
                 });
             },
             "00000024 00000005 0000000e 0000000d 00 00000000 00000002 2f61 ffffffff ffffffff 01 ffffffff",

@@ -7,7 +7,7 @@ use std::time::Duration;
 pub enum BenchError {
     /// The load asks for nothing, or for more than can be counted.
     #[error("{0}")]
-    Load(&'static str),
+    InvalidLoad(&'static str),
     /// A subtree does not say what it holds, so it was not made by a fill.
     #[error("{0} was not left by a fill")]
     NotFilled(String),
@@ -28,10 +28,10 @@ pub enum BenchError {
     AuthFailed,
     /// No reply came on any connection for the time that the load allows.
     #[error("no reply for {0:?} with requests outstanding")]
-    Silent(Duration),
+    Timeout(Duration),
     /// Replies of one connection did not come in the order of the requests.
     #[error("reply has xid {found}, expected {expected}")]
-    Order {
+    OutOfOrder {
         /// Xid of the oldest outstanding request.
         expected: i32,
         /// Xid of the reply.
@@ -39,13 +39,13 @@ pub enum BenchError {
     },
     /// A reply came without a request.
     #[error("reply with xid {found} to no request")]
-    Unasked {
+    UnexpectedReply {
         /// Xid of the reply.
         found: i32,
     },
     /// A zxid was lower than one seen before on the same connection.
     #[error("zxid fell from {before:#x} to {after:#x}")]
-    ZxidFell {
+    ZxidDecreased {
         /// Highest zxid seen on the connection.
         before: i64,
         /// Zxid of the reply.
@@ -77,7 +77,7 @@ pub enum BenchError {
     },
     /// A reply is well formed, but not the answer to its request.
     #[error("{operation} was answered wrongly: {what}")]
-    Answer {
+    WrongReply {
         /// The request's name.
         operation: &'static str,
         /// What is wrong with the answer.

@@ -6,16 +6,16 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
+use crate::blocking_session::BlockingSession;
 use crate::connection::{Connection, Reply};
-use crate::crowd::{Crowd, Errand};
 use crate::decoder::Decoder;
 use crate::encoder::{CreateMode, text};
 use crate::error::BenchError;
 use crate::frame::opcode;
-use crate::measure::{Moment, Watch, in_us};
-use crate::once::Once;
+use crate::measure::{ProgressFn, ProgressUpdate, in_us};
+use crate::session_pool::{SessionPool, SessionTask};
 use crate::sessions::{Sessions, open_sessions};
-use crate::subtree::{abandoning, create_numbered, remove};
+use crate::subtree::{create_numbered, remove, with_leftover_path};
 use crate::target::Target;
 
 /// The event of a znode whose data was set.
@@ -23,10 +23,10 @@ const NODE_DATA_CHANGED: i32 = 3;
 /// The mode of addWatch that fires again and again.
 const PERSISTENT: i32 = 0;
 /// How long the prober rests between two pings.
-const PROBE_REST: Duration = Duration::from_millis(1);
+const PROBE_INTERVAL: Duration = Duration::from_millis(1);
 /// How long watchers rest between two looks at their sockets. Asleep in epoll, this process would be woken for nearly every event,
 /// at the cost of the server that sends it; ten thousand watchers on machines of their own cost it no such thing.
-const WATCHER_REST: Duration = Duration::from_micros(200);
+const WATCHER_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// One change told to many watchers.
 #[derive(Debug, Clone)]
@@ -43,7 +43,7 @@ pub struct FanOut {
 
 /// When one change reached its watchers: microseconds from its sending, as this process read the events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Spread {
+pub struct DeliveryTimes {
     /// The first watcher.
     pub first_us: u64,
     /// The one in the middle.
@@ -60,7 +60,7 @@ pub struct FanOutReport {
     /// Sessions that watched.
     pub watchers: usize,
     /// Each change.
-    pub events: Vec<Spread>,
+    pub events: Vec<DeliveryTimes>,
     /// The longest that a ping of another session took while events were on their way, in microseconds.
     pub ping_late_us_max: u64,
 }
@@ -82,7 +82,9 @@ impl FanOutReport {
             "{:<24} {:>8} {:>8} {:>8}  us after the change\n",
             self.name, "first", "median", "last"
         );
-        for (number, Spread { first_us, median_us, last_us }) in self.events.iter().enumerate() {
+        for (number, DeliveryTimes { first_us, median_us, last_us }) in
+            self.events.iter().enumerate()
+        {
             let name = format!("  event {}", number + 1);
             table += &format!("{name:<24} {first_us:>8} {median_us:>8} {last_us:>8}\n");
         }
@@ -112,47 +114,51 @@ impl FanOutReport {
 ///
 /// # Errors
 /// Anything wrong in any reply or event; the znode is then left behind.
-pub fn fan_out(fan_out: &FanOut, watch: Watch<'_>) -> Result<FanOutReport, BenchError> {
+pub fn fan_out(fan_out: &FanOut, on_progress: ProgressFn<'_>) -> Result<FanOutReport, BenchError> {
     if fan_out.watchers == 0 || fan_out.events == 0 {
-        return Err(BenchError::Load("watchers and events must not be zero"));
+        return Err(BenchError::InvalidLoad("watchers and events must not be zero"));
     }
     let path = create_numbered(&fan_out.target, "r", "")?;
-    let report = abandoning(&path, || measure(fan_out, &path, watch))?;
-    remove(&fan_out.target, &path, watch)?;
+    let report = with_leftover_path(&path, || measure(fan_out, &path, on_progress))?;
+    remove(&fan_out.target, &path, on_progress)?;
     Ok(report)
 }
 
-fn measure(fan_out: &FanOut, root: &str, watch: Watch<'_>) -> Result<FanOutReport, BenchError> {
+fn measure(
+    fan_out: &FanOut,
+    root: &str,
+    on_progress: ProgressFn<'_>,
+) -> Result<FanOutReport, BenchError> {
     let path = format!("{root}/watched");
-    let mut writer = Once::open(&fan_out.target)?;
+    let mut writer = BlockingSession::open(&fan_out.target)?;
     writer.create(&path, "before", CreateMode::Persistent)?;
     let sessions =
         Sessions { target: fan_out.target.clone(), count: fan_out.watchers, in_flight: None };
-    let (mut crowd, opened) = open_sessions(&sessions, watch)?;
+    let (mut pool, opened) = open_sessions(&sessions, on_progress)?;
     if opened.refused > 0 {
         return Err(BenchError::Refused);
     }
     let prober = Prober::start(&fan_out.target)?;
     let mut events = Vec::with_capacity(fan_out.events);
-    let begun = Instant::now();
+    let started = Instant::now();
     for number in 0..fan_out.events {
         if number == 0 || !fan_out.persistent {
-            crowd.run(&mut Arming::new(fan_out, &path))?;
+            pool.run(&mut RegisterWatches::new(fan_out, &path))?;
         }
-        prober.count();
-        let spread = change(&mut crowd, &mut writer, &path, fan_out.watchers)?;
-        prober.ignore();
-        watch(&Moment {
+        prober.start_counting();
+        let times = change(&mut pool, &mut writer, &path, fan_out.watchers)?;
+        prober.stop_counting();
+        on_progress(&ProgressUpdate {
             progress: Some((number as u64 + 1, fan_out.events as u64)),
             stage: "changing",
-            elapsed: begun.elapsed(),
+            elapsed: started.elapsed(),
             operations_per_second: 0,
-            p99_us: spread.last_us,
+            p99_us: times.last_us,
         });
-        events.push(spread);
+        events.push(times);
     }
     let ping_late_us_max = in_us(prober.stop()?);
-    crowd.close()?;
+    pool.close()?;
     writer.close()?;
     let name = format!("fan-out {}", fan_out.watchers);
     Ok(FanOutReport { name, watchers: fan_out.watchers, events, ping_late_us_max })
@@ -160,50 +166,55 @@ fn measure(fan_out: &FanOut, root: &str, watch: Watch<'_>) -> Result<FanOutRepor
 
 /// Changes the znode once and waits for all watchers.
 fn change(
-    crowd: &mut Crowd,
-    writer: &mut Once,
+    pool: &mut SessionPool,
+    writer: &mut BlockingSession,
     path: &str,
     watchers: usize,
-) -> Result<Spread, BenchError> {
-    let mut awaiting = Awaiting {
+) -> Result<DeliveryTimes, BenchError> {
+    let mut awaiting = AwaitEvents {
         path,
         sent: Instant::now(),
-        told: vec![false; watchers],
-        us: Vec::with_capacity(watchers),
+        notified: vec![false; watchers],
+        latencies_us: Vec::with_capacity(watchers),
     };
     writer.begin_set(path, "after")?;
-    crowd.run(&mut awaiting)?;
+    pool.run(&mut awaiting)?;
     writer.end_set()?;
     // They were noted in the order in which they came.
-    let us = awaiting.us;
+    let us = awaiting.latencies_us;
     let at = |index: usize| us.get(index).copied().unwrap_or(0);
-    Ok(Spread { first_us: at(0), median_us: at(us.len() / 2), last_us: at(us.len() - 1) })
+    Ok(DeliveryTimes { first_us: at(0), median_us: at(us.len() / 2), last_us: at(us.len() - 1) })
 }
 
 /// Every session registers its watch.
-struct Arming<'a> {
+struct RegisterWatches<'a> {
     path: &'a str,
     persistent: bool,
-    asked: Vec<bool>,
+    requested: Vec<bool>,
     answered: usize,
 }
 
-impl<'a> Arming<'a> {
+impl<'a> RegisterWatches<'a> {
     fn new(fan_out: &FanOut, path: &'a str) -> Self {
-        let asked = vec![false; fan_out.watchers];
-        Self { path, persistent: fan_out.persistent, asked, answered: 0 }
+        let requested = vec![false; fan_out.watchers];
+        Self { path, persistent: fan_out.persistent, requested, answered: 0 }
     }
 }
 
-impl Errand for Arming<'_> {
-    fn ask(&mut self, index: usize, connection: &mut Connection<u64>, since: Instant) -> bool {
-        if std::mem::replace(&mut self.asked[index], true) {
+impl SessionTask for RegisterWatches<'_> {
+    fn queue_request(
+        &mut self,
+        index: usize,
+        connection: &mut Connection<u64>,
+        since: Instant,
+    ) -> bool {
+        if std::mem::replace(&mut self.requested[index], true) {
             return false;
         }
         let path = text(self.path);
         if self.persistent {
             connection.request(opcode::ADD_WATCH, 0, since, |e| {
-                e.filled(path);
+                e.buffer_with(path);
                 e.int(PERSISTENT);
             });
         } else {
@@ -212,35 +223,35 @@ impl Errand for Arming<'_> {
         true
     }
 
-    fn answer(&mut self, _: usize, reply: Reply<'_, u64>) -> Result<(), BenchError> {
-        reply.succeeded("watch")?;
+    fn handle_reply(&mut self, _: usize, reply: Reply<'_, u64>) -> Result<(), BenchError> {
+        reply.check_ok("watch")?;
         self.answered += 1;
         Ok(())
     }
 
     fn is_done(&self) -> bool {
-        self.answered == self.asked.len()
+        self.answered == self.requested.len()
     }
 }
 
 /// Every session is told once.
-struct Awaiting<'a> {
+struct AwaitEvents<'a> {
     path: &'a str,
     sent: Instant,
-    told: Vec<bool>,
-    us: Vec<u64>,
+    notified: Vec<bool>,
+    latencies_us: Vec<u64>,
 }
 
-impl Errand for Awaiting<'_> {
-    fn ask(&mut self, _: usize, _: &mut Connection<u64>, _: Instant) -> bool {
+impl SessionTask for AwaitEvents<'_> {
+    fn queue_request(&mut self, _: usize, _: &mut Connection<u64>, _: Instant) -> bool {
         false
     }
 
-    fn answer(&mut self, _: usize, _: Reply<'_, u64>) -> Result<(), BenchError> {
+    fn handle_reply(&mut self, _: usize, _: Reply<'_, u64>) -> Result<(), BenchError> {
         Ok(())
     }
 
-    fn event(
+    fn handle_event(
         &mut self,
         index: usize,
         mut event: Decoder<'_>,
@@ -249,21 +260,21 @@ impl Errand for Awaiting<'_> {
         let (kind, _state) = (event.int()?, event.int()?);
         let what = if kind != NODE_DATA_CHANGED || event.buffer()? != self.path.as_bytes() {
             "another event came"
-        } else if std::mem::replace(&mut self.told[index], true) {
+        } else if std::mem::replace(&mut self.notified[index], true) {
             "an event came twice"
         } else {
-            self.us.push(in_us(now - self.sent));
+            self.latencies_us.push(in_us(now - self.sent));
             return Ok(());
         };
-        Err(BenchError::Answer { operation: "watch", what })
+        Err(BenchError::WrongReply { operation: "watch", what })
     }
 
     fn is_done(&self) -> bool {
-        self.us.len() == self.told.len()
+        self.latencies_us.len() == self.notified.len()
     }
 
-    fn rest(&self) -> Duration {
-        WATCHER_REST
+    fn poll_delay(&self) -> Duration {
+        WATCHER_POLL_INTERVAL
     }
 }
 
@@ -272,57 +283,57 @@ struct Prober {
     thread: JoinHandle<Result<Duration, BenchError>>,
     stop: Sender<()>,
     counting: Arc<AtomicBool>,
-    begun: Arc<AtomicU64>,
+    pings_started: Arc<AtomicU64>,
 }
 
 impl Prober {
     fn start(target: &Target) -> Result<Self, BenchError> {
-        let once = Once::open(target)?;
+        let session = BlockingSession::open(target)?;
         let counting = Arc::new(AtomicBool::new(false));
         let (stop, stopped) = channel();
-        let begun = Arc::new(AtomicU64::new(0));
-        let shared = (Arc::clone(&counting), Arc::clone(&begun));
-        let thread = std::thread::spawn(move || probe(once, &stopped, &shared.0, &shared.1));
-        Ok(Self { thread, stop, counting, begun })
+        let started = Arc::new(AtomicU64::new(0));
+        let shared = (Arc::clone(&counting), Arc::clone(&started));
+        let thread = std::thread::spawn(move || probe(session, &stopped, &shared.0, &shared.1));
+        Ok(Self { thread, stop, counting, pings_started: started })
     }
 
     /// Pings count that are begun from now on; returns once there is one.
-    fn count(&self) {
+    fn start_counting(&self) {
         self.counting.store(true, Ordering::Relaxed);
-        let before = self.begun.load(Ordering::Relaxed);
-        while self.begun.load(Ordering::Relaxed) == before && !self.thread.is_finished() {
-            std::thread::sleep(PROBE_REST / 10);
+        let before = self.pings_started.load(Ordering::Relaxed);
+        while self.pings_started.load(Ordering::Relaxed) == before && !self.thread.is_finished() {
+            std::thread::sleep(PROBE_INTERVAL / 10);
         }
     }
 
     /// Pings that are begun from now on do not count.
-    fn ignore(&self) {
+    fn stop_counting(&self) {
         self.counting.store(false, Ordering::Relaxed);
     }
 
     /// The longest that a ping took while it was counted.
     fn stop(self) -> Result<Duration, BenchError> {
         drop(self.stop);
-        self.thread.join().unwrap_or(Err(BenchError::Load("the prober panicked")))
+        self.thread.join().unwrap_or(Err(BenchError::InvalidLoad("the prober panicked")))
     }
 }
 
 fn probe(
-    mut once: Once,
+    mut session: BlockingSession,
     stopped: &Receiver<()>,
     counting: &AtomicBool,
-    begun: &AtomicU64,
+    started: &AtomicU64,
 ) -> Result<Duration, BenchError> {
     let mut longest = Duration::ZERO;
-    while stopped.recv_timeout(PROBE_REST) == Err(RecvTimeoutError::Timeout) {
+    while stopped.recv_timeout(PROBE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         let counts = counting.load(Ordering::Relaxed);
-        begun.fetch_add(1, Ordering::Relaxed);
-        let took = once.ping()?;
+        started.fetch_add(1, Ordering::Relaxed);
+        let took = session.ping()?;
         if counts {
             longest = longest.max(took);
         }
     }
-    once.close()?;
+    session.close()?;
     Ok(longest)
 }
 
@@ -331,9 +342,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn json_has_every_figure() {
-        let spread = |last_us| Spread { first_us: 1, median_us: 2, last_us };
-        let events = vec![spread(30), spread(10), spread(20)];
+    fn json_has_every_field() {
+        let times = |last_us| DeliveryTimes { first_us: 1, median_us: 2, last_us };
+        let events = vec![times(30), times(10), times(20)];
         let report =
             FanOutReport { name: "fan-out 3".to_owned(), watchers: 3, events, ping_late_us_max: 4 };
         let json = report.json();

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_frame_waits_for_its_last_byte() {
+    fn incomplete_frame_is_not_returned() {
         let bytes = hex("00000002 abcd ff");
         for length in 0..6 {
             assert!(first_frame(&bytes[..length]).unwrap().is_none(), "{length} bytes");
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_that_no_message_has_is_refused_at_once() {
+    fn rejects_invalid_frame_length() {
         for length in ["ffffffff", "7fffffff", "40000001"] {
             assert!(matches!(
                 first_frame(&hex(length)),

@@ -16,25 +16,25 @@
 //! # Ok::<(), bench::BenchError>(())
 //! ```
 
+mod blocking_session;
 mod clear;
 mod connection;
-mod crowd;
 mod decoder;
 mod encoder;
 mod error;
 mod fan_out;
 mod frame;
-mod input;
 mod load;
 mod measure;
 mod mix;
 mod null;
-mod once;
 mod pace;
 mod phase;
 mod random;
+mod read_buffer;
 mod report;
 mod run;
+mod session_pool;
 mod sessions;
 mod subtree;
 mod target;
@@ -44,20 +44,20 @@ mod tree_shape;
 mod value;
 mod watches;
 
-pub use clear::{Cleared, clear};
-pub use crowd::Crowd;
+pub use clear::{ClearReport, clear};
 pub use error::BenchError;
-pub use fan_out::{FanOut, FanOutReport, Spread, fan_out};
+pub use fan_out::{DeliveryTimes, FanOut, FanOutReport, fan_out};
 pub use load::{Limit, Load};
-pub use measure::{Moment, Watch};
+pub use measure::{ProgressFn, ProgressUpdate};
 pub use mix::{Mix, Operation};
 pub use null::{NullServer, NullSettings, NullStopper};
 pub use pace::Pace;
-pub use report::{Latency, Report, Second};
-pub use run::{run, run_watched};
+pub use report::{Latency, Report, SecondStats};
+pub use run::{run, run_with_progress};
+pub use session_pool::SessionPool;
 pub use sessions::{Sessions, SessionsReport, open_sessions};
 pub use subtree::{Fill, fill};
 pub use target::{Target, parse_servers};
 pub use tree::Keys;
 pub use tree_shape::TreeShape;
-pub use watches::{Place, Watches, WatchesReport, Watching, register_watches};
+pub use watches::{RegisteredWatches, WatchDistribution, Watches, WatchesReport, register_watches};

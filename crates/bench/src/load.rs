@@ -74,13 +74,13 @@ impl Load {
     }
 
     pub(crate) fn check(&self) -> Result<(), BenchError> {
-        check_width(self.connections, self.outstanding)?;
+        check_concurrency(self.connections, self.outstanding)?;
         check_keys(&self.keys)?;
         if self.pace == (Pace::Open { per_second: 0 }) {
-            return Err(BenchError::Load("a rate must not be zero"));
+            return Err(BenchError::InvalidLoad("a rate must not be zero"));
         }
         if !(1..=MULTI_SIZE_MAX).contains(&self.multi_size) {
-            return Err(BenchError::Load("a multi has 1 to 100,000 operations"));
+            return Err(BenchError::InvalidLoad("a multi has 1 to 100,000 operations"));
         }
         Ok(())
     }
@@ -95,19 +95,21 @@ pub enum Limit {
     Operations(u64),
 }
 
-pub(crate) fn check_width(connections: usize, outstanding: usize) -> Result<(), BenchError> {
+pub(crate) fn check_concurrency(connections: usize, outstanding: usize) -> Result<(), BenchError> {
     if connections == 0 || outstanding == 0 {
-        return Err(BenchError::Load("connections and outstanding requests must not be zero"));
+        return Err(BenchError::InvalidLoad(
+            "connections and outstanding requests must not be zero",
+        ));
     }
     Ok(())
 }
 
 pub(crate) fn check_keys(keys: &Keys) -> Result<(), BenchError> {
     if keys.count == 0 {
-        return Err(BenchError::Load("keys must not be zero"));
+        return Err(BenchError::InvalidLoad("keys must not be zero"));
     }
     if keys.value_bytes.is_some_and(|bytes| bytes > VALUE_BYTES_MAX) {
-        return Err(BenchError::Load("value does not fit into a request"));
+        return Err(BenchError::InvalidLoad("value does not fit into a request"));
     }
     Ok(())
 }

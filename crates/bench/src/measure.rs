@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 use hdrhistogram::Histogram;
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::report::Second;
+use crate::report::SecondStats;
 
 /// Latencies are recorded up to ten minutes, with three significant digits.
 const LATENCY_US_MAX: u64 = 600_000_000;
 
 /// How a run is going, once a second.
 #[derive(Debug, Clone, Copy)]
-pub struct Moment {
+pub struct ProgressUpdate {
     /// What the run does: `filling`, `measuring`, …
     pub stage: &'static str,
     /// Since this stage began.
@@ -26,7 +26,7 @@ pub struct Moment {
 }
 
 /// Told every [`Moment`] of a run.
-pub type Watch<'a> = &'a mut dyn FnMut(&Moment);
+pub type ProgressFn<'a> = &'a mut dyn FnMut(&ProgressUpdate);
 
 pub(crate) fn new_histogram() -> Histogram<u64> {
     Histogram::new_with_max(LATENCY_US_MAX, 3).expect("bounds are constants")
@@ -37,11 +37,11 @@ pub(crate) fn in_us(latency: Duration) -> u64 {
 }
 
 /// What was measured between warm-up and end.
-pub(crate) struct Measured {
+pub(crate) struct PhaseStats {
     /// By the index that the plan gave; `None` where nothing was recorded.
     pub(crate) by_kind: Vec<Option<Histogram<u64>>>,
     pub(crate) elapsed: Duration,
-    pub(crate) timeline: Vec<Second>,
+    pub(crate) timeline: Vec<SecondStats>,
     /// CPU time of this process meanwhile.
     pub(crate) cpu: Duration,
     /// Requests of an open loop that were due and never sent.
@@ -49,34 +49,34 @@ pub(crate) struct Measured {
 }
 
 /// The latencies of one kind of request: of this second, and of those before.
-struct Kind {
-    now: Histogram<u64>,
-    before: Histogram<u64>,
+struct KindHistograms {
+    current: Histogram<u64>,
+    total: Histogram<u64>,
 }
 
-pub(crate) struct Measure<'a> {
+pub(crate) struct Recorder<'a> {
     begin: Instant,
     end: Option<Instant>,
     last: Instant,
-    kinds: Vec<Option<Kind>>,
-    timeline: Vec<Second>,
+    kinds: Vec<Option<KindHistograms>>,
+    timeline: Vec<SecondStats>,
     /// When the second under way is over; during the warm-up, when the first begins.
     next_second: Instant,
-    warm: bool,
+    is_warmed_up: bool,
     cpu_before: Duration,
     stage: &'static str,
     /// The number of operations of the stage; `u64::MAX` if it is not known.
     budget: u64,
-    watch: Watch<'a>,
+    on_progress: ProgressFn<'a>,
 }
 
-impl<'a> Measure<'a> {
+impl<'a> Recorder<'a> {
     /// Counts from `begin` on, to `end` or else to the last record.
     pub(crate) fn new(
         stage: &'static str,
         begin: Instant,
         end: Option<Instant>,
-        watch: Watch<'a>,
+        on_progress: ProgressFn<'a>,
     ) -> Self {
         Self {
             begin,
@@ -85,11 +85,11 @@ impl<'a> Measure<'a> {
             kinds: Vec::new(),
             timeline: Vec::new(),
             next_second: begin,
-            warm: false,
+            is_warmed_up: false,
             cpu_before: cpu(),
             stage,
             budget: u64::MAX,
-            watch,
+            on_progress,
         }
     }
 
@@ -119,9 +119,11 @@ impl<'a> Measure<'a> {
         if self.kinds.len() <= kind {
             self.kinds.resize_with(kind + 1, || None);
         }
-        let kind = self.kinds[kind]
-            .get_or_insert_with(|| Kind { now: new_histogram(), before: new_histogram() });
-        kind.now.saturating_record(in_us(now - since));
+        let kind = self.kinds[kind].get_or_insert_with(|| KindHistograms {
+            current: new_histogram(),
+            total: new_histogram(),
+        });
+        kind.current.saturating_record(in_us(now - since));
     }
 
     /// Ends the seconds that are over by `now`; to be called before the first record of a second.
@@ -135,8 +137,8 @@ impl<'a> Measure<'a> {
     #[cold]
     fn end_second(&mut self) {
         self.next_second += Duration::from_secs(1);
-        if !self.warm {
-            self.warm = true;
+        if !self.is_warmed_up {
+            self.is_warmed_up = true;
             self.cpu_before = cpu();
             return;
         }
@@ -149,7 +151,7 @@ impl<'a> Measure<'a> {
                 Some((before + second.operations, self.budget))
             }
         };
-        (self.watch)(&Moment {
+        (self.on_progress)(&ProgressUpdate {
             progress,
             stage: self.stage,
             elapsed: Duration::from_secs(second.second + 1),
@@ -160,14 +162,14 @@ impl<'a> Measure<'a> {
     }
 
     /// Moves this second's latencies to those before.
-    fn fold(&mut self) -> Second {
+    fn fold(&mut self) -> SecondStats {
         let mut all = new_histogram();
-        for kind in self.kinds.iter_mut().flatten().filter(|kind| !kind.now.is_empty()) {
-            all.add(&kind.now).expect("equal bounds");
-            kind.before.add(&kind.now).expect("equal bounds");
-            kind.now.reset();
+        for kind in self.kinds.iter_mut().flatten().filter(|kind| !kind.current.is_empty()) {
+            all.add(&kind.current).expect("equal bounds");
+            kind.total.add(&kind.current).expect("equal bounds");
+            kind.current.reset();
         }
-        Second {
+        SecondStats {
             second: u64::try_from(self.timeline.len()).unwrap_or(u64::MAX),
             operations: all.len(),
             p99_us: all.value_at_quantile(0.99),
@@ -175,14 +177,14 @@ impl<'a> Measure<'a> {
         }
     }
 
-    pub(crate) fn finish(mut self, missed: u64) -> Measured {
+    pub(crate) fn finish(mut self, missed: u64) -> PhaseStats {
         let rest = self.fold();
         if rest.operations > 0 {
             self.timeline.push(rest);
         }
         let end = self.end.unwrap_or(self.last);
-        Measured {
-            by_kind: self.kinds.into_iter().map(|kind| kind.map(|kind| kind.before)).collect(),
+        PhaseStats {
+            by_kind: self.kinds.into_iter().map(|kind| kind.map(|kind| kind.total)).collect(),
             elapsed: end.saturating_duration_since(self.begin),
             timeline: self.timeline,
             cpu: cpu().saturating_sub(self.cpu_before),
@@ -207,22 +209,23 @@ mod tests {
     }
 
     /// A reply at each of these milliseconds, a millisecond after its request.
-    fn measured(warm_up_ms: u64, end_ms: Option<u64>, replies: &[u64]) -> (Measured, Vec<u64>) {
+    fn measured(warm_up_ms: u64, end_ms: Option<u64>, replies: &[u64]) -> (PhaseStats, Vec<u64>) {
         let start = Instant::now();
-        let mut told = Vec::new();
-        let mut watch = |moment: &Moment| told.push(moment.operations_per_second);
+        let mut reported = Vec::new();
+        let mut on_progress = |update: &ProgressUpdate| reported.push(update.operations_per_second);
         let end = end_ms.map(|end_ms| start + ms(end_ms));
-        let mut measure = Measure::new("measuring", start + ms(warm_up_ms), end, &mut watch);
+        let mut recorder =
+            Recorder::new("measuring", start + ms(warm_up_ms), end, &mut on_progress);
         for at in replies {
             let now = start + ms(*at);
-            measure.tick(now);
-            measure.record(1, now - ms(1), now, false);
+            recorder.tick(now);
+            recorder.record(1, now - ms(1), now, false);
         }
-        (measure.finish(0), told)
+        (recorder.finish(0), reported)
     }
 
     #[test]
-    fn warm_up_and_what_comes_after_the_end_are_left_out() {
+    fn excludes_warm_up_and_replies_after_the_end() {
         let (measured, _) = measured(1000, Some(3000), &[10, 999, 1000, 2999, 3000, 3500]);
         assert_eq!(measured.by_kind[1].as_ref().unwrap().len(), 2);
         assert!(measured.by_kind[0].is_none());
@@ -230,24 +233,24 @@ mod tests {
     }
 
     #[test]
-    fn what_was_due_before_the_end_counts_however_late_it_is() {
+    fn open_loop_counts_late_replies() {
         let start = Instant::now();
-        let mut watch = |_: &Moment| ();
+        let mut on_progress = |_: &ProgressUpdate| ();
         let end = Some(start + ms(1000));
-        let mut measure = Measure::new("measuring", start, end, &mut watch);
-        measure.record(0, start + ms(999), start + ms(5000), true);
-        measure.record(0, start + ms(1000), start + ms(5000), true);
-        let measured = measure.finish(0);
+        let mut recorder = Recorder::new("measuring", start, end, &mut on_progress);
+        recorder.record(0, start + ms(999), start + ms(5000), true);
+        recorder.record(0, start + ms(1000), start + ms(5000), true);
+        let measured = recorder.finish(0);
         let latency_us = measured.by_kind[0].as_ref().unwrap();
         assert_eq!((latency_us.len(), latency_us.max() / 1_000_000), (1, 4));
     }
 
     #[test]
-    fn seconds_without_a_reply_stand_in_the_timeline() {
-        let (measured, told) = measured(0, None, &[1, 500, 3100, 3200, 3300]);
+    fn timeline_includes_seconds_without_replies() {
+        let (measured, reported) = measured(0, None, &[1, 500, 3100, 3200, 3300]);
         let counts: Vec<u64> = measured.timeline.iter().map(|second| second.operations).collect();
         assert_eq!(counts, [2, 0, 0, 3]);
-        assert_eq!(told, [2, 0, 0]);
+        assert_eq!(reported, [2, 0, 0]);
         assert_eq!(measured.elapsed, ms(3300));
         assert_eq!(measured.by_kind[1].as_ref().unwrap().max(), 1000);
     }

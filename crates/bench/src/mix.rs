@@ -105,7 +105,7 @@ impl Mix {
     }
 
     pub(crate) fn has(&self, operation: Operation) -> bool {
-        self.weights.iter().any(|(had, _)| *had == operation)
+        self.weights.iter().any(|(existing, _)| *existing == operation)
     }
 
     #[inline]
@@ -139,7 +139,7 @@ impl FromStr for Mix {
             let operation: Operation = name.trim().parse()?;
             let weight: u32 =
                 weight.trim().parse().map_err(|_| format!("`{weight}` is no weight"))?;
-            if weights.iter().any(|(had, _)| *had == operation) {
+            if weights.iter().any(|(existing, _)| *existing == operation) {
                 return Err(format!("`{}` stands twice", operation.name()));
             }
             total = total.checked_add(weight).ok_or("the weights are too large")?;
@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn mixes_read_back_as_they_print() {
+    fn display_and_parse_round_trip() {
         for text in ["get", "get=90,set=10", "multi-read=1,create=2,delete=2", "check"] {
             assert_eq!(text.parse::<Mix>().unwrap().to_string(), text);
         }
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_mix_is_refused() {
+    fn rejects_invalid_mix() {
         for text in ["", "put", "get=", "get=-1", "get=1,get=2", "get=0", "get=4294967295,set=1"] {
             assert!(text.parse::<Mix>().is_err(), "{text}");
         }
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn every_operation_is_at_its_place() {
+    fn index_matches_position_in_all() {
         for (index, operation) in Operation::ALL.into_iter().enumerate() {
             assert_eq!(operation.index(), index);
             assert_eq!(operation.name().parse(), Ok(operation));

@@ -4,9 +4,9 @@
 //! for writes appends the request to a file that is there already and calls fdatasync, once for all that one turn of its event
 //! loop has collected. It remembers no znode, so a load against it must not check values.
 
-mod answer;
 mod client;
 mod log;
+mod responder;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -16,9 +16,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use mio::{Events, Interest, Poll, Token, Waker};
 
-use self::answer::{Answers, Effect};
 use self::client::Client;
 use self::log::Log;
+use self::responder::{Effect, Responder};
 use crate::encoder::Encoder;
 use crate::error::BenchError;
 use crate::frame::EVENT_XID;
@@ -44,7 +44,7 @@ pub struct NullServer {
     clients: Vec<Option<Client>>,
     free: Vec<usize>,
     log: Log,
-    answers: Answers,
+    responder: Responder,
     /// Clients whose writes of this turn are not on disk.
     waiting: Vec<usize>,
     stop: Arc<AtomicBool>,
@@ -89,7 +89,7 @@ impl NullServer {
             clients: Vec::new(),
             free: Vec::new(),
             log: Log::create(&settings.dir)?,
-            answers: Answers::new(settings.value_bytes),
+            responder: Responder::new(settings.value_bytes),
             waiting: Vec::new(),
             stop: Arc::default(),
             waker,
@@ -125,12 +125,12 @@ impl NullServer {
                 match event.token() {
                     LISTENER => self.accept()?,
                     WAKER => {}
-                    Token(place) => self.turn(place),
+                    Token(slot) => self.handle_client(slot),
                 }
             }
             self.log.sync()?;
-            while let Some(place) = self.waiting.pop() {
-                self.send(place);
+            while let Some(slot) = self.waiting.pop() {
+                self.send(slot);
             }
         }
         Ok(())
@@ -141,13 +141,13 @@ impl NullServer {
             match self.listener.accept() {
                 Ok((mut socket, _)) => {
                     socket.set_nodelay(true)?;
-                    let place = self.free.pop().unwrap_or(self.clients.len());
+                    let slot = self.free.pop().unwrap_or(self.clients.len());
                     let interest = Interest::READABLE | Interest::WRITABLE;
-                    self.poll.registry().register(&mut socket, Token(place), interest)?;
-                    if place == self.clients.len() {
+                    self.poll.registry().register(&mut socket, Token(slot), interest)?;
+                    if slot == self.clients.len() {
                         self.clients.push(None);
                     }
-                    self.clients[place] = Some(Client::new(socket));
+                    self.clients[slot] = Some(Client::new(socket));
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(()),
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -157,12 +157,12 @@ impl NullServer {
     }
 
     /// Answers all that a client has sent; what waits for the disk is sent at the end of the turn.
-    fn turn(&mut self, place: usize) {
-        let Some(client) = self.clients.get_mut(place).and_then(Option::as_mut) else { return };
+    fn handle_client(&mut self, slot: usize) {
+        let Some(client) = self.clients.get_mut(slot).and_then(Option::as_mut) else { return };
         let open = client.receive();
         let mut writes = false;
         let mut changed = None;
-        while let Ok(Some(effect)) = client.answer_next(&mut self.answers, &mut self.log) {
+        while let Ok(Some(effect)) = client.handle_next(&mut self.responder, &mut self.log) {
             match effect {
                 Effect::Read => {}
                 Effect::Write => writes = true,
@@ -173,21 +173,21 @@ impl NullServer {
             }
         }
         if !open || client.is_broken() {
-            return self.drop_client(place);
+            return self.drop_client(slot);
         }
         if writes {
-            self.waiting.push(place);
+            self.waiting.push(slot);
         } else {
-            self.send(place);
+            self.send(slot);
         }
         if let Some(path) = changed {
-            self.fire(&path);
+            self.trigger_watches(&path);
         }
     }
 
     /// Tells everybody who watches `path`, once the change is on disk.
-    fn fire(&mut self, path: &[u8]) {
-        for (place, client) in self.clients.iter_mut().enumerate() {
+    fn trigger_watches(&mut self, path: &[u8]) {
+        for (slot, client) in self.clients.iter_mut().enumerate() {
             let Some(client) = client else { continue };
             if !client.fires(path) {
                 continue;
@@ -200,20 +200,20 @@ impl NullServer {
                 e.int(3);
                 e.buffer(path);
             });
-            self.waiting.push(place);
+            self.waiting.push(slot);
         }
     }
 
-    fn send(&mut self, place: usize) {
-        let Some(client) = self.clients.get_mut(place).and_then(Option::as_mut) else { return };
+    fn send(&mut self, slot: usize) {
+        let Some(client) = self.clients.get_mut(slot).and_then(Option::as_mut) else { return };
         if client.send().is_err() || client.is_finished() {
-            self.drop_client(place);
+            self.drop_client(slot);
         }
     }
 
-    fn drop_client(&mut self, place: usize) {
-        if self.clients[place].take().is_some() {
-            self.free.push(place);
+    fn drop_client(&mut self, slot: usize) {
+        if self.clients[slot].take().is_some() {
+            self.free.push(slot);
         }
     }
 }

@@ -20,18 +20,18 @@ pub enum Pace {
 pub(crate) struct Schedule {
     start: Instant,
     per_second: u32,
-    handed_out: u64,
+    issued: u64,
 }
 
 impl Schedule {
     pub(crate) fn new(start: Instant, per_second: u32) -> Self {
-        Self { start, per_second: per_second.max(1), handed_out: 0 }
+        Self { start, per_second: per_second.max(1), issued: 0 }
     }
 
     /// When the next request is due.
     pub(crate) fn next_due(&self) -> Instant {
         // From the start each time, so that no rounding adds up.
-        let nanos = u128::from(self.handed_out) * NANOS_PER_SECOND / u128::from(self.per_second);
+        let nanos = u128::from(self.issued) * NANOS_PER_SECOND / u128::from(self.per_second);
         self.start + Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
     }
 
@@ -39,7 +39,7 @@ impl Schedule {
     pub(crate) fn take(&mut self, now: Instant) -> Option<Instant> {
         let due = self.next_due();
         (due <= now).then(|| {
-            self.handed_out += 1;
+            self.issued += 1;
             due
         })
     }
@@ -48,7 +48,7 @@ impl Schedule {
     pub(crate) fn missed(&self, end: Instant) -> u64 {
         let nanos = end.saturating_duration_since(self.start).as_nanos();
         let due = (nanos * u128::from(self.per_second)).div_ceil(NANOS_PER_SECOND);
-        u64::try_from(due).unwrap_or(u64::MAX).saturating_sub(self.handed_out)
+        u64::try_from(due).unwrap_or(u64::MAX).saturating_sub(self.issued)
     }
 }
 
@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_are_due_at_equal_distances() {
+    fn requests_are_evenly_spaced() {
         let start = Instant::now();
         let mut schedule = Schedule::new(start, 100);
         for number in 0..1000 {
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_makes_requests_late_and_leaves_none_out() {
+    fn pause_delays_requests_and_skips_none() {
         let start = Instant::now();
         let mut schedule = Schedule::new(start, 1000);
         let after_the_pause = start + ms(50);
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_due_and_not_sent_is_known() {
+    fn counts_missed_requests() {
         let start = Instant::now();
         let mut schedule = Schedule::new(start, 1000);
         for _ in 0..30 {

@@ -14,26 +14,31 @@ use crate::connection::{Connection, Message, Reply};
 use crate::error::BenchError;
 use crate::frame::EVENT_XID;
 use crate::load::Limit;
-use crate::measure::{Measure, Measured, Watch};
+use crate::measure::{PhaseStats, ProgressFn, Recorder};
 use crate::pace::{Pace, Schedule};
 use crate::target::Target;
 
 /// The token of the timer of an open loop; those of connections are their indices.
 const TIMER: Token = Token(usize::MAX);
 /// How often the idle connections of an open loop are pinged: sessions live for thirty seconds.
-const PING_EVERY: Duration = Duration::from_secs(5);
+const PING_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What a phase does.
-pub(crate) trait Plan {
+pub(crate) trait Workload {
     /// What is remembered of a request until its reply comes.
     type Tag;
 
     /// Queues the next request; `false` if there is none, now or ever.
-    fn ask(&mut self, index: usize, connection: &mut Connection<Self::Tag>, since: Instant)
-    -> bool;
+    fn queue_request(
+        &mut self,
+        index: usize,
+        connection: &mut Connection<Self::Tag>,
+        since: Instant,
+    ) -> bool;
 
     /// Checks a reply.
-    fn answer(&mut self, index: usize, reply: Reply<'_, Self::Tag>) -> Result<(), BenchError>;
+    fn handle_reply(&mut self, index: usize, reply: Reply<'_, Self::Tag>)
+    -> Result<(), BenchError>;
 
     /// Under which index the latency is recorded.
     fn kind(&self, _tag: &Self::Tag) -> usize {
@@ -43,7 +48,7 @@ pub(crate) trait Plan {
 
 /// How much a phase sends, and which part of it counts.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Extent {
+pub(crate) struct PhaseConfig {
     /// Named in the progress.
     pub(crate) stage: &'static str,
     pub(crate) connections: usize,
@@ -53,9 +58,9 @@ pub(crate) struct Extent {
     pub(crate) warm_up: Duration,
 }
 
-impl Extent {
+impl PhaseConfig {
     /// All that a plan has, as fast as it goes.
-    pub(crate) fn whole(stage: &'static str, connections: usize, outstanding: usize) -> Self {
+    pub(crate) fn unlimited(stage: &'static str, connections: usize, outstanding: usize) -> Self {
         Self {
             stage,
             connections,
@@ -68,22 +73,22 @@ impl Extent {
 }
 
 /// Sends what `plan` says over new sessions until the limit, then waits for the last replies and closes them.
-pub(crate) fn run_phase<P: Plan>(
+pub(crate) fn run_phase<P: Workload>(
     target: &Target,
-    extent: &Extent,
-    plan: &mut P,
-    watch: Watch<'_>,
-) -> Result<Measured, BenchError> {
-    let mut phase = Phase::open(target, extent, plan, watch)?;
+    config: &PhaseConfig,
+    workload: &mut P,
+    on_progress: ProgressFn<'_>,
+) -> Result<PhaseStats, BenchError> {
+    let mut phase = Phase::open(target, config, workload, on_progress)?;
     phase.start()?;
     phase.drain()?;
     phase.close()?;
     let missed = phase.missed();
-    Ok(phase.measure.finish(missed))
+    Ok(phase.recorder.finish(missed))
 }
 
-struct Phase<'a, P: Plan> {
-    plan: &'a mut P,
+struct Phase<'a, P: Workload> {
+    workload: &'a mut P,
     poll: Poll,
     connections: Vec<Connection<P::Tag>>,
     outstanding: usize,
@@ -92,9 +97,9 @@ struct Phase<'a, P: Plan> {
     unanswered: usize,
     open_loop: Option<OpenLoop>,
     end: Option<Instant>,
-    last_heard: Instant,
-    patience: Duration,
-    measure: Measure<'a>,
+    last_received: Instant,
+    timeout: Duration,
+    recorder: Recorder<'a>,
 }
 
 /// What an open loop has beside a closed one.
@@ -106,39 +111,39 @@ struct OpenLoop {
     next_ping: Instant,
 }
 
-impl<'a, P: Plan> Phase<'a, P> {
+impl<'a, P: Workload> Phase<'a, P> {
     fn open(
         target: &Target,
-        extent: &Extent,
-        plan: &'a mut P,
-        watch: Watch<'a>,
+        config: &PhaseConfig,
+        workload: &'a mut P,
+        on_progress: ProgressFn<'a>,
     ) -> Result<Self, BenchError> {
-        let connections = (0..extent.connections)
+        let connections = (0..config.connections)
             .map(|index| Connection::open(target, index)?.into_nonblocking())
             .collect::<Result<Vec<_>, _>>()?;
         let poll = Poll::new()?;
         let now = Instant::now();
-        let begin = now + extent.warm_up;
-        let (budget, end) = match extent.limit {
+        let begin = now + config.warm_up;
+        let (budget, end) = match config.limit {
             Limit::Time(time) => (u64::MAX, Some(begin + time)),
             Limit::Operations(count) => (count, None),
         };
-        let open_loop = match extent.pace {
+        let open_loop = match config.pace {
             Pace::Closed => None,
             Pace::Open { per_second } => Some(OpenLoop::new(&poll, now, per_second)?),
         };
         Ok(Self {
-            plan,
+            workload,
             poll,
             connections,
-            outstanding: extent.outstanding,
+            outstanding: config.outstanding,
             budget,
             unanswered: 0,
             open_loop,
             end,
-            last_heard: now,
-            patience: target.patience,
-            measure: Measure::new(extent.stage, begin, end, watch).with_budget(budget),
+            last_received: now,
+            timeout: target.timeout,
+            recorder: Recorder::new(config.stage, begin, end, on_progress).with_budget(budget),
         })
     }
 
@@ -170,31 +175,31 @@ impl<'a, P: Plan> Phase<'a, P> {
             self.wait(&mut events)?;
             for event in &events {
                 if event.token() != TIMER {
-                    self.turn(event.token().0)?;
+                    self.handle_replies(event.token().0)?;
                 }
             }
         }
     }
 
     /// Reads one socket's replies and, in a closed loop, answers each with a new request.
-    fn turn(&mut self, index: usize) -> Result<(), BenchError> {
+    fn handle_replies(&mut self, index: usize) -> Result<(), BenchError> {
         self.connections[index].receive()?;
         let now = Instant::now();
-        self.measure.tick(now);
+        self.recorder.tick(now);
         while let Some(message) = self.connections[index].next_message()? {
             let reply = match message {
                 Message::Reply(reply) => reply,
                 Message::Pong => continue,
-                Message::Event(_) => return Err(BenchError::Unasked { found: EVENT_XID }),
+                Message::Event(_) => return Err(BenchError::UnexpectedReply { found: EVENT_XID }),
             };
             self.unanswered -= 1;
-            self.last_heard = now;
-            let kind = self.plan.kind(&reply.tag);
-            self.measure.record(kind, reply.since, now, self.open_loop.is_some());
-            self.plan.answer(index, reply)?;
+            self.last_received = now;
+            let kind = self.workload.kind(&reply.tag);
+            self.recorder.record(kind, reply.since, now, self.open_loop.is_some());
+            self.workload.handle_reply(index, reply)?;
         }
         if self.open_loop.is_none() {
-            if self.measure.is_over(now) {
+            if self.recorder.is_over(now) {
                 self.budget = 0;
             }
             self.refill(index, now);
@@ -206,7 +211,7 @@ impl<'a, P: Plan> Phase<'a, P> {
         let connection = &mut self.connections[index];
         while self.budget > 0
             && connection.outstanding() < self.outstanding
-            && self.plan.ask(index, connection, now)
+            && self.workload.queue_request(index, connection, now)
         {
             self.budget -= 1;
             self.unanswered += 1;
@@ -218,14 +223,13 @@ impl<'a, P: Plan> Phase<'a, P> {
         let Some(open_loop) = &mut self.open_loop else { return Ok(()) };
         let mut touched = Vec::new();
         while self.budget > 0 {
-            let room = self.unanswered < self.connections.len() * self.outstanding;
-            if self
-                .end
-                .is_some_and(|end| open_loop.schedule.next_due() >= end || now >= end && !room)
-            {
+            let has_capacity = self.unanswered < self.connections.len() * self.outstanding;
+            if self.end.is_some_and(|end| {
+                open_loop.schedule.next_due() >= end || now >= end && !has_capacity
+            }) {
                 self.budget = 0;
             }
-            if !room || self.budget == 0 {
+            if !has_capacity || self.budget == 0 {
                 break;
             }
             let Some(due) = open_loop.schedule.take(now) else { break };
@@ -234,7 +238,7 @@ impl<'a, P: Plan> Phase<'a, P> {
             }
             let index = open_loop.cursor;
             open_loop.cursor = (index + 1) % self.connections.len();
-            if !self.plan.ask(index, &mut self.connections[index], due) {
+            if !self.workload.queue_request(index, &mut self.connections[index], due) {
                 break;
             }
             self.budget -= 1;
@@ -242,7 +246,7 @@ impl<'a, P: Plan> Phase<'a, P> {
             touched.push(index);
         }
         if now >= open_loop.next_ping {
-            open_loop.next_ping = now + PING_EVERY;
+            open_loop.next_ping = now + PING_INTERVAL;
             touched.extend(0..self.connections.len());
             self.connections.iter_mut().for_each(Connection::ping);
         }
@@ -256,17 +260,17 @@ impl<'a, P: Plan> Phase<'a, P> {
     fn wait(&mut self, events: &mut Events) -> Result<(), BenchError> {
         let now = Instant::now();
         if let Some(open_loop) = &self.open_loop {
-            let room = self.unanswered < self.connections.len() * self.outstanding;
-            open_loop.arm(now, room && self.budget > 0)?;
+            let has_capacity = self.unanswered < self.connections.len() * self.outstanding;
+            open_loop.arm(now, has_capacity && self.budget > 0)?;
         }
-        let until_tick = self.measure.next_tick().saturating_duration_since(now);
-        let timeout = if until_tick.is_zero() { self.patience } else { until_tick };
-        poll(&mut self.poll, events, timeout.min(self.patience))?;
+        let until_tick = self.recorder.next_tick().saturating_duration_since(now);
+        let timeout = if until_tick.is_zero() { self.timeout } else { until_tick };
+        poll(&mut self.poll, events, timeout.min(self.timeout))?;
         if events.is_empty() {
             let now = Instant::now();
-            self.measure.tick(now);
-            if self.unanswered > 0 && now - self.last_heard >= self.patience {
-                return Err(BenchError::Silent(self.patience));
+            self.recorder.tick(now);
+            if self.unanswered > 0 && now - self.last_received >= self.timeout {
+                return Err(BenchError::Timeout(self.timeout));
             }
         }
         Ok(())
@@ -275,20 +279,20 @@ impl<'a, P: Plan> Phase<'a, P> {
     /// Closes every session, so that none is left for the server to expire.
     fn close(&mut self) -> Result<(), BenchError> {
         for connection in &mut self.connections {
-            connection.request_end();
+            connection.request_close();
             connection.flush()?;
         }
         let mut events = Events::with_capacity(1024);
-        while self.connections.iter().any(|connection| !connection.ended()) {
-            poll(&mut self.poll, &mut events, self.patience)?;
+        while self.connections.iter().any(|connection| !connection.is_closed()) {
+            poll(&mut self.poll, &mut events, self.timeout)?;
             if events.is_empty() {
-                return Err(BenchError::Silent(self.patience));
+                return Err(BenchError::Timeout(self.timeout));
             }
             for event in events.iter().filter(|event| event.token() != TIMER) {
                 let connection = &mut self.connections[event.token().0];
-                if !connection.ended() {
+                if !connection.is_closed() {
                     connection.receive()?;
-                    connection.read_end()?;
+                    connection.read_close_reply()?;
                 }
             }
         }
@@ -309,12 +313,12 @@ impl OpenLoop {
         let timer = timerfd_create(TimerfdClockId::Monotonic, flags)?;
         poll.registry().register(&mut SourceFd(&timer.as_raw_fd()), TIMER, Interest::READABLE)?;
         let schedule = Schedule::new(now, per_second);
-        Ok(Self { schedule, timer, cursor: 0, next_ping: now + PING_EVERY })
+        Ok(Self { schedule, timer, cursor: 0, next_ping: now + PING_INTERVAL })
     }
 
     /// Sets the timer to the next request that is due. epoll itself waits for whole milliseconds only.
-    fn arm(&self, now: Instant, wanted: bool) -> std::io::Result<()> {
-        if !wanted {
+    fn arm(&self, now: Instant, is_needed: bool) -> std::io::Result<()> {
+        if !is_needed {
             return Ok(());
         }
         // Zero would disarm it.

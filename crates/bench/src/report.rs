@@ -4,7 +4,7 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-use crate::measure::{Measured, new_histogram};
+use crate::measure::{PhaseStats, new_histogram};
 use crate::mix::Operation;
 
 /// Width of the column of names.
@@ -24,7 +24,7 @@ pub struct Report {
     /// The same for each operation that the mix had.
     pub by_operation: Vec<(Operation, Histogram<u64>)>,
     /// Each second of the measured time.
-    pub timeline: Vec<Second>,
+    pub timeline: Vec<SecondStats>,
     /// CPU time of this process in the measured time.
     pub client_cpu: Duration,
     /// The subtree that was used.
@@ -35,7 +35,7 @@ pub struct Report {
 
 /// One second of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Second {
+pub struct SecondStats {
     /// Its number, from 0.
     pub second: u64,
     /// Replies in it.
@@ -48,7 +48,12 @@ pub struct Second {
 
 impl Report {
     /// `kinds` says what each index of the measure stands for.
-    pub(crate) fn new(name: String, path: String, measured: Measured, kinds: &[Operation]) -> Self {
+    pub(crate) fn new(
+        name: String,
+        path: String,
+        measured: PhaseStats,
+        kinds: &[Operation],
+    ) -> Self {
         let mut latency_us = new_histogram();
         let mut by_operation = Vec::new();
         for (operation, histogram) in kinds.iter().zip(measured.by_kind) {
@@ -204,10 +209,10 @@ mod tests {
         for us in 1..=1000 {
             latency_us.record(us).unwrap();
         }
-        let measured = Measured {
+        let measured = PhaseStats {
             by_kind: operations.iter().map(|_| Some(latency_us.clone())).collect(),
             elapsed: Duration::from_millis(500),
-            timeline: vec![Second { second: 0, operations: 1000, p99_us: 990, max_us: 1000 }],
+            timeline: vec![SecondStats { second: 0, operations: 1000, p99_us: 990, max_us: 1000 }],
             cpu: Duration::from_millis(250),
             missed: 0,
         };
@@ -215,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_stand_under_their_heading() {
+    fn rows_align_with_the_heading() {
         assert_eq!(
             report(&[Operation::Get]).table(),
             "load                          ops/s      min      p50      p90      p99    p99.9      max  latency in us\n\
@@ -231,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_name_moves_no_figure() {
+    fn long_name_keeps_columns_aligned() {
         let name = "get=90,set=10 32x128 at 50000/s".to_owned();
         let table = Report { name: name.clone(), ..report(&[Operation::Get]) }.table();
         let lines: Vec<_> = table.lines().collect();
@@ -240,13 +245,13 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_does_not_keep_up_is_named() {
+    fn table_reports_missed_requests() {
         let late = Report { missed: 7, ..report(&[Operation::Get]) };
         assert!(late.table().contains("7 requests were due"));
     }
 
     #[test]
-    fn json_has_every_figure() {
+    fn json_has_every_field() {
         let json = report(&[Operation::Get]).json();
         let latency = serde_json::json!({
             "min": 1, "p50": 500, "p90": 900, "p99": 990, "p99_9": 999, "max": 1000, "mean": 500.5

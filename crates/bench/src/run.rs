@@ -1,11 +1,13 @@
 use crate::error::BenchError;
 use crate::load::Load;
-use crate::measure::{Measured, Moment, Watch};
+use crate::measure::{PhaseStats, ProgressFn, ProgressUpdate};
 use crate::mix::Operation;
-use crate::phase::{Extent, run_phase};
+use crate::phase::{PhaseConfig, run_phase};
 use crate::report::Report;
-use crate::subtree::{Fill, abandoning, create_numbered, create_root, fill_tree, find, remove};
-use crate::traffic::{Traffic, Wanted};
+use crate::subtree::{
+    Fill, create_numbered, create_root, fill_tree, find, remove, with_leftover_path,
+};
+use crate::traffic::{Traffic, TrafficOptions};
 use crate::tree::Tree;
 
 /// Connections and requests outstanding on each while a load's keys are created.
@@ -26,28 +28,28 @@ const CREATING: [Operation; 5] = [
 /// # Errors
 /// Anything wrong in any reply ends the run; the subtree is then left behind. See [`BenchError`].
 pub fn run(load: &Load) -> Result<Report, BenchError> {
-    run_watched(load, &mut |_: &Moment| ())
+    run_with_progress(load, &mut |_: &ProgressUpdate| ())
 }
 
 /// [`run`], telling how it goes.
 ///
 /// # Errors
 /// As [`run`].
-pub fn run_watched(load: &Load, watch: Watch<'_>) -> Result<Report, BenchError> {
+pub fn run_with_progress(load: &Load, on_progress: ProgressFn<'_>) -> Result<Report, BenchError> {
     load.check()?;
     let tree = match &load.at {
         Some(path) => find(&load.target, path, load.keys, !load.unchecked_values)?,
-        None => make(load, watch)?,
+        None => create_tree(load, on_progress)?,
     };
     let root = tree.root.clone();
-    let measured = abandoning(&root, || measure(load, tree, watch))?;
+    let measured = with_leftover_path(&root, || measure(load, tree, on_progress))?;
     if load.at.is_none() && !load.keep {
-        remove(&load.target, &root, watch)?;
+        remove(&load.target, &root, on_progress)?;
     }
     Ok(Report::new(load.name(), root, measured, &Operation::ALL))
 }
 
-fn make(load: &Load, watch: Watch<'_>) -> Result<Tree, BenchError> {
+fn create_tree(load: &Load, on_progress: ProgressFn<'_>) -> Result<Tree, BenchError> {
     let tree = create_root(&load.target, load.keys)?;
     let fill = Fill {
         target: load.target.clone(),
@@ -55,23 +57,23 @@ fn make(load: &Load, watch: Watch<'_>) -> Result<Tree, BenchError> {
         connections: FILL_CONNECTIONS,
         outstanding: FILL_OUTSTANDING,
     };
-    abandoning(&tree.root, || fill_tree(&fill, &tree, watch))?;
+    with_leftover_path(&tree.root, || fill_tree(&fill, &tree, on_progress))?;
     Ok(tree)
 }
 
 /// Runs the measured phase; what it creates is removed in any case.
-fn measure(load: &Load, tree: Tree, watch: Watch<'_>) -> Result<Measured, BenchError> {
+fn measure(load: &Load, tree: Tree, on_progress: ProgressFn<'_>) -> Result<PhaseStats, BenchError> {
     let creates = CREATING.into_iter().any(|operation| load.mix.has(operation));
     let new_directory =
         if creates { create_numbered(&load.target, "n", "")? } else { String::new() };
-    let wanted = Wanted {
+    let options = TrafficOptions {
         mix: load.mix.clone(),
         multi_size: load.multi_size,
         seed: load.seed,
         unchecked_values: load.unchecked_values,
         new_directory: new_directory.clone(),
     };
-    let extent = Extent {
+    let config = PhaseConfig {
         stage: "measuring",
         connections: load.connections,
         outstanding: load.outstanding,
@@ -79,10 +81,10 @@ fn measure(load: &Load, tree: Tree, watch: Watch<'_>) -> Result<Measured, BenchE
         limit: load.limit,
         warm_up: load.warm_up,
     };
-    let mut traffic = Traffic::new(tree, wanted, load.connections);
-    let measured = run_phase(&load.target, &extent, &mut traffic, watch)?;
+    let mut traffic = Traffic::new(tree, options, load.connections);
+    let measured = run_phase(&load.target, &config, &mut traffic, on_progress)?;
     if creates {
-        remove(&load.target, &new_directory, watch)?;
+        remove(&load.target, &new_directory, on_progress)?;
     }
     Ok(measured)
 }

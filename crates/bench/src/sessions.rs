@@ -2,10 +2,10 @@ use std::time::Duration;
 
 use hdrhistogram::Histogram;
 
-use crate::crowd::Crowd;
 use crate::error::BenchError;
-use crate::measure::Watch;
+use crate::measure::ProgressFn;
 use crate::report::{Latency, Report, row};
+use crate::session_pool::SessionPool;
 use crate::target::Target;
 
 /// Connects under way at once when nobody says otherwise: more only fill the server's queue of connections.
@@ -71,13 +71,14 @@ impl SessionsReport {
 /// When the server is silent, or answers something other than a session. That it refuses some is counted, and no error.
 pub fn open_sessions(
     sessions: &Sessions,
-    watch: Watch<'_>,
-) -> Result<(Crowd, SessionsReport), BenchError> {
+    on_progress: ProgressFn<'_>,
+) -> Result<(SessionPool, SessionsReport), BenchError> {
     let in_flight = sessions.in_flight.unwrap_or(IN_FLIGHT_DEFAULT);
     if sessions.count == 0 || in_flight == 0 {
-        return Err(BenchError::Load("sessions must not be zero"));
+        return Err(BenchError::InvalidLoad("sessions must not be zero"));
     }
-    let (crowd, opened) = Crowd::open(&sessions.target, sessions.count, in_flight, watch)?;
+    let (pool, opened) =
+        SessionPool::open(&sessions.target, sessions.count, in_flight, on_progress)?;
     let report = SessionsReport {
         name: format!("sessions {}", sessions.count),
         sessions: opened.latency_us.len(),
@@ -85,7 +86,7 @@ pub fn open_sessions(
         latency_us: opened.latency_us,
         refused: opened.refused,
     };
-    Ok((crowd, report))
+    Ok((pool, report))
 }
 
 #[cfg(test)]
@@ -94,7 +95,7 @@ mod tests {
     use crate::measure::new_histogram;
 
     #[test]
-    fn json_has_every_figure() {
+    fn json_has_every_field() {
         let mut latency_us = new_histogram();
         latency_us.record(7).unwrap();
         let elapsed = Duration::from_millis(500);

@@ -2,17 +2,17 @@
 
 use std::time::{Duration, Instant};
 
+use crate::blocking_session::BlockingSession;
 use crate::clear::clear;
 use crate::connection::{Connection, Reply};
 use crate::encoder::{CreateMode, text};
 use crate::error::BenchError;
 use crate::frame::opcode;
-use crate::load::{Limit, check_keys, check_width};
-use crate::measure::{Measured, Watch};
+use crate::load::{Limit, check_concurrency, check_keys};
+use crate::measure::{PhaseStats, ProgressFn};
 use crate::mix::Operation;
-use crate::once::Once;
 use crate::pace::Pace;
-use crate::phase::{Extent, Plan, run_phase};
+use crate::phase::{PhaseConfig, Workload, run_phase};
 use crate::report::Report;
 use crate::target::Target;
 use crate::tree::{Keys, Tree};
@@ -39,15 +39,15 @@ pub struct Fill {
 ///
 /// # Errors
 /// Anything wrong in any reply ends the fill; what was created is left. See [`BenchError`].
-pub fn fill(fill: &Fill, watch: Watch<'_>) -> Result<Report, BenchError> {
-    check_width(fill.connections, fill.outstanding)?;
+pub fn fill(fill: &Fill, on_progress: ProgressFn<'_>) -> Result<Report, BenchError> {
+    check_concurrency(fill.connections, fill.outstanding)?;
     check_keys(&fill.keys)?;
     let name = format!(
         "create {} {} {}x{}",
         fill.keys.count, fill.keys.shape, fill.connections, fill.outstanding
     );
     let tree = create_root(&fill.target, fill.keys)?;
-    let measured = abandoning(&tree.root, || fill_tree(fill, &tree, watch))?;
+    let measured = with_leftover_path(&tree.root, || fill_tree(fill, &tree, on_progress))?;
     Ok(Report::new(name, tree.root, measured, &[Operation::Create]))
 }
 
@@ -64,10 +64,11 @@ pub(crate) fn create_numbered(
     name: &str,
     value: &str,
 ) -> Result<String, BenchError> {
-    let mut once = Once::open(target)?;
-    once.ensure(ROOT)?;
-    let path = once.create(&format!("{ROOT}/{name}"), value, CreateMode::PersistentSequential)?;
-    once.close()?;
+    let mut session = BlockingSession::open(target)?;
+    session.ensure(ROOT)?;
+    let path =
+        session.create(&format!("{ROOT}/{name}"), value, CreateMode::PersistentSequential)?;
+    session.close()?;
     Ok(path)
 }
 
@@ -76,14 +77,14 @@ pub(crate) fn find(
     target: &Target,
     path: &str,
     keys: Keys,
-    remembers: bool,
+    has_data: bool,
 ) -> Result<Tree, BenchError> {
-    let mut once = Once::open(target)?;
-    let description = once.get(path)?;
-    once.close()?;
+    let mut session = BlockingSession::open(target)?;
+    let description = session.get(path)?;
+    session.close()?;
     match Keys::read(&description) {
         Some(found) => Ok(Tree::inherit(path.to_owned(), found)),
-        None if remembers => Err(BenchError::NotFilled(path.to_owned())),
+        None if has_data => Err(BenchError::NotFilled(path.to_owned())),
         None => Ok(Tree::inherit(path.to_owned(), keys)),
     }
 }
@@ -92,13 +93,13 @@ pub(crate) fn find(
 pub(crate) fn fill_tree(
     fill: &Fill,
     tree: &Tree,
-    watch: Watch<'_>,
-) -> Result<Measured, BenchError> {
+    on_progress: ProgressFn<'_>,
+) -> Result<PhaseStats, BenchError> {
     if tree.directories().len() > 1 {
-        let extent = Extent::whole("creating directories", 1, DIRECTORIES_OUTSTANDING);
-        run_phase(&fill.target, &extent, &mut Directories { tree, next: 1 }, watch)?;
+        let config = PhaseConfig::unlimited("creating directories", 1, DIRECTORIES_OUTSTANDING);
+        run_phase(&fill.target, &config, &mut CreateDirectories { tree, next: 1 }, on_progress)?;
     }
-    let extent = Extent {
+    let config = PhaseConfig {
         stage: "filling",
         connections: fill.connections,
         outstanding: fill.outstanding,
@@ -106,34 +107,38 @@ pub(crate) fn fill_tree(
         limit: Limit::Operations(tree.keys.count.into()),
         warm_up: Duration::ZERO,
     };
-    run_phase(&fill.target, &extent, &mut Filling { tree, next: 0 }, watch)
+    run_phase(&fill.target, &config, &mut CreateKeys { tree, next: 0 }, on_progress)
 }
 
 /// Removes a subtree; and [`ROOT`] too, if no other run is in it.
-pub(crate) fn remove(target: &Target, path: &str, watch: Watch<'_>) -> Result<(), BenchError> {
-    clear(target, path, watch)?;
-    let mut once = Once::open(target)?;
-    once.delete(ROOT)?;
-    once.close()
+pub(crate) fn remove(
+    target: &Target,
+    path: &str,
+    on_progress: ProgressFn<'_>,
+) -> Result<(), BenchError> {
+    clear(target, path, on_progress)?;
+    let mut session = BlockingSession::open(target)?;
+    session.delete(ROOT)?;
+    session.close()
 }
 
 /// Says in an error that `path` is left behind.
-pub(crate) fn abandoning<R>(
+pub(crate) fn with_leftover_path<R>(
     path: &str,
     work: impl FnOnce() -> Result<R, BenchError>,
 ) -> Result<R, BenchError> {
     work().map_err(|cause| BenchError::Abandoned { path: path.to_owned(), cause: Box::new(cause) })
 }
 
-struct Directories<'a> {
+struct CreateDirectories<'a> {
     tree: &'a Tree,
     next: usize,
 }
 
-impl Plan for Directories<'_> {
+impl Workload for CreateDirectories<'_> {
     type Tag = ();
 
-    fn ask(&mut self, _: usize, connection: &mut Connection<()>, since: Instant) -> bool {
+    fn queue_request(&mut self, _: usize, connection: &mut Connection<()>, since: Instant) -> bool {
         let Some(directory) = self.tree.directories().get(self.next) else { return false };
         self.next += 1;
         let path = directory.path.trim_end_matches('/');
@@ -143,20 +148,20 @@ impl Plan for Directories<'_> {
         true
     }
 
-    fn answer(&mut self, _: usize, reply: Reply<'_, ()>) -> Result<(), BenchError> {
-        reply.succeeded("create")
+    fn handle_reply(&mut self, _: usize, reply: Reply<'_, ()>) -> Result<(), BenchError> {
+        reply.check_ok("create")
     }
 }
 
-struct Filling<'a> {
+struct CreateKeys<'a> {
     tree: &'a Tree,
     next: u32,
 }
 
-impl Plan for Filling<'_> {
+impl Workload for CreateKeys<'_> {
     type Tag = ();
 
-    fn ask(&mut self, _: usize, connection: &mut Connection<()>, since: Instant) -> bool {
+    fn queue_request(&mut self, _: usize, connection: &mut Connection<()>, since: Instant) -> bool {
         let (tree, key) = (self.tree, self.next);
         if key >= tree.keys.count {
             return false;
@@ -172,8 +177,8 @@ impl Plan for Filling<'_> {
         true
     }
 
-    fn answer(&mut self, _: usize, mut reply: Reply<'_, ()>) -> Result<(), BenchError> {
-        reply.succeeded("create")?;
+    fn handle_reply(&mut self, _: usize, mut reply: Reply<'_, ()>) -> Result<(), BenchError> {
+        reply.check_ok("create")?;
         reply.body.buffer()?;
         reply.body.end()
     }

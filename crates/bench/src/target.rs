@@ -9,7 +9,7 @@ pub struct Target {
     /// Client ports; connections go to them in turn. Never empty.
     pub servers: Vec<SocketAddr>,
     /// How long a server may be silent with requests outstanding before the run fails.
-    pub patience: Duration,
+    pub timeout: Duration,
     /// The scheme and id that every session authenticates with.
     pub credentials: Option<(String, String)>,
 }
@@ -18,7 +18,7 @@ impl Target {
     /// One server.
     #[must_use]
     pub fn one(server: SocketAddr) -> Self {
-        Self { servers: vec![server], patience: Duration::from_secs(10), credentials: None }
+        Self { servers: vec![server], timeout: Duration::from_secs(10), credentials: None }
     }
 
     /// The server of connection number `index`.
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_address_is_refused() {
+    fn rejects_invalid_addresses() {
         for text in ["", ",", "127.0.0.1:2181/app", "127.0.0.1:x"] {
             assert!(parse_servers(text).is_err(), "{text}");
         }

@@ -5,7 +5,7 @@ use crate::tree_shape::{Directory, Layout, TreeShape, append_key_name, value_byt
 use crate::value;
 
 /// What begins the value of a subtree's root, before the description of what stands below it.
-const MARK: &str = "rookeeper-bench";
+const DESCRIPTION_PREFIX: &str = "rookeeper-bench";
 
 /// The znodes that a load picks from, apart from where they stand.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,7 +28,7 @@ impl Keys {
     /// Reads what [`Display`](fmt::Display) wrote.
     pub(crate) fn read(text: &[u8]) -> Option<Self> {
         let text = std::str::from_utf8(text).ok()?;
-        let mut words = text.strip_prefix(MARK)?.split_whitespace();
+        let mut words = text.strip_prefix(DESCRIPTION_PREFIX)?.split_whitespace();
         let (shape, count, value_bytes) = (words.next()?, words.next()?, words.next()?);
         let value_bytes = if value_bytes == "-" { None } else { Some(value_bytes.parse().ok()?) };
         Some(Self { count: count.parse().ok()?, shape: shape.parse().ok()?, value_bytes })
@@ -44,7 +44,7 @@ impl Keys {
 impl fmt::Display for Keys {
     /// What the root's value says, so that a later run knows what it finds.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{MARK} {} {} ", self.shape, self.count)?;
+        write!(f, "{DESCRIPTION_PREFIX} {} {} ", self.shape, self.count)?;
         match self.value_bytes {
             Some(bytes) => write!(f, "{bytes}"),
             None => f.write_str("-"),
@@ -82,7 +82,7 @@ impl Tree {
 
     #[inline]
     pub(crate) fn append_path(&self, out: &mut Vec<u8>, key: u32) {
-        out.extend_from_slice(self.layout.holder_path(key));
+        out.extend_from_slice(self.layout.directory_path(key));
         append_key_name(out, self.keys.shape, key);
     }
 
@@ -92,7 +92,7 @@ impl Tree {
     }
 
     /// Numbers the next write.
-    pub(crate) fn number_write(&mut self) -> u64 {
+    pub(crate) fn next_write_number(&mut self) -> u64 {
         self.writes += 1;
         self.writes
     }
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_root_says_what_stands_below_it() {
+    fn description_round_trips() {
         for (value_bytes, text) in
             [(None, "rookeeper-bench deep 12 -"), (Some(46), "rookeeper-bench deep 12 46")]
         {
@@ -133,7 +133,7 @@ mod tests {
         let mut value = Vec::new();
         own.append_value(&mut value, 3, 1);
         assert!(own.check_value(&value, 3).is_err());
-        assert_eq!(own.number_write(), 1);
+        assert_eq!(own.next_write_number(), 1);
         own.check_value(&value, 3).unwrap();
         Tree::inherit("/bench/r1".to_owned(), keys).check_value(&value, 3).unwrap();
     }

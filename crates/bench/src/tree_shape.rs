@@ -63,7 +63,7 @@ pub(crate) struct Directory {
 pub(crate) struct Layout {
     pub(crate) directories: Vec<Directory>,
     /// Places in `directories`, in the order of the keys.
-    holders: Vec<u32>,
+    key_directories: Vec<u32>,
     /// Their paths once more, one behind the other, and where each is: among a million the load would wait for memory longer than the
     /// server does.
     paths: Vec<u8>,
@@ -80,28 +80,28 @@ impl Layout {
         layout.directories.push(Directory { path: format!("{root}/"), children: 0 });
         match shape {
             TreeShape::Flat => {
-                layout.hold(0);
+                layout.add_key_directory(0);
                 (layout.first_keys, layout.other_keys) = (keys, 1);
             }
-            TreeShape::Deep => layout.deepen(keys),
-            TreeShape::Production => layout.spread(keys),
+            TreeShape::Deep => layout.build_deep(keys),
+            TreeShape::Production => layout.build_production(keys),
         }
         for key in 0..keys {
-            let holder = layout.holder(key);
-            layout.directories[holder].children += 1;
+            let directory = layout.directory_of(key);
+            layout.directories[directory].children += 1;
         }
         layout
     }
 
     /// The place of the directory that holds a key.
     #[inline]
-    pub(crate) fn holder(&self, key: u32) -> usize {
-        index(self.holders[self.slot(key)])
+    pub(crate) fn directory_of(&self, key: u32) -> usize {
+        index(self.key_directories[self.slot(key)])
     }
 
     /// Its path.
     #[inline]
-    pub(crate) fn holder_path(&self, key: u32) -> &[u8] {
+    pub(crate) fn directory_path(&self, key: u32) -> &[u8] {
         let slot = self.slot(key);
         let begin = slot.checked_sub(1).map_or(0, |before| self.ends[before]);
         &self.paths[begin..self.ends[slot]]
@@ -111,49 +111,49 @@ impl Layout {
         index(key.checked_sub(self.first_keys).map_or(0, |rest| 1 + rest / self.other_keys))
     }
 
-    fn deepen(&mut self, keys: u32) {
+    fn build_deep(&mut self, keys: u32) {
         (self.first_keys, self.other_keys) = (DEEP_KEYS, DEEP_KEYS);
-        let mut above = 0;
+        let mut parent = 0;
         for number in 0..keys.div_ceil(DEEP_KEYS) {
             let level = number % DEEP_LEVELS;
-            above = if level == 0 {
+            parent = if level == 0 {
                 self.add(0, &format!("chain-{:06}", number / DEEP_LEVELS))
             } else {
-                self.add(above, &format!("level-{level:02}"))
+                self.add(parent, &format!("level-{level:02}"))
             };
-            self.hold(above);
+            self.add_key_directory(parent);
         }
     }
 
-    fn spread(&mut self, keys: u32) {
+    fn build_production(&mut self, keys: u32) {
         self.first_keys = (keys / 10).max(LARGE_KEYS.min(keys.div_ceil(2)));
         self.other_keys = LEAF_KEYS;
-        let mut above = [0; 4];
+        let mut parent = [0; 4];
         for (level, name) in ["services", "instances", "partitions"].into_iter().enumerate() {
-            above[level + 1] = self.add(above[level], &directory_name(name, 0));
+            parent[level + 1] = self.add(parent[level], &directory_name(name, 0));
         }
-        let large = self.add(above[3], &directory_name("large", 0));
-        self.hold(large);
+        let large = self.add(parent[3], &directory_name("large", 0));
+        self.add_key_directory(large);
         for leaf in 0..(keys - self.first_keys).div_ceil(LEAF_KEYS) {
             for (level, below) in LEAVES_BELOW.into_iter().enumerate() {
                 if leaf % below == 0 {
-                    above[level + 1] = self.add(above[level], &directory_name("d", leaf / below));
+                    parent[level + 1] = self.add(parent[level], &directory_name("d", leaf / below));
                 }
             }
-            let leaf = self.add(above[3], &directory_name("leaf", leaf));
-            self.hold(leaf);
+            let leaf = self.add(parent[3], &directory_name("leaf", leaf));
+            self.add_key_directory(leaf);
         }
     }
 
-    fn add(&mut self, above: usize, name: &str) -> usize {
-        self.directories[above].children += 1;
-        let path = format!("{}{name}/", self.directories[above].path);
+    fn add(&mut self, parent: usize, name: &str) -> usize {
+        self.directories[parent].children += 1;
+        let path = format!("{}{name}/", self.directories[parent].path);
         self.directories.push(Directory { path, children: 0 });
         self.directories.len() - 1
     }
 
-    fn hold(&mut self, directory: usize) {
-        self.holders.push(u32::try_from(directory).expect("fewer directories than keys"));
+    fn add_key_directory(&mut self, directory: usize) {
+        self.key_directories.push(u32::try_from(directory).expect("fewer directories than keys"));
         self.paths.extend_from_slice(self.directories[directory].path.as_bytes());
         self.ends.push(self.paths.len());
     }
@@ -240,7 +240,8 @@ mod tests {
         let layout = Layout::new(shape, keys, ROOT);
         (0..keys)
             .map(|key| {
-                let mut path = layout.directories[layout.holder(key)].path.clone().into_bytes();
+                let mut path =
+                    layout.directories[layout.directory_of(key)].path.clone().into_bytes();
                 append_key_name(&mut path, shape, key);
                 String::from_utf8(path).unwrap()
             })
@@ -267,8 +268,8 @@ mod tests {
             let layout = Layout::new(shape, 5_000, ROOT);
             let mut seen = HashSet::new();
             for Directory { path, .. } in &layout.directories {
-                let above = &path[..path[..path.len() - 1].rfind('/').unwrap() + 1];
-                assert!(seen.is_empty() || seen.contains(above), "{path}");
+                let parent = &path[..path[..path.len() - 1].rfind('/').unwrap() + 1];
+                assert!(seen.is_empty() || seen.contains(parent), "{path}");
                 assert!(seen.insert(path.as_str()), "{path} twice");
             }
             let children: u32 = layout.directories.iter().map(|d| d.children).sum();
@@ -278,19 +279,19 @@ mod tests {
     }
 
     #[test]
-    fn flat_keys_stand_below_the_root() {
+    fn flat_keys_are_children_of_the_root() {
         assert_eq!(paths(TreeShape::Flat, 12)[11], format!("{ROOT}/key-00000011"));
     }
 
     #[test]
-    fn deep_keys_stand_sixteen_directories_down() {
+    fn deep_keys_are_up_to_sixteen_levels_down() {
         let paths = paths(TreeShape::Deep, 64 * 17);
         assert_eq!(paths[64 * 16 - 1].matches('/').count(), 2 + 16 + 1);
         assert_eq!(paths[64 * 16], format!("{ROOT}/chain-000001/key-00001024"));
     }
 
     #[test]
-    fn production_has_the_lengths_of_the_snapshot_it_follows() {
+    fn production_lengths_match_the_reference_snapshot() {
         let keys = 300_000;
         let paths = paths(TreeShape::Production, keys);
         let path_bytes = mean(paths.iter().map(String::len));
@@ -319,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn digits_are_padded_and_never_cut() {
+    fn digits_are_padded_and_never_truncated() {
         for (number, text) in [(0, "0000"), (42, "0042"), (123_456, "123456")] {
             let mut out = Vec::new();
             append_digits::<4>(&mut out, number);

@@ -7,7 +7,7 @@
 use crate::error::BenchError;
 
 /// Bytes that name the key and the write.
-const NAME_BYTES: usize = 16;
+const HEADER_BYTES: usize = 16;
 
 /// Appends `length` bytes that say that they are write number `write` of `key`.
 #[inline]
@@ -16,9 +16,9 @@ pub(crate) fn append(out: &mut Vec<u8>, key: u64, write: u64, length: usize) {
     out.reserve(length + 24);
     out.extend_from_slice(&key.to_be_bytes());
     out.extend_from_slice(&write.to_be_bytes());
-    let mut filling = Filling::of(key, write);
+    let mut filler = Filler::of(key, write);
     while out.len() < end {
-        out.extend_from_slice(&filling.next());
+        out.extend_from_slice(&filler.next());
     }
     out.truncate(end);
 }
@@ -34,10 +34,10 @@ pub(crate) fn check(
     if value.len() != length {
         return Err(BenchError::ValueLength { expected: length, found: value.len() });
     }
-    let Some((name, rest)) = value.split_first_chunk::<NAME_BYTES>() else {
+    let Some((header, rest)) = value.split_first_chunk::<HEADER_BYTES>() else {
         return Ok(());
     };
-    let (found, write) = name.split_at(NAME_BYTES / 2);
+    let (found, write) = header.split_at(HEADER_BYTES / 2);
     let number = |bytes: &[u8]| u64::from_be_bytes(bytes.try_into().expect("eight bytes"));
     let (found, write) = (number(found), number(write));
     if found != key {
@@ -46,9 +46,9 @@ pub(crate) fn check(
     if write > last_write {
         return Err(BenchError::Value { key, fault: "was never written" });
     }
-    let mut filling = Filling::of(key, write);
+    let mut filler = Filler::of(key, write);
     let (words, end) = rest.as_chunks();
-    if words.iter().all(|word| filling.next() == *word) && filling.next().starts_with(end) {
+    if words.iter().all(|word| filler.next() == *word) && filler.next().starts_with(end) {
         Ok(())
     } else {
         Err(BenchError::Value { key, fault: "is torn" })
@@ -56,9 +56,9 @@ pub(crate) fn check(
 }
 
 /// The words after the name: cheap to compute, and different wherever key, write or position is.
-struct Filling(u64);
+struct Filler(u64);
 
-impl Filling {
+impl Filler {
     fn of(key: u64, write: u64) -> Self {
         Self(key.wrapping_mul(0xff51_afd7_ed55_8ccd) ^ write.wrapping_mul(0xc4ce_b9fe_1a85_ec53))
     }
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_passes() {
+    fn accepts_written_values() {
         for length in [0, 1, 8, 15, 16, 17, 23, 24, 100, 1000] {
             check(&value(7, 3, length), 7, length, 3).unwrap();
         }
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn another_value_is_found() {
+    fn detects_wrong_values() {
         let good = value(7, 3, 100);
         let fault =
             |value: &[u8], key, length, last_write| match check(value, key, length, last_write) {
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_half_of_one_and_the_second_of_another_is_torn() {
+    fn detects_torn_value() {
         let (older, newer) = (value(7, 3, 100), value(7, 4, 100));
         let mixed = [&newer[..60], &older[60..]].concat();
         assert!(matches!(check(&mixed, 7, 100, 9), Err(BenchError::Value { .. })));

@@ -1,13 +1,13 @@
 use std::time::{Duration, Instant};
 
 use crate::connection::{Connection, Reply};
-use crate::crowd::{Crowd, Errand};
 use crate::encoder::text;
 use crate::error::BenchError;
 use crate::frame::{code, opcode};
-use crate::measure::Watch;
+use crate::measure::ProgressFn;
+use crate::session_pool::{SessionPool, SessionTask};
 use crate::sessions::{Sessions, open_sessions};
-use crate::subtree::{Fill, abandoning, create_root, fill_tree, find, remove};
+use crate::subtree::{Fill, create_root, fill_tree, find, remove, with_leftover_path};
 use crate::target::Target;
 use crate::tree::{Keys, Tree};
 
@@ -21,14 +21,14 @@ pub struct Watches {
     /// A tree that a fill left, with as many znodes at least; else one is made, and removed.
     pub at: Option<String>,
     /// Where they are.
-    pub place: Place,
+    pub distribution: WatchDistribution,
     /// Sessions that hold the watches.
     pub sessions: usize,
 }
 
 /// What is watched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum WatchDistribution {
     /// Znodes that are created first and hold nothing, each watched by every session.
     Shared,
     /// Such znodes, each watched by one session.
@@ -77,24 +77,24 @@ impl WatchesReport {
 }
 
 /// Registered watches; they last until they are released.
-pub struct Watching {
+pub struct RegisteredWatches {
     /// The sessions that hold them.
-    pub crowd: Crowd,
+    pub pool: SessionPool,
     /// How it went.
     pub report: WatchesReport,
     /// Whether the tree was made for this.
-    made: bool,
+    owns_tree: bool,
     target: Target,
 }
 
-impl Watching {
+impl RegisteredWatches {
     /// Ends the sessions, and removes the subtree if it was made for them.
     ///
     /// # Errors
     /// When the server does not confirm it.
-    pub fn release(self, watch: Watch<'_>) -> Result<(), BenchError> {
-        self.crowd.close()?;
-        if self.made { remove(&self.target, &self.report.path, watch) } else { Ok(()) }
+    pub fn release(self, on_progress: ProgressFn<'_>) -> Result<(), BenchError> {
+        self.pool.close()?;
+        if self.owns_tree { remove(&self.target, &self.report.path, on_progress) } else { Ok(()) }
     }
 }
 
@@ -102,58 +102,65 @@ impl Watching {
 ///
 /// # Errors
 /// Anything wrong in any reply; the subtree is then left behind.
-pub fn register_watches(watches: &Watches, watch: Watch<'_>) -> Result<Watching, BenchError> {
+pub fn register_watches(
+    watches: &Watches,
+    on_progress: ProgressFn<'_>,
+) -> Result<RegisteredWatches, BenchError> {
     if watches.count == 0 || watches.sessions == 0 {
-        return Err(BenchError::Load("watches and sessions must not be zero"));
+        return Err(BenchError::InvalidLoad("watches and sessions must not be zero"));
     }
-    let made = if watches.place == Place::Missing { 1 } else { watches.count };
+    let made = if watches.distribution == WatchDistribution::Missing { 1 } else { watches.count };
     let keys = Keys { count: made, value_bytes: Some(0), ..Keys::default() };
     let target = watches.target.clone();
     if let Some(path) = &watches.at {
         let tree = find(&target, path, keys, true)?;
-        return register(watches, tree, watch);
+        return register(watches, tree, on_progress);
     }
     let tree = create_root(&target, keys)?;
     let root = tree.root.clone();
-    abandoning(&root, || {
+    with_leftover_path(&root, || {
         let fill = Fill { target, keys, connections: 2, outstanding: 256 };
-        fill_tree(&fill, &tree, watch)?;
-        register(watches, tree, watch)
+        fill_tree(&fill, &tree, on_progress)?;
+        register(watches, tree, on_progress)
     })
 }
 
-fn register(watches: &Watches, tree: Tree, watch: Watch<'_>) -> Result<Watching, BenchError> {
+fn register(
+    watches: &Watches,
+    tree: Tree,
+    on_progress: ProgressFn<'_>,
+) -> Result<RegisteredWatches, BenchError> {
     let target = watches.target.clone();
     let sessions = Sessions { target, count: watches.sessions, in_flight: None };
-    let (mut crowd, opened) = open_sessions(&sessions, watch)?;
+    let (mut pool, opened) = open_sessions(&sessions, on_progress)?;
     if opened.refused > 0 {
         return Err(BenchError::Refused);
     }
-    let place = match watches.place {
-        Place::Shared => "shared",
-        Place::Spread => "spread",
-        Place::Missing => "on missing paths",
+    let distribution = match watches.distribution {
+        WatchDistribution::Shared => "shared",
+        WatchDistribution::Spread => "spread",
+        WatchDistribution::Missing => "on missing paths",
     };
-    let name = format!("watches {place}");
+    let name = format!("watches {distribution}");
     let path = tree.root.clone();
-    let begun = Instant::now();
-    let mut registering = Registering::new(watches, tree);
-    crowd.run(&mut registering)?;
+    let started = Instant::now();
+    let mut task = RegisterTask::new(watches, tree);
+    pool.run(&mut task)?;
     let report = WatchesReport {
         name,
-        watches: registering.answered,
+        watches: task.answered,
         sessions: opened.sessions,
-        elapsed: begun.elapsed(),
+        elapsed: started.elapsed(),
         path,
     };
     let made = watches.at.is_none();
-    Ok(Watching { crowd, report, made, target: watches.target.clone() })
+    Ok(RegisteredWatches { pool, report, owns_tree: made, target: watches.target.clone() })
 }
 
 /// Each session takes every so-manyth path, or all of them.
-struct Registering {
+struct RegisterTask {
     tree: Tree,
-    place: Place,
+    distribution: WatchDistribution,
     paths: u64,
     /// From a path of a session to its next.
     step: u64,
@@ -163,31 +170,42 @@ struct Registering {
     next: Vec<u64>,
 }
 
-impl Registering {
+impl RegisterTask {
     fn new(watches: &Watches, tree: Tree) -> Self {
-        let (place, paths) = (watches.place, u64::from(watches.count));
+        let (distribution, paths) = (watches.distribution, u64::from(watches.count));
         let sessions = u64::try_from(watches.sessions).unwrap_or(u64::MAX);
-        let (step, total, next) = match place {
-            Place::Shared => (1, paths.saturating_mul(sessions), vec![0; watches.sessions]),
-            Place::Spread | Place::Missing => (sessions, paths, (0..sessions).collect()),
+        let (step, total, next) = match distribution {
+            WatchDistribution::Shared => {
+                (1, paths.saturating_mul(sessions), vec![0; watches.sessions])
+            }
+            WatchDistribution::Spread | WatchDistribution::Missing => {
+                (sessions, paths, (0..sessions).collect())
+            }
         };
-        Self { tree, place, paths, step, watches: total, answered: 0, next }
+        Self { tree, distribution, paths, step, watches: total, answered: 0, next }
     }
 }
 
-impl Errand for Registering {
-    fn ask(&mut self, index: usize, connection: &mut Connection<u64>, since: Instant) -> bool {
+impl SessionTask for RegisterTask {
+    fn queue_request(
+        &mut self,
+        index: usize,
+        connection: &mut Connection<u64>,
+        since: Instant,
+    ) -> bool {
         let number = self.next[index];
         if number >= self.paths {
             return false;
         }
         self.next[index] += self.step;
         let (tree, key) = (&self.tree, u32::try_from(number).unwrap_or(u32::MAX));
-        match self.place {
-            Place::Shared | Place::Spread => connection.request(opcode::GET, number, since, |e| {
-                e.read(|out| tree.append_path(out, key), true);
-            }),
-            Place::Missing => {
+        match self.distribution {
+            WatchDistribution::Shared | WatchDistribution::Spread => {
+                connection.request(opcode::GET, number, since, |e| {
+                    e.read(|out| tree.append_path(out, key), true);
+                })
+            }
+            WatchDistribution::Missing => {
                 let path = format!("{}/missing-{key:08}", tree.root);
                 connection.request(opcode::EXISTS, number, since, |e| e.read(text(&path), true));
             }
@@ -195,9 +213,9 @@ impl Errand for Registering {
         true
     }
 
-    fn answer(&mut self, _: usize, reply: Reply<'_, u64>) -> Result<(), BenchError> {
-        if self.place != Place::Missing || reply.code != code::NO_NODE {
-            reply.succeeded("watch")?;
+    fn handle_reply(&mut self, _: usize, reply: Reply<'_, u64>) -> Result<(), BenchError> {
+        if self.distribution != WatchDistribution::Missing || reply.code != code::NO_NODE {
+            reply.check_ok("watch")?;
         }
         self.answered += 1;
         Ok(())

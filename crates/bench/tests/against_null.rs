@@ -5,8 +5,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bench::{
-    BenchError, FanOut, Fill, Keys, Limit, Load, Mix, Moment, NullServer, NullSettings,
-    NullStopper, Operation, Pace, Place, Sessions, Target, TreeShape, Watches,
+    BenchError, FanOut, Fill, Keys, Limit, Load, Mix, NullServer, NullSettings, NullStopper,
+    Operation, Pace, ProgressUpdate, Sessions, Target, TreeShape, WatchDistribution, Watches,
 };
 
 /// A null server on a thread of its own, stopped when the test ends.
@@ -57,7 +57,7 @@ impl Drop for Null {
     }
 }
 
-fn quiet() -> impl FnMut(&Moment) {
+fn quiet() -> impl FnMut(&ProgressUpdate) {
     |_| ()
 }
 
@@ -81,7 +81,7 @@ fn a_mix_of_all_operations_runs() {
 }
 
 #[test]
-fn values_that_nobody_wrote_are_found() {
+fn detects_values_that_were_never_written() {
     let null = Null::start();
     let load = Load { unchecked_values: false, ..null.load("get", 10) };
     let failed = bench::run(&load).unwrap_err();
@@ -133,39 +133,41 @@ fn one_change_reaches_every_watcher() {
 }
 
 #[test]
-fn sessions_open_and_stay() {
+fn sessions_open_and_stay_open() {
     let null = Null::start();
     for in_flight in [None, Some(3)] {
         let sessions = Sessions { target: null.target(), count: 50, in_flight };
-        let (mut crowd, report) = bench::open_sessions(&sessions, &mut quiet()).unwrap();
-        assert_eq!((report.sessions, report.refused, crowd.len()), (50, 0, 50));
-        let mut asked = 0;
-        crowd
-            .hold(&mut || {
-                asked += 1;
-                asked > 2
-            })
-            .unwrap();
-        crowd.close().unwrap();
+        let (mut pool, report) = bench::open_sessions(&sessions, &mut quiet()).unwrap();
+        assert_eq!((report.sessions, report.refused, pool.len()), (50, 0, 50));
+        let mut polls = 0;
+        pool.hold(&mut || {
+            polls += 1;
+            polls > 2
+        })
+        .unwrap();
+        pool.close().unwrap();
     }
 }
 
 #[test]
 fn sessions_that_are_refused_are_counted() {
-    let nobody = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-    let sessions = Sessions { target: Target::one(nobody), count: 5, in_flight: None };
-    let (crowd, report) = bench::open_sessions(&sessions, &mut quiet()).unwrap();
+    let unreachable = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let sessions = Sessions { target: Target::one(unreachable), count: 5, in_flight: None };
+    let (pool, report) = bench::open_sessions(&sessions, &mut quiet()).unwrap();
     assert_eq!((report.sessions, report.refused), (0, 5));
-    assert!(crowd.is_empty());
+    assert!(pool.is_empty());
 }
 
 #[test]
-fn watches_are_registered_everywhere() {
+fn registers_watches_with_every_distribution() {
     let null = Null::start();
-    for (place, sessions, expected) in
-        [(Place::Shared, 4, 120), (Place::Spread, 4, 30), (Place::Missing, 1, 30)]
-    {
-        let watches = Watches { target: null.target(), count: 30, at: None, place, sessions };
+    for (distribution, sessions, expected) in [
+        (WatchDistribution::Shared, 4, 120),
+        (WatchDistribution::Spread, 4, 30),
+        (WatchDistribution::Missing, 1, 30),
+    ] {
+        let watches =
+            Watches { target: null.target(), count: 30, at: None, distribution, sessions };
         let watching = bench::register_watches(&watches, &mut quiet()).unwrap();
         assert_eq!(watching.report.watches, expected);
         watching.release(&mut quiet()).unwrap();
@@ -173,17 +175,20 @@ fn watches_are_registered_everywhere() {
 }
 
 #[test]
-fn a_load_without_sense_is_refused_before_anything_is_sent() {
-    let nobody =
+fn invalid_load_is_rejected_before_connecting() {
+    let unreachable =
         Load { target: Target::one(SocketAddr::from(([127, 0, 0, 1], 1))), ..Load::default() };
     for load in [
-        Load { connections: 0, ..nobody.clone() },
-        Load { outstanding: 0, ..nobody.clone() },
-        Load { keys: Keys { count: 0, ..Keys::default() }, ..nobody.clone() },
-        Load { keys: Keys { value_bytes: Some(1 << 20), ..Keys::default() }, ..nobody.clone() },
-        Load { pace: Pace::Open { per_second: 0 }, ..nobody.clone() },
-        Load { multi_size: 0, mix: Mix::only(Operation::Multi), ..nobody },
+        Load { connections: 0, ..unreachable.clone() },
+        Load { outstanding: 0, ..unreachable.clone() },
+        Load { keys: Keys { count: 0, ..Keys::default() }, ..unreachable.clone() },
+        Load {
+            keys: Keys { value_bytes: Some(1 << 20), ..Keys::default() },
+            ..unreachable.clone()
+        },
+        Load { pace: Pace::Open { per_second: 0 }, ..unreachable.clone() },
+        Load { multi_size: 0, mix: Mix::only(Operation::Multi), ..unreachable },
     ] {
-        assert!(matches!(bench::run(&load), Err(BenchError::Load(_))), "{load:?}");
+        assert!(matches!(bench::run(&load), Err(BenchError::InvalidLoad(_))), "{load:?}");
     }
 }

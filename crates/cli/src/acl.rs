@@ -1,8 +1,8 @@
 use rookeeper_client::{Acl, Id, Perms};
 
-use tools::complain;
+use tools::eprint_line;
 
-const LETTERS: [(char, i32); 5] = [
+const PERMISSION_LETTERS: [(char, i32); 5] = [
     ('c', Perms::CREATE),
     ('d', Perms::DELETE),
     ('r', Perms::READ),
@@ -18,7 +18,7 @@ pub(crate) fn parse(text: &str) -> Vec<Acl<'static>> {
 /// Reads one entry, and refuses what [`parse`] would skip.
 pub(crate) fn parse_entry_strictly(text: &str) -> Result<Acl<'static>, String> {
     let letters = text.rsplit(':').next().unwrap_or_default();
-    let is_known = |letter| LETTERS.iter().any(|(known, _)| *known == letter);
+    let is_known = |letter| PERMISSION_LETTERS.iter().any(|(known, _)| *known == letter);
     let is_valid = text.matches(':').count() >= 2 && letters.chars().all(is_known);
     let entry = if is_valid { parse_entry(text) } else { None };
     entry.ok_or_else(|| format!("the ACL entry {text:?} does not have the form scheme:id:cdrwa"))
@@ -34,14 +34,14 @@ pub(crate) fn parse_entry(text: &str) -> Option<Acl<'static>> {
     let parts =
         text.split_once(':').and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once(':')?)));
     let Some((scheme, (id, letters))) = parts else {
-        complain(&format!("{text} does not have the form scheme:id:perm"));
+        eprint_line(&format!("{text} does not have the form scheme:id:perm"));
         return None;
     };
     let perms = letters.chars().map(|letter| {
-        let known = LETTERS.iter().find(|(known, _)| *known == letter);
+        let known = PERMISSION_LETTERS.iter().find(|(known, _)| *known == letter);
         known.map_or_else(
             || {
-                complain(&format!("Unknown perm type: {letter}"));
+                eprint_line(&format!("Unknown perm type: {letter}"));
                 0
             },
             |(_, perm)| *perm,
@@ -58,7 +58,11 @@ pub(crate) fn text(entry: &Acl<'_>) -> String {
 
 /// The letters of what is permitted.
 pub(crate) fn letters(perms: i32) -> String {
-    LETTERS.iter().filter(|(_, perm)| perms & perm != 0).map(|(letter, _)| letter).collect()
+    PERMISSION_LETTERS
+        .iter()
+        .filter(|(_, perm)| perms & perm != 0)
+        .map(|(letter, _)| letter)
+        .collect()
 }
 
 #[cfg(test)]
@@ -66,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_are_read_one_by_one() {
+    fn parse_skips_invalid_entries() {
         let acl = parse("world:anyone:cdrwa,nonsense,digest:a:b=:rx");
         assert_eq!(acl.len(), 2);
         assert_eq!((acl[0].perms, acl[1].perms), (Perms::ALL, Perms::READ));

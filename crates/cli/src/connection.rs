@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use rookeeper_client::{Client, Connect, Server};
+use rookeeper_client::{Client, ClientBuilder, Server};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -13,7 +13,7 @@ use tokio::time::timeout;
 const PROBE_DELAY: Duration = Duration::from_millis(200);
 
 /// How long a server may be silent before that is reported.
-const SILENCE: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The servers and credentials of a command.
 #[derive(Clone, Debug, clap::Args)]
@@ -47,7 +47,7 @@ impl ConnectionOptions {
     }
 
     /// Prepares a session with `servers`, using these credentials and this size limit.
-    pub(crate) fn connect_to(&self, servers: &str) -> Connect {
+    pub(crate) fn connect_to(&self, servers: &str) -> ClientBuilder {
         let mut connect = Client::connect(servers);
         if let Some(Credentials { scheme, id }) = &self.auth {
             connect = connect.credentials(scheme, id.as_bytes());
@@ -85,7 +85,7 @@ impl fmt::Debug for Credentials {
 }
 
 /// Why a client has no session yet.
-pub(crate) enum Obstacle {
+pub(crate) enum ConnectProblem {
     /// No server accepts a connection.
     Unreachable(String),
     /// A server is silent, or accepts connections and grants no session. An election may end that.
@@ -93,18 +93,21 @@ pub(crate) enum Obstacle {
 }
 
 /// Waits for the client's first session, but returns early with the reason if there is none.
-pub(crate) async fn find_obstacle(client: &Client, servers: &[Server]) -> Option<Obstacle> {
+pub(crate) async fn diagnose_connection(
+    client: &Client,
+    servers: &[Server],
+) -> Option<ConnectProblem> {
     let diagnosis = async {
         tokio::time::sleep(PROBE_DELAY).await;
         let errors = join_all(servers.iter().map(connect_error)).await;
         if let Some(errors) = errors.into_iter().collect::<Option<Vec<_>>>() {
-            return Obstacle::Unreachable(format!("cannot connect to {}", errors.join("; ")));
+            return ConnectProblem::Unreachable(format!("cannot connect to {}", errors.join("; ")));
         }
-        if client.trouble().is_none() {
-            tokio::time::sleep(SILENCE).await;
+        if client.last_connect_error().is_none() {
+            tokio::time::sleep(RESPONSE_TIMEOUT).await;
         }
         let names = servers.iter().map(Server::to_string).collect::<Vec<_>>().join(",");
-        Obstacle::NoSession(match client.trouble() {
+        ConnectProblem::NoSession(match client.last_connect_error() {
             Some(_) => format!("no session from {names}, which may have no quorum"),
             None => format!("no response from {names}"),
         })
@@ -120,7 +123,7 @@ pub(crate) async fn find_obstacle(client: &Client, servers: &[Server]) -> Option
 /// Returns the error of a TCP connection to `server`. A slow server has none.
 async fn connect_error(server: &Server) -> Option<String> {
     let connecting = TcpStream::connect((server.host.as_str(), server.port));
-    let error = timeout(SILENCE, connecting).await.ok()?.err()?;
+    let error = timeout(RESPONSE_TIMEOUT, connecting).await.ok()?.err()?;
     Some(format!("{server}: {error}"))
 }
 

@@ -53,9 +53,9 @@ pub(crate) fn bytes(digits: &str) -> Option<Vec<u8>> {
         .map(|letter| letter.to_digit(16))
         .collect::<Option<_>>()?;
     let pairs = digits.chunks_exact(2);
-    let is_whole = pairs.remainder().is_empty();
+    let is_even = pairs.remainder().is_empty();
     let bytes = pairs.map(|pair| u8::try_from(pair[0] << 4 | pair[1]).ok()).collect();
-    if is_whole { bytes } else { None }
+    if is_even { bytes } else { None }
 }
 
 #[cfg(test)]
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bytes_are_shown_both_ways() {
+    fn hex_dump_formats_and_parses() {
         let expected = "\
          +-------------------------------------------------+
          |  0  1  2  3  4  5  6  7  8  9  a  b  c  d  e  f |

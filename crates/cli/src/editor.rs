@@ -15,88 +15,88 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use crate::commands;
-use tools::Colour;
+use tools::Color;
 
 /// Kept from one conversation to the next, in the user's home.
-const HISTORY: &str = ".rookeeper_history";
+const HISTORY_FILE: &str = ".rookeeper_history";
 
 /// The line that is being typed, for whoever prints meanwhile.
 #[derive(Clone, Debug)]
-pub(crate) struct Typed(Arc<watch::Sender<Option<Line>>>);
+pub(crate) struct PendingInput(Arc<watch::Sender<Option<Line>>>);
 
 #[derive(Debug)]
 struct Line {
     prompt: String,
     before_cursor: String,
-    behind_cursor: String,
+    after_cursor: String,
 }
 
-impl Default for Typed {
-    fn default() -> Typed {
-        Typed(Arc::new(watch::Sender::new(None)))
+impl Default for PendingInput {
+    fn default() -> PendingInput {
+        PendingInput(Arc::new(watch::Sender::new(None)))
     }
 }
 
-impl Typed {
+impl PendingInput {
     fn begin(&self, prompt: &str) {
-        let (before_cursor, behind_cursor) = (String::new(), String::new());
-        self.0.send_replace(Some(Line { prompt: prompt.to_owned(), before_cursor, behind_cursor }));
+        let (before_cursor, after_cursor) = (String::new(), String::new());
+        self.0.send_replace(Some(Line { prompt: prompt.to_owned(), before_cursor, after_cursor }));
     }
 
     fn end(&self) {
         self.0.send_replace(None);
     }
 
-    fn follow(&self, text: &str, cursor: usize) {
-        let (before, behind) = text.split_at(cursor);
+    fn update(&self, text: &str, cursor: usize) {
+        let (before, after) = text.split_at(cursor);
         self.0.send_modify(|line| {
             if let Some(line) = line {
                 before.clone_into(&mut line.before_cursor);
-                behind.clone_into(&mut line.behind_cursor);
+                after.clone_into(&mut line.after_cursor);
             }
         });
     }
 
     /// Shows the line once more, below what was printed.
-    pub(crate) fn repeat(&self) {
-        if let Some(Line { prompt, before_cursor, behind_cursor }) = &*self.0.borrow() {
+    pub(crate) fn redraw(&self) {
+        if let Some(Line { prompt, before_cursor, after_cursor }) = &*self.0.borrow() {
             // The cursor's place is saved and taken again.
-            let prompt = painted(prompt);
+            let prompt = colored_prompt(prompt);
             let mut terminal = io::stdout().lock();
-            let _ = write!(terminal, "{prompt}{before_cursor}\x1b7{behind_cursor}\x1b8");
+            let _ = write!(terminal, "{prompt}{before_cursor}\x1b7{after_cursor}\x1b8");
             let _ = terminal.flush();
         }
     }
 }
 
 pub(crate) struct Editor {
-    editor: rustyline::Editor<Known, FileHistory>,
+    editor: rustyline::Editor<ShellHelper, FileHistory>,
     history: Option<PathBuf>,
-    typed: Typed,
+    pending_input: PendingInput,
 }
 
 impl Editor {
     pub(crate) fn new(
         client: Option<Client>,
         runtime: Handle,
-        typed: Typed,
+        typed: PendingInput,
     ) -> rustyline::Result<Editor> {
         let mut editor = rustyline::Editor::new()?;
-        editor.set_helper(Some(Known { client, runtime, typed: typed.clone() }));
-        let history = std::env::home_dir().map(|home| home.join(HISTORY));
+        editor.set_helper(Some(ShellHelper { client, runtime, pending_input: typed.clone() }));
+        let history = std::env::home_dir().map(|home| home.join(HISTORY_FILE));
         if let Some(path) = &history {
             // There is none the first time.
             let _ = editor.load_history(path);
         }
-        Ok(Editor { editor, history, typed })
+        Ok(Editor { editor, history, pending_input: typed })
     }
 
     /// The next line; none at the end.
     pub(crate) fn read(&mut self, prompt: &str) -> Option<String> {
         loop {
-            self.typed.begin(prompt);
+            self.pending_input.begin(prompt);
             let line = self.editor.readline(prompt);
-            self.typed.end();
+            self.pending_input.end();
             match line {
                 Ok(line) => {
                     // Passwords are not to lie in a file.
@@ -112,9 +112,9 @@ impl Editor {
     }
 
     /// Completes paths of this session from now on.
-    pub(crate) fn follow(&mut self, client: Option<Client>) {
-        if let Some(known) = self.editor.helper_mut() {
-            known.client = client;
+    pub(crate) fn set_client(&mut self, client: Option<Client>) {
+        if let Some(helper) = self.editor.helper_mut() {
+            helper.client = client;
         }
     }
 }
@@ -130,32 +130,32 @@ impl Drop for Editor {
 
 /// What completion knows.
 #[derive(Helper, Hinter, Validator)]
-struct Known {
+struct ShellHelper {
     client: Option<Client>,
     runtime: Handle,
-    typed: Typed,
+    pending_input: PendingInput,
 }
 
 /// Green, if the session is served.
-fn painted(prompt: &str) -> String {
-    let is_served = prompt.contains("(CONNECTED)");
-    let colour = if is_served { Colour::Green } else { Colour::Yellow };
-    colour.paint(prompt, &io::stdout())
+fn colored_prompt(prompt: &str) -> String {
+    let is_connected = prompt.contains("(CONNECTED)");
+    let color = if is_connected { Color::Green } else { Color::Yellow };
+    color.paint(prompt, &io::stdout())
 }
 
-impl Highlighter for Known {
+impl Highlighter for ShellHelper {
     fn highlight_prompt<'b, 's: 'b, 'p: 'b>(&'s self, prompt: &'p str, _: bool) -> Cow<'b, str> {
-        painted(prompt).into()
+        colored_prompt(prompt).into()
     }
 
     /// Asked after every key whether colours change; they do not.
     fn highlight_char(&self, line: &str, position: usize, _: CmdKind) -> bool {
-        self.typed.follow(line, position);
+        self.pending_input.update(line, position);
         false
     }
 }
 
-impl Completer for Known {
+impl Completer for ShellHelper {
     type Candidate = String;
 
     fn complete(
@@ -165,7 +165,7 @@ impl Completer for Known {
         _: &Context<'_>,
     ) -> rustyline::Result<(usize, Vec<String>)> {
         let typed = &line[..position];
-        let start = typed.rfind(char::is_whitespace).map_or(0, |place| place + 1);
+        let start = typed.rfind(char::is_whitespace).map_or(0, |index| index + 1);
         let word = &typed[start..];
         let names = match typed[..start].split_whitespace().next() {
             None => commands::names().map(|name| format!("{name} ")).collect(),
@@ -177,7 +177,7 @@ impl Completer for Known {
     }
 }
 
-impl Known {
+impl ShellHelper {
     /// All that is where the word ends.
     fn paths(&self, word: &str) -> Vec<String> {
         let Some((parent, _)) = word.rsplit_once('/') else { return Vec::new() };

@@ -5,23 +5,23 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rookeeper_client::{Client, Event, EventKind, State};
 
-use crate::editor::Typed;
-use tools::say;
+use crate::editor::PendingInput;
+use tools::print_line;
 
 /// Whether events are printed, and above what.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Printing {
+pub(crate) struct EventPrinter {
     is_off: Arc<AtomicBool>,
     hides_close: Arc<AtomicBool>,
-    pub(crate) typed: Typed,
+    pub(crate) pending_input: PendingInput,
 }
 
-impl Printing {
+impl EventPrinter {
     pub(crate) fn is_on(&self) -> bool {
         !self.is_off.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn turn(&self, on: bool) {
+    pub(crate) fn set_enabled(&self, on: bool) {
         self.is_off.store(!on, Ordering::Relaxed);
     }
 
@@ -32,15 +32,15 @@ impl Printing {
 
     pub(crate) fn print(&self, state: &str, kind: &str, path: &str, zxid: i64) {
         if self.is_on() {
-            say(&format!(
+            print_line(&format!(
                 "\nWATCHER::\n\nWatchedEvent state:{state} type:{kind} path:{path} zxid: {zxid}"
             ));
-            self.typed.repeat();
+            self.pending_input.redraw();
         }
     }
 
     /// Prints what the server tells, until the session is over.
-    pub(crate) async fn follow_changes(self, client: Client) {
+    pub(crate) async fn print_watch_events(self, client: Client) {
         let mut all = client.notifications();
         // The session is not to live on for this.
         drop(client);
@@ -57,7 +57,7 @@ impl Printing {
     }
 
     /// Prints how the session stands, whenever that changes.
-    pub(crate) async fn follow_session(self, client: Client) {
+    pub(crate) async fn print_session_events(self, client: Client) {
         let mut status = client.status_watch();
         drop(client);
         while let Some(status) = status.changed().await {

@@ -6,52 +6,53 @@ use rookeeper_client::validate_path;
 use tools::{decode_text, escape_json};
 
 use crate::acl;
-use crate::answer::Content;
-use crate::complaint::Complaint;
-use crate::held::Held;
+use crate::error::ShellError;
+use crate::node_copy::NodeCopy;
+use crate::output::NodeContent;
 
 /// Formats znodes, given by their paths relative to the exported root.
-pub(crate) fn format(znodes: &BTreeMap<String, Held>) -> Result<String, Complaint> {
-    let content = |(path, held): (&String, &Held)| {
-        held.see_that_all_is_known(path)?;
-        let mut content = Content::new(path, held.data.as_deref());
-        if held.is_closed() {
-            content.acl = held.acl.iter().flatten().map(acl::text).collect();
+pub(crate) fn format(znodes: &BTreeMap<String, NodeCopy>) -> Result<String, ShellError> {
+    let content = |(path, node): (&String, &NodeCopy)| {
+        node.check_acl_not_masked(path)?;
+        let mut content = NodeContent::new(path, node.data.as_deref());
+        if node.has_restricted_acl() {
+            content.acl = node.acl.iter().flatten().map(acl::text).collect();
         }
         Ok(content)
     };
-    let all = znodes.iter().map(content).collect::<Result<Vec<Content>, Complaint>>()?;
+    let all = znodes.iter().map(content).collect::<Result<Vec<NodeContent>, ShellError>>()?;
     let text = serde_json::to_string_pretty(&all);
-    text.map(|text| escape_json(&text)).map_err(|error| Complaint::new(error.to_string()))
+    text.map(|text| escape_json(&text)).map_err(|error| ShellError::new(error.to_string()))
 }
 
 /// Parses and validates a whole file. Each returned path is empty or a valid absolute path, so
 /// appending it to a target cannot lead outside of the target.
-pub(crate) fn parse(bytes: &[u8]) -> Result<BTreeMap<String, Held>, String> {
+pub(crate) fn parse(bytes: &[u8]) -> Result<BTreeMap<String, NodeCopy>, String> {
     let text = decode_text(bytes)?;
     if text.trim().is_empty() {
         return Err("the file is empty".to_owned());
     }
-    let entries: Vec<Content> = serde_json::from_str(&text).map_err(|error| error.to_string())?;
+    let entries: Vec<NodeContent> =
+        serde_json::from_str(&text).map_err(|error| error.to_string())?;
     let mut znodes = BTreeMap::new();
     for (number, entry) in (1..).zip(&entries) {
         let located = |reason| format!("entry {number}, path {:?}: {reason}", entry.path);
-        let (path, held) = parse_entry(entry).map_err(located)?;
-        if znodes.insert(path, held).is_some() {
+        let (path, node) = parse_entry(entry).map_err(located)?;
+        if znodes.insert(path, node).is_some() {
             return Err(located("the path appears twice".to_owned()));
         }
     }
     Ok(znodes)
 }
 
-fn parse_entry(entry: &Content) -> Result<(String, Held), String> {
+fn parse_entry(entry: &NodeContent) -> Result<(String, NodeCopy), String> {
     let path = match entry.path.as_str() {
         "" | "/" => "",
         path => validate_path(path).map(|()| path).map_err(|error| error.to_string())?,
     };
     let acl = entry.acl.iter().map(|text| acl::parse_entry_strictly(text));
     let acl = Some(acl.collect::<Result<Vec<_>, _>>()?).filter(|acl| !acl.is_empty());
-    Ok((path.to_owned(), Held { data: entry.data()?, acl, version: 0 }))
+    Ok((path.to_owned(), NodeCopy { data: entry.data()?, acl, version: 0 }))
 }
 
 #[cfg(test)]
@@ -79,9 +80,9 @@ mod tests {
 
     #[test]
     fn null_and_empty_data_stay_distinct() {
-        let held = |data| Held { data, acl: None, version: 0 };
+        let node = |data| NodeCopy { data, acl: None, version: 0 };
         let znodes =
-            BTreeMap::from([(String::new(), held(None)), ("/a".into(), held(Some(vec![])))]);
+            BTreeMap::from([(String::new(), node(None)), ("/a".into(), node(Some(vec![])))]);
         let saved_on_windows =
             format!("\u{feff}{}", format(&znodes).unwrap().replace('\n', "\r\n"));
         assert_eq!(parse(saved_on_windows.as_bytes()), Ok(znodes));

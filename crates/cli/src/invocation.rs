@@ -73,7 +73,7 @@ impl Invocation {
 
     /// True if the greeting and watch events are left out.
     pub(crate) fn is_brief(&self) -> bool {
-        self.speaks_json || self.command.first().is_some_and(|name| commands::is_ours(name))
+        self.speaks_json || self.command.first().is_some_and(|name| commands::is_extension(name))
     }
 
     /// True if every failure sets the exit code, even one after which Apache's shell exits with 0.

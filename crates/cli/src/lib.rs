@@ -5,17 +5,17 @@
 //! A command is a row of the table in `commands`: its name, its usage, its options, and the function that carries it out.
 
 mod acl;
-mod answer;
 mod commands;
-mod complaint;
 mod connection;
 pub mod direct;
 mod dump;
 mod editor;
+mod error;
 mod events;
 mod export_file;
-mod held;
 mod invocation;
+mod node_copy;
+mod output;
 mod quota;
 pub mod recipes;
 mod script;

@@ -10,31 +10,31 @@ pub(crate) const LIMITS: &str = "zookeeper_limits";
 pub(crate) const STATS: &str = "zookeeper_stats";
 
 /// Where the quota of a path lies.
-pub(crate) fn place(path: &str) -> String {
+pub(crate) fn quota_path_of(path: &str) -> String {
     format!("{ROOT}{path}")
 }
 
 /// Limits, or what is counted against them. -1 is none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub(crate) struct Track(BTreeMap<String, i64>);
+pub(crate) struct QuotaValues(BTreeMap<String, i64>);
 
-impl Track {
+impl QuotaValues {
     pub(crate) const COUNT: &str = "count";
     pub(crate) const BYTES: &str = "bytes";
     pub(crate) const COUNT_HARD: &str = "countHardLimit";
     pub(crate) const BYTES_HARD: &str = "byteHardLimit";
     pub(crate) const ALL: [&str; 4] =
-        [Track::COUNT, Track::BYTES, Track::COUNT_HARD, Track::BYTES_HARD];
+        [QuotaValues::COUNT, QuotaValues::BYTES, QuotaValues::COUNT_HARD, QuotaValues::BYTES_HARD];
 
     /// Reads `count=5,bytes=-1=;byteHardLimit=-1`.
-    pub(crate) fn parse(text: &[u8]) -> Track {
+    pub(crate) fn parse(text: &[u8]) -> QuotaValues {
         let text = String::from_utf8_lossy(text);
         let pairs = text.split([',', ';']).filter_map(|pair| {
             let mut parts = pair.split('=');
             let (key, value) = (parts.next()?, parts.next()?);
             Some((key.to_owned(), value.parse().unwrap_or(-1)))
         });
-        Track(pairs.collect())
+        QuotaValues(pairs.collect())
     }
 
     pub(crate) fn get(&self, key: &str) -> i64 {
@@ -46,10 +46,11 @@ impl Track {
     }
 }
 
-impl fmt::Display for Track {
+impl fmt::Display for QuotaValues {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "count={},bytes={}", self.get(Track::COUNT), self.get(Track::BYTES))?;
-        let is_hard = |(key, _): &(&String, &i64)| *key != Track::COUNT && *key != Track::BYTES;
+        write!(f, "count={},bytes={}", self.get(QuotaValues::COUNT), self.get(QuotaValues::BYTES))?;
+        let is_hard =
+            |(key, _): &(&String, &i64)| *key != QuotaValues::COUNT && *key != QuotaValues::BYTES;
         for (number, (key, value)) in self.0.iter().filter(is_hard).enumerate() {
             let gap = if number == 0 { "=;" } else { ";" };
             write!(f, "{gap}{key}={value}")?;
@@ -63,10 +64,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tracks_are_read_as_they_are_written() {
+    fn quota_values_round_trip() {
         for text in ["count=5,bytes=-1=;byteHardLimit=-1;countHardLimit=-1", "count=0,bytes=3"] {
-            assert_eq!(Track::parse(text.as_bytes()).to_string(), text);
+            assert_eq!(QuotaValues::parse(text.as_bytes()).to_string(), text);
         }
-        assert_eq!(Track::parse(b"").to_string(), "count=-1,bytes=-1");
+        assert_eq!(QuotaValues::parse(b"").to_string(), "count=-1,bytes=-1");
     }
 }

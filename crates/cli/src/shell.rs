@@ -7,28 +7,28 @@ use std::time::Duration;
 use rookeeper_client::{Client, Server, State, Watch};
 use tokio::runtime::Runtime;
 
-use crate::answer::Answer;
 use crate::commands;
-use crate::complaint::Complaint;
-use crate::connection::{Obstacle, explain_oversized_reply, find_obstacle};
+use crate::connection::{ConnectProblem, diagnose_connection, explain_oversized_reply};
 use crate::editor::Editor;
-use crate::events::Printing;
+use crate::error::ShellError;
+use crate::events::EventPrinter;
 use crate::invocation::Invocation;
+use crate::output::CommandOutput;
 use crate::script::Script;
 use crate::words;
-use tools::{ClosedOutput, Colour, complain, complain_in, on_closed_output, say};
+use tools::{ClosedOutput, Color, eprint_colored, eprint_line, on_closed_output, print_line};
 
 /// How long a command waits for a server, where it need not wait for longer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the first prompt waits for a server.
-const FIRST_PATIENCE: Duration = Duration::from_secs(1);
+const FIRST_PROMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A watch that is kept until it is removed.
-pub(crate) struct Kept {
+pub(crate) struct ActiveWatch {
     pub(crate) path: String,
     /// What its removal is called.
-    pub(crate) removal: &'static str,
+    pub(crate) removal_event: &'static str,
     /// Dropped, the server forgets it.
     pub(crate) _watch: Watch,
 }
@@ -39,15 +39,15 @@ pub(crate) struct Shell {
     invocation: Invocation,
     client: Option<Client>,
     pub(crate) version: String,
-    pub(crate) printing: Printing,
-    pub(crate) kept: Vec<Kept>,
+    pub(crate) event_printer: EventPrinter,
+    pub(crate) watches: Vec<ActiveWatch>,
     /// Who this is: scheme and credentials.
-    pub(crate) proofs: Vec<(String, String)>,
+    pub(crate) credentials: Vec<(String, String)>,
     /// What was typed, by number.
     pub(crate) history: Vec<String>,
     pub(crate) wants_to_quit: bool,
     /// Whether somebody sits at a terminal and types.
-    is_typed: bool,
+    is_interactive: bool,
     exit_code: i32,
 }
 
@@ -60,7 +60,7 @@ impl Shell {
         let runtime = match runtime {
             Ok(runtime) => runtime,
             Err(error) => {
-                complain(&format!("no thread can be started: {error}"));
+                eprint_line(&format!("no thread can be started: {error}"));
                 return 1;
             }
         };
@@ -68,65 +68,69 @@ impl Shell {
             runtime,
             client: None,
             version: version.to_owned(),
-            printing: Printing::default(),
-            kept: Vec::new(),
-            proofs: Vec::new(),
+            event_printer: EventPrinter::default(),
+            watches: Vec::new(),
+            credentials: Vec::new(),
             history: Vec::new(),
             wants_to_quit: false,
-            is_typed: false,
+            is_interactive: false,
             exit_code: 0,
             invocation,
         };
         let command = shell.invocation.command.clone();
-        if commands::asks_for_help(&command) {
-            shell.carry_out(&command);
+        if commands::is_help_request(&command) {
+            shell.execute(&command);
             return shell.exit_code;
         }
         let servers = shell.servers().to_owned();
-        shell.printing.turn(!shell.invocation.is_brief());
-        shell.greet(&format!("Connecting to {servers}"));
+        shell.event_printer.set_enabled(!shell.invocation.is_brief());
+        shell.print_banner(&format!("Connecting to {servers}"));
         if let Err(complaint) = shell.connect(&servers) {
-            complain(&complaint.text);
+            eprint_line(&complaint.text);
             return complaint.exit_code;
         }
         if command.is_empty() {
-            shell.converse();
+            shell.run_repl();
         } else {
-            shell.carry_out(&command);
+            shell.execute(&command);
             // As with ZooKeeper's: what is ephemeral lives on until the session expires.
         }
         shell.exit_code
     }
 
     /// Opens a session, and ends the one that there is.
-    pub(crate) fn connect(&mut self, servers: &str) -> Result<(), Complaint> {
+    pub(crate) fn connect(&mut self, servers: &str) -> Result<(), ShellError> {
         self.close();
         let Invocation { may_be_read_only, waits_for_connection, .. } = self.invocation;
         let timeout = self.invocation.session_timeout();
-        let patience = if waits_for_connection { timeout } else { PATIENCE };
+        let connect_timeout = if waits_for_connection { timeout } else { CONNECT_TIMEOUT };
         let connect = self.invocation.connection.connect_to(servers);
-        let mut connect = connect.session_timeout(timeout).patience(patience);
+        let mut connect = connect.session_timeout(timeout).connect_timeout(connect_timeout);
         if may_be_read_only {
             connect = connect.allow_read_only();
         }
         let _entered = self.runtime.enter();
-        let addresses = connect.servers().map_err(|error| Complaint::new(error.to_string()))?;
-        let client = connect.start().map_err(|error| Complaint::new(error.to_string()))?;
-        self.runtime.spawn(report_obstacle(client.clone(), addresses, self.printing.clone()));
-        self.runtime.spawn(self.printing.clone().follow_session(client.clone()));
-        self.runtime.spawn(self.printing.clone().follow_changes(client.clone()));
+        let addresses = connect.servers().map_err(|error| ShellError::new(error.to_string()))?;
+        let client = connect.start().map_err(|error| ShellError::new(error.to_string()))?;
+        self.runtime.spawn(report_connect_problem(
+            client.clone(),
+            addresses,
+            self.event_printer.clone(),
+        ));
+        self.runtime.spawn(self.event_printer.clone().print_session_events(client.clone()));
+        self.runtime.spawn(self.event_printer.clone().print_watch_events(client.clone()));
         servers.clone_into(&mut self.invocation.connection.server);
         self.client = Some(client.clone());
         if waits_for_connection {
-            let served = self.wait(client.sync("/"))?;
-            served.map_err(|error| Complaint::new(error.to_string()))?;
+            let connected = self.wait(client.sync("/"))?;
+            connected.map_err(|error| ShellError::new(error.to_string()))?;
         }
         Ok(())
     }
 
     /// Ends the session, if there is one.
     pub(crate) fn close(&mut self) {
-        self.kept.clear();
+        self.watches.clear();
         if let Some(client) = &self.client {
             // Somebody may not want to wait for it.
             let _ = self.wait(client.close());
@@ -137,40 +141,42 @@ impl Shell {
     ///
     /// # Errors
     /// When somebody at a terminal does not want to wait any longer.
-    pub(crate) fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T, Complaint> {
-        if !self.is_typed {
+    pub(crate) fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T, ShellError> {
+        if !self.is_interactive {
             // Whatever interrupts a script ends it.
             return Ok(self.runtime.block_on(future));
         }
         self.runtime.block_on(async {
             tokio::select! {
                 answer = future => Ok(answer),
-                Ok(()) = tokio::signal::ctrl_c() => Err(Complaint::interrupted()),
+                Ok(()) = tokio::signal::ctrl_c() => Err(ShellError::interrupted()),
             }
         })
     }
 
     /// A session at other servers beside this one, and of the same person.
-    pub(crate) fn connect_beside(&self, servers: &str) -> Result<Client, Complaint> {
+    pub(crate) fn connect_secondary(&self, servers: &str) -> Result<Client, ShellError> {
         let _entered = self.runtime.enter();
         let connect = self.invocation.connection.connect_to(servers);
-        let client =
-            connect.session_timeout(self.invocation.session_timeout()).patience(PATIENCE).start();
-        let client = client.map_err(|error| Complaint::new(error.to_string()))?;
-        for (scheme, credentials) in &self.proofs {
+        let client = connect
+            .session_timeout(self.invocation.session_timeout())
+            .connect_timeout(CONNECT_TIMEOUT)
+            .start();
+        let client = client.map_err(|error| ShellError::new(error.to_string()))?;
+        for (scheme, credentials) in &self.credentials {
             client.authenticate(scheme, credentials.as_bytes());
         }
         Ok(client)
     }
 
     /// Says what a command has found out or done.
-    pub(crate) fn answer(&self, answer: Answer) {
+    pub(crate) fn print_output(&self, answer: CommandOutput) {
         answer.print(self.invocation.speaks_json);
     }
 
     /// Says something that is no answer.
-    pub(crate) fn remark(&self, line: &str) {
-        if self.invocation.speaks_json { complain(line) } else { say(line) }
+    pub(crate) fn print_notice(&self, line: &str) {
+        if self.invocation.speaks_json { eprint_line(line) } else { print_line(line) }
     }
 
     /// True with `--json` or `--stop-on-error`, where every failure sets the exit code.
@@ -179,49 +185,51 @@ impl Shell {
     }
 
     /// Handles a failure that Apache's shell prints on stdout and treats as a success.
-    pub(crate) fn forgive(&self, complaint: Complaint) -> Result<(), Complaint> {
+    pub(crate) fn soft_fail_stdout(&self, error: ShellError) -> Result<(), ShellError> {
         if self.is_strict() {
-            return Err(complaint);
+            return Err(error);
         }
-        say(&complaint.text);
+        print_line(&error.text);
         Ok(())
     }
 
     /// Handles a failure that Apache's shell prints on stderr and treats as a success.
-    pub(crate) fn tolerate(&self, text: impl Into<String>) -> Result<(), Complaint> {
+    pub(crate) fn soft_fail_stderr(&self, text: impl Into<String>) -> Result<(), ShellError> {
         if self.is_strict() {
-            return Err(Complaint::new(text));
+            return Err(ShellError::new(text));
         }
-        complain(&text.into());
+        eprint_line(&text.into());
         Ok(())
     }
 
     /// Reads a file that a command names. `-` is standard input.
-    pub(crate) fn read_file(&self, name: &str) -> Result<Vec<u8>, Complaint> {
+    pub(crate) fn read_file(&self, name: &str) -> Result<Vec<u8>, ShellError> {
         let mut bytes = Vec::new();
         let read = match name {
             "-" if self.invocation.command.is_empty() => {
-                return Err(Complaint::new(
+                return Err(ShellError::new(
                     "cannot read -, because the commands come from standard input",
                 ));
             }
             "-" => io::stdin().read_to_end(&mut bytes).map(|_| bytes),
             _ => std::fs::read(name),
         };
-        read.map_err(|error| Complaint::new(format!("{name}: {error}")))
+        read.map_err(|error| ShellError::new(format!("{name}: {error}")))
     }
 
     /// Says what only people want to hear.
-    fn greet(&self, line: &str) {
+    fn print_banner(&self, line: &str) {
         if !self.invocation.is_brief() {
-            say(line);
+            print_line(line);
         }
     }
 
     /// What keeps every command from success: no server serves it, or the path that stands for the root is not there.
-    fn trouble(&self) -> Option<String> {
+    fn diagnose_failure(&self) -> Option<String> {
         let client = self.client.as_ref()?;
-        if let Some(trouble) = explain_oversized_reply(client).or_else(|| client.trouble()) {
+        if let Some(trouble) =
+            explain_oversized_reply(client).or_else(|| client.last_connect_error())
+        {
             return Some(trouble);
         }
         if client.status().state == State::AuthFailed {
@@ -236,36 +244,37 @@ impl Shell {
     ///
     /// # Errors
     /// When it is over.
-    pub(crate) fn client(&self) -> Result<Client, Complaint> {
-        let client = self.client.clone().filter(|client| !client.status().state.is_over());
-        client.ok_or_else(|| Complaint::new("Not connected"))
+    pub(crate) fn client(&self) -> Result<Client, ShellError> {
+        let client = self.client.clone().filter(|client| !client.status().state.is_terminal());
+        client.ok_or_else(|| ShellError::new("Not connected"))
     }
 
     pub(crate) fn servers(&self) -> &str {
         &self.invocation.connection.server
     }
 
-    fn converse(&mut self) {
-        self.greet("Welcome to ZooKeeper!");
-        self.is_typed = io::stdin().is_terminal();
-        let editor = self.is_typed.then(|| {
-            let typed = self.printing.typed.clone();
-            Editor::new(self.client.clone(), self.runtime.handle().clone(), typed)
+    fn run_repl(&mut self) {
+        self.print_banner("Welcome to ZooKeeper!");
+        self.is_interactive = io::stdin().is_terminal();
+        let editor = self.is_interactive.then(|| {
+            let pending_input = self.event_printer.pending_input.clone();
+            Editor::new(self.client.clone(), self.runtime.handle().clone(), pending_input)
         });
         let Some(Ok(mut editor)) = editor else {
-            self.greet("JLine support is disabled");
+            self.print_banner("JLine support is disabled");
             return self.run_script();
         };
-        self.greet("JLine support is enabled");
+        self.print_banner("JLine support is enabled");
         // So that the prompt need not say that it is still connecting.
         if let Some(client) = self.client.clone() {
-            let served = async { client.status_watch().wait_for(|it| it.connections > 0).await };
-            let _ = self.wait(async { tokio::time::timeout(FIRST_PATIENCE, served).await });
+            let connected = async { client.status_watch().wait_for(|it| it.connections > 0).await };
+            let _ =
+                self.wait(async { tokio::time::timeout(FIRST_PROMPT_TIMEOUT, connected).await });
         }
         while !self.wants_to_quit {
             let Some(line) = editor.read(&self.prompt()) else { break };
-            self.take(&line);
-            editor.follow(self.client.clone());
+            self.execute_line(&line);
+            editor.set_client(self.client.clone());
         }
         self.close();
     }
@@ -274,18 +283,18 @@ impl Shell {
         let mut script = Script::new(io::stdin().lock());
         while !self.wants_to_quit {
             match script.next() {
-                Some(Ok(line)) => self.take(&line),
-                Some(Err(text)) => self.fail(&Complaint::new(text)),
+                Some(Ok(line)) => self.execute_line(&line),
+                Some(Err(text)) => self.fail(&ShellError::new(text)),
                 // Apache's shell prints the `Closed` event after `quit`, but not at the end of input.
                 None => {
-                    self.printing.hide_close();
+                    self.event_printer.hide_close();
                     break;
                 }
             }
         }
         if self.invocation.stops_on_error && self.exit_code != 0 {
-            complain(&format!("stopped at line {}", script.line_number()));
-            self.printing.hide_close();
+            eprint_line(&format!("stopped at line {}", script.line_number()));
+            self.event_printer.hide_close();
         }
         self.close();
     }
@@ -302,41 +311,41 @@ impl Shell {
     }
 
     /// Carries out a line that was typed.
-    fn take(&mut self, line: &str) {
+    fn execute_line(&mut self, line: &str) {
         let words = words::split(line);
         if words.is_empty() || line.trim_start().starts_with('#') {
             return;
         }
         self.history.push(line.to_owned());
-        self.carry_out(&words);
+        self.execute(&words);
     }
 
-    pub(crate) fn carry_out(&mut self, words: &[String]) {
+    pub(crate) fn execute(&mut self, words: &[String]) {
         if !self.is_strict() {
             // Apache's shell exits with the code of the last command.
             self.exit_code = 0;
         }
-        if let Err(complaint) = commands::carry_out(self, words) {
-            self.fail(&complaint);
-            if let Some(trouble) = self.trouble() {
-                complain(&trouble);
+        if let Err(error) = commands::execute(self, words) {
+            self.fail(&error);
+            if let Some(trouble) = self.diagnose_failure() {
+                eprint_line(&trouble);
             }
         }
     }
 
-    fn fail(&mut self, complaint: &Complaint) {
-        complain_in(Colour::Red, &complaint.text);
-        self.exit_code = complaint.exit_code;
+    fn fail(&mut self, error: &ShellError) {
+        eprint_colored(Color::Red, &error.text);
+        self.exit_code = error.exit_code;
         self.wants_to_quit |= self.invocation.stops_on_error;
     }
 }
 
 /// Reports at once why there is no session. The client keeps trying, since a server may be starting.
-async fn report_obstacle(client: Client, servers: Vec<Server>, printing: Printing) {
-    if let Some(Obstacle::Unreachable(reason) | Obstacle::NoSession(reason)) =
-        find_obstacle(&client, &servers).await
+async fn report_connect_problem(client: Client, servers: Vec<Server>, event_printer: EventPrinter) {
+    if let Some(ConnectProblem::Unreachable(reason) | ConnectProblem::NoSession(reason)) =
+        diagnose_connection(&client, &servers).await
     {
-        complain_in(Colour::Yellow, &format!("{reason}; retrying"));
-        printing.typed.repeat();
+        eprint_colored(Color::Yellow, &format!("{reason}; retrying"));
+        event_printer.pending_input.redraw();
     }
 }

@@ -7,10 +7,10 @@ use rookeeper_client::{Client, Delete, MultiError, ReadError};
 use tokio::task::JoinSet;
 use tools::Progress;
 
-use crate::complaint::{About, Complaint};
+use crate::error::{PathContext, ShellError};
 
 /// Requests under way at once.
-const AT_ONCE: usize = 64;
+const IN_FLIGHT_MAX: usize = 64;
 
 /// The number of deletes in one multi, unless the user chooses another.
 pub(crate) const DELETE_BATCH: usize = 1000;
@@ -31,7 +31,7 @@ pub(crate) async fn delete_all(
     client: &Client,
     mut paths: &[String],
     batch: usize,
-) -> Result<(), Complaint> {
+) -> Result<(), ShellError> {
     let mut progress = progress("deleting", paths.len());
     while !paths.is_empty() {
         let mut bytes = 0;
@@ -44,7 +44,7 @@ pub(crate) async fn delete_all(
             last.iter().rev().fold(client.multi(), |multi, path| multi.delete(Delete::new(path)));
         let deleted = deletes.await;
         let part = if let Err(MultiError::Part { part, .. }) = deleted { part } else { 0 };
-        deleted.about(last.iter().nth_back(part).map_or("", String::as_str))?;
+        deleted.for_path(last.iter().nth_back(part).map_or("", String::as_str))?;
         progress.advance(last.len() as u64);
         paths = rest;
     }
@@ -55,27 +55,27 @@ pub(crate) async fn delete_all(
 pub(crate) async fn for_each<I, T, F>(
     progress: &mut Progress,
     all: Vec<I>,
-    mut ask: impl FnMut(I) -> F,
+    mut request: impl FnMut(I) -> F,
 ) -> Vec<T>
 where
     T: Send + 'static,
     F: Future<Output = T> + Send + 'static,
 {
-    let mut answers: Vec<Option<T>> = all.iter().map(|_| None).collect();
-    let mut asked = JoinSet::new();
+    let mut results: Vec<Option<T>> = all.iter().map(|_| None).collect();
+    let mut in_flight = JoinSet::new();
     let mut rest = all.into_iter().enumerate();
     loop {
-        for (place, one) in rest.by_ref().take(AT_ONCE - asked.len()) {
-            let answer = ask(one);
-            asked.spawn(async move { (place, answer.await) });
+        for (index, one) in rest.by_ref().take(IN_FLIGHT_MAX - in_flight.len()) {
+            let result = request(one);
+            in_flight.spawn(async move { (index, result.await) });
         }
-        let Some(answer) = asked.join_next().await else { break };
-        if let Ok((place, answer)) = answer {
-            answers[place] = Some(answer);
+        let Some(result) = in_flight.join_next().await else { break };
+        if let Ok((index, result)) = result {
+            results[index] = Some(result);
         }
         progress.advance(1);
     }
-    answers.into_iter().flatten().collect()
+    results.into_iter().flatten().collect()
 }
 
 /// What is below a znode.
@@ -89,7 +89,7 @@ impl Subtree {
     ///
     /// # Errors
     /// When there is no such znode.
-    pub(crate) async fn load(client: &Client, root: &str) -> Result<Subtree, Complaint> {
+    pub(crate) async fn load(client: &Client, root: &str) -> Result<Subtree, ShellError> {
         Subtree::load_to_depth(client, root, usize::MAX).await
     }
 
@@ -101,25 +101,25 @@ impl Subtree {
         client: &Client,
         root: &str,
         depth: usize,
-    ) -> Result<Subtree, Complaint> {
-        if client.exists(root).await.about(root)?.is_none() {
-            return Err(Complaint::new(format!("Node does not exist: {root}")));
+    ) -> Result<Subtree, ShellError> {
+        if client.exists(root).await.for_path(root)?.is_none() {
+            return Err(ShellError::new(format!("Node does not exist: {root}")));
         }
         let mut progress = progress("listing", 1);
         let mut children = HashMap::new();
-        let mut asked = JoinSet::new();
+        let mut in_flight = JoinSet::new();
         let mut waiting = if depth > 0 { vec![(root.to_owned(), 1)] } else { Vec::new() };
         loop {
-            let next = waiting.len().saturating_sub(AT_ONCE - asked.len());
+            let next = waiting.len().saturating_sub(IN_FLIGHT_MAX - in_flight.len());
             for (path, level) in waiting.split_off(next) {
                 let client = client.clone();
-                asked.spawn(async move {
+                in_flight.spawn(async move {
                     let children = children_of(&client, &path).await;
                     (path, level, children)
                 });
             }
-            let Some(answer) = asked.join_next().await else { break };
-            let Ok((path, level, found)) = answer else { continue };
+            let Some(result) = in_flight.join_next().await else { break };
+            let Ok((path, level, found)) = result else { continue };
             if let (Ok(found), true) = (&found, level < depth) {
                 waiting.extend(found.iter().map(|child| (child.clone(), level + 1)));
                 progress.extend(found.len() as u64);
@@ -134,10 +134,10 @@ impl Subtree {
     ///
     /// # Errors
     /// When it could not be read.
-    pub(crate) fn children(&self, path: &str) -> Result<&[String], Complaint> {
+    pub(crate) fn children(&self, path: &str) -> Result<&[String], ShellError> {
         match self.children.get(path) {
             Some(Ok(children)) => Ok(children),
-            Some(Err(error)) => Err(error.clone()).about(path),
+            Some(Err(error)) => Err(error.clone()).for_path(path),
             None => Ok(&[]),
         }
     }
@@ -146,12 +146,12 @@ impl Subtree {
     ///
     /// # Errors
     /// At the first that could not be read; what comes before is shown.
-    pub(crate) fn show(&self, mut show: impl FnMut(&str)) -> Result<(), Complaint> {
-        show(&self.root);
+    pub(crate) fn visit(&self, mut visit: impl FnMut(&str)) -> Result<(), ShellError> {
+        visit(&self.root);
         let mut next = vec![self.root.as_str()];
         while let Some(parent) = next.pop() {
             let children = self.children(parent)?;
-            children.iter().for_each(|child| show(child));
+            children.iter().for_each(|child| visit(child));
             next.extend(children.iter().rev().map(String::as_str));
         }
         Ok(())
@@ -161,9 +161,9 @@ impl Subtree {
     ///
     /// # Errors
     /// When some could not be read.
-    pub(crate) fn paths(&self) -> Result<Vec<String>, Complaint> {
+    pub(crate) fn paths(&self) -> Result<Vec<String>, ShellError> {
         let mut paths = Vec::with_capacity(self.children.len());
-        self.show(|path| paths.push(path.to_owned()))?;
+        self.visit(|path| paths.push(path.to_owned()))?;
         Ok(paths)
     }
 
@@ -171,7 +171,7 @@ impl Subtree {
     ///
     /// # Errors
     /// When some could not be read for another reason.
-    pub(crate) fn open_paths(&self) -> Result<Vec<String>, Complaint> {
+    pub(crate) fn readable_paths(&self) -> Result<Vec<String>, ShellError> {
         let mut paths = vec![self.root.clone()];
         let mut next = 0;
         while let Some(path) = paths.get(next).cloned() {

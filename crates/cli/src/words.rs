@@ -6,9 +6,9 @@ pub(crate) fn split(line: &str) -> Vec<String> {
     while let Some(first) = rest.chars().next() {
         let quoted = matches!(first, '"' | '\'').then(|| &rest[1..]);
         match quoted.map(|inner| (inner, inner.split_once(first))) {
-            Some((_, Some((word, behind)))) => {
+            Some((_, Some((word, after)))) => {
                 words.push(word.to_owned());
-                rest = behind;
+                rest = after;
             }
             Some((inner, None)) => rest = inner,
             None => {

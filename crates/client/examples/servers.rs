@@ -18,7 +18,7 @@ async fn register(servers: &str, address: &str) -> Result<Client, Box<dyn Error 
 /// Tells who is there, now and after each change.
 async fn follow(
     client: Client,
-    told: Sender<Vec<String>>,
+    updates: Sender<Vec<String>>,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
     loop {
         let (children, mut change) = client.children_and_watch(SERVERS).await?;
@@ -30,7 +30,7 @@ async fn follow(
             }
         }
         addresses.sort();
-        if told.send(addresses).await.is_err() {
+        if updates.send(addresses).await.is_err() {
             return Ok(());
         }
         change.next().await.ok_or("the session is over")?;
@@ -55,8 +55,8 @@ pub async fn run(servers: &str) -> Result<Vec<String>, Box<dyn Error + Send + Sy
         Ok(_) | Err(CreateError::NodeExists) => {}
         Err(error) => return Err(error.into()),
     }
-    let (told, mut states) = channel(8);
-    let following = tokio::spawn(follow(client, told));
+    let (updates, mut states) = channel(8);
+    let following = tokio::spawn(follow(client, updates));
     let mut up = Vec::new();
     for number in 1..=3 {
         up.push(register(servers, &format!("10.0.0.{number}:80")).await?);

@@ -3,7 +3,7 @@ use std::fmt;
 use session::Chroot;
 use wire::path::PathError;
 
-const PORT: u16 = 2181;
+const DEFAULT_PORT: u16 = 2181;
 
 /// Where a server is to be found. The name is looked up anew at each attempt to connect.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -69,7 +69,7 @@ fn parse_server(text: &str) -> Result<Server, AddressError> {
         return Err(AddressError::NoHost);
     }
     let number = |port: &str| port.parse().map_err(|_| AddressError::Port(port.to_owned()));
-    let port = port.map_or(Ok(PORT), number)?;
+    let port = port.map_or(Ok(DEFAULT_PORT), number)?;
     Ok(Server { host: host.to_owned(), port })
 }
 
@@ -77,14 +77,14 @@ fn parse_server(text: &str) -> Result<Server, AddressError> {
 mod tests {
     use super::*;
 
-    fn shown(text: &str) -> Result<String, AddressError> {
+    fn normalize(text: &str) -> Result<String, AddressError> {
         let (servers, chroot) = parse(text)?;
         let servers: Vec<String> = servers.iter().map(ToString::to_string).collect();
         Ok(format!("{} {}", servers.join(" "), chroot.to_server("/")))
     }
 
     #[test]
-    fn connect_strings_are_taken_apart() {
+    fn parses_connect_strings() {
         for (text, expected) in [
             ("a", "a:2181 /"),
             ("a:1, b:2", "a:1 b:2 /"),
@@ -93,12 +93,12 @@ mod tests {
             ("a:1,, b:2,", "a:1 b:2 /"),
             ("[::1]:7,::2,[::3]", "[::1]:7 [::2]:2181 [::3]:2181 /"),
         ] {
-            assert_eq!(shown(text).as_deref(), Ok(expected), "{text}");
+            assert_eq!(normalize(text).as_deref(), Ok(expected), "{text}");
         }
-        for nobody in ["", ",", "/a", "a,:1"] {
-            assert_eq!(shown(nobody), Err(AddressError::NoHost), "{nobody}");
+        for empty in ["", ",", "/a", "a,:1"] {
+            assert_eq!(normalize(empty), Err(AddressError::NoHost), "{empty}");
         }
-        assert_eq!(shown("a:x"), Err(AddressError::Port("x".into())));
-        assert!(matches!(shown("a/b/"), Err(AddressError::Path { .. })));
+        assert_eq!(normalize("a:x"), Err(AddressError::Port("x".into())));
+        assert!(matches!(normalize("a/b/"), Err(AddressError::Path { .. })));
     }
 }

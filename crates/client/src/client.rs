@@ -7,10 +7,10 @@ use base::Zxid;
 use session::{Input, OversizedReply, Request, Watching};
 use wire::{OpCode, PathRequest, Record, path};
 
-use crate::connect::Connect;
-use crate::error::{Failure, Refusal};
+use crate::connect::ClientBuilder;
+use crate::error::{Refusal, RequestError};
 use crate::runtime::Runtime;
-use crate::shared::{Answer, Shared, release};
+use crate::shared::{Response, Shared, unlock_and_wake};
 use crate::status::{State, Status, StatusWatch};
 
 /// A session with ZooKeeper. Clones are the same session; it ends with the last of them, and with the last [`Watch`](crate::Watch).
@@ -21,7 +21,7 @@ struct Handle(Arc<Shared>);
 
 impl Drop for Handle {
     fn drop(&mut self) {
-        self.0.tell(Input::Closed);
+        self.0.handle_and_wake(Input::Closed);
     }
 }
 
@@ -40,8 +40,8 @@ impl Client {
     /// let client = rookeeper_client::Client::connect("localhost:2181/my/application").await?;
     /// # Ok(()) }
     /// ```
-    pub fn connect(servers: &str) -> Connect {
-        Connect::new(servers)
+    pub fn connect(servers: &str) -> ClientBuilder {
+        ClientBuilder::new(servers)
     }
 
     pub(crate) fn new(shared: Arc<Shared>) -> Client {
@@ -60,9 +60,9 @@ impl Client {
 
     /// While no server serves the session: which was asked last, and why it does not.
     #[must_use]
-    pub fn trouble(&self) -> Option<String> {
-        let is_served = matches!(self.status().state, State::Connected | State::ReadOnly);
-        self.shared().core().trouble.clone().filter(|_| !is_served)
+    pub fn last_connect_error(&self) -> Option<String> {
+        let is_connected = matches!(self.status().state, State::Connected | State::ReadOnly);
+        self.shared().core().last_connect_error.clone().filter(|_| !is_connected)
     }
 
     /// The longest response that is taken, in bytes ([`Connect::response_bytes_max`](crate::Connect::response_bytes_max)).
@@ -122,8 +122,8 @@ impl Client {
     /// # }
     /// ```
     pub async fn close(&self) {
-        self.shared().tell(Input::Closed);
-        self.status_watch().wait_for(|status| status.state.is_over()).await;
+        self.shared().handle_and_wake(Input::Closed);
+        self.status_watch().wait_for(|status| status.state.is_terminal()).await;
     }
 
     /// Proves to be somebody else as well, to this server and to all later ones. Requests that are made from now on may rely on it. If the server does not believe
@@ -137,22 +137,23 @@ impl Client {
     pub fn authenticate(&self, scheme: &str, credentials: &[u8]) {
         let now_ms = self.shared().now_ms();
         let mut core = self.shared().core();
-        core.session.identify(now_ms, scheme, credentials);
-        release(core);
+        core.session.authenticate(now_ms, scheme, credentials);
+        unlock_and_wake(core);
     }
 
     /// Waits for the first answer.
-    pub(crate) async fn wait_until_served(&self, patience: Duration) -> Result<(), Failure> {
-        let begun = self.shared().runtime.now();
+    pub(crate) async fn wait_until_connected(&self, timeout: Duration) -> Result<(), RequestError> {
+        let start = self.shared().runtime.now();
         loop {
             // Anything would do.
             match self
-                .call::<Failure>(OpCode::Sync, encoded(&PathRequest { path: "/".into() }))
+                .call::<RequestError>(OpCode::Sync, encode(&PathRequest { path: "/".into() }))
                 .await
             {
-                Err(Failure::ConnectionLost) if self.shared().runtime.now() - begun < patience => {}
-                Err(Failure::ConnectionLost) => return Err(Failure::Unreachable),
-                Err(failure @ (Failure::Unreachable | Failure::SessionOver(_))) => {
+                Err(RequestError::ConnectionLost)
+                    if self.shared().runtime.now() - start < timeout => {}
+                Err(RequestError::ConnectionLost) => return Err(RequestError::Unreachable),
+                Err(failure @ (RequestError::Unreachable | RequestError::SessionOver(_))) => {
                     return Err(failure);
                 }
                 Ok(_) | Err(_) => return Ok(()),
@@ -161,31 +162,31 @@ impl Client {
     }
 
     /// What servers call this path.
-    pub(crate) fn server_path<'p>(&self, path: &'p str) -> Result<Cow<'p, str>, Failure> {
-        let invalid = |reason| Failure::InvalidPath { path: path.to_owned(), reason };
+    pub(crate) fn server_path<'p>(&self, path: &'p str) -> Result<Cow<'p, str>, RequestError> {
+        let invalid = |reason| RequestError::InvalidPath { path: path.to_owned(), reason };
         path::validate(path).map_err(invalid)?;
         Ok(self.shared().chroot.to_server(path))
     }
 
     /// The answer to a request that leaves no watch.
-    pub(crate) async fn call<E: From<Failure> + From<Refusal>>(
+    pub(crate) async fn call<E: From<RequestError> + From<Refusal>>(
         &self,
         op: OpCode,
         body: Vec<u8>,
-    ) -> Result<Answer, E> {
+    ) -> Result<Response, E> {
         let request = Request { op, body, watching: Watching::Unchanged };
-        let answer = self.shared().ask(request, None).await?;
-        accept(answer)
+        let response = self.shared().request(request, None).await?;
+        check_status(response)
     }
 }
 
 /// The answer, if it is not a refusal.
-pub(crate) fn accept<E: From<Refusal>>(answer: Answer) -> Result<Answer, E> {
-    if answer.err == 0 { Ok(answer) } else { Err(Refusal(answer.err).into()) }
+pub(crate) fn check_status<E: From<Refusal>>(response: Response) -> Result<Response, E> {
+    if response.err == 0 { Ok(response) } else { Err(Refusal(response.err).into()) }
 }
 
 /// A record as the body of a request.
-pub(crate) fn encoded<'a>(record: &impl Record<'a>) -> Vec<u8> {
+pub(crate) fn encode<'a>(record: &impl Record<'a>) -> Vec<u8> {
     let mut body = Vec::new();
     record.write(&mut body);
     body

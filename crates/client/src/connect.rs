@@ -8,8 +8,8 @@ use wire::Limits;
 use crate::address::{self, AddressError, Server};
 use crate::client::Client;
 use crate::driver::Driver;
-use crate::error::{Failure, SessionEnd};
-use crate::runtime::{Pending, Runtime, Tokio};
+use crate::error::{RequestError, SessionEnd};
+use crate::runtime::{BoxFuture, Runtime, Tokio};
 use crate::shared::Shared;
 
 /// The default size limit of a reply. It fits the names of about ten million children. The input
@@ -24,7 +24,7 @@ pub enum ConnectError {
     #[error(transparent)]
     Address(#[from] AddressError),
     /// No server gave a session in time.
-    #[error("no server of {servers} gives a session within {} s{}", .patience.as_secs_f32(), last(.trouble.as_ref()))]
+    #[error("no server of {servers} gives a session within {} s{}", .patience.as_secs_f32(), format_last_error(.trouble.as_ref()))]
     Unreachable {
         /// The connect string.
         servers: String,
@@ -38,7 +38,7 @@ pub enum ConnectError {
     SessionOver(#[from] SessionEnd),
 }
 
-fn last(trouble: Option<&String>) -> String {
+fn format_last_error(trouble: Option<&String>) -> String {
     trouble.map_or_else(String::new, |trouble| format!("; {trouble}"))
 }
 
@@ -55,25 +55,25 @@ fn last(trouble: Option<&String>) -> String {
 /// ```
 #[derive(Clone)]
 #[must_use = "nothing is connected before this is awaited, or started"]
-pub struct Connect {
+pub struct ClientBuilder {
     servers: String,
     session_timeout: Duration,
-    patience: Duration,
+    connect_timeout: Duration,
     requests_max: usize,
-    may_be_read_only: bool,
+    allow_read_only: bool,
     response_bytes_max: u32,
     credentials: Vec<(String, Vec<u8>)>,
     runtime: Arc<dyn Runtime>,
 }
 
-impl Connect {
-    pub(crate) fn new(servers: &str) -> Connect {
-        Connect {
+impl ClientBuilder {
+    pub(crate) fn new(servers: &str) -> ClientBuilder {
+        ClientBuilder {
             servers: servers.to_owned(),
             session_timeout: Duration::from_secs(30),
-            patience: Duration::from_secs(15),
+            connect_timeout: Duration::from_secs(15),
             requests_max: 10_000,
-            may_be_read_only: false,
+            allow_read_only: false,
             response_bytes_max: RESPONSE_BYTES_MAX,
             credentials: Vec::new(),
             runtime: Arc::new(Tokio::default()),
@@ -82,44 +82,44 @@ impl Connect {
 
     /// After so long without a word the servers end the session; 30 s if this is not said. They have bounds of their own, by default 4 and
     /// 40 s.
-    pub fn session_timeout(mut self, timeout: Duration) -> Connect {
+    pub fn session_timeout(mut self, timeout: Duration) -> ClientBuilder {
         self.session_timeout = timeout;
         self
     }
 
     /// How long a request may wait for a server, the first of all included; 15 s if this is not said.
-    pub fn patience(mut self, patience: Duration) -> Connect {
-        self.patience = patience;
+    pub fn connect_timeout(mut self, timeout: Duration) -> ClientBuilder {
+        self.connect_timeout = timeout;
         self
     }
 
     /// How many requests may be without an answer; others wait. 10,000 if this is not said.
-    pub fn requests_max(mut self, count: usize) -> Connect {
+    pub fn requests_max(mut self, count: usize) -> ClientBuilder {
         self.requests_max = count.max(1);
         self
     }
 
     /// Takes servers as well that have lost the others, and show only what they have (`readonlymode.enabled`).
-    pub fn allow_read_only(mut self) -> Connect {
-        self.may_be_read_only = true;
+    pub fn allow_read_only(mut self) -> ClientBuilder {
+        self.allow_read_only = true;
         self
     }
 
     /// The size limit of a reply in bytes, like `jute.maxbuffer` in ZooKeeper's Java client. The
     /// default is 256 MiB.
-    pub fn response_bytes_max(mut self, bytes: u32) -> Connect {
+    pub fn response_bytes_max(mut self, bytes: u32) -> ClientBuilder {
         self.response_bytes_max = bytes;
         self
     }
 
     /// Proves to be somebody, to each server anew; `user:password` for the scheme `digest`.
-    pub fn credentials(mut self, scheme: &str, credentials: &[u8]) -> Connect {
+    pub fn credentials(mut self, scheme: &str, credentials: &[u8]) -> ClientBuilder {
         self.credentials.push((scheme.to_owned(), credentials.to_owned()));
         self
     }
 
     /// Has connections, time, tasks and chance come from there instead of tokio.
-    pub fn runtime(mut self, runtime: Arc<dyn Runtime>) -> Connect {
+    pub fn runtime(mut self, runtime: Arc<dyn Runtime>) -> ClientBuilder {
         self.runtime = runtime;
         self
     }
@@ -143,15 +143,15 @@ impl Connect {
             timeout_ms: i32::try_from(self.session_timeout.as_millis()).unwrap_or(i32::MAX),
             // The client counts them itself, and lets others wait.
             requests_max: usize::MAX,
-            patience_ms: i64::try_from(self.patience.as_millis()).unwrap_or(i64::MAX),
-            may_be_read_only: self.may_be_read_only,
+            connect_timeout_ms: i64::try_from(self.connect_timeout.as_millis()).unwrap_or(i64::MAX),
+            may_be_read_only: self.allow_read_only,
             limits: Limits::new(self.response_bytes_max, self.response_bytes_max),
         };
         let runtime = self.runtime;
         let now_ms = i64::try_from(runtime.now().as_millis()).unwrap_or(i64::MAX);
         let mut session = Session::new(settings, runtime.random(), now_ms);
         for (scheme, credentials) in &self.credentials {
-            session.identify(now_ms, scheme, credentials);
+            session.authenticate(now_ms, scheme, credentials);
         }
         let shared = Shared::new(runtime, (servers, chroot), session, self.requests_max);
         let shared = Arc::new(shared);
@@ -160,22 +160,22 @@ impl Connect {
     }
 
     async fn connect(self) -> Result<Client, ConnectError> {
-        let (servers, patience) = (self.servers.clone(), self.patience);
+        let (servers, patience) = (self.servers.clone(), self.connect_timeout);
         let client = self.start()?;
-        match client.wait_until_served(patience).await {
+        match client.wait_until_connected(patience).await {
             Ok(()) => Ok(client),
-            Err(Failure::SessionOver(end)) => Err(end.into()),
+            Err(RequestError::SessionOver(end)) => Err(end.into()),
             Err(_) => {
-                let trouble = client.trouble();
+                let trouble = client.last_connect_error();
                 Err(ConnectError::Unreachable { servers, patience, trouble })
             }
         }
     }
 }
 
-impl IntoFuture for Connect {
+impl IntoFuture for ClientBuilder {
     type Output = Result<Client, ConnectError>;
-    type IntoFuture = Pending<'static, Self::Output>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.connect())

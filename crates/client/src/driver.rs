@@ -11,24 +11,24 @@ use std::time::Duration;
 use session::Input;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 
-use crate::runtime::{Pending, Transport};
-use crate::shared::{Order, Shared};
+use crate::runtime::{BoxFuture, Transport};
+use crate::shared::{Command, Shared};
 
 /// Read at once, in bytes: few when little comes, so that idle clients are small.
 const READ_BYTES_MIN: usize = 4 << 10;
 const READ_BYTES_MAX: usize = 256 << 10;
 
 /// How long a server may take to say whether it has a leader.
-const PROBE_PATIENCE: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 enum Link {
     None,
-    Opening(Pending<'static, io::Result<Box<dyn Transport>>>),
+    Opening(BoxFuture<'static, io::Result<Box<dyn Transport>>>),
     Open(Box<dyn Transport>),
 }
 
 /// Members without a leader do so, and servers that have too many clients.
-const HUNG_UP: &str = "it hangs up";
+const CLOSED_BY_SERVER: &str = "it hangs up";
 
 pub(crate) struct Driver {
     shared: Arc<Shared>,
@@ -40,62 +40,71 @@ pub(crate) struct Driver {
     sent: usize,
     input: Vec<u8>,
     /// When the session is to be told the time, in milliseconds.
-    alarm: Option<(i64, Pending<'static, ()>)>,
-    orders: Vec<Order>,
+    timer: Option<(i64, BoxFuture<'static, ()>)>,
+    commands: Vec<Command>,
 }
 
 impl Driver {
     pub(crate) fn new(shared: Arc<Shared>) -> Driver {
-        let (output, input, orders) = (Vec::new(), vec![0; READ_BYTES_MIN], Vec::new());
-        Driver { shared, link: Link::None, server: 0, output, sent: 0, input, alarm: None, orders }
+        let (output, input, commands) = (Vec::new(), vec![0; READ_BYTES_MIN], Vec::new());
+        Driver {
+            shared,
+            link: Link::None,
+            server: 0,
+            output,
+            sent: 0,
+            input,
+            timer: None,
+            commands,
+        }
     }
 
-    fn carry_out(&mut self, order: Order) {
-        match order {
-            Order::Connect(server) => {
-                self.hang_up();
+    fn execute(&mut self, command: Command) {
+        match command {
+            Command::Connect(server) => {
+                self.disconnect();
                 self.server = server;
                 let server = &self.shared.servers[server];
                 self.link = Link::Opening(self.shared.runtime.connect(server));
             }
-            Order::Disconnect => self.hang_up(),
-            Order::Probe(server) => {
+            Command::Disconnect => self.disconnect(),
+            Command::Probe(server) => {
                 self.shared.runtime.spawn(Box::pin(probe(self.shared.clone(), server)))
             }
         }
     }
 
-    fn hang_up(&mut self) {
+    fn disconnect(&mut self) {
         self.link = Link::None;
         self.output.clear();
         self.sent = 0;
     }
 
     /// Does what can be done without waiting. Whether the session heard of anything.
-    fn exchange(&mut self, cx: &mut Context<'_>) -> bool {
+    fn poll_io(&mut self, cx: &mut Context<'_>) -> bool {
         match &mut self.link {
             Link::None => false,
             Link::Opening(opening) => match opening.as_mut().poll(cx) {
                 Poll::Pending => false,
                 Poll::Ready(Ok(transport)) => {
                     self.link = Link::Open(transport);
-                    self.shared.hear(Input::Connected);
+                    self.shared.handle_input(Input::Connected);
                     true
                 }
-                Poll::Ready(Err(error)) => self.lose(&error),
+                Poll::Ready(Err(error)) => self.handle_connection_loss(&error),
             },
             Link::Open(_) => match self.send(cx) {
-                Poll::Ready(Err(error)) => self.lose(&error),
+                Poll::Ready(Err(error)) => self.handle_connection_loss(&error),
                 Poll::Ready(Ok(())) | Poll::Pending => self.receive(cx),
             },
         }
     }
 
-    fn lose(&mut self, why: &dyn fmt::Display) -> bool {
-        self.hang_up();
+    fn handle_connection_loss(&mut self, reason: &dyn fmt::Display) -> bool {
+        self.disconnect();
         let server = &self.shared.servers[self.server];
-        self.shared.core().trouble = Some(format!("{server}: {why}"));
-        self.shared.hear(Input::Disconnected);
+        self.shared.core().last_connect_error = Some(format!("{server}: {reason}"));
+        self.shared.handle_input(Input::Disconnected);
         true
     }
 
@@ -125,42 +134,42 @@ impl Driver {
             }
             Poll::Ready(Ok(())) if !buffer.filled().is_empty() => {
                 let (received, was_full) = (buffer.filled().len(), buffer.remaining() == 0);
-                self.shared.hear(Input::Received(&self.input[..received]));
+                self.shared.handle_input(Input::Received(&self.input[..received]));
                 if was_full && self.input.len() < READ_BYTES_MAX {
                     self.input = vec![0; 4 * self.input.len()];
                 }
                 true
             }
-            Poll::Ready(Ok(())) => self.lose(&HUNG_UP),
-            Poll::Ready(Err(error)) => self.lose(&error),
+            Poll::Ready(Ok(())) => self.handle_connection_loss(&CLOSED_BY_SERVER),
+            Poll::Ready(Err(error)) => self.handle_connection_loss(&error),
         }
     }
 
     /// Whether it is time.
-    fn rings(&mut self, cx: &mut Context<'_>, due_ms: i64) -> bool {
+    fn poll_timer(&mut self, cx: &mut Context<'_>, due_ms: i64) -> bool {
         // One that rings too early does no harm, and spares making another for each request.
-        if self.alarm.as_ref().is_none_or(|(set_ms, _)| *set_ms > due_ms) {
+        if self.timer.as_ref().is_none_or(|(set_ms, _)| *set_ms > due_ms) {
             let wait_ms = u64::try_from(due_ms - self.shared.now_ms()).unwrap_or(0);
             // The clock is read in whole milliseconds.
             let wait = Duration::from_millis(wait_ms + 1);
-            self.alarm = Some((due_ms, self.shared.runtime.sleep(wait)));
+            self.timer = Some((due_ms, self.shared.runtime.sleep(wait)));
         }
-        let rings =
-            self.alarm.as_mut().is_some_and(|(_, alarm)| alarm.as_mut().poll(cx).is_ready());
-        if rings {
-            self.alarm = None;
+        let has_fired =
+            self.timer.as_mut().is_some_and(|(_, timer)| timer.as_mut().poll(cx).is_ready());
+        if has_fired {
+            self.timer = None;
         }
-        rings
+        has_fired
     }
 }
 
 impl Drop for Driver {
     /// It has done its work, or its runtime has ended: then nobody else may wait for what it would have brought.
     fn drop(&mut self) {
-        self.shared.hear(Input::Closed);
-        self.shared.hear(Input::Disconnected);
+        self.shared.handle_input(Input::Closed);
+        self.shared.handle_input(Input::Disconnected);
         self.output.clear();
-        self.shared.attend(Waker::noop(), &mut self.output, &mut self.orders);
+        self.shared.poll_session(Waker::noop(), &mut self.output, &mut self.commands);
     }
 }
 
@@ -170,12 +179,13 @@ impl Future for Driver {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let driver = &mut *self;
         loop {
-            let due_ms = driver.shared.attend(cx.waker(), &mut driver.output, &mut driver.orders);
-            for order in std::mem::take(&mut driver.orders) {
-                driver.carry_out(order);
+            let due_ms =
+                driver.shared.poll_session(cx.waker(), &mut driver.output, &mut driver.commands);
+            for command in std::mem::take(&mut driver.commands) {
+                driver.execute(command);
             }
             let Some(due_ms) = due_ms else { return Poll::Ready(()) };
-            if !driver.exchange(cx) && !driver.rings(cx, due_ms) {
+            if !driver.poll_io(cx) && !driver.poll_timer(cx, due_ms) {
                 return Poll::Pending;
             }
         }
@@ -186,16 +196,16 @@ impl Future for Driver {
 async fn probe(shared: Arc<Shared>, server: usize) {
     tokio::select! {
         biased;
-        () = ask_for_a_leader(&shared, server) => {}
-        () = shared.runtime.sleep(PROBE_PATIENCE) => {}
+        () = query_isro(&shared, server) => {}
+        () = shared.runtime.sleep(PROBE_TIMEOUT) => {}
     }
 }
 
-async fn ask_for_a_leader(shared: &Shared, server: usize) {
+async fn query_isro(shared: &Shared, server: usize) {
     let Ok(mut transport) = shared.runtime.connect(&shared.servers[server]).await else { return };
-    let mut answer = [0; 2];
-    let asked = transport.write_all(b"isro").await;
-    if asked.is_ok() && transport.read_exact(&mut answer).await.is_ok() && answer == *b"rw" {
-        shared.tell(Input::Writable(server));
+    let mut response = [0; 2];
+    let written = transport.write_all(b"isro").await;
+    if written.is_ok() && transport.read_exact(&mut response).await.is_ok() && response == *b"rw" {
+        shared.handle_and_wake(Input::Writable(server));
     }
 }

@@ -1,4 +1,4 @@
-//! What may go wrong: with any request ([`Failure`]), and with each kind of them.
+//! What may go wrong: with any request ([`RequestError`]), and with each kind of them.
 
 use wire::path::PathError;
 use wire::{DecodeError, ErrorCode};
@@ -21,7 +21,7 @@ pub enum SessionEnd {
 /// Why any request may fail.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-pub enum Failure {
+pub enum RequestError {
     /// It was sent, and the connection was lost before an answer came: it was carried out, or will be, or never.
     #[error("the connection was lost, and nobody knows whether the request was carried out")]
     ConnectionLost,
@@ -54,20 +54,20 @@ pub enum Failure {
     Unreadable(DecodeError),
 }
 
-impl Failure {
+impl RequestError {
     /// What the server, or ZooKeeper's Java client, calls it.
     #[must_use]
     pub fn code(&self) -> Option<ErrorCode> {
         Some(match self {
-            Failure::ConnectionLost | Failure::TooLong | Failure::Unreachable => {
+            RequestError::ConnectionLost | RequestError::TooLong | RequestError::Unreachable => {
                 ErrorCode::ConnectionLoss
             }
-            Failure::SessionOver(SessionEnd::AuthFailed) => ErrorCode::AuthFailed,
-            Failure::SessionOver(_) => ErrorCode::SessionExpired,
-            Failure::InvalidPath { .. } => ErrorCode::BadArguments,
-            Failure::Refused(code) => *code,
-            Failure::Unreadable(_) => ErrorCode::MarshallingError,
-            Failure::RefusedWith(_) => return None,
+            RequestError::SessionOver(SessionEnd::AuthFailed) => ErrorCode::AuthFailed,
+            RequestError::SessionOver(_) => ErrorCode::SessionExpired,
+            RequestError::InvalidPath { .. } => ErrorCode::BadArguments,
+            RequestError::Refused(code) => *code,
+            RequestError::Unreadable(_) => ErrorCode::MarshallingError,
+            RequestError::RefusedWith(_) => return None,
         })
     }
 
@@ -76,13 +76,13 @@ impl Failure {
     pub fn is_transient(&self) -> bool {
         let busy = [ErrorCode::ThrottledOp, ErrorCode::OperationTimeout, ErrorCode::SessionMoved];
         match self {
-            Failure::ConnectionLost | Failure::Unreachable => true,
-            Failure::Refused(code) => busy.contains(code),
-            Failure::TooLong
-            | Failure::SessionOver(_)
-            | Failure::InvalidPath { .. }
-            | Failure::RefusedWith(_)
-            | Failure::Unreadable(_) => false,
+            RequestError::ConnectionLost | RequestError::Unreachable => true,
+            RequestError::Refused(code) => busy.contains(code),
+            RequestError::TooLong
+            | RequestError::SessionOver(_)
+            | RequestError::InvalidPath { .. }
+            | RequestError::RefusedWith(_)
+            | RequestError::Unreadable(_) => false,
         }
     }
 }
@@ -100,7 +100,7 @@ macro_rules! errors {
             )*
             /// Anything that may go wrong with any request.
             #[error(transparent)]
-            Failed(#[from] Failure),
+            Failed(#[from] RequestError),
         }
 
         impl $name {
@@ -123,10 +123,10 @@ macro_rules! errors {
             }
         }
 
-        impl From<$name> for Failure {
-            fn from(error: $name) -> Failure {
+        impl From<$name> for RequestError {
+            fn from(error: $name) -> RequestError {
                 match error {
-                    $($name::$variant => Failure::Refused(ErrorCode::$variant),)*
+                    $($name::$variant => RequestError::Refused(ErrorCode::$variant),)*
                     $name::Failed(failure) => failure,
                 }
             }
@@ -150,12 +150,12 @@ impl Refusal {
     }
 }
 
-impl From<Refusal> for Failure {
-    fn from(refusal: Refusal) -> Failure {
+impl From<Refusal> for RequestError {
+    fn from(refusal: Refusal) -> RequestError {
         match refusal.code() {
             Some(ErrorCode::SessionExpired) => SessionEnd::Expired.into(),
-            Some(code) => Failure::Refused(code),
-            None => Failure::RefusedWith(refusal.0),
+            Some(code) => RequestError::Refused(code),
+            None => RequestError::RefusedWith(refusal.0),
         }
     }
 }
@@ -230,7 +230,7 @@ pub enum MultiError {
     },
     /// Anything that may go wrong with any request.
     #[error(transparent)]
-    Failed(#[from] Failure),
+    Failed(#[from] RequestError),
 }
 
 impl MultiError {
@@ -244,10 +244,10 @@ impl MultiError {
     }
 }
 
-impl From<MultiError> for Failure {
-    fn from(error: MultiError) -> Failure {
+impl From<MultiError> for RequestError {
+    fn from(error: MultiError) -> RequestError {
         match error {
-            MultiError::Part { code, .. } => Failure::Refused(code),
+            MultiError::Part { code, .. } => RequestError::Refused(code),
             MultiError::Failed(failure) => failure,
         }
     }

@@ -36,6 +36,7 @@
 mod address;
 mod client;
 mod connect;
+mod deprecated;
 mod driver;
 mod error;
 mod operations;
@@ -48,18 +49,21 @@ mod watch;
 pub use address::{AddressError, Server};
 pub use base::{SessionId, Zxid};
 pub use client::Client;
-pub use connect::{Connect, ConnectError};
+pub use connect::{ClientBuilder, ConnectError};
 pub use error::{
-    AccessError, CreateError, DeleteError, Failure, MultiError, ReadError, ReconfigError,
+    AccessError, CreateError, DeleteError, MultiError, ReadError, ReconfigError, RequestError,
     SessionEnd, SetAclError, SetError,
 };
 pub use operations::{
-    Children, Create, Created, Delete, Done, Multi, Node, Reconfigure, Set, SetAcl,
+    Children, Create, Created, Delete, Multi, Node, OpResult, Reconfigure, Set, SetAcl,
 };
 pub use retry::{Retry, Transient};
-pub use runtime::{Pending, Runtime, Tokio, Transport};
+pub use runtime::{BoxFuture, Runtime, Tokio, Transport};
 pub use session::OversizedReply;
 pub use status::{State, Status, StatusWatch};
 pub use watch::{Event, EventKind, Watch};
 pub use wire::path::{PathError, validate as validate_path};
 pub use wire::{Acl, ErrorCode, Id, Perms, Stat};
+
+#[allow(deprecated, reason = "exports the old names")]
+pub use deprecated::{Connect, Done, Failure, Pending};

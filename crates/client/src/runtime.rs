@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use crate::address::Server;
 
 /// Something that will be there.
-pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// A connection to a server: a socket, or TLS over one.
 pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -26,7 +26,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 /// Connections, time, tasks and chance.
 pub trait Runtime: Send + Sync + 'static {
     /// Opens a connection.
-    fn connect(&self, server: &Server) -> Pending<'static, io::Result<Box<dyn Transport>>>;
+    fn connect(&self, server: &Server) -> BoxFuture<'static, io::Result<Box<dyn Transport>>>;
 
     /// The time since some moment that stays the same. It never goes back.
     fn now(&self) -> Duration;
@@ -37,10 +37,10 @@ pub trait Runtime: Send + Sync + 'static {
     }
 
     /// Waits for so long.
-    fn sleep(&self, duration: Duration) -> Pending<'static, ()>;
+    fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()>;
 
     /// Has a task run by itself.
-    fn spawn(&self, task: Pending<'static, ()>);
+    fn spawn(&self, task: BoxFuture<'static, ()>);
 
     /// Any number.
     fn random(&self) -> u64;
@@ -54,7 +54,7 @@ pub struct Tokio {
 }
 
 impl Runtime for Tokio {
-    fn connect(&self, server: &Server) -> Pending<'static, io::Result<Box<dyn Transport>>> {
+    fn connect(&self, server: &Server) -> BoxFuture<'static, io::Result<Box<dyn Transport>>> {
         let Server { host, port } = server.clone();
         let first = usize::try_from(self.random() >> 32).unwrap_or(0);
         Box::pin(async move {
@@ -69,19 +69,19 @@ impl Runtime for Tokio {
     }
 
     fn now(&self) -> Duration {
-        static BEGUN: LazyLock<Instant> = LazyLock::new(Instant::now);
-        BEGUN.elapsed()
+        static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+        START.elapsed()
     }
 
-    fn sleep(&self, duration: Duration) -> Pending<'static, ()> {
+    fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
         // It can only be made where it is awaited.
         Box::pin(async move { tokio::time::sleep(duration).await })
     }
 
-    fn spawn(&self, task: Pending<'static, ()>) {
+    fn spawn(&self, task: BoxFuture<'static, ()>) {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Ok(here) = Handle::try_current() {
-            *last = Some(here);
+        if let Ok(current) = Handle::try_current() {
+            *last = Some(current);
         }
         let runtime = last.clone();
         // A runtime that ends drops the task at once, and with it what may spawn another.

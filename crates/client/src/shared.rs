@@ -11,21 +11,21 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
 use session::{
-    Chroot, Effect, Input, Outcome, Reply, Request, Session, Ticket, WatchKind, Watching,
+    Chroot, Effect, Input, Outcome, Reply, Request, RequestId, Session, WatchKind, Watching,
 };
 use slab::Slab;
 use tokio::sync::{Semaphore, watch};
 use wire::{AddWatchMode, AddWatchRequest, CheckWatchesRequest, ErrorCode, OpCode, Record};
 
 use crate::address::Server;
-use crate::error::{Failure, SessionEnd};
+use crate::error::{RequestError, SessionEnd};
 use crate::runtime::Runtime;
 use crate::status::Status;
 use crate::watch::{Unwatched, Watchers};
 
 /// A server's answer.
 #[derive(Clone, Debug)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     /// 0 if it was carried out.
     pub(crate) err: i32,
     pub(crate) body: Vec<u8>,
@@ -33,7 +33,7 @@ pub(crate) struct Answer {
 
 /// What the session wants of its connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Order {
+pub(crate) enum Command {
     Connect(usize),
     Disconnect,
     Probe(usize),
@@ -62,7 +62,7 @@ pub(crate) struct Core {
     pub(crate) watchers: Watchers,
     driver: Option<Waker>,
     /// Why the last connection came to nothing, until one serves the session.
-    pub(crate) trouble: Option<String>,
+    pub(crate) last_connect_error: Option<String>,
 }
 
 pub(crate) struct Shared {
@@ -71,7 +71,7 @@ pub(crate) struct Shared {
     pub(crate) chroot: Chroot,
     pub(crate) status: watch::Sender<Status>,
     /// Room for requests without an answer.
-    room: Semaphore,
+    permits: Semaphore,
     core: Mutex<Core>,
 }
 
@@ -87,14 +87,14 @@ impl Shared {
             slots: Slab::new(),
             watchers: Watchers::default(),
             driver: None,
-            trouble: None,
+            last_connect_error: None,
         };
         Shared {
             runtime,
             servers,
             chroot,
             status: watch::Sender::new(Status::NEW),
-            room: Semaphore::new(requests_max.min(Semaphore::MAX_PERMITS)),
+            permits: Semaphore::new(requests_max.min(Semaphore::MAX_PERMITS)),
             core: Mutex::new(core),
         }
     }
@@ -109,64 +109,68 @@ impl Shared {
     }
 
     /// Lets the session know something. The driver does this, and looks at it next.
-    pub(crate) fn hear(&self, input: Input<'_>) {
+    pub(crate) fn handle_input(&self, input: Input<'_>) {
         let now_ms = self.now_ms();
         self.core().session.handle(now_ms, input);
     }
 
     /// Lets the session know something, and wakes the driver.
-    pub(crate) fn tell(&self, input: Input<'_>) {
-        self.hear(input);
-        release(self.core());
+    pub(crate) fn handle_and_wake(&self, input: Input<'_>) {
+        self.handle_input(input);
+        unlock_and_wake(self.core());
     }
 
     /// Sends a request once there is room, and waits for the answer. If it succeeds, `watcher` hears of changes from then on.
     ///
     /// # Errors
     /// When there is no answer.
-    pub(crate) async fn ask(
+    pub(crate) async fn request(
         &self,
         request: Request,
         watcher: Option<usize>,
-    ) -> Result<Answer, Failure> {
-        if let Ok(permit) = self.room.acquire().await {
+    ) -> Result<Response, RequestError> {
+        if let Ok(permit) = self.permits.acquire().await {
             permit.forget();
         }
         self.send(request, watcher)?.await
     }
 
-    fn send(&self, request: Request, watcher: Option<usize>) -> Result<Asking<'_>, SessionEnd> {
+    fn send(
+        &self,
+        request: Request,
+        watcher: Option<usize>,
+    ) -> Result<ResponseFuture<'_>, SessionEnd> {
         let now_ms = self.now_ms();
         let mut core = self.core();
         if let Some(end) = core.end() {
             // The driver may have gone: nobody would answer.
-            self.room.add_permits(1);
+            self.permits.add_permits(1);
             return Err(end);
         }
-        core.forget(now_ms);
-        let staying = match &request.watching {
-            Watching::Adds(watch) if watch.kind.is_used_up() => {
-                let kinds = core.watchers.staying_at(&watch.path);
+        core.remove_unused_watches(now_ms);
+        let persistent = match &request.watching {
+            Watching::Adds(watch) if watch.kind.is_one_shot() => {
+                let kinds = core.watchers.persistent_kinds_at(&watch.path);
                 kinds.into_iter().map(|kind| add_watch(&watch.path, kind)).collect()
             }
             Watching::Adds(_) | Watching::Removes(..) | Watching::Unchanged => Vec::new(),
         };
-        let key = core.ask(now_ms, request, watcher, true);
-        for request in staying {
+        let key = core.submit(now_ms, request, watcher, true);
+        for request in persistent {
             // Servers since 3.9 have it still, and take no notice.
-            core.ask(now_ms, request, None, false);
+            core.submit(now_ms, request, None, false);
         }
-        release(core);
-        Ok(Asking { shared: self, key: Some(key) })
+        unlock_and_wake(core);
+        Ok(ResponseFuture { shared: self, key: Some(key) })
     }
 
     /// Has the session do what is due, and takes what it wants: bytes for the connection, and orders. Returns when it has to be done next, in
     /// milliseconds; none once the session is over.
-    pub(crate) fn attend(
+    pub(crate) fn poll_session(
         &self,
         driver: &Waker,
         output: &mut Vec<u8>,
-        orders: &mut Vec<Order>,
+        commands: &mut Vec<Command>,
     ) -> Option<i64> {
         let now_ms = self.now_ms();
         let mut woken = Vec::new();
@@ -174,21 +178,21 @@ impl Shared {
         if core.session.poll_timeout().is_some_and(|due_ms| due_ms <= now_ms) {
             core.session.handle(now_ms, Input::TimePassed);
         }
-        core.forget(now_ms);
+        core.remove_unused_watches(now_ms);
         while let Some(effect) = core.session.poll_effect() {
             match effect {
-                Effect::Connect(server) => orders.push(Order::Connect(server)),
-                Effect::Disconnect => orders.push(Order::Disconnect),
-                Effect::Probe(server) => orders.push(Order::Probe(server)),
-                Effect::Done(ticket, outcome) => {
-                    let has_permit = core.done(ticket, outcome, &mut woken);
-                    self.room.add_permits(usize::from(has_permit));
+                Effect::Connect(server) => commands.push(Command::Connect(server)),
+                Effect::Disconnect => commands.push(Command::Disconnect),
+                Effect::Probe(server) => commands.push(Command::Probe(server)),
+                Effect::Done(id, outcome) => {
+                    let has_permit = core.complete(id, outcome, &mut woken);
+                    self.permits.add_permits(usize::from(has_permit));
                 }
                 Effect::Fired(event) => core.watchers.fire(&event, &mut woken),
                 Effect::Changed(state) => {
-                    core.watchers.note(state, &mut woken);
+                    core.watchers.handle_state_change(state, &mut woken);
                     if matches!(state, session::State::Connected(_) | session::State::ReadOnly(_)) {
-                        core.trouble = None;
+                        core.last_connect_error = None;
                     }
                     self.status.send_modify(|status| status.change(state));
                 }
@@ -229,7 +233,7 @@ fn remove(unwatched: &Unwatched) -> Request {
 }
 
 /// Frees the session, and has the driver look at it.
-pub(crate) fn release(mut core: MutexGuard<'_, Core>) {
+pub(crate) fn unlock_and_wake(mut core: MutexGuard<'_, Core>) {
     let driver = core.driver.take();
     drop(core);
     if let Some(driver) = driver {
@@ -253,13 +257,13 @@ impl Core {
     }
 
     /// Has the server forget what nobody listens to any more.
-    fn forget(&mut self, now_ms: i64) {
+    fn remove_unused_watches(&mut self, now_ms: i64) {
         while let Some(unwatched) = self.watchers.next_unwatched() {
-            self.ask(now_ms, remove(&unwatched), None, false);
+            self.submit(now_ms, remove(&unwatched), None, false);
         }
     }
 
-    fn ask(
+    fn submit(
         &mut self,
         now_ms: i64,
         request: Request,
@@ -267,19 +271,19 @@ impl Core {
         has_permit: bool,
     ) -> usize {
         if let Some(watcher) = watcher {
-            self.watchers.expect(watcher);
+            self.watchers.mark_requested(watcher);
         }
         let stage = if has_permit { Stage::Waiting(None) } else { Stage::Abandoned };
         let key = self.slots.insert(Slot { stage, watcher, has_permit });
         // There is always room: permits are what is counted.
-        let taken = self.session.ask(now_ms, Ticket(key as u64), request);
+        let taken = self.session.submit(now_ms, RequestId(key as u64), request);
         debug_assert!(taken.is_ok(), "permits are counted wrongly");
         key
     }
 
     /// A request has its outcome. Whether that makes room for another.
-    fn done(&mut self, ticket: Ticket, outcome: Outcome, woken: &mut Vec<Waker>) -> bool {
-        let key = usize::try_from(ticket.0).unwrap_or(usize::MAX);
+    fn complete(&mut self, id: RequestId, outcome: Outcome, woken: &mut Vec<Waker>) -> bool {
+        let key = usize::try_from(id.0).unwrap_or(usize::MAX);
         let Some(slot) = self.slots.get_mut(key) else { return false };
         let has_permit = slot.has_permit;
         if let (Some(watcher), Outcome::Answered(reply)) = (slot.watcher, &outcome) {
@@ -299,14 +303,14 @@ impl Core {
 }
 
 /// Waits for an answer.
-struct Asking<'s> {
+struct ResponseFuture<'s> {
     shared: &'s Shared,
     /// None once it has come.
     key: Option<usize>,
 }
 
-impl Future for Asking<'_> {
-    type Output = Result<Answer, Failure>;
+impl Future for ResponseFuture<'_> {
+    type Output = Result<Response, RequestError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let Some(key) = self.key else { return Poll::Pending };
@@ -321,22 +325,22 @@ impl Future for Asking<'_> {
         self.key = None;
         Poll::Ready(match slot.map(|slot| slot.stage) {
             Some(Stage::Done(Outcome::Answered(Reply { err, body, .. }))) => {
-                Ok(Answer { err, body })
+                Ok(Response { err, body })
             }
-            Some(Stage::Done(Outcome::ConnectionLost)) => Err(Failure::ConnectionLost),
-            Some(Stage::Done(Outcome::Unreachable)) => Err(Failure::Unreachable),
-            Some(Stage::Done(Outcome::TooLong)) => Err(Failure::TooLong),
+            Some(Stage::Done(Outcome::ConnectionLost)) => Err(RequestError::ConnectionLost),
+            Some(Stage::Done(Outcome::Unreachable)) => Err(RequestError::Unreachable),
+            Some(Stage::Done(Outcome::TooLong)) => Err(RequestError::TooLong),
             Some(Stage::Done(Outcome::SessionOver) | Stage::Waiting(_) | Stage::Abandoned)
             | None => Err(end.into()),
         })
     }
 }
 
-impl Drop for Asking<'_> {
+impl Drop for ResponseFuture<'_> {
     fn drop(&mut self) {
         let Some(key) = self.key else { return };
         let mut core = self.shared.core();
-        let was_sent = !core.session.withdraw(Ticket(key as u64));
+        let was_sent = !core.session.withdraw(RequestId(key as u64));
         match core.slots.get_mut(key) {
             Some(slot) if was_sent && matches!(slot.stage, Stage::Waiting(_)) => {
                 // Somebody else may have the listener's number soon.
@@ -345,7 +349,7 @@ impl Drop for Asking<'_> {
             _ => {
                 core.slots.try_remove(key);
                 // An answer that has come has made room already.
-                self.shared.room.add_permits(usize::from(!was_sent));
+                self.shared.permits.add_permits(usize::from(!was_sent));
             }
         }
     }

@@ -28,7 +28,7 @@ pub enum State {
 impl State {
     /// Whether it has ended. Another client is needed then.
     #[must_use]
-    pub fn is_over(self) -> bool {
+    pub fn is_terminal(self) -> bool {
         matches!(self, State::Expired | State::AuthFailed | State::Closed)
     }
 }
@@ -76,18 +76,18 @@ impl Status {
 #[derive(Clone, Debug)]
 pub struct StatusWatch {
     receiver: watch::Receiver<Status>,
-    told: Status,
+    last_seen: Status,
 }
 
 impl StatusWatch {
     pub(crate) fn new(receiver: watch::Receiver<Status>) -> StatusWatch {
-        let told = *receiver.borrow();
-        StatusWatch { receiver, told }
+        let last_seen = *receiver.borrow();
+        StatusWatch { receiver, last_seen }
     }
 
     /// How it stands now.
     #[must_use]
-    pub fn now(&self) -> Status {
+    pub fn current(&self) -> Status {
         *self.receiver.borrow()
     }
 
@@ -96,24 +96,24 @@ impl StatusWatch {
     pub async fn changed(&mut self) -> Option<Status> {
         loop {
             let now = *self.receiver.borrow_and_update();
-            if now != self.told {
-                self.told = now;
+            if now != self.last_seen {
+                self.last_seen = now;
                 return Some(now);
             }
-            if now.state.is_over() || self.receiver.changed().await.is_err() {
-                let last = self.now();
-                let is_news = last != self.told;
-                self.told = last;
-                return is_news.then_some(last);
+            if now.state.is_terminal() || self.receiver.changed().await.is_err() {
+                let last = self.current();
+                let has_changed = last != self.last_seen;
+                self.last_seen = last;
+                return has_changed.then_some(last);
             }
         }
     }
 
     /// Waits until it stands so, or is over.
-    pub async fn wait_for(&mut self, mut wanted: impl FnMut(Status) -> bool) -> Status {
+    pub async fn wait_for(&mut self, mut predicate: impl FnMut(Status) -> bool) -> Status {
         loop {
-            let now = self.now();
-            if wanted(now) || now.state.is_over() || self.changed().await.is_none() {
+            let now = self.current();
+            if predicate(now) || now.state.is_terminal() || self.changed().await.is_none() {
                 return now;
             }
         }

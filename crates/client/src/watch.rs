@@ -11,13 +11,13 @@ use slab::Slab;
 use wire::{EventType, WatchedKind};
 
 use crate::client::Client;
-use crate::shared::release;
+use crate::shared::unlock_and_wake;
 
 /// So many events wait for a slow listener; then it is told to look again instead.
 const EVENTS_MAX: usize = 1024;
 
 /// No znode has this path. Who listens there hears of all that the server tells.
-const EVERYWHERE: &str = "";
+const ALL_PATHS: &str = "";
 
 /// What has happened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -47,7 +47,7 @@ pub struct Event {
 }
 
 impl Event {
-    fn of(event: &WatchEvent) -> Event {
+    fn from_session(event: &WatchEvent) -> Event {
         let kind = match event.kind {
             EventType::NodeCreated => EventKind::Created,
             EventType::NodeDeleted => EventKind::Deleted,
@@ -78,11 +78,14 @@ impl Watch {
     }
 
     /// One that hears of everything.
-    pub(crate) fn of_all(client: &Client) -> Watch {
-        let watch = Watch::new(client, EVERYWHERE, WatchKind::Persistent);
+    pub(crate) fn for_all_events(client: &Client) -> Watch {
+        let watch = Watch::new(client, ALL_PATHS, WatchKind::Persistent);
         let mut core = client.shared().core();
-        let is_over = core.session.state().is_over();
-        core.watchers.set_life(watch.key, if is_over { Life::Over } else { Life::Armed });
+        let is_over = core.session.state().is_terminal();
+        core.watchers.set_state(
+            watch.key,
+            if is_over { WatcherState::Finished } else { WatcherState::Armed },
+        );
         drop(core);
         watch
     }
@@ -120,7 +123,7 @@ impl Drop for Watch {
     fn drop(&mut self) {
         let mut core = self.client.shared().core();
         core.watchers.remove(self.key);
-        release(core);
+        unlock_and_wake(core);
     }
 }
 
@@ -132,22 +135,22 @@ pub(crate) struct Unwatched {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Life {
+enum WatcherState {
     /// The server has not been asked.
     New,
     /// It has, and has not answered.
-    Expected,
+    Requested,
     /// It tells of changes.
     Armed,
     /// Nothing more will come.
-    Over,
+    Finished,
 }
 
 #[derive(Debug)]
 struct Watcher {
     path: String,
     kind: WatchKind,
-    life: Life,
+    state: WatcherState,
     events: VecDeque<Event>,
     waker: Option<Waker>,
 }
@@ -163,63 +166,67 @@ pub(crate) struct Watchers {
 impl Watchers {
     fn add(&mut self, path: &str, kind: WatchKind) -> usize {
         let (events, waker) = (VecDeque::new(), None);
-        let watcher = Watcher { path: path.to_owned(), kind, life: Life::New, events, waker };
+        let watcher =
+            Watcher { path: path.to_owned(), kind, state: WatcherState::New, events, waker };
         let key = self.all.insert(watcher);
         self.by_path.entry(path.to_owned()).or_default().push(key);
         key
     }
 
     /// The watches that stay at a path, and that a server before 3.9 gives up for one that fires once.
-    pub(crate) fn staying_at(&self, path: &str) -> Vec<WatchKind> {
+    pub(crate) fn persistent_kinds_at(&self, path: &str) -> Vec<WatchKind> {
         let at = self.by_path.get(path).into_iter().flatten().filter_map(|key| self.all.get(*key));
-        at.filter(|other| other.is_told() && !other.kind.is_used_up())
+        at.filter(|other| other.is_registered() && !other.kind.is_one_shot())
             .map(|other| other.kind)
             .collect()
     }
 
     /// The server is asked to tell it.
-    pub(crate) fn expect(&mut self, key: usize) {
-        self.set_life(key, Life::Expected);
+    pub(crate) fn mark_requested(&mut self, key: usize) {
+        self.set_state(key, WatcherState::Requested);
     }
 
     /// The server will tell it.
     pub(crate) fn arm(&mut self, key: usize, is_absent: bool) {
         let waits_for_node = |watcher: &Watcher| watcher.kind == WatchKind::Exist;
         if !is_absent || self.all.get(key).is_some_and(waits_for_node) {
-            self.set_life(key, Life::Armed);
+            self.set_state(key, WatcherState::Armed);
         }
     }
 
-    fn set_life(&mut self, key: usize, life: Life) {
+    fn set_state(&mut self, key: usize, state: WatcherState) {
         if let Some(watcher) = self.all.get_mut(key) {
-            watcher.life = life;
+            watcher.state = state;
         }
     }
 
     /// Tells all that a server's event is for.
     pub(crate) fn fire(&mut self, event: &WatchEvent, woken: &mut Vec<Waker>) {
-        let ends = event.path.match_indices('/').map(|(place, _)| place.max(1));
+        let ends = event.path.match_indices('/').map(|(index, _)| index.max(1));
         let above =
             ends.filter(|end| *end < event.path.len()).map(|end| (&event.path[..end], true));
-        for (path, is_above) in above.chain([(event.path.as_str(), false), (EVERYWHERE, false)]) {
+        for (path, is_above) in above.chain([(event.path.as_str(), false), (ALL_PATHS, false)]) {
             for key in self.by_path.get(path).into_iter().flatten() {
                 let Some(watcher) = self.all.get_mut(*key) else { continue };
                 if !is_above || watcher.kind == WatchKind::Recursive {
-                    watcher.hear(event, woken);
+                    watcher.deliver(event, woken);
                 }
             }
         }
     }
 
     /// The session stands otherwise now.
-    pub(crate) fn note(&mut self, state: State, woken: &mut Vec<Waker>) {
-        let is_back = matches!(state, State::Connected(_) | State::ReadOnly(_))
+    pub(crate) fn handle_state_change(&mut self, state: State, woken: &mut Vec<Waker>) {
+        let is_reconnected = matches!(state, State::Connected(_) | State::ReadOnly(_))
             && !is_planted(Mutant::GapUntold);
         for (_, watcher) in &mut self.all {
-            if state.is_over() {
-                watcher.life = Life::Over;
+            if state.is_terminal() {
+                watcher.state = WatcherState::Finished;
                 woken.extend(watcher.waker.take());
-            } else if is_back && watcher.life == Life::Armed && !watcher.kind.is_used_up() {
+            } else if is_reconnected
+                && watcher.state == WatcherState::Armed
+                && !watcher.kind.is_one_shot()
+            {
                 // Servers tell later what happened to those that fire once, and to no others.
                 let missed = Event::missed(&watcher.path);
                 watcher.push(missed, woken);
@@ -231,7 +238,7 @@ impl Watchers {
         let Some(watcher) = self.all.get_mut(key) else { return Poll::Ready(None) };
         match watcher.events.pop_front() {
             Some(event) => Poll::Ready(Some(event)),
-            None if watcher.life == Life::Over => Poll::Ready(None),
+            None if watcher.state == WatcherState::Finished => Poll::Ready(None),
             None => {
                 watcher.waker = Some(waker.clone());
                 Poll::Pending
@@ -241,22 +248,26 @@ impl Watchers {
 
     /// Nobody listens any more.
     fn remove(&mut self, key: usize) {
-        let Some(Watcher { path, kind, life, .. }) = self.all.try_remove(key) else { return };
+        let Some(Watcher { path, kind, state, .. }) = self.all.try_remove(key) else { return };
         let Some(others) = self.by_path.get_mut(&path) else { return };
         others.retain(|other| *other != key);
-        let told = others.iter().filter_map(|other| self.all.get(*other));
-        let told: Vec<WatchKind> =
-            told.filter(|other| other.is_told()).map(|other| other.kind).collect();
+        let registered = others.iter().filter_map(|other| self.all.get(*other));
+        let registered: Vec<WatchKind> =
+            registered.filter(|other| other.is_registered()).map(|other| other.kind).collect();
         // Servers before 3.9 keep one watch for each path, whatever it is: with one that fires once goes one that stays.
-        let stays = |other: &WatchKind| kind.is_used_up() && !other.is_used_up();
-        let is_last = !told.iter().any(|other| group(*other) == group(kind) || stays(other));
+        let is_persistent = |other: &WatchKind| kind.is_one_shot() && !other.is_one_shot();
+        let is_last =
+            !registered.iter().any(|other| group(*other) == group(kind) || is_persistent(other));
         // And they know no word for watches that stay, but one for all that there are.
-        let meant = if told.is_empty() { WatchedKind::Any } else { group(kind) };
+        let watched_kind = if registered.is_empty() { WatchedKind::Any } else { group(kind) };
         if others.is_empty() {
             self.by_path.remove(&path);
         }
-        if is_last && path != EVERYWHERE && matches!(life, Life::Expected | Life::Armed) {
-            self.unwatched.push(Unwatched { path, kind: meant });
+        if is_last
+            && path != ALL_PATHS
+            && matches!(state, WatcherState::Requested | WatcherState::Armed)
+        {
+            self.unwatched.push(Unwatched { path, kind: watched_kind });
         }
     }
 
@@ -268,17 +279,17 @@ impl Watchers {
 
 impl Watcher {
     /// Whether the server tells it something, or will.
-    fn is_told(&self) -> bool {
-        matches!(self.life, Life::Expected | Life::Armed)
+    fn is_registered(&self) -> bool {
+        matches!(self.state, WatcherState::Requested | WatcherState::Armed)
     }
 
-    fn hear(&mut self, event: &WatchEvent, woken: &mut Vec<Waker>) {
-        if self.life != Life::Armed || !self.kind.hears_of(event.kind) {
+    fn deliver(&mut self, event: &WatchEvent, woken: &mut Vec<Waker>) {
+        if self.state != WatcherState::Armed || !self.kind.is_triggered_by(event.kind) {
             return;
         }
-        self.push(Event::of(event), woken);
-        if self.kind.is_used_up() {
-            self.life = Life::Over;
+        self.push(Event::from_session(event), woken);
+        if self.kind.is_one_shot() {
+            self.state = WatcherState::Finished;
         }
     }
 

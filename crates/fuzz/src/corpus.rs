@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use crate::Target;
 
-fn file(target: &Target) -> PathBuf {
+fn corpus_path(target: &Target) -> PathBuf {
     let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus");
     corpus.join(target.name).with_extension("hex")
 }
@@ -16,16 +16,16 @@ fn file(target: &Target) -> PathBuf {
 ///
 /// # Errors
 /// When the file cannot be read, or a line is not made of digits.
-pub fn kept(target: &Target) -> io::Result<Vec<Vec<u8>>> {
-    let path = file(target);
+pub fn load_corpus(target: &Target) -> io::Result<Vec<Vec<u8>>> {
+    let path = corpus_path(target);
     if !path.exists() {
         return Ok(Vec::new());
     }
     let text = std::fs::read_to_string(path)?;
-    text.lines().map(|line| bytes_of(line).ok_or(io::ErrorKind::InvalidData.into())).collect()
+    text.lines().map(|line| decode_hex(line).ok_or(io::ErrorKind::InvalidData.into())).collect()
 }
 
-fn bytes_of(line: &str) -> Option<Vec<u8>> {
+fn decode_hex(line: &str) -> Option<Vec<u8>> {
     let pairs = line.as_bytes().chunks(2);
     pairs.map(|pair| u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok()).collect()
 }
@@ -35,7 +35,7 @@ fn bytes_of(line: &str) -> Option<Vec<u8>> {
 /// # Errors
 /// When the folder cannot be written to.
 pub fn unpack(target: &Target, folder: &Path) -> io::Result<()> {
-    let inputs = [(target.examples)(), kept(target)?].concat();
+    let inputs = [(target.examples)(), load_corpus(target)?].concat();
     let mut inputs = inputs.iter().enumerate();
     inputs.try_for_each(|(number, input)| {
         std::fs::write(folder.join(format!("kept-{number}")), input)
@@ -57,7 +57,7 @@ pub fn pack(target: &Target, folder: &Path) -> io::Result<()> {
         });
         text.push('\n');
     }
-    let path = file(target);
+    let path = corpus_path(target);
     path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
     std::fs::write(path, text)
 }

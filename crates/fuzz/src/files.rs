@@ -4,8 +4,8 @@ use std::path::Path;
 
 use base::{SessionId, Zxid};
 use storage::{
-    AtRest, Compression, Error, FakeDisk, FullSpeed, Layout, RecoveryOptions, SnapshotFile,
-    SnapshotOptions, frame_entry, load_snapshot, recover, write_snapshot,
+    Compression, Error, FakeDisk, FrozenTree, Layout, RecoveryOptions, SnapshotFile,
+    SnapshotOptions, Unthrottled, frame_entry, load_snapshot, recover, write_snapshot,
 };
 use tree::Tree;
 use wire::{CreateTxn, Frames, Limits, LogEntry, Txn, TxnHeader};
@@ -27,15 +27,15 @@ pub(crate) fn log(bytes: &[u8]) {
         Path::new("/data/version-2/snapshot.0"),
         &snapshot_of(&mut Tree::new(tree::Options::default()), Compression::None),
     );
-    let file = if bytes.starts_with(&[0]) { sealed(bytes) } else { bytes.to_vec() };
+    let file = if bytes.starts_with(&[0]) { checksummed_log(bytes) } else { bytes.to_vec() };
     disk.put(&layout().log(Zxid(1)), &file);
     let start = || recover(&disk, &layout(), &RecoveryOptions::default(), &mut |_| {});
     match start() {
         Ok(recovered) => {
-            let mut again =
+            let mut restarted =
                 start().unwrap_or_else(|e| panic!("it started once and not again: {e}"));
-            assert_eq!(again.tree.digest(), recovered.tree.digest());
-            snapshot_of(&mut again.tree, Compression::None);
+            assert_eq!(restarted.tree.digest(), recovered.tree.digest());
+            snapshot_of(&mut restarted.tree, Compression::None);
         }
         Err(Error::Refused(finding)) => assert!(finding.file.starts_with("/data")),
         Err(other) => panic!("{other}"),
@@ -45,19 +45,24 @@ pub(crate) fn log(bytes: &[u8]) {
 pub(crate) fn logs() -> Vec<Vec<u8>> {
     let frames = |payloads: &[Vec<u8>]| payloads.iter().flat_map(|it| framed(it)).collect();
     let few: Vec<u8> = frames(&payloads());
-    vec![sealed(&few), [sealed(&few), vec![0; 100]].concat(), few, frames(&transactions())]
+    vec![
+        checksummed_log(&few),
+        [checksummed_log(&few), vec![0; 100]].concat(),
+        few,
+        frames(&transactions()),
+    ]
 }
 
 /// A log with these frames as its transactions, numbered as they must be.
-fn sealed(bytes: &[u8]) -> Vec<u8> {
+fn checksummed_log(bytes: &[u8]) -> Vec<u8> {
     let mut log = b"ZKLG\0\0\0\x02\0\0\0\0\0\0\0\0".to_vec();
     let mut frames = Frames::new(bytes, Limits::default());
     for zxid in 1_i64.. {
         let Ok(Some(payload)) = frames.next_frame() else { break };
         let mut payload = payload.to_vec();
         // Behind session and cxid.
-        if let Some(place) = payload.get_mut(12..20) {
-            place.copy_from_slice(&zxid.to_be_bytes());
+        if let Some(zxid_field) = payload.get_mut(12..20) {
+            zxid_field.copy_from_slice(&zxid.to_be_bytes());
         }
         frame_entry(&payload, &mut log);
     }
@@ -104,7 +109,7 @@ fn snapshot_of(tree: &mut Tree, compression: Compression) -> Vec<u8> {
     let disk = FakeDisk::new();
     let (dir, options) =
         (Path::new("/"), SnapshotOptions { compression, ..SnapshotOptions::default() });
-    let written = write_snapshot(&disk, dir, &mut AtRest::new(tree), options, &mut FullSpeed);
+    let written = write_snapshot(&disk, dir, &mut FrozenTree::new(tree), options, &mut Unthrottled);
     let written = written.ok().and_then(|file| disk.content(&file.path));
     written.unwrap_or_default()
 }

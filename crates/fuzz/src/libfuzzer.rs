@@ -15,7 +15,7 @@ static TARGET: LazyLock<Target> = LazyLock::new(|| {
     *target.unwrap_or_else(|| panic!("ROOKEEPER_FUZZ={name} names no target"))
 });
 
-fn begin() {
+fn initialize() {
     if var_os("ROOKEEPER_FUZZ").is_none() {
         // `cargo test --all-features` gets here.
         eprintln!("the feature `campaign` replaces the seeded tests; use `cargo xtask fuzz`");
@@ -30,4 +30,4 @@ fn begin() {
     }
 }
 
-fuzz_target!(init: begin(), |bytes: &[u8]| TARGET.feed(bytes));
+fuzz_target!(init: initialize(), |bytes: &[u8]| TARGET.feed(bytes));

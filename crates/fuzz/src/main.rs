@@ -16,7 +16,7 @@ mod seeded;
 mod servers;
 mod text;
 
-pub use corpus::{kept, pack, unpack};
+pub use corpus::{load_corpus, pack, unpack};
 pub use mutate::mutate;
 use peak_alloc::PeakAlloc;
 

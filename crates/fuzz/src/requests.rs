@@ -1,7 +1,7 @@
 //! What a client sends.
 
 use base::{SessionId, Zxid};
-use sim::ServerAlone;
+use sim::StandaloneHarness;
 use wire::{
     Acl, CheckVersionRequest, ConnectRequest, CreateRequest, DeleteRequest, Frames, Limits, OpCode,
     PathRequest, Perms, Record, SetDataRequest, WatchRequest, WriteRequest,
@@ -14,8 +14,8 @@ fn ops() -> Vec<OpCode> {
 
 /// A handshake, good or bad.
 pub(crate) fn connect(bytes: &[u8]) {
-    let mut server = ServerAlone::new();
-    server.hear(&framed(bytes));
+    let mut server = StandaloneHarness::new();
+    server.receive(&framed(bytes));
 }
 
 pub(crate) fn connects() -> Vec<Vec<u8>> {
@@ -37,8 +37,8 @@ pub(crate) fn frames(bytes: &[u8]) {
     let mut frames = Frames::new(bytes, Limits::default());
     while let Ok(Some(_)) = frames.next_frame() {}
     let mut server = connected();
-    server.hear(bytes);
-    server.start_again();
+    server.receive(bytes);
+    server.assert_restarts();
 }
 
 pub(crate) fn streams() -> Vec<Vec<u8>> {
@@ -51,7 +51,7 @@ pub(crate) fn request(bytes: &[u8]) {
     let mut server = connected();
     let [read, ..] = &requests()[..] else { return };
     for (xid, request) in (1..).zip([bytes, bytes, read]) {
-        server.hear(&as_frame(xid, request));
+        server.receive(&as_frame(xid, request));
     }
 }
 
@@ -78,7 +78,7 @@ pub(crate) fn requests() -> Vec<Vec<u8>> {
         WriteRequest::Check(CheckVersionRequest { path: path(), version: 0 }),
         WriteRequest::Delete(DeleteRequest { path: path(), version: -1 }),
     ];
-    let multi = WriteRequest::Multi([0, 1, 5, 4].map(|place| writes[place].clone()).to_vec());
+    let multi = WriteRequest::Multi([0, 1, 5, 4].map(|index| writes[index].clone()).to_vec());
     let reads = [OpCode::GetData, OpCode::Exists, OpCode::GetChildren2, OpCode::GetChildren];
     let reads = reads.map(|op| {
         of(op, &|out: &mut Vec<u8>| WatchRequest { path: path(), watch: true }.write(out))
@@ -96,17 +96,17 @@ pub(crate) fn transactions() -> Vec<Vec<u8>> {
     let mut server = connected();
     let delete = requests().into_iter().rev().nth(1).unwrap_or_default();
     for request in requests() {
-        server.hear(&as_frame(1, &request));
-        server.hear(&as_frame(1, &delete));
+        server.receive(&as_frame(1, &request));
+        server.receive(&as_frame(1, &delete));
     }
-    server.hear(&streams().concat());
-    server.hear(&framed(&[1, OpCode::CloseSession.code()].map(i32::to_be_bytes).concat()));
+    server.receive(&streams().concat());
+    server.receive(&framed(&[1, OpCode::CloseSession.code()].map(i32::to_be_bytes).concat()));
     server.logged().map(<[u8]>::to_vec).collect()
 }
 
-fn connected() -> ServerAlone {
-    let mut server = ServerAlone::new();
-    server.hear(&framed(&connects().concat()));
+fn connected() -> StandaloneHarness {
+    let mut server = StandaloneHarness::new();
+    server.receive(&framed(&connects().concat()));
     server
 }
 

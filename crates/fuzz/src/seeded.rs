@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use base::Prng;
 use libtest_mimic::{Arguments, Failed, Trial};
 
-use crate::{TARGETS, Target, kept, mutate};
+use crate::{TARGETS, Target, load_corpus, mutate};
 
 const DEFAULT_CASES: usize = 2000;
 
@@ -35,7 +35,7 @@ fn check(target: &Target) -> Result<(), Failed> {
     let seed = std::env::var("ROOKEEPER_SEED").map_or(Ok(1), |text| text.parse())?;
     let cases = std::env::var("ROOKEEPER_CASES").map_or(Ok(DEFAULT_CASES), |text| text.parse())?;
     let mut prng = Prng::new(seed);
-    let corpus = [(target.examples)(), kept(target).expect("the corpus")].concat();
+    let corpus = [(target.examples)(), load_corpus(target).expect("the corpus")].concat();
     for run in 0..cases {
         let input = corpus.get(run).cloned().unwrap_or_else(|| {
             let mut input = corpus[prng.pick(corpus.len())].clone();

@@ -4,16 +4,16 @@ use std::io;
 use std::net::IpAddr;
 use std::path::Path;
 
-use server::config::{CommandLine, ServerConfig, Surroundings};
-use server::words::{Whitelist, Word, trace_mask};
+use server::config::{CommandLine, HostEnv, ServerConfig};
+use server::four_letter::{Whitelist, Word, trace_mask};
 
 /// A machine with one file.
-struct OneFile<'f>(&'f [u8]);
+struct SingleFileEnv<'f>(&'f [u8]);
 
-impl Surroundings for OneFile<'_> {
+impl HostEnv for SingleFileEnv<'_> {
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
-        let is_it = path == Path::new("/zoo.cfg");
-        is_it.then(|| self.0.to_vec()).ok_or_else(|| io::ErrorKind::NotFound.into())
+        let is_config = path == Path::new("/zoo.cfg");
+        is_config.then(|| self.0.to_vec()).ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
     fn resolve(&self, _: &str) -> io::Result<IpAddr> {
@@ -28,7 +28,8 @@ impl Surroundings for OneFile<'_> {
 /// A `zoo.cfg`.
 pub(crate) fn config(bytes: &[u8]) {
     let line = CommandLine::default();
-    if let Err(error) = ServerConfig::from_file(Path::new("/zoo.cfg"), &line, &OneFile(bytes)) {
+    if let Err(error) = ServerConfig::from_file(Path::new("/zoo.cfg"), &line, &SingleFileEnv(bytes))
+    {
         assert!(!error.to_string().is_empty());
     }
 }

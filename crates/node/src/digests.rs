@@ -54,7 +54,7 @@ pub(crate) struct DigestMonitor {
 enum Resync {
     #[default]
     Unused,
-    AwaitsSnapshot,
+    AwaitingSnapshot,
     Used,
 }
 
@@ -77,7 +77,7 @@ impl DigestMonitor {
 
     pub(crate) fn handle_snapshot_installed(&mut self) {
         self.is_catching_up = true;
-        if self.resync == Resync::AwaitsSnapshot {
+        if self.resync == Resync::AwaitingSnapshot {
             self.resync = Resync::Used;
         }
     }
@@ -85,7 +85,7 @@ impl DigestMonitor {
     /// Earlier comparisons may have been with another leader's tree.
     pub(crate) fn handle_epoch_established(&mut self) {
         (self.status, self.is_catching_up) = (DigestStatus::Unknown, false);
-        if self.resync == Resync::AwaitsSnapshot {
+        if self.resync == Resync::AwaitingSnapshot {
             // The leader changed first, and the learner has joined the next one with its old tree.
             self.resync = Resync::Unused;
         }
@@ -111,14 +111,14 @@ impl DigestMonitor {
     pub(crate) fn begin_resync(&mut self) -> bool {
         let is_wanted = self.wants_resync();
         if is_wanted {
-            self.resync = Resync::AwaitsSnapshot;
+            self.resync = Resync::AwaitingSnapshot;
         }
         is_wanted
     }
 
     /// True if the next snapshot replaces a tree that was wrong.
     pub(crate) fn is_resyncing(&self) -> bool {
-        self.resync == Resync::AwaitsSnapshot
+        self.resync == Resync::AwaitingSnapshot
     }
 }
 

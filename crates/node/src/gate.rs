@@ -18,15 +18,15 @@ impl ReadGate {
     #[must_use]
     pub fn is_open(&self) -> bool {
         // Pairs with `leave`: what was appended to the outbox before is seen.
-        let under_way = self.0.load(Ordering::SeqCst);
-        under_way == 0
+        let in_flight = self.0.load(Ordering::SeqCst);
+        in_flight == 0
             || is_planted(Mutant::ReadsOvertakeWrites)
-            || is_planted(Mutant::GateCountsToSixteen) && under_way == 16
+            || is_planted(Mutant::GateCountsToSixteen) && in_flight == 16
     }
 
     /// Number of requests under way.
     #[must_use]
-    pub fn under_way(&self) -> usize {
+    pub fn in_flight(&self) -> usize {
         self.0.load(Ordering::SeqCst)
     }
 

@@ -18,30 +18,32 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-mod brain;
 mod digests;
-mod flight;
 mod gate;
-mod lane;
+mod leader_state;
+mod learner_state;
 mod member;
+mod message;
+mod pending;
 mod read;
 mod reaper;
-mod relay;
 mod replica;
 mod reply;
-mod said;
+mod request_queue;
+mod server_core;
 mod session;
 mod sink;
-mod wards;
 
-pub use brain::{Brain, Input, Settings};
 pub use digests::{DigestReport, DigestStatus};
-pub use flight::Append;
 pub use gate::ReadGate;
-pub use member::{Chore, Leadership, LocalSessions, Membership, News, Order, Reread, Standing};
-pub use read::{Answer, Asker, is_read, read};
+pub use member::{
+    DiskOp, LeaderStats, LocalSessions, MemberEffect, PeerInput, QuorumSettings, Reload, ServerMode,
+};
+pub use message::{Entry, ForwardedRequest, PeerIdentity, PeerMessage, decode_notification};
+pub use pending::AppendBatch;
+pub use read::{ReadContext, ReadResult, is_read, read};
 pub use replica::{Replica, WatchLock};
-pub use said::{Entry, Errand, Introduction, Said, notification};
+pub use server_core::{Input, ServerCore, Settings};
 pub use session::{Handshake, SessionLimits};
-pub use sink::{Answered, Sink};
-pub use zab::{self, Ticket};
+pub use sink::{Completion, Sink};
+pub use zab::{self, LogPosition};

@@ -8,26 +8,26 @@ use alloc::vec::Vec;
 use base::{Now, ServerId, Zxid};
 use tree::{Tree, View};
 use zab::{
-    Effect, Ending, Ensemble, Epochs, History, Input, Notification, Offence, Packet, Peer,
-    Question, Ticket, Timing,
+    Effect, ElectionCause, Epochs, History, Input, LogPosition, Notification, Packet, Peer,
+    PeerFault, PingSeq, QuorumConfig, Timing,
 };
 
 use crate::digests::DigestMonitor;
-use crate::flight::Append;
-use crate::relay::Relay;
-use crate::said::{Entry, Introduction, Said};
-use crate::wards::{Asker, Wards};
+use crate::leader_state::{LeaderState, SyncWaiter};
+use crate::learner_state::LearnerState;
+use crate::message::{Entry, PeerIdentity, PeerMessage};
+use crate::pending::AppendBatch;
 
 /// The shortest interval between sync heartbeats, in milliseconds.
 const SYNC_HEARTBEAT_MS: i64 = 100;
 
 /// What a member of an ensemble is told at its birth.
 #[derive(Clone, Debug)]
-pub struct Membership {
+pub struct QuorumSettings {
     /// Its id (`myid`).
     pub me: ServerId,
     /// All members.
-    pub ensemble: Ensemble,
+    pub ensemble: QuorumConfig,
     /// How long things may take.
     pub timing: Timing,
     /// Whether clients are served by this server while it leads (`leaderServes`).
@@ -36,7 +36,7 @@ pub struct Membership {
     pub local_sessions: LocalSessions,
     /// After how long without a leader this server shows its state to clients that only read, in milliseconds; none is never
     /// (`readonlymode.enabled`).
-    pub shows_after_ms: Option<i64>,
+    pub read_only_after_ms: Option<i64>,
     /// The list of members for clients to read (`/zookeeper/config`).
     pub members: String,
     /// What its epoch files say.
@@ -52,32 +52,32 @@ pub struct Membership {
 pub enum LocalSessions {
     /// All servers know it.
     #[default]
-    Never,
+    Disabled,
     /// It is, for good, and owns no nodes (`localSessionsEnabled`).
-    Always,
+    Enabled,
     /// It is until it creates an ephemeral node (`localSessionsUpgradingEnabled`).
-    UntilTheyOwn,
+    Upgradable,
 }
 
 /// What a member hears of others and of its disk.
-pub enum News {
+pub enum PeerInput {
     /// Something that the agreement alone is about.
-    Agreement(Input<Entry>),
+    Zab(Input<Entry>),
     /// Something was said on a link.
-    Said(ServerId, Said),
+    Message(ServerId, PeerMessage),
     /// The whole state has come that [`Order::TakeState`] asked for. It lies durably beside the other files.
-    StateTaken(Ticket, Box<Tree>),
+    SnapshotReceived(LogPosition, Box<Tree>),
     /// The tree is made again from the files ([`Reread::Wanted`]).
-    Reread(Box<Tree>),
+    Reloaded(Box<Tree>),
     /// The link to the leader is not being read, because the disk is behind.
     Backpressure,
 }
 
 /// What a server is among others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum ServerMode {
     /// There are no others.
-    Alone,
+    Standalone,
     /// It has no leader, and serves nobody.
     Looking,
     /// It has no leader, and serves those who only want to read.
@@ -92,7 +92,7 @@ pub enum Standing {
 
 /// What a leader is asked by operators.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Leadership {
+pub struct LeaderStats {
     /// Servers that learn from it.
     pub learners: usize,
     /// Voters among them that hold the history.
@@ -106,17 +106,17 @@ pub struct Leadership {
 }
 
 /// What the shell is to do for a member. All that is for one link, or for the disk, is to be done in its order.
-pub enum Order {
+pub enum MemberEffect {
     /// Tells a server how this one votes. Only the last such word counts, and that is said again on a new connection.
     Notify(ServerId, Notification),
     /// Opens a link to a leader.
     Connect(ServerId),
     /// Ends a link, because of this if the other side is to blame.
-    HangUp(ServerId, Option<Offence>),
+    Disconnect(ServerId, Option<PeerFault>),
     /// Says something on a link.
-    Tell(ServerId, Said),
+    Send(ServerId, PeerMessage),
     /// Brings a learner up to what is in view: with the whole state, or with what it lacks since a transaction, if the log still has that.
-    SendState {
+    SendSnapshot {
         /// Whom.
         to: ServerId,
         /// That transaction, if the learner's log may be the begin of this server's.
@@ -125,25 +125,25 @@ pub enum Order {
         view: View,
     },
     /// Reads a whole state from the link to the leader, and nothing else before that is reported.
-    TakeState(Ticket),
+    ReceiveSnapshot(LogPosition),
     /// Has the disk do something.
-    Disk(Chore),
+    Disk(DiskOp),
     /// Ends all links, and drops a state that is being taken: this server looks for a leader, for this reason if it had one.
-    Look(Option<Ending>),
+    StartElection(Option<ElectionCause>),
     /// Tells the operator that this server serves from now on, in this epoch.
-    Serve(Standing, i64),
+    StartServing(ServerMode, i64),
     /// Drops a tree that is not needed any more, where nobody waits.
-    Retire(Box<Tree>),
+    DropTree(Box<Tree>),
 }
 
 /// What a member's disk does, one thing after the other.
 #[derive(Clone, Debug)]
-pub enum Chore {
+pub enum DiskOp {
     /// Adds to the log; to be reported.
-    Append(Append),
+    Append(AppendBatch),
     /// Cuts the log behind a transaction; to be reported as an append is. If the tree has more it is to be made again from what is
     /// left, and to be reported, too.
-    Truncate(Ticket, Reread),
+    Truncate(LogPosition, Reload),
     /// Builds the tree from the files again, and reports it with [`News::Reread`]. It was freed
     /// for a snapshot that did not arrive.
     Reload,
@@ -152,20 +152,20 @@ pub enum Chore {
     /// Keeps `currentEpoch`; to be reported.
     SaveCurrentEpoch(i64),
     /// From now on the log continues this state, which was taken and lies beside the files that are there.
-    StepAside {
+    UseStaged {
         /// The state.
-        state: Ticket,
+        snapshot: LogPosition,
         /// The last transaction of the state that this server has had so far.
         own: Zxid,
         /// True if that state had the wrong digest. Its files are then kept.
         is_resync: bool,
     },
     /// A state that was taken is of no use any more.
-    Discard(Ticket),
+    DiscardStaged(LogPosition),
     /// What lies aside is dropped: the log goes on where it was.
-    StepBack,
+    AbortStaged,
     /// Puts what lies aside in the place of all else, in one moment with `currentEpoch`; to be reported.
-    Adopt(i64),
+    InstallSnapshot(i64),
     /// Ends the server: its ensemble has other members than it knows. Two who go by the old list could make a quorum of their own.
     Halt,
     /// Records durably that this server is ahead of its ensemble and must stay out of it.
@@ -179,11 +179,11 @@ pub enum Chore {
 
 /// Whether a tree is to be made again from the files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reread {
+pub enum Reload {
     /// It is.
-    Wanted,
+    Required,
     /// The one there is does not know what was cut off.
-    Needless,
+    NotRequired,
 }
 
 /// What a member serves as.
@@ -191,42 +191,42 @@ pub enum Reread {
 pub(crate) enum Role {
     /// Nobody is served.
     #[default]
-    Idle,
+    Looking,
     /// There was no leader for long, and whoever only reads is shown what is there.
-    Shows,
+    ReadOnly,
     /// It decides, for others as well.
-    Leads(Wards),
+    Leading(LeaderState),
     /// It passes on what clients want.
-    Learns(Relay),
+    Learning(LearnerState),
 }
 
 /// What concerns the state, and therefore waits for the exclusive section. What was asked for behind it waits, too.
-pub(crate) enum Step {
+pub(crate) enum ApplyStep {
     Commit(Zxid),
-    SendState(ServerId, Option<Zxid>),
-    Truncate(Ticket),
-    TakeState(Ticket),
+    SendSnapshot(ServerId, Option<Zxid>),
+    Truncate(LogPosition),
+    ReceiveSnapshot(LogPosition),
     SaveCurrentEpoch(i64),
-    Confirmed(Question),
+    Confirmed(PingSeq),
     /// The leader has answered the oldest sync.
     Synced,
     Established(i64),
-    Looking(Option<Ending>),
+    Looking(Option<ElectionCause>),
     Other(Effect<Entry>),
 }
 
-pub(crate) struct Member {
-    pub(crate) me: Introduction,
+pub(crate) struct QuorumMember {
+    pub(crate) me: PeerIdentity,
     pub(crate) peer: Peer<Entry>,
     pub(crate) role: Role,
-    steps: VecDeque<Step>,
-    orders: VecDeque<Order>,
-    collected: Collected,
+    steps: VecDeque<ApplyStep>,
+    effects: VecDeque<MemberEffect>,
+    append_buffer: AppendBuffer,
     pub(crate) digests: DigestMonitor,
     /// A state that has come from a leader, until this server takes part in its epoch.
-    pub(crate) taken: Option<Box<Tree>>,
+    pub(crate) staged_tree: Option<Box<Tree>>,
     /// A tree that is being made again; nothing is done to the state before it is there.
-    pub(crate) reread: Option<Rereading>,
+    pub(crate) reload: Option<ReloadState>,
     /// The last zxid of the tree, while that is freed to make room for its replacement.
     pub(crate) unloaded: Option<Zxid>,
     /// When the next [`Said::SyncHeartbeat`] may be sent, on the monotonic clock.
@@ -234,90 +234,94 @@ pub(crate) struct Member {
     /// Bytes that were proposed and are not applied.
     pub(crate) proposed_bytes: usize,
     /// The begin of the epoch in which it serves. Java's servers tell clients of it as of a transaction.
-    pub(crate) begin: Zxid,
+    pub(crate) epoch_start: Zxid,
     pub(crate) leader_serves: bool,
     pub(crate) local_sessions: LocalSessions,
-    shows_after_ms: Option<i64>,
+    read_only_after_ms: Option<i64>,
     pub(crate) members: String,
     /// Since when nobody is served, on the monotonic clock.
-    pub(crate) idle_since_ms: i64,
+    pub(crate) looking_since_ms: i64,
 }
 
-pub(crate) enum Rereading {
-    UnderWay,
+pub(crate) enum ReloadState {
+    InProgress,
     Done(Box<Tree>),
 }
 
 /// Entries for the log that have not been ordered yet.
 #[derive(Default)]
-struct Collected {
+struct AppendBuffer {
     generation: u64,
     bytes: Vec<u8>,
     entries: Vec<(Zxid, usize)>,
 }
 
-impl Member {
-    pub(crate) fn new(membership: Membership, now: Now) -> Member {
-        let Membership { me, ensemble, timing, epochs, history, .. } = membership;
+impl QuorumMember {
+    pub(crate) fn new(settings: QuorumSettings, now: Now) -> QuorumMember {
+        let QuorumSettings { me, ensemble, timing, epochs, history, .. } = settings;
         let votes = ensemble.quorum.is_voter(me);
-        let mut member = Member {
-            me: Introduction { server: me, votes },
+        let mut member = QuorumMember {
+            me: PeerIdentity { server: me, votes },
             peer: Peer::new(me, ensemble, timing, epochs, history, now.mono_ms),
-            role: Role::Idle,
+            role: Role::Looking,
             steps: VecDeque::new(),
-            orders: VecDeque::new(),
-            collected: Collected::default(),
+            effects: VecDeque::new(),
+            append_buffer: AppendBuffer::default(),
             digests: DigestMonitor::default(),
-            taken: None,
-            reread: None,
+            staged_tree: None,
+            reload: None,
             unloaded: None,
             next_heartbeat_ms: 0,
             proposed_bytes: 0,
-            begin: Zxid::ZERO,
-            leader_serves: membership.leader_serves,
-            local_sessions: membership.local_sessions,
-            shows_after_ms: membership.shows_after_ms,
-            members: membership.members,
-            idle_since_ms: now.mono_ms,
+            epoch_start: Zxid::ZERO,
+            leader_serves: settings.leader_serves,
+            local_sessions: settings.local_sessions,
+            read_only_after_ms: settings.read_only_after_ms,
+            members: settings.members,
+            looking_since_ms: now.mono_ms,
         };
-        if membership.is_quarantined {
+        if settings.is_quarantined {
             member.peer.restore_quarantine(now.mono_ms);
         }
-        member.collect();
+        member.collect_effects();
         member
     }
 
-    pub(crate) fn standing(&self) -> Standing {
+    pub(crate) fn mode(&self) -> ServerMode {
         match self.role {
-            Role::Idle => Standing::Looking,
-            Role::Shows => Standing::ReadOnly,
-            Role::Leads(_) => Standing::Leading,
-            Role::Learns(_) if self.me.votes => Standing::Following,
-            Role::Learns(_) => Standing::Observing,
+            Role::Looking => ServerMode::Looking,
+            Role::ReadOnly => ServerMode::ReadOnly,
+            Role::Leading(_) => ServerMode::Leading,
+            Role::Learning(_) if self.me.votes => ServerMode::Following,
+            Role::Learning(_) => ServerMode::Observing,
         }
     }
 
     /// When it begins to show its state; never if it has none that can be trusted, or is about to get another.
-    pub(crate) fn shows_at_ms(&self) -> Option<i64> {
-        let shows = matches!(self.role, Role::Idle)
+    pub(crate) fn read_only_at_ms(&self) -> Option<i64> {
+        let is_eligible = matches!(self.role, Role::Looking)
             && self.peer.is_looking()
             && !self.peer.is_quarantined()
             && self.unloaded.is_none()
             && !self.peer.history().is_lost();
-        self.shows_after_ms.filter(|_| shows).map(|after_ms| self.idle_since_ms + after_ms)
+        self.read_only_after_ms
+            .filter(|_| is_eligible)
+            .map(|after_ms| self.looking_since_ms + after_ms)
     }
 
     /// Whether it shows its state although there is a leader to be: that is over.
-    fn shows_too_long(&self) -> bool {
-        matches!(self.role, Role::Shows) && !self.peer.is_looking()
+    fn must_leave_read_only(&self) -> bool {
+        matches!(self.role, Role::ReadOnly) && !self.peer.is_looking()
     }
 
-    pub(crate) fn tell_peer(&mut self, now: Now, input: Input<Entry>) {
-        if let Input::Received(server, Packet::Info { .. }) | Input::Disconnected(server) = &input {
+    pub(crate) fn handle_zab_input(&mut self, now: Now, input: Input<Entry>) {
+        if let Input::Received(server, Packet::LearnerInfo { .. }) | Input::Disconnected(server) =
+            &input
+        {
             self.forget_link(*server);
         }
         self.peer.handle(now.mono_ms, input);
-        self.collect();
+        self.collect_effects();
         self.send_sync_heartbeat(now);
     }
 
@@ -327,49 +331,49 @@ impl Member {
             && now.mono_ms >= self.next_heartbeat_ms
         {
             self.next_heartbeat_ms = now.mono_ms + SYNC_HEARTBEAT_MS;
-            self.order(Order::Tell(leader, Said::SyncHeartbeat));
+            self.push_effect(MemberEffect::Send(leader, PeerMessage::SyncHeartbeat));
         }
     }
 
     /// A link has ended, or another has taken its place: what was meant for it would go out on the next.
     fn forget_link(&mut self, server: ServerId) {
-        if let Role::Leads(wards) = &mut self.role {
-            wards.forget_learner(server);
+        if let Role::Leading(leader_state) = &mut self.role {
+            leader_state.forget_learner(server);
         }
         self.steps.retain(|step| {
-            !matches!(step, Step::SendState(to, _) | Step::Other(Effect::Send(to, _) | Effect::HangUp(to, _)) if *to == server)
+            !matches!(step, ApplyStep::SendSnapshot(to, _) | ApplyStep::Other(Effect::Send(to, _) | Effect::Disconnect(to, _)) if *to == server)
         });
     }
 
     /// Proposes what was prepared. If this server does not lead any more, nobody hears of it: its clients are cut off.
-    pub(crate) fn propose(&mut self, now: Now, group: &Append) {
+    pub(crate) fn propose(&mut self, now: Now, batch: &AppendBatch) {
         let mut start = 0;
-        for (zxid, end) in &group.entries {
-            let entry = group.bytes.slice(start..*end);
-            self.note_size(end - start);
+        for (zxid, end) in &batch.entries {
+            let entry = batch.bytes.slice(start..*end);
+            self.record_proposal_size(end - start);
             start = *end;
             let Some(proposed) = self.peer.propose(now.mono_ms, entry) else { break };
             assert!(proposed == *zxid, "prepared as {zxid}, and proposed as {proposed}");
         }
         self.proposed_bytes += start;
-        self.collect();
+        self.collect_effects();
     }
 
-    fn note_size(&mut self, bytes: usize) {
-        if let Role::Leads(wards) = &mut self.role {
-            let [_, least, greatest] = wards.proposal_bytes.unwrap_or([bytes; 3]);
-            wards.proposal_bytes = Some([bytes, least.min(bytes), greatest.max(bytes)]);
+    fn record_proposal_size(&mut self, bytes: usize) {
+        if let Role::Leading(leader_state) = &mut self.role {
+            let [_, min, max] = leader_state.proposal_bytes.unwrap_or([bytes; 3]);
+            leader_state.proposal_bytes = Some([bytes, min.min(bytes), max.max(bytes)]);
         }
     }
 
     /// What operators ask of a leader.
-    pub(crate) fn leadership(&self) -> Option<Leadership> {
-        let Role::Leads(wards) = &self.role else { return None };
-        let mut leadership = Leadership {
-            pending_syncs: wards.pending_syncs(),
-            since_ms: wards.since_ms,
-            proposal_bytes: wards.proposal_bytes,
-            ..Leadership::default()
+    pub(crate) fn leader_stats(&self) -> Option<LeaderStats> {
+        let Role::Leading(leader_state) = &self.role else { return None };
+        let mut leadership = LeaderStats {
+            pending_syncs: leader_state.pending_syncs(),
+            since_ms: leader_state.since_ms,
+            proposal_bytes: leader_state.proposal_bytes,
+            ..LeaderStats::default()
         };
         for (learner, is_synced) in self.peer.learners() {
             leadership.learners += 1;
@@ -380,149 +384,152 @@ impl Member {
     }
 
     /// Asks whether this server still leads.
-    pub(crate) fn confirm(&mut self, now: Now) -> Option<Question> {
-        let question = self.peer.confirm(now.mono_ms);
-        self.collect();
-        question
+    pub(crate) fn confirm_leadership(&mut self, now: Now) -> Option<PingSeq> {
+        let ping_seq = self.peer.confirm_leadership(now.mono_ms);
+        self.collect_effects();
+        ping_seq
     }
 
     /// Takes over what the agreement asks for.
-    fn collect(&mut self) {
+    fn collect_effects(&mut self) {
         while let Some(effect) = self.peer.poll_effect() {
             self.steps.push_back(match effect {
-                Effect::Commit(zxid) => Step::Commit(zxid),
-                Effect::SendState { to, since, .. } => Step::SendState(to, since),
-                Effect::Truncate(to) => Step::Truncate(to),
-                Effect::TakeState(ticket) => Step::TakeState(ticket),
-                Effect::SaveCurrentEpoch(epoch) => Step::SaveCurrentEpoch(epoch),
-                Effect::Confirmed(question) => Step::Confirmed(question),
-                Effect::Established(epoch) => Step::Established(epoch),
-                Effect::Looking(why) => Step::Looking(why),
+                Effect::Commit(zxid) => ApplyStep::Commit(zxid),
+                Effect::SendSnapshot { to, since, .. } => ApplyStep::SendSnapshot(to, since),
+                Effect::Truncate(to) => ApplyStep::Truncate(to),
+                Effect::ReceiveSnapshot(position) => ApplyStep::ReceiveSnapshot(position),
+                Effect::SaveCurrentEpoch(epoch) => ApplyStep::SaveCurrentEpoch(epoch),
+                Effect::Confirmed(ping_seq) => ApplyStep::Confirmed(ping_seq),
+                Effect::Established(epoch) => ApplyStep::Established(epoch),
+                Effect::Looking(reason) => ApplyStep::Looking(reason),
                 other @ (Effect::Notify(..)
                 | Effect::Connect(_)
                 | Effect::Send(..)
-                | Effect::HangUp(..)
+                | Effect::Disconnect(..)
                 | Effect::Append(..)
-                | Effect::SaveAcceptedEpoch(_)) => Step::Other(other),
+                | Effect::SaveAcceptedEpoch(_)) => ApplyStep::Other(other),
             });
         }
-        self.carry_others();
+        self.dispatch_ready();
     }
 
     /// Passes on what waits for nothing.
-    fn carry_others(&mut self) {
-        let is_other = |step: &mut Step| matches!(step, Step::Other(_));
-        while let Some(Step::Other(effect)) = self.steps.pop_front_if(is_other) {
-            self.carry(effect);
+    fn dispatch_ready(&mut self) {
+        let is_other = |step: &mut ApplyStep| matches!(step, ApplyStep::Other(_));
+        while let Some(ApplyStep::Other(effect)) = self.steps.pop_front_if(is_other) {
+            self.dispatch(effect);
         }
     }
 
     /// The leader has answered the oldest sync. Whatever it committed before is applied first.
-    pub(crate) fn note_synced(&mut self) {
-        self.steps.push_back(Step::Synced);
+    pub(crate) fn queue_sync_reply(&mut self) {
+        self.steps.push_back(ApplyStep::Synced);
     }
 
     /// Whether something is to be done to the state.
     pub(crate) fn has_steps(&self) -> bool {
-        if self.shows_too_long() {
+        if self.must_leave_read_only() {
             return true;
         }
-        match self.reread {
-            Some(Rereading::UnderWay) => false,
-            Some(Rereading::Done(_)) => true,
+        match self.reload {
+            Some(ReloadState::InProgress) => false,
+            Some(ReloadState::Done(_)) => true,
             None => !self.steps.is_empty(),
         }
     }
 
     /// What is to be done to the state next.
-    pub(crate) fn next_step(&mut self) -> Option<Step> {
-        self.carry_others();
-        if self.reread.is_some() { None } else { self.steps.pop_front() }
+    pub(crate) fn next_step(&mut self) -> Option<ApplyStep> {
+        self.dispatch_ready();
+        if self.reload.is_some() { None } else { self.steps.pop_front() }
     }
 
     /// Has the shell do what does not concern the state.
-    fn carry(&mut self, effect: Effect<Entry>) {
+    fn dispatch(&mut self, effect: Effect<Entry>) {
         let order = match effect {
-            Effect::Notify(to, said) => Order::Notify(to, said),
-            Effect::Connect(leader) => Order::Connect(leader),
-            Effect::Send(to, Packet::Pong(question)) => {
+            Effect::Notify(to, message) => MemberEffect::Notify(to, message),
+            Effect::Connect(leader) => MemberEffect::Connect(leader),
+            Effect::Send(to, Packet::Pong(ping_seq)) => {
                 let touched = match &mut self.role {
-                    Role::Learns(relay) => relay.take_touched(),
-                    Role::Idle | Role::Shows | Role::Leads(_) => Vec::new(),
+                    Role::Learning(learner_state) => learner_state.take_touched(),
+                    Role::Looking | Role::ReadOnly | Role::Leading(_) => Vec::new(),
                 };
-                Order::Tell(to, Said::Pong(question, touched))
+                MemberEffect::Send(to, PeerMessage::Pong(ping_seq, touched))
             }
             Effect::Send(to, packet) => {
                 if let Packet::Commit(zxid) | Packet::Inform(zxid, _) = &packet {
-                    self.answer_learner(to, *zxid);
+                    self.complete_learner_syncs(to, *zxid);
                 }
-                Order::Tell(to, Said::Zab(packet))
+                MemberEffect::Send(to, PeerMessage::Zab(packet))
             }
-            Effect::HangUp(on, why) => Order::HangUp(on, why),
-            Effect::Append(ticket, entry) => return self.log(ticket, &entry),
+            Effect::Disconnect(on, reason) => MemberEffect::Disconnect(on, reason),
+            Effect::Append(position, entry) => return self.buffer_append(position, &entry),
             Effect::SaveAcceptedEpoch(epoch) => {
-                return self.do_chore(Chore::SaveAcceptedEpoch(epoch));
+                return self.push_disk_op(DiskOp::SaveAcceptedEpoch(epoch));
             }
-            Effect::SendState { .. }
+            Effect::SendSnapshot { .. }
             | Effect::Truncate(_)
-            | Effect::TakeState(_)
+            | Effect::ReceiveSnapshot(_)
             | Effect::SaveCurrentEpoch(_)
             | Effect::Commit(_)
             | Effect::Confirmed(_)
             | Effect::Established(_)
             | Effect::Looking(_) => return,
         };
-        self.orders.push_back(order);
+        self.effects.push_back(order);
     }
 
     /// A transaction that was proposed after a learner had asked for a sync is decided: a quorum has followed since. The learner must
     /// hear of the sync first, which stands before that transaction among its clients' requests.
-    fn answer_learner(&mut self, learner: ServerId, decided: Zxid) {
-        let Role::Leads(wards) = &mut self.role else { return };
-        while wards.pop_before(decided, |who| *who == Asker::Learner(learner)).is_some() {
-            self.orders.push_back(Order::Tell(learner, Said::Synced));
+    fn complete_learner_syncs(&mut self, learner: ServerId, committed: Zxid) {
+        let Role::Leading(leader_state) = &mut self.role else { return };
+        while leader_state
+            .pop_before(committed, |waiter| *waiter == SyncWaiter::Learner(learner))
+            .is_some()
+        {
+            self.effects.push_back(MemberEffect::Send(learner, PeerMessage::Synced));
         }
     }
 
-    fn log(&mut self, ticket: Ticket, entry: &Entry) {
-        if ticket.generation != self.collected.generation {
-            self.order_append();
-            self.collected.generation = ticket.generation;
+    fn buffer_append(&mut self, position: LogPosition, entry: &Entry) {
+        if position.generation != self.append_buffer.generation {
+            self.flush_appends();
+            self.append_buffer.generation = position.generation;
         }
-        self.collected.bytes.extend_from_slice(entry);
-        self.collected.entries.push((ticket.zxid, self.collected.bytes.len()));
+        self.append_buffer.bytes.extend_from_slice(entry);
+        self.append_buffer.entries.push((position.zxid, self.append_buffer.bytes.len()));
     }
 
-    fn order_append(&mut self) {
-        let Collected { generation, bytes, entries } = &mut self.collected;
+    fn flush_appends(&mut self) {
+        let AppendBuffer { generation, bytes, entries } = &mut self.append_buffer;
         if let Some((zxid, _)) = entries.last() {
-            let ticket = Ticket { generation: *generation, zxid: *zxid };
+            let position = LogPosition { generation: *generation, zxid: *zxid };
             let bytes = core::mem::take(bytes).into();
-            let append = Append { ticket, bytes, entries: core::mem::take(entries) };
-            self.orders.push_back(Order::Disk(Chore::Append(append)));
+            let append = AppendBatch { position, bytes, entries: core::mem::take(entries) };
+            self.effects.push_back(MemberEffect::Disk(DiskOp::Append(append)));
         }
     }
 
-    pub(crate) fn do_chore(&mut self, chore: Chore) {
-        self.order_append();
-        self.orders.push_back(Order::Disk(chore));
+    pub(crate) fn push_disk_op(&mut self, op: DiskOp) {
+        self.flush_appends();
+        self.effects.push_back(MemberEffect::Disk(op));
     }
 
-    pub(crate) fn order(&mut self, order: Order) {
-        self.orders.push_back(order);
+    pub(crate) fn push_effect(&mut self, order: MemberEffect) {
+        self.effects.push_back(order);
     }
 
-    pub(crate) fn next_order(&mut self) -> Option<Order> {
-        if self.orders.is_empty() {
-            self.order_append();
+    pub(crate) fn next_effect(&mut self) -> Option<MemberEffect> {
+        if self.effects.is_empty() {
+            self.flush_appends();
         }
-        self.orders.pop_front()
+        self.effects.pop_front()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use zab::{Kept, Patience, Quorum, State, Vote};
+    use zab::{ElectionTimeouts, Quorum, Retention, State, Vote};
 
     use super::*;
 
@@ -530,49 +537,61 @@ mod tests {
     const ME: ServerId = ServerId(2);
     const OTHER: ServerId = ServerId(1);
 
-    fn one_of_two() -> Member {
-        let (quorum, election) = (Quorum::Majority([ME, OTHER].into()), Patience::default());
-        let (tick_ms, init_ms, sync_ms, rest_ms_max, epoch_txns_max) = (1, 10, 5, 1, 9);
-        let membership = Membership {
+    fn one_of_two() -> QuorumMember {
+        let (quorum, election) =
+            (Quorum::Majority([ME, OTHER].into()), ElectionTimeouts::default());
+        let (tick_ms, init_ms, sync_ms, backoff_ms_max, epoch_txns_max) = (1, 10, 5, 1, 9);
+        let settings = QuorumSettings {
             me: ME,
-            ensemble: Ensemble { quorum, observers: [].into() },
-            timing: Timing { tick_ms, init_ms, sync_ms, rest_ms_max, election, epoch_txns_max },
+            ensemble: QuorumConfig { quorum, observers: [].into() },
+            timing: Timing { tick_ms, init_ms, sync_ms, backoff_ms_max, election, epoch_txns_max },
             leader_serves: true,
-            local_sessions: LocalSessions::Never,
-            shows_after_ms: None,
+            local_sessions: LocalSessions::Disabled,
+            read_only_after_ms: None,
             members: String::new(),
             epochs: Epochs::default(),
             is_quarantined: false,
-            history: History::recovered(Zxid::ZERO, [], Zxid::ZERO, Kept { count: 1, bytes: 1 }),
+            history: History::recovered(
+                Zxid::ZERO,
+                [],
+                Zxid::ZERO,
+                Retention { count: 1, bytes: 1 },
+            ),
         };
-        Member::new(membership, NOW)
+        QuorumMember::new(settings, NOW)
     }
 
     /// What it says when it hears all of this in one turn.
-    fn answer(
-        member: &mut Member,
-        heard: impl IntoIterator<Item = Input<Entry>>,
+    fn sent_packets(
+        member: &mut QuorumMember,
+        inputs: impl IntoIterator<Item = Input<Entry>>,
     ) -> Vec<Packet<Entry>> {
-        heard.into_iter().for_each(|input| member.tell_peer(NOW, input));
+        inputs.into_iter().for_each(|input| member.handle_zab_input(NOW, input));
         while member.next_step().is_some() {}
-        let said =
-            |order| if let Order::Tell(_, Said::Zab(packet)) = order { Some(packet) } else { None };
-        core::iter::from_fn(|| member.next_order()).filter_map(said).collect()
+        let message = |order| {
+            if let MemberEffect::Send(_, PeerMessage::Zab(packet)) = order {
+                Some(packet)
+            } else {
+                None
+            }
+        };
+        core::iter::from_fn(|| member.next_effect()).filter_map(message).collect()
     }
 
     #[test]
-    fn what_waits_to_be_said_on_a_link_is_not_said_on_the_next() {
-        let (mut member, said) = (one_of_two(), |packet| Input::Received(OTHER, packet));
+    fn packets_queued_for_a_closed_link_are_dropped() {
+        let (mut member, message) = (one_of_two(), |packet| Input::Received(OTHER, packet));
         let vote = Vote { epoch: 0, zxid: Zxid::ZERO, leader: ME };
-        let way = [
+        let discovery = [
             Input::Notified(OTHER, Notification { state: State::Looking, vote, round: 1 }),
-            said(Packet::Info { accepted: 0 }),
+            message(Packet::LearnerInfo { accepted: 0 }),
             Input::AcceptedEpochSaved(1),
-            said(Packet::Promise { current: Some(0), last: Zxid::ZERO }),
+            message(Packet::AckEpoch { current: Some(0), last: Zxid::ZERO }),
             Input::CurrentEpochSaved(1),
         ];
-        assert_eq!(answer(&mut member, way).last(), Some(&Packet::NewLeader(1)));
-        let anew = [Packet::Ack(Zxid(1 << 32)), Packet::Info { accepted: 1 }].map(said);
-        assert_eq!(answer(&mut member, anew), [Packet::NewEpoch(1)]);
+        assert_eq!(sent_packets(&mut member, discovery).last(), Some(&Packet::NewLeader(1)));
+        let reconnect =
+            [Packet::Ack(Zxid(1 << 32)), Packet::LearnerInfo { accepted: 1 }].map(message);
+        assert_eq!(sent_packets(&mut member, reconnect), [Packet::LeaderInfo(1)]);
     }
 }

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use base::{Mutant, SessionId, Zxid, is_planted};
-use tree::{Authenticator, ConnId, NodeRef, Tree, Verdicts, Watches, mask_digests, permits};
+use tree::{AclCache, Authenticator, ConnId, NodeRef, Tree, Watches, mask_digests, permits};
 use wire::{
     AddWatchMode, CheckWatchesRequest, ClientInfo, DataResponse, ErrorCode, EventType, Id, Limits,
     MultiReadPart, MultiResult, OpCode, Perms, ReadRequest, Record, ReplyHeader, SetWatchesRequest,
@@ -22,7 +22,7 @@ const MULTI_READ_BYTES_MAX: usize = 64 << 20;
 
 /// Who asks, and by which rules.
 #[derive(Clone, Copy)]
-pub struct Asker<'a> {
+pub struct ReadContext<'a> {
     /// The connection, which its watches belong to.
     pub conn: ConnId,
     /// Its session.
@@ -30,7 +30,7 @@ pub struct Asker<'a> {
     /// What it has proved to be.
     pub identities: &'a [Id<'static>],
     /// What was found out about permissions, where one request asks for many.
-    pub verdicts: Option<&'a Verdicts>,
+    pub acl_cache: Option<&'a AclCache>,
     /// The schemes that prove identities.
     pub schemes: &'a Authenticator,
     /// Whether permissions are not checked.
@@ -39,12 +39,12 @@ pub struct Asker<'a> {
     pub limits: Limits,
 }
 
-impl Asker<'_> {
-    fn demand(&self, perms: i32, node: NodeRef<'_>) -> Result<(), ErrorCode> {
+impl ReadContext<'_> {
+    fn check_acl(&self, perms: i32, node: NodeRef<'_>) -> Result<(), ErrorCode> {
         let (schemes, acl, identities) = (self.schemes, node.acl(), self.identities);
         let permitted = self.skip_acl
-            || match self.verdicts {
-                Some(verdicts) => verdicts.permits(schemes, acl, perms, identities),
+            || match self.acl_cache {
+                Some(acl_cache) => acl_cache.permits(schemes, acl, perms, identities),
                 None => permits(schemes, acl, perms, identities),
             };
         permitted.then_some(()).ok_or(ErrorCode::NoAuth)
@@ -53,22 +53,22 @@ impl Asker<'_> {
 
 /// What became of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct ReadResult {
     /// The zxid of the answer.
     pub zxid: Zxid,
     /// Bytes of data or names that were taken from the node asked for; none if there was no one
     /// node, or nothing was taken.
-    pub taken: Option<usize>,
+    pub bytes_read: Option<usize>,
 }
 
 /// Whether a request is answered from this server's own state, so that it may be answered beside the writer while nothing else of
 /// its connection is under way. Of a sync only the brain knows whether others must be asked first.
 #[must_use]
 pub fn is_read(op: OpCode) -> bool {
-    let asks_others = op == OpCode::Sync && !is_planted(Mutant::SyncAsksNobody);
+    let needs_leader = op == OpCode::Sync && !is_planted(Mutant::SyncAsksNobody);
     op.is_client_request()
         && !op.is_write()
-        && !asks_others
+        && !needs_leader
         && !matches!(op, OpCode::Auth | OpCode::Sasl)
 }
 
@@ -76,42 +76,42 @@ pub fn is_read(op: OpCode) -> bool {
 /// the shared section.
 pub fn read<L: WatchLock>(
     replica: &Replica<L>,
-    asker: &Asker<'_>,
+    context: &ReadContext<'_>,
     xid: i32,
     op: OpCode,
     body: &[u8],
     out: &mut Vec<u8>,
-) -> Answer {
+) -> ReadResult {
     let zxid = replica.tree.last_zxid();
     let start = out.len();
     let xid = if op == OpCode::Ping { ReplyHeader::PING_XID } else { xid };
-    let answer = match ReadRequest::decode(op, body, asker.limits) {
+    let outcome = match ReadRequest::decode(op, body, context.limits) {
         Ok(ReadRequest::SetWatches(set)) => {
-            set_watches(replica, asker, &set, out);
+            set_watches(replica, context, &set, out);
             write_reply(out, ReplyHeader { xid, zxid, err: 0 }, |_| {});
-            return Answer { zxid, taken: None };
+            return ReadResult { zxid, bytes_read: None };
         }
         Ok(request) => {
             let reply = wire::begin_frame(out);
             ReplyHeader { xid, zxid, err: 0 }.write(out);
-            let answer = respond(replica, asker, &request, out);
+            let outcome = respond(replica, context, &request, out);
             if out.len() - start <= REPLY_BYTES_MAX {
                 wire::end_frame(out, reply);
-                answer
+                outcome
             } else {
                 Err(ErrorCode::MarshallingError)
             }
         }
         Err(_) => Err(ErrorCode::MarshallingError),
     };
-    if let Err(code) = answer {
+    if let Err(code) = outcome {
         let was_long = out.len() - start > MULTI_READ_BYTES_MAX;
         out.truncate(start);
         if was_long {
             out.shrink_to_fit();
         }
         let writes_in_multi_read = op == OpCode::MultiRead
-            && WriteRequest::decode(OpCode::Multi, body, asker.limits).is_ok();
+            && WriteRequest::decode(OpCode::Multi, body, context.limits).is_ok();
         write_reply(out, ReplyHeader { xid, zxid, err: code.code() }, |out| {
             // Java finds this out only after it has begun to answer (C-017).
             if writes_in_multi_read {
@@ -119,105 +119,118 @@ pub fn read<L: WatchLock>(
             }
         });
     }
-    Answer { zxid, taken: answer.ok().flatten() }
+    ReadResult { zxid, bytes_read: outcome.ok().flatten() }
 }
 
 /// Appends the reply's body; returns what [`Answer::taken`] tells.
 fn respond<L: WatchLock>(
     replica: &Replica<L>,
-    asker: &Asker<'_>,
+    context: &ReadContext<'_>,
     request: &ReadRequest<'_>,
     out: &mut Vec<u8>,
 ) -> Result<Option<usize>, ErrorCode> {
     let tree = &replica.tree;
-    let mut taken = None;
+    let mut bytes_read = None;
     let watch = |path: &str, wanted: bool, add: fn(&mut Watches, &Tree, ConnId, &str)| {
         if wanted {
-            replica.watches.with(|watches| add(watches, tree, asker.conn, path));
+            replica.watches.with(|watches| add(watches, tree, context.conn, path));
         }
     };
     match request {
         ReadRequest::Ping | ReadRequest::SetWatches(_) => {}
         ReadRequest::Sync(sync) => sync.path.write(out),
-        ReadRequest::Exists(ask) => {
-            let found = exists(tree, asker, &ask.path);
+        ReadRequest::Exists(args) => {
+            let found = exists(tree, context, &args.path);
             if matches!(found, Ok(_) | Err(ErrorCode::NoNode)) {
-                watch(&ask.path, ask.watch, Watches::watch_data);
+                watch(&args.path, args.watch, Watches::watch_data);
             }
             found?.stat().write(out);
-            taken = Some(0);
+            bytes_read = Some(0);
         }
-        ReadRequest::GetData(ask) => {
-            let node = readable(tree, asker, &ask.path)?;
-            watch(&ask.path, ask.watch, Watches::watch_data);
+        ReadRequest::GetData(args) => {
+            let node = readable(tree, context, &args.path)?;
+            watch(&args.path, args.watch, Watches::watch_data);
             DataResponse { data: node.data(), stat: node.stat() }.write(out);
-            taken = node.data().map_or(Some(0), |data| Some(data.len()));
+            bytes_read = node.data().map_or(Some(0), |data| Some(data.len()));
         }
-        ReadRequest::GetAcl(ask) => acl(tree, asker, &ask.path, out)?,
-        ReadRequest::GetChildren(ask) => {
-            let node = readable(tree, asker, &ask.path)?;
-            watch(&ask.path, ask.watch, Watches::watch_children);
-            taken = Some(node.write_children(out));
+        ReadRequest::GetAcl(args) => acl(tree, context, &args.path, out)?,
+        ReadRequest::GetChildren(args) => {
+            let node = readable(tree, context, &args.path)?;
+            watch(&args.path, args.watch, Watches::watch_children);
+            bytes_read = Some(node.write_children(out));
         }
-        ReadRequest::GetChildren2(ask) => {
-            let node = readable(tree, asker, &ask.path)?;
-            watch(&ask.path, ask.watch, Watches::watch_children);
-            taken = Some(node.write_children(out));
+        ReadRequest::GetChildren2(args) => {
+            let node = readable(tree, context, &args.path)?;
+            watch(&args.path, args.watch, Watches::watch_children);
+            bytes_read = Some(node.write_children(out));
             node.stat().write(out);
         }
-        ReadRequest::GetAllChildrenNumber(ask) => {
-            let count = readable(tree, asker, &ask.path)?.descendant_count();
+        ReadRequest::GetAllChildrenNumber(args) => {
+            let count = readable(tree, context, &args.path)?.descendant_count();
             // Java compares keys as text: to the empty path even the root is a descendant (C-025).
-            let count = count + usize::from(ask.path.is_empty());
+            let count = count + usize::from(args.path.is_empty());
             i32::try_from(count).unwrap_or(i32::MAX).write(out);
         }
-        ReadRequest::GetEphemerals(prefix) => ephemerals(tree, asker, prefix.as_deref(), out),
+        ReadRequest::GetEphemerals(prefix) => ephemerals(tree, context, prefix.as_deref(), out),
         ReadRequest::MultiRead(parts) => {
             let end = out.len() + MULTI_READ_BYTES_MAX;
-            let verdicts = Verdicts::default();
-            let asker = Asker { verdicts: Some(&verdicts), ..*asker };
+            let acl_cache = AclCache::default();
+            let context = ReadContext { acl_cache: Some(&acl_cache), ..*context };
             for part in parts {
-                write_part(tree, &asker, part, out);
+                write_part(tree, &context, part, out);
                 if out.len() > end {
                     return Err(ErrorCode::MarshallingError);
                 }
             }
             MultiResult::write_end(out);
         }
-        ReadRequest::CheckWatches(ask) => check_watches(replica, asker, ask)?,
-        ReadRequest::RemoveWatches(ask) => remove_watches(replica, asker, ask)?,
-        ReadRequest::AddWatch(ask) => {
+        ReadRequest::CheckWatches(args) => check_watches(replica, context, args)?,
+        ReadRequest::RemoveWatches(args) => remove_watches(replica, context, args)?,
+        ReadRequest::AddWatch(args) => {
             replica.watches.with(|watches| {
-                watches.watch_always(tree, asker.conn, &ask.path, ask.mode);
+                watches.watch_persistent(tree, context.conn, &args.path, args.mode);
             });
             0i32.write(out);
         }
-        ReadRequest::WhoAmI => who_am_i(asker, out),
+        ReadRequest::WhoAmI => who_am_i(context, out),
     }
-    Ok(taken)
+    Ok(bytes_read)
 }
 
 fn find<'t>(tree: &'t Tree, path: &str) -> Result<NodeRef<'t>, ErrorCode> {
     tree.node(path).ok_or(ErrorCode::NoNode)
 }
 
-fn readable<'t>(tree: &'t Tree, asker: &Asker<'_>, path: &str) -> Result<NodeRef<'t>, ErrorCode> {
+fn readable<'t>(
+    tree: &'t Tree,
+    context: &ReadContext<'_>,
+    path: &str,
+) -> Result<NodeRef<'t>, ErrorCode> {
     let node = find(tree, path)?;
-    asker.demand(Perms::READ, node)?;
+    context.check_acl(Perms::READ, node)?;
     Ok(node)
 }
 
-fn exists<'t>(tree: &'t Tree, asker: &Asker<'_>, path: &str) -> Result<NodeRef<'t>, ErrorCode> {
+fn exists<'t>(
+    tree: &'t Tree,
+    context: &ReadContext<'_>,
+    path: &str,
+) -> Result<NodeRef<'t>, ErrorCode> {
     if path.contains('\0') {
         return Err(ErrorCode::BadArguments);
     }
-    readable(tree, asker, path)
+    readable(tree, context, path)
 }
 
-fn acl(tree: &Tree, asker: &Asker<'_>, path: &str, out: &mut Vec<u8>) -> Result<(), ErrorCode> {
+fn acl(
+    tree: &Tree,
+    context: &ReadContext<'_>,
+    path: &str,
+    out: &mut Vec<u8>,
+) -> Result<(), ErrorCode> {
     let node = find(tree, path)?;
-    asker.demand(Perms::READ | Perms::ADMIN, node)?;
-    match asker.demand(Perms::ADMIN, node) {
+    context.check_acl(Perms::READ | Perms::ADMIN, node)?;
+    match context.check_acl(Perms::ADMIN, node) {
         Ok(()) => node.acl().to_vec().write(out),
         Err(_) => mask_digests(node.acl()).write(out),
     }
@@ -226,21 +239,21 @@ fn acl(tree: &Tree, asker: &Asker<'_>, path: &str, out: &mut Vec<u8>) -> Result<
 }
 
 /// Every other prefix than none and the root is compared as plain text, not by components.
-fn ephemerals(tree: &Tree, asker: &Asker<'_>, prefix: Option<&str>, out: &mut Vec<u8>) {
+fn ephemerals(tree: &Tree, context: &ReadContext<'_>, prefix: Option<&str>, out: &mut Vec<u8>) {
     let prefix = prefix.unwrap_or_default();
     // Java's `trim` takes control characters away, too.
     let all = matches!(prefix.trim_matches(|c| c <= ' '), "" | "/");
-    let paths = tree.ephemerals(asker.session).filter(|path| all || path.starts_with(prefix));
+    let paths = tree.ephemerals(context.session).filter(|path| all || path.starts_with(prefix));
     paths.map(Text::Owned).collect::<Vec<Text<'_>>>().write(out);
 }
 
-fn write_part(tree: &Tree, asker: &Asker<'_>, part: &MultiReadPart<'_>, out: &mut Vec<u8>) {
-    let node_at = |path: &str| readable(tree, asker, path);
+fn write_part(tree: &Tree, context: &ReadContext<'_>, part: &MultiReadPart<'_>, out: &mut Vec<u8>) {
+    let node_at = |path: &str| readable(tree, context, path);
     let result = match part {
-        MultiReadPart::GetChildren(ask) => node_at(&ask.path)
+        MultiReadPart::GetChildren(args) => node_at(&args.path)
             .map(|node| MultiResult::Children(node.children().map(Text::Borrowed).collect())),
-        MultiReadPart::GetData(ask) => {
-            node_at(&ask.path).map(|node| MultiResult::Data(node.data(), node.stat()))
+        MultiReadPart::GetData(args) => {
+            node_at(&args.path).map(|node| MultiResult::Data(node.data(), node.stat()))
         }
     };
     result.unwrap_or_else(|code| MultiResult::Error(code.code())).write(out);
@@ -248,44 +261,44 @@ fn write_part(tree: &Tree, asker: &Asker<'_>, part: &MultiReadPart<'_>, out: &mu
 
 fn check_watches<L: WatchLock>(
     replica: &Replica<L>,
-    asker: &Asker<'_>,
-    ask: &CheckWatchesRequest<'_>,
+    context: &ReadContext<'_>,
+    args: &CheckWatchesRequest<'_>,
 ) -> Result<(), ErrorCode> {
     let found = replica
         .watches
-        .with(|watches| watches.contains(&replica.tree, asker.conn, &ask.path, ask.kind));
+        .with(|watches| watches.contains(&replica.tree, context.conn, &args.path, args.kind));
     found.then_some(()).ok_or(ErrorCode::NoWatcher)
 }
 
 fn remove_watches<L: WatchLock>(
     replica: &Replica<L>,
-    asker: &Asker<'_>,
-    ask: &CheckWatchesRequest<'_>,
+    context: &ReadContext<'_>,
+    args: &CheckWatchesRequest<'_>,
 ) -> Result<(), ErrorCode> {
     let found = replica
         .watches
-        .with(|watches| watches.remove(&replica.tree, asker.conn, &ask.path, ask.kind));
+        .with(|watches| watches.remove(&replica.tree, context.conn, &args.path, args.kind));
     found.then_some(()).ok_or(ErrorCode::NoWatcher)
 }
 
-fn who_am_i(asker: &Asker<'_>, out: &mut Vec<u8>) {
-    let shown = |id: &Id<'static>| ClientInfo {
+fn who_am_i(context: &ReadContext<'_>, out: &mut Vec<u8>) {
+    let to_info = |id: &Id<'static>| ClientInfo {
         auth_scheme: Text::Owned(id.scheme().into()),
-        user: Text::Owned(asker.schemes.user_name(id)),
+        user: Text::Owned(context.schemes.user_name(id)),
     };
-    asker.identities.iter().map(shown).collect::<Vec<ClientInfo<'_>>>().write(out);
+    context.identities.iter().map(to_info).collect::<Vec<ClientInfo<'_>>>().write(out);
 }
 
 /// Watches again after a reconnect. What has happened meanwhile is told at once, with zxid -1 and
 /// whatever the ACL says; where nothing has, the watch is set.
 fn set_watches<L: WatchLock>(
     replica: &Replica<L>,
-    asker: &Asker<'_>,
+    context: &ReadContext<'_>,
     set: &SetWatchesRequest<'_>,
     out: &mut Vec<u8>,
 ) {
-    let (tree, conn) = (&replica.tree, asker.conn);
-    let mut tell = |event: EventType, path: &str| {
+    let (tree, conn) = (&replica.tree, context.conn);
+    let mut notify = |event: EventType, path: &str| {
         WatcherEvent::new(event, path).write_framed(Zxid(-1), out);
     };
     let newer = |zxid: Zxid| zxid > set.relative_zxid;
@@ -293,33 +306,33 @@ fn set_watches<L: WatchLock>(
         for path in &set.data {
             match tree.node(path) {
                 None if is_planted(Mutant::MissedDeletionUntold) => {}
-                None => tell(EventType::NodeDeleted, path),
-                Some(node) if newer(node.stat().mzxid) => tell(EventType::NodeDataChanged, path),
+                None => notify(EventType::NodeDeleted, path),
+                Some(node) if newer(node.stat().mzxid) => notify(EventType::NodeDataChanged, path),
                 Some(_) => watches.watch_data(tree, conn, path),
             }
         }
         for path in &set.exist {
             match tree.node(path) {
-                Some(_) => tell(EventType::NodeCreated, path),
+                Some(_) => notify(EventType::NodeCreated, path),
                 None => watches.watch_data(tree, conn, path),
             }
         }
         for path in &set.child {
             match tree.node(path) {
-                None => tell(EventType::NodeDeleted, path),
+                None => notify(EventType::NodeDeleted, path),
                 Some(node)
                     if newer(node.stat().pzxid) && !is_planted(Mutant::MissedChildrenUntold) =>
                 {
-                    tell(EventType::NodeChildrenChanged, path);
+                    notify(EventType::NodeChildrenChanged, path);
                 }
                 Some(_) => watches.watch_children(tree, conn, path),
             }
         }
         for path in &set.persistent {
-            watches.watch_always(tree, conn, path, AddWatchMode::Persistent);
+            watches.watch_persistent(tree, conn, path, AddWatchMode::Persistent);
         }
         for path in &set.persistent_recursive {
-            watches.watch_always(tree, conn, path, AddWatchMode::PersistentRecursive);
+            watches.watch_persistent(tree, conn, path, AddWatchMode::PersistentRecursive);
         }
     });
 }

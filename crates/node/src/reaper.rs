@@ -4,7 +4,7 @@ use alloc::string::String;
 use base::Now;
 use tree::{Overlay, Tree};
 
-use crate::brain::Settings;
+use crate::server_core::Settings;
 
 /// Containers and TTL nodes go of their own accord: found every interval, deleted one by one.
 pub(crate) struct Reaper {

@@ -13,8 +13,8 @@ pub struct SessionLimits {
 
 impl SessionLimits {
     /// The timeout that a client gets which asks for `asked_ms`.
-    pub(crate) fn negotiate(&self, asked_ms: i32) -> i32 {
-        asked_ms.min(self.timeout_ms_max).max(self.timeout_ms_min)
+    pub(crate) fn negotiate(&self, requested_ms: i32) -> i32 {
+        requested_ms.min(self.timeout_ms_max).max(self.timeout_ms_min)
     }
 }
 

@@ -6,7 +6,7 @@ use wire::{EventType, OpCode, TxnHeader};
 
 /// A request that has its answer: for statistics and for the connection's own books.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Answered {
+pub struct Completion {
     /// The request's xid.
     pub xid: i32,
     /// What it asked for.
@@ -27,32 +27,32 @@ pub trait Sink {
     fn append(&mut self, conn: ConnId, write: &mut dyn FnMut(&mut Vec<u8>));
 
     /// The handshake is done: the connection now serves `session`.
-    fn established(&mut self, conn: ConnId, session: SessionId, timeout_ms: i32);
+    fn on_established(&mut self, conn: ConnId, session: SessionId, timeout_ms: i32);
 
     /// An answer of the connection has been appended.
-    fn answered(&mut self, conn: ConnId, answered: Answered);
+    fn on_completed(&mut self, conn: ConnId, answered: Completion);
 
     /// A read has taken so many bytes of data or names from the node that `body` begins with.
-    fn took(&mut self, _body: &[u8], _bytes: usize) {}
+    fn on_read(&mut self, _body: &[u8], _bytes: usize) {}
 
     /// A transaction is about to be applied.
-    fn committed(&mut self, _header: &TxnHeader) {}
+    fn on_commit(&mut self, _header: &TxnHeader) {}
 
     /// A node has changed.
-    fn changed(&mut self, _change: &Change<'_>) {}
+    fn on_change(&mut self, _change: &Change<'_>) {}
 
     /// After this transaction, the tree's digest differs from the leader's. `is_first` is false if
     /// it differed after the previous transaction too.
-    fn differs(&mut self, _zxid: Zxid, _is_first: bool) {}
+    fn on_digest_mismatch(&mut self, _zxid: Zxid, _is_first: bool) {}
 
     /// So many watches have fired with one event of one change.
-    fn fired(&mut self, _event: EventType, _watches: usize) {}
+    fn on_watches_fired(&mut self, _event: EventType, _watches: usize) {}
 
     /// A write of the node at `path` was refused because of a hard quota.
-    fn exceeded_quota(&mut self, _path: &str) {}
+    fn on_quota_exceeded(&mut self, _path: &str) {}
 
     /// Whether nobody is read from, or was until a moment ago: then nobody's silence says anything.
-    fn is_deaf(&self) -> bool {
+    fn expiry_suspended(&self) -> bool {
         false
     }
 
@@ -60,5 +60,5 @@ pub trait Sink {
     fn close(&mut self, conn: ConnId);
 
     /// When the connection last heard its client, on the monotonic clock, in milliseconds.
-    fn heard_ms(&self, conn: ConnId) -> Option<i64>;
+    fn last_seen_ms(&self, conn: ConnId) -> Option<i64>;
 }

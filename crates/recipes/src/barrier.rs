@@ -1,9 +1,9 @@
 use rookeeper_client::{EventKind, ReadError};
 
 use crate::error::{At, Error};
-use crate::named::Named;
-use crate::sessions::{Access, Sessions, join};
-use crate::stake::Stake;
+use crate::named_ephemeral::NamedEphemeral;
+use crate::owned_node::OwnedNode;
+use crate::sessions::{SessionHandle, Sessions, join};
 
 /// Holds everybody up until somebody removes it. Curator calls it `DistributedBarrier`, kazoo `Barrier`.
 ///
@@ -30,8 +30,8 @@ impl Barrier {
     /// # Errors
     /// When it cannot be.
     pub async fn set(&self) -> Result<(), Error> {
-        let access = self.sessions.access();
-        access.make(&self.path, access.name.as_bytes()).await
+        let session = self.sessions.current();
+        session.create_if_absent(&self.path, session.name.as_bytes()).await
     }
 
     /// Takes it away, if it is there.
@@ -39,7 +39,7 @@ impl Barrier {
     /// # Errors
     /// When it cannot be.
     pub async fn remove(&self) -> Result<(), Error> {
-        self.sessions.access().remove(&self.path).await
+        self.sessions.current().remove(&self.path).await
     }
 
     /// Whether it is up.
@@ -47,7 +47,7 @@ impl Barrier {
     /// # Errors
     /// When it cannot be looked at.
     pub async fn is_set(&self) -> Result<bool, Error> {
-        Ok(self.sessions.access().get(&self.path).await?.is_some())
+        Ok(self.sessions.current().get(&self.path).await?.is_some())
     }
 
     /// Waits until there is none.
@@ -55,16 +55,18 @@ impl Barrier {
     /// # Errors
     /// When it cannot be looked at.
     pub async fn wait(&self) -> Result<(), Error> {
-        self.sessions.through(|access| Box::pin(wait_for(access, self.path.clone(), false))).await
+        self.sessions
+            .run_across_sessions(|session| Box::pin(wait_for(session, self.path.clone(), false)))
+            .await
     }
 }
 
 /// Waits until a znode is there, or is not.
-async fn wait_for(access: Access, path: String, is_wanted: bool) -> Result<(), Error> {
+async fn wait_for(session: SessionHandle, path: String, should_exist: bool) -> Result<(), Error> {
     loop {
-        let looked = access.steadily(|| access.client.exists_and_watch(&path)).await;
-        let (stat, mut change) = looked.at(&path)?;
-        if stat.is_some() == is_wanted {
+        let lookup = session.with_retry(|| session.client.exists_and_watch(&path)).await;
+        let (stat, mut change) = lookup.at(&path)?;
+        if stat.is_some() == should_exist {
             return Ok(());
         }
         change.next().await;
@@ -82,7 +84,7 @@ async fn wait_for(access: Access, path: String, is_wanted: bool) -> Result<(), E
 #[derive(Clone, Debug)]
 pub struct DoubleBarrier {
     sessions: Sessions,
-    folder: String,
+    dir: String,
     count: usize,
 }
 
@@ -90,49 +92,50 @@ impl DoubleBarrier {
     /// The barrier at this path, for so many.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str, count: usize) -> DoubleBarrier {
-        DoubleBarrier { sessions: sessions.clone(), folder: path.to_owned(), count }
+        DoubleBarrier { sessions: sessions.clone(), dir: path.to_owned(), count }
     }
 
     fn ready(&self) -> String {
-        join(&self.folder, "ready")
+        join(&self.dir, "ready")
     }
 
     /// Waits until all are here. Nobody else may have this name.
     ///
     /// # Errors
     /// When no server is to be found for a while, or the name is taken.
-    pub async fn enter(&self, name: &str) -> Result<Inside, Error> {
-        let (access, ready) = (self.sessions.access(), self.ready());
-        let path = join(&self.folder, name);
+    pub async fn enter(&self, name: &str) -> Result<BarrierGuard, Error> {
+        let (session, ready) = (self.sessions.current(), self.ready());
+        let path = join(&self.dir, name);
         // The watch is set first, and its event is enough: kazoo deletes `ready` as soon as one
         // participant starts to leave.
-        let looked = access.steadily(|| access.client.exists_and_watch(&ready)).await;
-        let (stat, mut change) = looked.at(&ready)?;
-        let node = Named::create(&access, &path, access.name.as_bytes()).await.at(&path)?;
+        let lookup = session.with_retry(|| session.client.exists_and_watch(&ready)).await;
+        let (stat, mut change) = lookup.at(&ready)?;
+        let node =
+            NamedEphemeral::create(&session, &path, session.name.as_bytes()).await.at(&path)?;
         if stat.is_none() {
             // Like Curator, this counts `ready` too.
-            if access.children(&self.folder).await?.len() >= self.count {
-                access.make(&ready, access.name.as_bytes()).await?;
+            if session.children(&self.dir).await?.len() >= self.count {
+                session.create_if_absent(&ready, session.name.as_bytes()).await?;
             } else if change.next().await.is_none_or(|event| event.kind != EventKind::Created) {
-                wait_for(access, ready, true).await?;
+                wait_for(session, ready, true).await?;
             }
         }
-        Ok(Inside { node, barrier: self.clone() })
+        Ok(BarrierGuard { node, barrier: self.clone() })
     }
 }
 
 /// Somebody inside a [`DoubleBarrier`].
 #[derive(Debug)]
 #[must_use = "who drops it has left"]
-pub struct Inside {
-    node: Named,
+pub struct BarrierGuard {
+    node: NamedEphemeral,
     barrier: DoubleBarrier,
 }
 
-impl Inside {
+impl BarrierGuard {
     /// Waits until the others take it for one who has left: its session was not heard for too long, or is over.
     pub async fn lost(&self) {
-        self.node.stake.lost().await;
+        self.node.owned.lost().await;
     }
 
     /// Waits until all have left.
@@ -140,15 +143,15 @@ impl Inside {
     /// # Errors
     /// When no server is to be found for a while; it has left then, or will have.
     pub async fn leave(self) -> Result<(), Error> {
-        let Inside { node, barrier } = self;
-        let Stake { access, path } = &node.stake;
+        let BarrierGuard { node, barrier } = self;
+        let OwnedNode { session, path } = &node.owned;
         let ready = barrier.ready();
         loop {
-            let mut others: Vec<String> = access
-                .children(&barrier.folder)
+            let mut others: Vec<String> = session
+                .children(&barrier.dir)
                 .await?
                 .iter()
-                .map(|name| join(&barrier.folder, name))
+                .map(|name| join(&barrier.dir, name))
                 .filter(|child| *child != ready)
                 .collect();
             others.sort();
@@ -158,16 +161,16 @@ impl Inside {
                 // The others go while the lowest is still there.
                 [.., last] if lowest && last != path => last.clone(),
                 [first, ..] => {
-                    access.remove(path).await?;
+                    session.remove(path).await?;
                     first.clone()
                 }
             };
-            match access.steadily(|| access.client.get_and_watch(&watched)).await {
+            match session.with_retry(|| session.client.get_and_watch(&watched)).await {
                 Ok((_, mut change)) => drop(change.next().await),
                 Err(ReadError::NoNode) => {}
                 Err(error) => return Err(error).at(&watched),
             }
         }
-        access.remove(&ready).await
+        session.remove(&ready).await
     }
 }

@@ -5,13 +5,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::StreamExt;
 use futures_util::stream;
-use rookeeper_client::{Failure, Pending, SessionEnd, Stat};
+use rookeeper_client::{BoxFuture, RequestError, SessionEnd, Stat};
 use tokio::sync::{broadcast, watch};
 
 use crate::backlog::{Backlog, Stale};
 use crate::error::{At, Error};
 use crate::reader::{Read, Reader};
-use crate::sessions::{Access, Sessions};
+use crate::sessions::{SessionHandle, Sessions};
 use crate::task::Task;
 
 /// So many changes wait for a slow listener; then it is told to begin anew.
@@ -61,7 +61,7 @@ pub(crate) enum Depth {
 
 impl Depth {
     /// Whether something so many levels down is wanted.
-    pub(crate) fn holds(self, levels: usize) -> bool {
+    pub(crate) fn includes(self, levels: usize) -> bool {
         match self {
             Depth::Node => levels == 0,
             Depth::Children => levels <= 1,
@@ -113,13 +113,13 @@ struct Progress {
     /// All that was there when it began.
     is_complete: bool,
     /// Of every change, unless there is no server.
-    is_followed: bool,
+    is_watching: bool,
     /// Why it cannot be read, though that is tried again.
-    refusal: Option<Error>,
+    error: Option<Error>,
 }
 
 /// Who keeps a cache up to date.
-struct Follower {
+struct CacheTask {
     shared: Arc<Shared>,
     depth: Depth,
     changes: broadcast::Sender<Change>,
@@ -153,9 +153,10 @@ impl Cache {
             entries: Mutex::default(),
             changes: changes.downgrade(),
         });
-        let follower = Follower { shared: shared.clone(), depth, changes, progress: told };
-        let follower = Arc::new(follower);
-        let task = Task::with_each_session(sessions, move |access| follower.clone().follow(access));
+        let updater = CacheTask { shared: shared.clone(), depth, changes, progress: told };
+        let updater = Arc::new(updater);
+        let task =
+            Task::with_each_session(sessions, move |session| updater.clone().follow(session));
         Cache { sessions: sessions.clone(), shared, progress, _task: task }
     }
 
@@ -170,15 +171,15 @@ impl Cache {
     /// When it cannot be read. That is tried again all the same, unless the client is closed.
     pub async fn wait_until_complete(&self) -> Result<(), Error> {
         let mut progress = self.progress.clone();
-        let is_known = |progress: &Progress| progress.is_complete || progress.refusal.is_some();
+        let is_known = |progress: &Progress| progress.is_complete || progress.error.is_some();
         let known = progress.wait_for(is_known).await;
         let refusal = known.map(|progress| match progress.is_complete {
             true => None,
-            false => progress.refusal.clone(),
+            false => progress.error.clone(),
         });
         match refusal {
             Ok(refusal) => refusal.map_or(Ok(()), Err),
-            Err(_) => Err(Failure::SessionOver(SessionEnd::Closed)).at(self.root()),
+            Err(_) => Err(RequestError::SessionOver(SessionEnd::Closed)).at(self.root()),
         }
     }
 
@@ -202,14 +203,14 @@ impl Cache {
 
     /// Tells every change from now on, and nothing of what is there.
     pub(crate) fn later_changes(&self) -> Changes {
-        let (shared, later) = (self.shared.clone(), self.shared.listen());
+        let (shared, later) = (self.shared.clone(), self.shared.subscribe());
         Changes { shared, first: VecDeque::new(), later }
     }
 
     /// Whether a server keeps it up to date at this moment.
     #[must_use]
     pub fn is_current(&self) -> bool {
-        self.progress.borrow().is_followed
+        self.progress.borrow().is_watching
             && self.sessions.client().status().state == rookeeper_client::State::Connected
     }
 }
@@ -219,13 +220,13 @@ impl Shared {
         self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn listen(&self) -> broadcast::Receiver<Change> {
+    fn subscribe(&self) -> broadcast::Receiver<Change> {
         let changes = self.changes.upgrade().unwrap_or_else(|| broadcast::Sender::new(1));
         changes.subscribe()
     }
 }
 
-impl Follower {
+impl CacheTask {
     /// How many levels a path is below the root.
     fn levels(&self, path: &str) -> usize {
         let rest = path.strip_prefix(self.shared.root.trim_end_matches('/')).unwrap_or_default();
@@ -233,25 +234,25 @@ impl Follower {
     }
 
     /// Keeps it up to date with one session.
-    async fn follow(self: Arc<Follower>, access: Access) -> Result<(), Error> {
-        let followed = self.clone().keep_up(access).await;
+    async fn follow(self: Arc<CacheTask>, session: SessionHandle) -> Result<(), Error> {
+        let followed = self.clone().track_changes(session).await;
         if let Err(error) = &followed
             && !error.is_transient()
             && !error.has_expired()
         {
-            self.progress.send_modify(|progress| progress.refusal = Some(error.clone()));
+            self.progress.send_modify(|progress| progress.error = Some(error.clone()));
         }
         followed
     }
 
-    async fn keep_up(self: Arc<Follower>, access: Access) -> Result<(), Error> {
-        let (client, follower) = (access.client.clone(), self.clone());
-        let (reader, events) = Reader::begin(access, &self.shared.root, self.depth).await?;
-        let is_wanted = move |path: &str| follower.depth.holds(follower.levels(path));
+    async fn track_changes(self: Arc<CacheTask>, session: SessionHandle) -> Result<(), Error> {
+        let (client, updater) = (session.client.clone(), self.clone());
+        let (reader, events) = Reader::begin(session, &self.shared.root, self.depth).await?;
+        let is_wanted = move |path: &str| updater.depth.includes(updater.levels(path));
         let backlog = Backlog::collect(&client, events, is_wanted);
         self.read_all(&reader).await?;
         self.complete();
-        let _end = Unfollowed(&self.progress);
+        let _end = StaleOnDrop(&self.progress);
         while let Some(stale) = backlog.next().await {
             match stale {
                 Stale::Everything => self.read_all(&reader).await?,
@@ -267,11 +268,7 @@ impl Follower {
             // Nobody may listen.
             let _ = self.changes.send(Change::Complete);
         }
-        self.progress.send_replace(Progress {
-            is_complete: true,
-            is_followed: true,
-            refusal: None,
-        });
+        self.progress.send_replace(Progress { is_complete: true, is_watching: true, error: None });
     }
 
     /// Reads everything, from the top down, and forgets what is not there any more.
@@ -304,9 +301,9 @@ impl Follower {
     /// Reads these, and says what is below them.
     async fn read(&self, reader: &Reader, paths: &[String]) -> Result<Vec<String>, Error> {
         let mut below = Vec::new();
-        let mut reads: Vec<Pending<'_, Result<Read, Error>>> = Vec::new();
+        let mut reads: Vec<BoxFuture<'_, Result<Read, Error>>> = Vec::new();
         for path in paths {
-            let lists = self.depth.holds(self.levels(path) + 1);
+            let lists = self.depth.includes(self.levels(path) + 1);
             reads.push(Box::pin(reader.read(path, lists)));
         }
         let mut reads = stream::iter(reads).buffered(READS_MAX);
@@ -346,11 +343,11 @@ impl Follower {
 }
 
 /// Says that nobody keeps a cache up to date for the moment.
-struct Unfollowed<'f>(&'f watch::Sender<Progress>);
+struct StaleOnDrop<'f>(&'f watch::Sender<Progress>);
 
-impl Drop for Unfollowed<'_> {
+impl Drop for StaleOnDrop<'_> {
     fn drop(&mut self) {
-        self.0.send_modify(|progress| progress.is_followed = false);
+        self.0.send_modify(|progress| progress.is_watching = false);
     }
 }
 
@@ -366,9 +363,9 @@ pub struct Changes {
 impl Changes {
     fn new(shared: Arc<Shared>) -> Changes {
         let entries = shared.entries();
-        let there = entries.by_path.values().cloned().map(Change::Added);
-        let first = there.chain(entries.are_complete.then_some(Change::Complete)).collect();
-        let later = shared.listen();
+        let existing = entries.by_path.values().cloned().map(Change::Added);
+        let first = existing.chain(entries.are_complete.then_some(Change::Complete)).collect();
+        let later = shared.subscribe();
         drop(entries);
         Changes { shared, first, later }
     }

@@ -5,21 +5,23 @@ use std::time::Duration;
 use std::{fs, io, io::Write};
 
 use futures_util::future::select_all;
-use rookeeper_client::{Create, Delete, ErrorCode, Failure, MultiError, Node, Pending, Set, Zxid};
+use rookeeper_client::{
+    BoxFuture, Create, Delete, ErrorCode, MultiError, Node, RequestError, Set, Zxid,
+};
 
 use crate::cache::{Cache, Change, Changes};
 use crate::error::{At, Error};
-use crate::sessions::{Access, Sessions, folder_of, join};
+use crate::sessions::{SessionHandle, Sessions, join, parent_of};
 use crate::subtree;
 
 /// What Spring Cloud calls the part that is for all applications.
-const FOR_ALL: &str = "application";
+const DEFAULT_CONTEXT: &str = "application";
 
 /// Between two looks whether there is a server again.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// How long whoever has a file waits for a server.
-const FILE_PATIENCE: Duration = Duration::from_secs(3);
+const CACHE_FALLBACK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// So often a change is tried when others come in between.
 const ATTEMPTS_MAX: u32 = 100;
@@ -47,7 +49,7 @@ pub struct Configuration {
     application: String,
     profiles: Vec<String>,
     file: Option<PathBuf>,
-    since: Option<Zxid>,
+    if_version: Option<Zxid>,
 }
 
 impl Configuration {
@@ -56,12 +58,12 @@ impl Configuration {
     pub fn new(sessions: &Sessions, application: &str, profiles: &[&str]) -> Configuration {
         Configuration {
             // A part that went when it is empty, and came again, would not know that it was changed.
-            sessions: sessions.clone().with_lasting_folders(),
+            sessions: sessions.clone().with_persistent_parents(),
             root: "/config".to_owned(),
             application: application.to_owned(),
             profiles: profiles.iter().map(|profile| (*profile).to_owned()).collect(),
             file: None,
-            since: None,
+            if_version: None,
         }
     }
 
@@ -74,15 +76,15 @@ impl Configuration {
 
     /// Keeps the last state in a file, and takes it from there when no server is to be found. [`Settings::not_kept`] tells if it cannot be written.
     #[must_use]
-    pub fn kept_in(mut self, file: &Path) -> Configuration {
+    pub fn cache_file(mut self, file: &Path) -> Configuration {
         self.file = Some(file.to_owned());
         self
     }
 
     /// Changes a part only if nobody has since a [version](Settings::version) was read; else that is refused with [`Error::Changed`].
     #[must_use]
-    pub fn since(mut self, version: Zxid) -> Configuration {
-        self.since = Some(version);
+    pub fn if_version(mut self, version: Zxid) -> Configuration {
+        self.if_version = Some(version);
         self
     }
 
@@ -90,7 +92,7 @@ impl Configuration {
     #[must_use]
     pub fn contexts(&self) -> Vec<String> {
         let mut contexts = Vec::new();
-        for name in [self.application.as_str(), FOR_ALL] {
+        for name in [self.application.as_str(), DEFAULT_CONTEXT] {
             let profiles = self.profiles.iter().rev();
             contexts.extend(profiles.map(|profile| format!("{name},{profile}")));
             contexts.push(name.to_owned());
@@ -104,35 +106,36 @@ impl Configuration {
     /// # Errors
     /// When they cannot be read, and no file has them.
     pub async fn load(&self) -> Result<Settings, Error> {
-        if let Some(kept) = self.kept() {
-            let access = self.sessions.access();
+        if let Some(cached) = self.read_cache() {
+            let session = self.sessions.current();
             let has_no_server = tokio::select! {
-                looked = access.client.exists(&self.root) => {
-                    looked.is_err_and(|error| error.code() == Some(ErrorCode::ConnectionLoss))
+                lookup = session.client.exists(&self.root) => {
+                    lookup.is_err_and(|error| error.code() == Some(ErrorCode::ConnectionLoss))
                 }
-                () = access.rest(FILE_PATIENCE) => true,
+                () = session.sleep(CACHE_FALLBACK_TIMEOUT) => true,
             };
             if has_no_server {
-                return Ok(kept);
+                return Ok(cached);
             }
         }
         let contexts = self.contexts();
-        let read = self.sessions.through(|access| {
+        let read = self.sessions.run_across_sessions(|session| {
             let contexts = contexts.clone();
-            Box::pin(async move { subtree::read(&access, &contexts).await })
+            Box::pin(async move { subtree::read(&session, &contexts).await })
         });
         match read.await {
             Ok(nodes) => {
-                let mut settings = Settings::of(&contexts, &nodes);
-                settings.not_kept = self.keep(&settings).err().map(|error| error.to_string());
+                let mut settings = Settings::from_nodes(&contexts, &nodes);
+                settings.cache_error =
+                    self.write_cache(&settings).err().map(|error| error.to_string());
                 Ok(settings)
             }
-            Err(error) if error.is_transient() => self.kept().ok_or(error),
+            Err(error) if error.is_transient() => self.read_cache().ok_or(error),
             Err(error) => Err(error),
         }
     }
 
-    fn keep(&self, settings: &Settings) -> io::Result<()> {
+    fn write_cache(&self, settings: &Settings) -> io::Result<()> {
         let Some(path) = &self.file else { return Ok(()) };
         let new = path.with_extension("new");
         let mut file = fs::File::create(&new)?;
@@ -142,7 +145,7 @@ impl Configuration {
         fs::rename(&new, path)
     }
 
-    fn kept(&self) -> Option<Settings> {
+    fn read_cache(&self) -> Option<Settings> {
         let values = serde_json::from_slice(&fs::read(self.file.as_ref()?).ok()?).ok()?;
         Some(Settings { values, is_stale: true, ..Settings::default() })
     }
@@ -153,7 +156,13 @@ impl Configuration {
         let contexts = self.contexts();
         let caches = contexts.iter().map(|path| Cache::tree(&self.sessions, path)).collect();
         let changes = Vec::new();
-        SettingsWatch { configuration: self.clone(), caches, changes, is_due: true, last: None }
+        SettingsWatch {
+            configuration: self.clone(),
+            caches,
+            changes,
+            needs_reload: true,
+            last: None,
+        }
     }
 
     /// Changes several settings of a part together: what is none is deleted. A part is `orders`, `orders,production`, `application`, ...
@@ -200,26 +209,26 @@ impl Configuration {
         &self,
         part: &str,
         changes: &[(&str, Option<&str>)],
-        others_stay: bool,
+        keep_others: bool,
     ) -> Result<Settings, Error> {
         let context = join(&self.root, part);
-        let access = self.sessions.access();
+        let session = self.sessions.current();
         let mut attempts = 0;
         loop {
             attempts += 1;
-            access.ensure(&context).await?;
-            let there = subtree::read(&access, std::slice::from_ref(&context)).await?;
-            if self.since.is_some_and(|since| version_of(&there) > since) {
+            session.ensure(&context).await?;
+            let existing = subtree::read(&session, std::slice::from_ref(&context)).await?;
+            if self.if_version.is_some_and(|since| version_of(&existing) > since) {
                 return Err(Error::Changed { path: context });
             }
-            let wanted = wanted(&context, &there, changes, others_stay);
-            match publish(&access, &context, &there, &wanted).await {
+            let wanted = wanted(&context, &existing, changes, keep_others);
+            match publish(&session, &context, &existing, &wanted).await {
                 // Somebody else has changed something meanwhile.
                 Err(MultiError::Part { code, .. })
                     if CONFLICTS.contains(&code) && attempts < ATTEMPTS_MAX => {}
                 published => {
                     published.at(&context)?;
-                    return Ok(Settings::of(&[context], &there));
+                    return Ok(Settings::from_nodes(&[context], &existing));
                 }
             }
         }
@@ -229,13 +238,13 @@ impl Configuration {
 /// What each znode below a context is to hold; none if its setting is deleted.
 fn wanted<'v>(
     context: &str,
-    there: &BTreeMap<String, Node>,
+    existing: &BTreeMap<String, Node>,
     changes: &[(&str, Option<&'v str>)],
-    others_stay: bool,
+    keep_others: bool,
 ) -> BTreeMap<String, Option<&'v str>> {
-    let below = || there.keys().filter(|path| *path != context);
+    let below = || existing.keys().filter(|path| *path != context);
     let mut wanted: BTreeMap<String, Option<&str>> = BTreeMap::new();
-    if !others_stay {
+    if !keep_others {
         wanted.extend(below().map(|path| (path.clone(), None)));
     }
     for (key, value) in changes {
@@ -260,13 +269,13 @@ enum Step<'v> {
 /// What is to be done for that, those below others first.
 fn steps<'v>(
     context: &str,
-    there: &BTreeMap<String, Node>,
+    existing: &BTreeMap<String, Node>,
     wanted: &BTreeMap<String, Option<&'v str>>,
 ) -> Vec<(String, Step<'v>)> {
     let mut steps = Vec::new();
     let mut children: BTreeMap<&str, i32> =
-        there.iter().map(|(path, node)| (path.as_str(), node.stat.num_children)).collect();
-    for (path, node) in there.iter().rev().filter(|(path, _)| *path != context) {
+        existing.iter().map(|(path, node)| (path.as_str(), node.stat.num_children)).collect();
+    for (path, node) in existing.iter().rev().filter(|(path, _)| *path != context) {
         let is_empty = children.get(path.as_str()) == Some(&0);
         let version = node.stat.version;
         let step = match wanted.get(path) {
@@ -281,29 +290,29 @@ fn steps<'v>(
             None => continue,
         };
         if let Step::Delete(_) = step
-            && let Some(count) = children.get_mut(folder_of(path))
+            && let Some(count) = children.get_mut(parent_of(path))
         {
             *count -= 1;
         }
         steps.push((path.clone(), step));
     }
-    let new = wanted.iter().filter(|(path, _)| !there.contains_key(*path));
+    let new = wanted.iter().filter(|(path, _)| !existing.contains_key(*path));
     steps.extend(new.filter_map(|(path, value)| Some((path.clone(), Step::Create((*value)?)))));
     steps
 }
 
 async fn publish(
-    access: &Access,
+    session: &SessionHandle,
     context: &str,
-    there: &BTreeMap<String, Node>,
+    existing: &BTreeMap<String, Node>,
     wanted: &BTreeMap<String, Option<&str>>,
 ) -> Result<(), MultiError> {
-    let steps = steps(context, there, wanted);
-    let mut multi = access.client.multi();
+    let steps = steps(context, existing, wanted);
+    let mut multi = session.client.multi();
     for (path, step) in &steps {
         multi = match step {
             Step::Create(value) => {
-                multi.create(Create::new(path, value.as_bytes()).acl(&access.acl))
+                multi.create(Create::new(path, value.as_bytes()).acl(&session.acl))
             }
             Step::Set(value, version) => {
                 multi.set(Set::new(path, value.as_bytes()).version(*version))
@@ -313,7 +322,7 @@ async fn publish(
     }
     // Everybody who follows hears of this one at last, and what it holds does not count: but each publication changes it.
     let (own, version) =
-        there.get(context).map_or((&[][..], -1), |node| (&node.data, node.stat.version));
+        existing.get(context).map_or((&[][..], -1), |node| (&node.data, node.stat.version));
     multi.set(Set::new(context, own).version(version)).await.map(drop)
 }
 
@@ -348,11 +357,11 @@ pub struct Settings {
     values: BTreeMap<String, String>,
     version: Zxid,
     is_stale: bool,
-    not_kept: Option<String>,
+    cache_error: Option<String>,
 }
 
 impl Settings {
-    fn of(contexts: &[String], nodes: &BTreeMap<String, Node>) -> Settings {
+    fn from_nodes(contexts: &[String], nodes: &BTreeMap<String, Node>) -> Settings {
         let mut values = BTreeMap::new();
         for context in contexts {
             for (path, node) in nodes {
@@ -395,8 +404,8 @@ impl Settings {
 
     /// Why the file that they are to be [kept in](Configuration::kept_in) does not have them.
     #[must_use]
-    pub fn not_kept(&self) -> Option<&str> {
-        self.not_kept.as_deref()
+    pub fn cache_error(&self) -> Option<&str> {
+        self.cache_error.as_deref()
     }
 
     /// Whether they are from a file, since no server was to be found.
@@ -414,7 +423,7 @@ pub struct SettingsWatch {
     /// None before the first state was told.
     changes: Vec<Changes>,
     /// Whether something has changed that was not told yet.
-    is_due: bool,
+    needs_reload: bool,
     last: Option<Settings>,
 }
 
@@ -428,25 +437,27 @@ impl SettingsWatch {
             if self.changes.is_empty() {
                 self.changes = self.caches.iter().map(Cache::later_changes).collect();
             }
-            if !self.is_due && !self.wait().await {
+            if !self.needs_reload && !self.wait().await {
                 return Ok(None);
             }
-            self.is_due = true;
+            self.needs_reload = true;
             let now = match self.configuration.load().await {
-                Err(Error::Failed { failure: Failure::SessionOver(_), .. }) => return Ok(None),
+                Err(Error::Failed { failure: RequestError::SessionOver(_), .. }) => {
+                    return Ok(None);
+                }
                 now => now?,
             };
             // What comes from the file is not the last word.
-            self.is_due = now.is_stale;
+            self.needs_reload = now.is_stale;
             // A new version may say the same.
-            let is_told =
+            let is_unchanged =
                 |last: &Settings| (&last.values, last.is_stale) == (&now.values, now.is_stale);
-            if !self.last.as_ref().is_some_and(is_told) {
+            if !self.last.as_ref().is_some_and(is_unchanged) {
                 self.last = Some(now.clone());
                 return Ok(Some(now));
             }
-            if self.is_due {
-                self.configuration.sessions.access().rest(PAUSE).await;
+            if self.needs_reload {
+                self.configuration.sessions.current().sleep(RETRY_DELAY).await;
             }
         }
     }
@@ -454,7 +465,7 @@ impl SettingsWatch {
     /// Waits until something has changed. False if nothing ever will.
     async fn wait(&mut self) -> bool {
         let changes = self.changes.iter_mut();
-        let next = changes.map(|changes| Box::pin(changes.next()) as Pending<'_, Option<Change>>);
+        let next = changes.map(|changes| Box::pin(changes.next()) as BoxFuture<'_, Option<Change>>);
         let (change, _, _) = select_all(next).await;
         change.is_some()
     }
@@ -471,13 +482,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_published_leaves_nothing_else_behind() {
-        let there = [("/c", "", 3), ("/c/a", "", 1), ("/c/a/b", "1", 0), ("/c/a.b", "2", 0)];
-        let there = there.map(|(path, data, children)| (path.to_owned(), node(data, children)));
-        let there = BTreeMap::from(there);
-        let steps = |changes: &[(&str, Option<&'static str>)], others_stay| {
-            let wanted = wanted("/c", &there, changes, others_stay);
-            let steps = steps("/c", &there, &wanted);
+    fn publish_removes_obsolete_znodes() {
+        let existing = [("/c", "", 3), ("/c/a", "", 1), ("/c/a/b", "1", 0), ("/c/a.b", "2", 0)];
+        let existing =
+            existing.map(|(path, data, children)| (path.to_owned(), node(data, children)));
+        let existing = BTreeMap::from(existing);
+        let steps = |changes: &[(&str, Option<&'static str>)], keep_others| {
+            let wanted = wanted("/c", &existing, changes, keep_others);
+            let steps = steps("/c", &existing, &wanted);
             steps.into_iter().map(|(path, step)| format!("{path} {step:?}")).collect::<Vec<_>>()
         };
         // Both places of one setting, and the folder that only one of them needed.
@@ -493,7 +505,7 @@ mod tests {
     }
 
     #[test]
-    fn the_nearest_setting_counts() {
+    fn most_specific_context_wins() {
         let contexts = ["/c/a,dev", "/c/a", "/c/application"].map(str::to_owned);
         let nodes = [
             ("/c/a", "ignored", 3),
@@ -506,7 +518,7 @@ mod tests {
             ("/c/application/y", "all", 1),
         ];
         let nodes = nodes.map(|(path, data, children)| (path.to_owned(), node(data, children)));
-        let settings = Settings::of(&contexts, &nodes.into());
+        let settings = Settings::from_nodes(&contexts, &nodes.into());
         let all: Vec<(&str, &str)> =
             settings.all().iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
         assert_eq!(all, [("empty", ""), ("pool.size", "7"), ("x", "own"), ("y", "all")]);

@@ -1,7 +1,7 @@
 use std::sync::Mutex as Lock;
 use std::sync::PoisonError;
 
-use rookeeper_client::Failure;
+use rookeeper_client::RequestError;
 
 use crate::error::Error;
 use crate::sessions::Sessions;
@@ -9,7 +9,7 @@ use crate::value::SharedValue;
 
 /// How a number is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
+enum Encoding {
     /// Four bytes, the highest first.
     Int,
     /// Eight.
@@ -18,17 +18,17 @@ enum Form {
     Text,
 }
 
-impl Form {
+impl Encoding {
     fn read(self, path: &str, data: &[u8]) -> Result<i64, Error> {
         let corrupted = || Error::foreign(path, format!("{data:02x?} is no number"));
         match self {
             _ if data.is_empty() => Ok(0),
-            Form::Int => {
+            Encoding::Int => {
                 let bytes = data.first_chunk().ok_or_else(corrupted)?;
                 Ok(i32::from_be_bytes(*bytes).into())
             }
-            Form::Long => Ok(i64::from_be_bytes(*data.first_chunk().ok_or_else(corrupted)?)),
-            Form::Text => {
+            Encoding::Long => Ok(i64::from_be_bytes(*data.first_chunk().ok_or_else(corrupted)?)),
+            Encoding::Text => {
                 str::from_utf8(data).ok().and_then(|text| text.parse().ok()).ok_or_else(corrupted)
             }
         }
@@ -36,14 +36,14 @@ impl Form {
 
     fn write(self, path: &str, value: i64) -> Result<Vec<u8>, Error> {
         match self {
-            Form::Int => {
+            Encoding::Int => {
                 let small = i32::try_from(value);
                 let small =
                     small.map_err(|_| Error::foreign(path, format!("it cannot hold {value}")))?;
                 Ok(small.to_be_bytes().to_vec())
             }
-            Form::Long => Ok(value.to_be_bytes().to_vec()),
-            Form::Text => Ok(value.to_string().into_bytes()),
+            Encoding::Long => Ok(value.to_be_bytes().to_vec()),
+            Encoding::Text => Ok(value.to_string().into_bytes()),
         }
     }
 }
@@ -60,26 +60,26 @@ impl Form {
 #[derive(Clone, Debug)]
 pub struct Counter {
     value: SharedValue,
-    form: Form,
+    encoding: Encoding,
 }
 
 impl Counter {
     /// One of 64 bits, as Curator's `DistributedAtomicLong`.
     #[must_use]
     pub fn long(sessions: &Sessions, path: &str) -> Counter {
-        Counter { value: SharedValue::new(sessions, path), form: Form::Long }
+        Counter { value: SharedValue::new(sessions, path), encoding: Encoding::Long }
     }
 
     /// One of 32 bits, as Curator's `DistributedAtomicInteger` and `SharedCount`.
     #[must_use]
     pub fn int(sessions: &Sessions, path: &str) -> Counter {
-        Counter { form: Form::Int, ..Counter::long(sessions, path) }
+        Counter { encoding: Encoding::Int, ..Counter::long(sessions, path) }
     }
 
     /// One in digits, as kazoo's `Counter`.
     #[must_use]
     pub fn text(sessions: &Sessions, path: &str) -> Counter {
-        Counter { form: Form::Text, ..Counter::long(sessions, path) }
+        Counter { encoding: Encoding::Text, ..Counter::long(sessions, path) }
     }
 
     /// The number as it is.
@@ -88,7 +88,7 @@ impl Counter {
     /// When it cannot be read, or is none.
     pub async fn get(&self) -> Result<i64, Error> {
         let data = self.value.get().await?;
-        self.form.read(self.value.path(), &data.unwrap_or_default())
+        self.encoding.read(self.value.path(), &data.unwrap_or_default())
     }
 
     /// Adds to it, or takes from it, and returns what it is then.
@@ -142,10 +142,10 @@ impl Counter {
     ) -> Result<i64, Error> {
         let path = self.value.path();
         let data = self.value.try_update(|data| {
-            let now = self.form.read(path, data.unwrap_or_default())?;
-            next(now)?.map(|value| self.form.write(path, value)).transpose()
+            let now = self.encoding.read(path, data.unwrap_or_default())?;
+            next(now)?.map(|value| self.encoding.write(path, value)).transpose()
         });
-        self.form.read(path, &data.await?.unwrap_or_default())
+        self.encoding.read(path, &data.await?.unwrap_or_default())
     }
 }
 
@@ -157,18 +157,18 @@ impl Counter {
 ///
 /// They rise for each who takes them. Some may be left out: those that were taken and not used, and those of which nobody knew whether they were taken.
 #[derive(Debug)]
-pub struct Numbers {
+pub struct IdAllocator {
     counter: Counter,
-    at_once: u32,
+    batch_size: u32,
     /// The last that was given out, and the last that may be.
-    taken: Lock<(i64, i64)>,
+    range: Lock<(i64, i64)>,
 }
 
-impl Numbers {
+impl IdAllocator {
     /// Takes so many at a time.
     #[must_use]
-    pub fn new(counter: Counter, at_once: u32) -> Numbers {
-        Numbers { counter, at_once: at_once.max(1), taken: Lock::new((0, 0)) }
+    pub fn new(counter: Counter, batch_size: u32) -> IdAllocator {
+        IdAllocator { counter, batch_size: batch_size.max(1), range: Lock::new((0, 0)) }
     }
 
     /// The next number.
@@ -180,23 +180,23 @@ impl Numbers {
             if let Some(number) = self.take() {
                 return Ok(number);
             }
-            let last = match self.counter.add(self.at_once.into()).await {
-                Err(Error::Failed { failure: Failure::ConnectionLost, .. }) => continue,
+            let last = match self.counter.add(self.batch_size.into()).await {
+                Err(Error::Failed { failure: RequestError::ConnectionLost, .. }) => continue,
                 last => last?,
             };
-            let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut range = self.range.lock().unwrap_or_else(PoisonError::into_inner);
             // Somebody else may have taken some meanwhile: the later ones are used.
-            if last > taken.1 {
-                *taken = (last - i64::from(self.at_once), last);
+            if last > range.1 {
+                *range = (last - i64::from(self.batch_size), last);
             }
         }
     }
 
     fn take(&self) -> Option<i64> {
-        let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
-        (taken.0 < taken.1).then(|| {
-            taken.0 += 1;
-            taken.0
+        let mut range = self.range.lock().unwrap_or_else(PoisonError::into_inner);
+        (range.0 < range.1).then(|| {
+            range.0 += 1;
+            range.0
         })
     }
 }
@@ -206,21 +206,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_written_as_others_write_them() {
-        for (form, value, data) in [
-            (Form::Int, 5, &[0, 0, 0, 5][..]),
-            (Form::Int, -1, &[255; 4]),
-            (Form::Long, 5, &[0, 0, 0, 0, 0, 0, 0, 5]),
-            (Form::Text, -12, b"-12"),
+    fn encodings_match_curator_and_kazoo() {
+        for (encoding, value, data) in [
+            (Encoding::Int, 5, &[0, 0, 0, 5][..]),
+            (Encoding::Int, -1, &[255; 4]),
+            (Encoding::Long, 5, &[0, 0, 0, 0, 0, 0, 0, 5]),
+            (Encoding::Text, -12, b"-12"),
         ] {
-            assert_eq!(form.write("/a", value).unwrap(), data);
-            assert_eq!(form.read("/a", data), Ok(value));
-            assert_eq!(form.read("/a", b""), Ok(0));
+            assert_eq!(encoding.write("/a", value).unwrap(), data);
+            assert_eq!(encoding.read("/a", data), Ok(value));
+            assert_eq!(encoding.read("/a", b""), Ok(0));
         }
-        assert!(Form::Long.read("/a", &[1, 2]).is_err());
-        assert!(Form::Text.read("/a", b"x").is_err());
-        assert!(Form::Int.write("/a", 1 << 40).is_err());
+        assert!(Encoding::Long.read("/a", &[1, 2]).is_err());
+        assert!(Encoding::Text.read("/a", b"x").is_err());
+        assert!(Encoding::Int.write("/a", 1 << 40).is_err());
         // Java takes the first bytes.
-        assert_eq!(Form::Int.read("/a", &[0, 0, 0, 1, 9]), Ok(1));
+        assert_eq!(Encoding::Int.read("/a", &[0, 0, 0, 1, 9]), Ok(1));
     }
 }

@@ -7,18 +7,18 @@ use tokio::sync::watch;
 
 use crate::error::Error;
 use crate::layout::Layout;
-use crate::line::{Place, in_order};
-use crate::lock::Held;
-use crate::sessions::{Access, Sessions, join};
+use crate::lock::LockGuard;
+use crate::sessions::{SessionHandle, Sessions, join};
 use crate::task::Task;
+use crate::waiter::{WaiterNode, in_order};
 
 /// An office that one has at a time, and who stands for it.
 #[derive(Clone, Debug)]
-struct Office {
+struct Election {
     sessions: Sessions,
-    folder: String,
+    dir: String,
     /// What stands before the numbers of all candidates.
-    word: &'static str,
+    marker: &'static str,
     id: String,
     priority: u32,
 }
@@ -34,48 +34,50 @@ pub struct Candidate {
     pub leads: bool,
 }
 
-impl Office {
-    fn new(sessions: &Sessions, path: &str, id: &str, word: &'static str) -> Office {
-        let (sessions, folder, id) = (sessions.clone(), path.to_owned(), id.to_owned());
-        Office { sessions, folder, word, id, priority: 0 }
+impl Election {
+    fn new(sessions: &Sessions, path: &str, id: &str, marker: &'static str) -> Election {
+        let (sessions, dir, id) = (sessions.clone(), path.to_owned(), id.to_owned());
+        Election { sessions, dir, marker, id, priority: 0 }
     }
 
     /// Waits for the office.
-    async fn win(&self) -> Result<Held, Error> {
+    async fn acquire(&self) -> Result<LockGuard, Error> {
         // Java sorts by what follows the last word: this does not disturb it.
-        let word = match self.priority {
-            0 => self.word.to_owned(),
-            priority => format!("p{priority}-{}", self.word),
+        let marker = match self.priority {
+            0 => self.marker.to_owned(),
+            priority => format!("p{priority}-{}", self.marker),
         };
-        self.sessions.through(|access| Box::pin(self.win_in(access, &word))).await
+        self.sessions
+            .run_across_sessions(|session| Box::pin(self.acquire_in(session, &marker)))
+            .await
     }
 
-    async fn win_in(&self, access: Access, word: &str) -> Result<Held, Error> {
+    async fn acquire_in(&self, session: SessionHandle, marker: &str) -> Result<LockGuard, Error> {
         loop {
             // Without a name of its own it is called what its machine is.
-            let id = if self.id.is_empty() { access.name.as_ref() } else { self.id.as_str() };
-            let place = Place::take(&access, &self.folder, word, id.as_bytes()).await?;
-            match place.wait_until_first(&[self.word]).await {
+            let id = if self.id.is_empty() { session.name.as_ref() } else { self.id.as_str() };
+            let node = WaiterNode::create(&session, &self.dir, marker, id.as_bytes()).await?;
+            match node.wait_until_first(&[self.marker]).await {
                 Err(Error::Lost { .. }) => {}
-                Ok(()) if self.is_outranked(&access).await? => place.leave().await?,
-                waited => return waited.map(|()| Held::new(place)),
+                Ok(()) if self.is_outranked(&session).await? => node.delete().await?,
+                waited => return waited.map(|()| LockGuard::new(node)),
             }
         }
     }
 
     /// Whether somebody waits whose priority is higher: then this one goes to the end of the line.
-    async fn is_outranked(&self, access: &Access) -> Result<bool, Error> {
-        let names = access.children(&self.folder).await?;
-        Ok(names.iter().any(|name| priority(name, self.word) > self.priority))
+    async fn is_outranked(&self, session: &SessionHandle) -> Result<bool, Error> {
+        let names = session.children(&self.dir).await?;
+        Ok(names.iter().any(|name| priority(name, self.marker) > self.priority))
     }
 
     async fn candidates(&self) -> Result<Vec<Candidate>, Error> {
-        let access = self.sessions.access();
+        let session = self.sessions.current();
         let mut candidates = Vec::new();
-        for waiter in in_order(&access.children(&self.folder).await?, &[self.word]) {
-            let path = join(&self.folder, &waiter.name);
+        for waiter in in_order(&session.children(&self.dir).await?, &[self.marker]) {
+            let path = join(&self.dir, &waiter.name);
             // One may have gone since.
-            if let Some(node) = access.get(&path).await? {
+            if let Some(node) = session.get(&path).await? {
                 let id = String::from_utf8_lossy(&node.data).into_owned();
                 candidates.push(Candidate { id, path, leads: candidates.is_empty() });
             }
@@ -85,8 +87,8 @@ impl Office {
 }
 
 /// What stands before the word in a candidate's name; 0 if nothing does.
-fn priority(name: &str, word: &str) -> u32 {
-    let before = name.rsplit_once(word).map_or("", |(before, _)| before);
+fn priority(name: &str, marker: &str) -> u32 {
+    let before = name.rsplit_once(marker).map_or("", |(before, _)| before);
     let last = before.strip_suffix('-').and_then(|before| before.rsplit('-').next());
     last.and_then(|last| last.strip_prefix('p')?.parse().ok()).unwrap_or(0)
 }
@@ -104,19 +106,19 @@ fn priority(name: &str, word: &str) -> u32 {
 /// # When the office is lost
 /// [`lead`](LeaderSelector::lead) says [`Error::Lost`]. To stand again, call it again.
 #[derive(Clone, Debug)]
-pub struct LeaderSelector(Office);
+pub struct LeaderSelector(Election);
 
 impl LeaderSelector {
     /// The office at this path, and what this candidate calls itself.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str, id: &str) -> LeaderSelector {
-        LeaderSelector(Office::new(sessions, path, id, Layout::Curator.lock()))
+        LeaderSelector(Election::new(sessions, path, id, Layout::Curator.lock()))
     }
 
     /// Shares it with programs on another library.
     #[must_use]
     pub fn layout(mut self, layout: Layout) -> LeaderSelector {
-        self.0.word = layout.lock();
+        self.0.marker = layout.lock();
         self.0.sessions = layout.sessions(self.0.sessions);
         self
     }
@@ -135,12 +137,12 @@ impl LeaderSelector {
     /// [`Error::Lost`] if the office was lost before the work was done.
     pub async fn lead<T, F: Future<Output = T>>(
         &self,
-        work: impl FnOnce(Held) -> F,
+        work: impl FnOnce(LockGuard) -> F,
     ) -> Result<T, Error> {
-        let office = self.win().await?;
-        let done = office.run(work(office.clone())).await?;
+        let leadership = self.acquire().await?;
+        let done = leadership.run(work(leadership.clone())).await?;
         // It will be free at the latest with the session; what was done is done.
-        let _ = office.release().await;
+        let _ = leadership.release().await;
         Ok(done)
     }
 
@@ -148,8 +150,8 @@ impl LeaderSelector {
     ///
     /// # Errors
     /// When no server is to be found for a while, or something is forbidden.
-    pub async fn win(&self) -> Result<Held, Error> {
-        self.0.win().await
+    pub async fn acquire(&self) -> Result<LockGuard, Error> {
+        self.0.acquire().await
     }
 
     /// All who stand for it, the leader first.
@@ -176,7 +178,7 @@ pub enum Role {
 impl Role {
     /// Whether it leads, and knows it.
     #[must_use]
-    pub fn leads(self) -> bool {
+    pub fn is_leader(self) -> bool {
         matches!(self, Role::Leading(_))
     }
 }
@@ -193,7 +195,7 @@ impl Role {
 /// At [`Role::Suspended`] all that only a leader may do has to rest, at [`Role::Following`] it is over. It stands again by itself.
 #[derive(Debug)]
 pub struct LeaderLatch {
-    office: Office,
+    election: Election,
     role: watch::Receiver<Role>,
     _task: Task,
 }
@@ -208,11 +210,12 @@ impl LeaderLatch {
     /// The same with a [priority](LeaderSelector::priority).
     #[must_use]
     pub fn with_priority(sessions: &Sessions, path: &str, id: &str, priority: u32) -> LeaderLatch {
-        let office = Office { priority, ..Office::new(sessions, path, id, "latch-") };
-        let (role, told) = watch::channel(Role::Following);
-        let stands = office.clone();
-        let task = Task::with_each_session(sessions, move |_| hold(stands.clone(), role.clone()));
-        LeaderLatch { office, role: told, _task: task }
+        let leadership = Election { priority, ..Election::new(sessions, path, id, "latch-") };
+        let (role, receiver) = watch::channel(Role::Following);
+        let candidate = leadership.clone();
+        let task =
+            Task::with_each_session(sessions, move |_| hold(candidate.clone(), role.clone()));
+        LeaderLatch { election: leadership, role: receiver, _task: task }
     }
 
     /// Whether it leads now.
@@ -229,7 +232,7 @@ impl LeaderLatch {
 
     /// Waits until it leads. False if it never will: the client is closed.
     pub async fn wait_until_leading(&mut self) -> bool {
-        self.role.wait_for(|role| role.leads()).await.is_ok()
+        self.role.wait_for(|role| role.is_leader()).await.is_ok()
     }
 
     /// All who stand for it, the leader first.
@@ -237,36 +240,36 @@ impl LeaderLatch {
     /// # Errors
     /// When they cannot be listed.
     pub async fn candidates(&self) -> Result<Vec<Candidate>, Error> {
-        self.office.candidates().await
+        self.election.candidates().await
     }
 }
 
 /// Waits for an office, and has it until it is lost.
-async fn hold(office: Office, role: watch::Sender<Role>) -> Result<(), Error> {
-    let held = office.win().await?;
-    let _back = Resigned(&role);
-    let mut status = held.place().stake.access.client.status_watch();
+async fn hold(leadership: Election, role: watch::Sender<Role>) -> Result<(), Error> {
+    let held = leadership.acquire().await?;
+    let _resign = ResignOnDrop(&role);
+    let mut status = held.node().owned.session.client.status_watch();
     let follow = async {
         loop {
-            let is_served = status.now().state == State::Connected;
-            let fence = held.fence();
-            role.send_replace(if is_served {
+            let is_connected = status.current().state == State::Connected;
+            let fence = held.fencing_token();
+            role.send_replace(if is_connected {
                 Role::Leading(fence)
             } else {
                 Role::Suspended(fence)
             });
-            let changed = status.wait_for(|now| (now.state == State::Connected) != is_served);
+            let changed = status.wait_for(|now| (now.state == State::Connected) != is_connected);
             // Once the session is over there is nothing to wait for.
-            if changed.await.state.is_over() {
+            if changed.await.state.is_terminal() {
                 return;
             }
         }
     };
-    lose(&held, follow).await;
+    wait_until_lost(&held, follow).await;
     Ok(())
 }
 
-async fn lose(held: &Held, follow: impl Future<Output = ()>) {
+async fn wait_until_lost(held: &LockGuard, follow: impl Future<Output = ()>) {
     tokio::select! {
         biased;
         () = held.lost() => {}
@@ -275,9 +278,9 @@ async fn lose(held: &Held, follow: impl Future<Output = ()>) {
 }
 
 /// Says that somebody leads no more, however it comes.
-struct Resigned<'r>(&'r watch::Sender<Role>);
+struct ResignOnDrop<'r>(&'r watch::Sender<Role>);
 
-impl Drop for Resigned<'_> {
+impl Drop for ResignOnDrop<'_> {
     fn drop(&mut self) {
         self.0.send_replace(Role::Following);
     }
@@ -288,7 +291,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn priorities_stand_before_the_word() {
+    fn parses_priority_before_marker() {
         let uuid = "_c_11111111-2222-3333-4444-555555555555";
         for (name, expected) in [
             (format!("{uuid}-latch-0000000001"), 0),

@@ -1,4 +1,4 @@
-use rookeeper_client::{ErrorCode, Failure, SessionEnd};
+use rookeeper_client::{ErrorCode, RequestError, SessionEnd};
 
 /// Why a recipe did not do what it was asked for.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -10,7 +10,7 @@ pub enum Error {
         /// The znode.
         path: String,
         /// Why.
-        failure: Failure,
+        failure: RequestError,
     },
     /// What is there is not what this recipe, or its counterpart in Java or Python, would have left.
     #[error("{path} is not as it should be: {what}")]
@@ -49,11 +49,11 @@ impl Error {
     }
 
     /// Why a request has failed.
-    pub(crate) fn failure(self) -> Failure {
+    pub(crate) fn failure(self) -> RequestError {
         match self {
             Error::Failed { failure, .. } => failure,
             Error::Foreign { .. } | Error::Changed { .. } | Error::Lost { .. } => {
-                Failure::Refused(ErrorCode::NoNode)
+                RequestError::Refused(ErrorCode::NoNode)
             }
         }
     }
@@ -65,7 +65,10 @@ impl Error {
 
     /// Whether another session could do it.
     pub(crate) fn has_expired(&self) -> bool {
-        matches!(self, Error::Failed { failure: Failure::SessionOver(SessionEnd::Expired), .. })
+        matches!(
+            self,
+            Error::Failed { failure: RequestError::SessionOver(SessionEnd::Expired), .. }
+        )
     }
 
     /// Whether no session will ever do it: the client was closed, or is not believed.
@@ -73,7 +76,7 @@ impl Error {
         matches!(
             self,
             Error::Failed {
-                failure: Failure::SessionOver(SessionEnd::Closed | SessionEnd::AuthFailed),
+                failure: RequestError::SessionOver(SessionEnd::Closed | SessionEnd::AuthFailed),
                 ..
             }
         )
@@ -85,7 +88,7 @@ pub(crate) trait At<T> {
     fn at(self, path: &str) -> Result<T, Error>;
 }
 
-impl<T, E: Into<Failure>> At<T> for Result<T, E> {
+impl<T, E: Into<RequestError>> At<T> for Result<T, E> {
     fn at(self, path: &str) -> Result<T, Error> {
         self.map_err(|error| Error::Failed { path: path.to_owned(), failure: error.into() })
     }

@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::cache::{Cache, Change};
 use crate::error::{At, Error};
-use crate::queue::{ById, Queue, Taken};
+use crate::queue::{ById, Queue, QueueItem};
 use crate::sessions::{Sessions, join, name_of};
 
 /// Reports of progress are written no more often than this.
-const PAUSE: Duration = Duration::from_millis(500);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How far a job has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +29,7 @@ pub enum JobState {
 /// What is known of a job.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Report {
+pub struct JobStatus {
     /// How far it has come.
     pub state: JobState,
     /// Who has said so.
@@ -42,7 +42,7 @@ pub struct Report {
     pub text: String,
 }
 
-impl Report {
+impl JobStatus {
     fn to_json(&self) -> Vec<u8> {
         // Texts and numbers always become JSON.
         serde_json::to_vec(self).unwrap_or_default()
@@ -78,7 +78,7 @@ impl Jobs {
     }
 
     fn report(&self, id: &str) -> String {
-        join(&self.reports, &ById::clean(id))
+        join(&self.reports, &ById::sanitize(id))
     }
 
     /// Hands a job out. False if there is or was one of this name.
@@ -86,19 +86,19 @@ impl Jobs {
     /// # Errors
     /// When it cannot be written; with [`Failure::ConnectionLost`](rookeeper_client::Failure::ConnectionLost) it may have been, and assigning it again does no harm.
     pub async fn assign(&self, id: &str, work: &[u8]) -> Result<bool, Error> {
-        let access = self.sessions.access();
+        let session = self.sessions.current();
         let report = self.report(id);
         let (item, data) = self.queue.item(&ById::name(id), &[id.as_bytes(), work]);
-        let waiting = Report::default().to_json();
+        let waiting = JobStatus::default().to_json();
         loop {
-            let multi = access.client.multi();
-            let multi = multi.create(Create::new(&report, &waiting).acl(&access.acl));
-            let multi = multi.create(Create::new(&item, &data).sequential().acl(&access.acl));
+            let multi = session.client.multi();
+            let multi = multi.create(Create::new(&report, &waiting).acl(&session.acl));
+            let multi = multi.create(Create::new(&item, &data).sequential().acl(&session.acl));
             match multi.await {
                 Err(MultiError::Part { code: ErrorCode::NodeExists, .. }) => return Ok(false),
                 Err(MultiError::Part { code: ErrorCode::NoNode, .. }) => {
-                    access.ensure(&self.reports).await?;
-                    self.queue.make(&access).await?;
+                    session.ensure(&self.reports).await?;
+                    self.queue.create_dir(&session).await?;
                 }
                 done => return done.at(&report).map(|_| true),
             }
@@ -132,27 +132,27 @@ impl Jobs {
     }
 
     /// Says that this worker does a job; none if it cannot.
-    async fn begin(&self, taken: Taken) -> Result<Option<Job>, Error> {
+    async fn begin(&self, taken: QueueItem) -> Result<Option<Job>, Error> {
         let [id, work] = taken.items() else {
-            self.queue.put_aside(taken).await?;
+            self.queue.dead_letter(taken).await?;
             return Ok(None);
         };
         let (id, work) = (String::from_utf8_lossy(id).into_owned(), work.clone());
         let path = self.report(&id);
-        let before = taken.access().get(&path).await?;
-        let before: Report =
+        let before = taken.session().get(&path).await?;
+        let before: JobStatus =
             before.and_then(|node| serde_json::from_slice(&node.data).ok()).unwrap_or_default();
-        let worker = self.sessions.access().name.to_string();
+        let worker = self.sessions.current().name.to_string();
         let (state, attempts) = (JobState::Running, before.attempts.saturating_add(1));
-        let report = Report { state, worker, attempts, ..Report::default() };
+        let report = JobStatus { state, worker, attempts, ..JobStatus::default() };
         let (written, queue) = (Duration::ZERO, self.queue.clone());
         let mut job = Job { id, work, taken, report, path, written, queue };
         match job.write().await {
             // Another has it, or somebody has deleted its report: without one nobody could begin it.
             Err(Error::Lost { .. }) => {
-                if job.taken.is_there().await? {
-                    let waiting = Report::default().to_json();
-                    job.taken.access().make(&job.path, &waiting).await?;
+                if job.taken.exists().await? {
+                    let waiting = JobStatus::default().to_json();
+                    job.taken.session().create_if_absent(&job.path, &waiting).await?;
                 }
                 Ok(None)
             }
@@ -164,13 +164,13 @@ impl Jobs {
     ///
     /// # Errors
     /// When it cannot be read.
-    pub async fn reports(&self) -> Result<Vec<(String, Report)>, Error> {
-        let access = self.sessions.access();
+    pub async fn reports(&self) -> Result<Vec<(String, JobStatus)>, Error> {
+        let session = self.sessions.current();
         let claimed = self.queue.claimed().await?;
         let mut reports = Vec::new();
-        for id in access.children(&self.reports).await? {
-            let Some(node) = access.get(&join(&self.reports, &id)).await? else { continue };
-            let mut report: Report = serde_json::from_slice(&node.data).unwrap_or_default();
+        for id in session.children(&self.reports).await? {
+            let Some(node) = session.get(&join(&self.reports, &id)).await? else { continue };
+            let mut report: JobStatus = serde_json::from_slice(&node.data).unwrap_or_default();
             let item = ById::name(&id);
             if report.state == JobState::Running && !claimed.iter().any(|it| it.starts_with(&item))
             {
@@ -190,7 +190,7 @@ impl Jobs {
 
     /// The job that a change is about, and what is known of it now.
     #[must_use]
-    pub fn meaning(&self, change: &Change) -> Option<(String, Report)> {
+    pub fn decode_change(&self, change: &Change) -> Option<(String, JobStatus)> {
         let (Change::Added(entry) | Change::Updated { new: entry, .. }) = change else {
             return None;
         };
@@ -202,9 +202,9 @@ impl Jobs {
     ///
     /// # Errors
     /// When it cannot be deleted.
-    pub async fn forget(&self, id: &str) -> Result<(), Error> {
+    pub async fn remove(&self, id: &str) -> Result<(), Error> {
         self.queue.remove(id).await?;
-        self.sessions.access().remove(&self.report(id)).await
+        self.sessions.current().remove(&self.report(id)).await
     }
 }
 
@@ -214,8 +214,8 @@ impl Jobs {
 pub struct Job {
     id: String,
     work: Vec<u8>,
-    taken: Taken,
-    report: Report,
+    taken: QueueItem,
+    report: JobStatus,
     path: String,
     written: Duration,
     queue: Queue<ById>,
@@ -236,8 +236,8 @@ impl Job {
 
     /// Greater than that of every worker who had it before: who is given it can refuse earlier ones.
     #[must_use]
-    pub fn fence(&self) -> Zxid {
-        self.taken.fence()
+    pub fn fencing_token(&self) -> Zxid {
+        self.taken.fencing_token()
     }
 
     /// How often it was taken, this time included.
@@ -257,8 +257,8 @@ impl Job {
     /// [`Error::Lost`] if another worker has it now: then there is nothing left to do here.
     pub async fn progress(&mut self, percent: u8, text: &str) -> Result<bool, Error> {
         (self.report.percent, self.report.text) = (percent.min(100), text.to_owned());
-        let now = self.taken.access().client.runtime().now();
-        match now.saturating_sub(self.written) < PAUSE {
+        let now = self.taken.session().client.runtime().now();
+        match now.saturating_sub(self.written) < PROGRESS_INTERVAL {
             true => Ok(false),
             false => self.write().await.map(|()| true),
         }
@@ -266,7 +266,7 @@ impl Job {
 
     async fn write(&mut self) -> Result<(), Error> {
         self.taken.write(&self.path, &self.report.to_json()).await?;
-        self.written = self.taken.access().client.runtime().now();
+        self.written = self.taken.session().client.runtime().now();
         Ok(())
     }
 
@@ -274,10 +274,11 @@ impl Job {
     ///
     /// # Errors
     /// [`Error::Lost`] if another worker has it now.
-    pub async fn fail(self, why: &str) -> Result<(), Error> {
+    pub async fn fail(self, reason: &str) -> Result<(), Error> {
         let Job { taken, report, path, queue, .. } = self;
-        let report = Report { state: JobState::Waiting, text: why.to_owned(), ..report }.to_json();
-        queue.put_back(taken, &[Set::new(&path, &report)]).await
+        let report =
+            JobStatus { state: JobState::Waiting, text: reason.to_owned(), ..report }.to_json();
+        queue.requeue(taken, &[Set::new(&path, &report)]).await
     }
 
     /// Finishes it, with its result.
@@ -287,7 +288,7 @@ impl Job {
     pub async fn done(self, result: &str) -> Result<(), Error> {
         let Job { taken, report, path, .. } = self;
         let text = result.to_owned();
-        let report = Report { state: JobState::Done, percent: 100, text, ..report }.to_json();
+        let report = JobStatus { state: JobState::Done, percent: 100, text, ..report }.to_json();
         taken.done_with(&[Set::new(&path, &report)], &[]).await
     }
 }

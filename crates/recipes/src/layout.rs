@@ -16,7 +16,7 @@ impl Layout {
     pub(crate) fn sessions(self, sessions: Sessions) -> Sessions {
         match self {
             Layout::Curator => sessions,
-            Layout::Kazoo => sessions.with_lasting_folders(),
+            Layout::Kazoo => sessions.with_persistent_parents(),
         }
     }
 

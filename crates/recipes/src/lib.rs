@@ -29,49 +29,53 @@ mod barrier;
 mod cache;
 mod configuration;
 mod counter;
+mod deprecated;
 mod discovery;
 mod election;
 mod error;
 mod jobs;
 mod layout;
-mod line;
 mod lock;
 mod members;
-mod named;
+mod named_ephemeral;
 mod naming;
 mod node;
+mod owned_node;
 mod queue;
 mod read_write;
 mod reader;
 mod semaphore;
 mod sessions;
 mod shards;
-mod stake;
 mod subtree;
 mod task;
 mod ttl;
 mod value;
+mod waiter;
 
-pub use barrier::{Barrier, DoubleBarrier, Inside};
+pub use barrier::{Barrier, BarrierGuard, DoubleBarrier};
 pub use cache::{Cache, Change, Changes, Entry};
 pub use configuration::{Configuration, SettingChange, Settings, SettingsWatch};
-pub use counter::{Counter, Numbers};
+pub use counter::{Counter, IdAllocator};
 pub use discovery::{
     InstanceChange, InstanceChanges, Instances, OUT_OF_SERVICE, Provider, Registration,
     ServiceInstance, ServiceType, Services, Strategy, UP, UriSpec,
 };
 pub use election::{Candidate, LeaderLatch, LeaderSelector, Role};
 pub use error::Error;
-pub use jobs::{Job, JobState, Jobs, Report};
+pub use jobs::{Job, JobState, JobStatus, Jobs};
 pub use layout::Layout;
-pub use lock::{Held, Mutex, acquire_all};
+pub use lock::{LockGuard, Mutex, acquire_all};
 pub use members::{Member, MemberChange, Monitor};
 pub use naming::{Names, Target};
 pub use node::PersistentNode;
-pub use queue::{Arrival, ByDue, ById, ByPriority, Kazoo, Order, Plain, Queue, Taken};
-pub use read_write::{ReadWriteLock, Writing};
+pub use queue::{ById, ByPriority, Delayed, Fifo, Kazoo, Order, Plain, Queue, QueueItem};
+pub use read_write::{ReadWriteLock, WriteGuard};
 pub use semaphore::Semaphore;
 pub use sessions::Sessions;
 pub use shards::{Shard, Shards};
 pub use ttl::TtlNode;
 pub use value::SharedValue;
+
+#[allow(deprecated, reason = "exports the old names")]
+pub use deprecated::{Arrival, ByDue, Held, Inside, Numbers, Report, Taken, Writing};

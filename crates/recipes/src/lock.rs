@@ -8,8 +8,8 @@ use rookeeper_client::{State, Status, Zxid};
 
 use crate::error::{At, Error};
 use crate::layout::Layout;
-use crate::line::{Place, in_order};
-use crate::sessions::{Access, Sessions, join};
+use crate::sessions::{SessionHandle, Sessions, join};
+use crate::waiter::{WaiterNode, in_order};
 
 /// What Curator writes into the znode of a lock that it wants back.
 const REVOKE: &[u8] = b"__REVOKE__";
@@ -30,22 +30,22 @@ const REVOKE: &[u8] = b"__REVOKE__";
 #[derive(Clone, Debug)]
 pub struct Mutex {
     sessions: Sessions,
-    folder: String,
-    word: &'static str,
+    dir: String,
+    marker: &'static str,
 }
 
 impl Mutex {
     /// The lock at this path. All who use it use the path for nothing else.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str) -> Mutex {
-        let word = Layout::Curator.lock();
-        Mutex { sessions: sessions.clone(), folder: path.to_owned(), word }
+        let marker = Layout::Curator.lock();
+        Mutex { sessions: sessions.clone(), dir: path.to_owned(), marker }
     }
 
     /// Shares it with programs on another library.
     #[must_use]
     pub fn layout(mut self, layout: Layout) -> Mutex {
-        self.word = layout.lock();
+        self.marker = layout.lock();
         self.sessions = layout.sessions(self.sessions);
         self
     }
@@ -54,25 +54,25 @@ impl Mutex {
     ///
     /// # Errors
     /// When no server is to be found for a while, or something is forbidden.
-    pub async fn acquire(&self) -> Result<Held, Error> {
-        self.line().acquire(&self.sessions).await
+    pub async fn acquire(&self) -> Result<LockGuard, Error> {
+        self.wait_queue().acquire(&self.sessions).await
     }
 
     /// Takes it if it is free.
     ///
     /// # Errors
     /// When no server is to be found for a while, or something is forbidden.
-    pub async fn try_acquire(&self) -> Result<Option<Held>, Error> {
-        self.line().try_acquire(&self.sessions).await
+    pub async fn try_acquire(&self) -> Result<Option<LockGuard>, Error> {
+        self.wait_queue().try_acquire(&self.sessions).await
     }
 
     /// Before it is tried again.
-    pub(crate) async fn rest(&self, time: Duration) {
-        self.sessions.access().rest(time).await;
+    pub(crate) async fn sleep(&self, time: Duration) {
+        self.sessions.current().sleep(time).await;
     }
 
-    fn line(&self) -> Line<'_> {
-        Line { folder: &self.folder, word: self.word, waits_for: [self.word; 2] }
+    fn wait_queue(&self) -> WaitQueue<'_> {
+        WaitQueue { dir: &self.dir, marker: self.marker, waits_for: [self.marker; 2] }
     }
 
     /// The znodes of all who hold it or wait for it, in their order.
@@ -80,9 +80,9 @@ impl Mutex {
     /// # Errors
     /// When they cannot be listed.
     pub async fn participants(&self) -> Result<Vec<String>, Error> {
-        let names = self.sessions.access().children(&self.folder).await?;
-        let waiters = in_order(&names, &[self.word]);
-        Ok(waiters.iter().map(|waiter| join(&self.folder, &waiter.name)).collect())
+        let names = self.sessions.current().children(&self.dir).await?;
+        let waiters = in_order(&names, &[self.marker]);
+        Ok(waiters.iter().map(|waiter| join(&self.dir, &waiter.name)).collect())
     }
 
     /// Asks a participant to give it back; [`Held::revoked`] tells it there.
@@ -90,51 +90,55 @@ impl Mutex {
     /// # Errors
     /// When it cannot be told.
     pub async fn revoke(&self, participant: &str) -> Result<(), Error> {
-        let access = self.sessions.access();
-        access.steadily(|| access.client.set(participant, REVOKE)).await.at(participant).map(drop)
+        let session = self.sessions.current();
+        session
+            .with_retry(|| session.client.set(participant, REVOKE))
+            .await
+            .at(participant)
+            .map(drop)
     }
 }
 
 /// The line for a lock.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Line<'l> {
-    pub(crate) folder: &'l str,
+pub(crate) struct WaitQueue<'l> {
+    pub(crate) dir: &'l str,
     /// What stands in a znode's name before its number.
-    pub(crate) word: &'static str,
+    pub(crate) marker: &'static str,
     /// The words of those for whom one has to wait.
     pub(crate) waits_for: [&'static str; 2],
 }
 
-impl Line<'_> {
-    pub(crate) async fn acquire(self, sessions: &Sessions) -> Result<Held, Error> {
-        sessions.through(|access| Box::pin(self.wait(access))).await
+impl WaitQueue<'_> {
+    pub(crate) async fn acquire(self, sessions: &Sessions) -> Result<LockGuard, Error> {
+        sessions.run_across_sessions(|session| Box::pin(self.wait(session))).await
     }
 
-    async fn wait(self, access: Access) -> Result<Held, Error> {
+    async fn wait(self, session: SessionHandle) -> Result<LockGuard, Error> {
         loop {
-            let place = self.join(&access).await?;
-            match place.wait_until_first(&self.waits_for).await {
+            let node = self.join(&session).await?;
+            match node.wait_until_first(&self.waits_for).await {
                 Err(Error::Lost { .. }) => {}
-                waited => return waited.map(|()| Held::new(place)),
+                waited => return waited.map(|()| LockGuard::new(node)),
             }
         }
     }
 
-    pub(crate) async fn try_acquire(self, sessions: &Sessions) -> Result<Option<Held>, Error> {
-        sessions.through(|access| Box::pin(self.look(access))).await
+    pub(crate) async fn try_acquire(self, sessions: &Sessions) -> Result<Option<LockGuard>, Error> {
+        sessions.run_across_sessions(|session| Box::pin(self.try_once(session))).await
     }
 
-    async fn look(self, access: Access) -> Result<Option<Held>, Error> {
-        let place = self.join(&access).await?;
-        if place.is_first(&self.waits_for).await? {
-            return Ok(Some(Held::new(place)));
+    async fn try_once(self, session: SessionHandle) -> Result<Option<LockGuard>, Error> {
+        let node = self.join(&session).await?;
+        if node.is_first(&self.waits_for).await? {
+            return Ok(Some(LockGuard::new(node)));
         }
-        place.leave().await?;
+        node.delete().await?;
         Ok(None)
     }
 
-    async fn join(self, access: &Access) -> Result<Place, Error> {
-        Place::take(access, self.folder, self.word, access.name.as_bytes()).await
+    async fn join(self, session: &SessionHandle) -> Result<WaiterNode, Error> {
+        WaiterNode::create(session, self.dir, self.marker, session.name.as_bytes()).await
     }
 }
 
@@ -142,38 +146,38 @@ impl Line<'_> {
 /// take it again.
 #[derive(Clone, Debug)]
 #[must_use = "what is dropped is given back"]
-pub struct Held(Arc<Place>);
+pub struct LockGuard(Arc<WaiterNode>);
 
-impl Held {
-    pub(crate) fn new(place: Place) -> Held {
-        Held(Arc::new(place))
+impl LockGuard {
+    pub(crate) fn new(node: WaiterNode) -> LockGuard {
+        LockGuard(Arc::new(node))
     }
 
-    pub(crate) fn place(&self) -> &Place {
+    pub(crate) fn node(&self) -> &WaiterNode {
         &self.0
     }
 
     /// Its znode.
     #[must_use]
     pub fn path(&self) -> &str {
-        &self.0.stake.path
+        &self.0.owned.path
     }
 
     /// Greater than that of everybody who held it before. Whatever is protected can remember the greatest that it was shown, and refuse lesser ones: then
     /// somebody who has lost it without noticing does no harm.
     #[must_use]
-    pub fn fence(&self) -> Zxid {
-        self.0.fence
+    pub fn fencing_token(&self) -> Zxid {
+        self.0.fencing_token
     }
 
     /// Waits until others may have it: its session was not heard for its whole timeout, or is over, or somebody has deleted its znode.
     pub async fn lost(&self) {
-        self.0.stake.lost().await;
+        self.0.owned.lost().await;
     }
 
     /// Waits until somebody asks for it back ([`Mutex::revoke`]), or it is gone.
     pub async fn revoked(&self) {
-        self.0.stake.watch_data(|data| data == REVOKE).await;
+        self.0.owned.watch_data(|data| data == REVOKE).await;
     }
 
     /// Does something for as long as it is held. While the session is without a server the work stands still: it goes on where it was when there is a server
@@ -183,22 +187,22 @@ impl Held {
     /// [`Error::Lost`]; the work was begun, and did not come to its end.
     pub async fn run<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
         let (mut work, mut lost) = (pin!(work), pin!(self.lost()));
-        let mut status = self.0.stake.access.client.status_watch();
-        let is_served = |status: Status| status.state == State::Connected;
+        let mut status = self.0.owned.session.client.status_watch();
+        let is_connected = |status: Status| status.state == State::Connected;
         loop {
             tokio::select! {
                 biased;
                 () = &mut lost => break,
-                _ = status.wait_for(|status| !is_served(status)) => {}
+                _ = status.wait_for(|status| !is_connected(status)) => {}
                 done = &mut work => return Ok(done),
             }
             tokio::select! {
                 biased;
                 () = &mut lost => break,
-                _ = status.wait_for(is_served) => {}
+                _ = status.wait_for(is_connected) => {}
             }
         }
-        Err(Error::Lost { path: self.0.stake.path.clone() })
+        Err(Error::Lost { path: self.0.owned.path.clone() })
     }
 
     /// Gives it back, and waits until that is done; if there are clones, they go on holding it.
@@ -207,7 +211,7 @@ impl Held {
     /// When nobody knows whether it was given back. It will be, at the latest with the session.
     pub async fn release(self) -> Result<(), Error> {
         match Arc::into_inner(self.0) {
-            Some(place) => place.leave().await,
+            Some(node) => node.delete().await,
             None => Ok(()),
         }
     }
@@ -222,9 +226,9 @@ impl Held {
 ///
 /// # Errors
 /// That of the first which cannot be taken; those before it are given back.
-pub async fn acquire_all(locks: &[Mutex]) -> Result<Vec<Held>, Error> {
+pub async fn acquire_all(locks: &[Mutex]) -> Result<Vec<LockGuard>, Error> {
     let mut locks: Vec<&Mutex> = locks.iter().collect();
-    locks.sort_by(|one, other| one.folder.cmp(&other.folder));
+    locks.sort_by(|one, other| one.dir.cmp(&other.dir));
     loop {
         if let Some(held) = acquire_in_order(&locks).await? {
             return Ok(held);
@@ -233,12 +237,11 @@ pub async fn acquire_all(locks: &[Mutex]) -> Result<Vec<Held>, Error> {
 }
 
 /// Takes one after the other; none if one that was there is lost meanwhile.
-async fn acquire_in_order(locks: &[&Mutex]) -> Result<Option<Vec<Held>>, Error> {
-    let mut held: Vec<Held> = Vec::new();
+async fn acquire_in_order(locks: &[&Mutex]) -> Result<Option<Vec<LockGuard>>, Error> {
+    let mut held: Vec<LockGuard> = Vec::new();
     let mut last: Option<&Mutex> = None;
     for lock in locks {
-        let is_same =
-            last.is_some_and(|last| (&last.folder, last.word) == (&lock.folder, lock.word));
+        let is_same = last.is_some_and(|last| (&last.dir, last.marker) == (&lock.dir, lock.marker));
         // Whoever has it may take it again.
         let again = held.last().filter(|_| is_same).cloned();
         let next = match again {

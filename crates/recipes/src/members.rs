@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use rookeeper_client::Pending;
+use rookeeper_client::BoxFuture;
 
 use crate::cache::{Cache, Change, Changes, Entry};
 use crate::error::Error;
 use crate::layout::Layout;
 use crate::node::PersistentNode;
-use crate::sessions::{Sessions, as_name, join, name_of};
+use crate::sessions::{Sessions, join, name_of, to_node_name};
 use crate::task::Task;
 
 /// Belongs to a group, and knows who else does. Curator calls it `GroupMember`, kazoo `Party`.
@@ -27,14 +27,14 @@ pub struct Member {
     id: String,
     node: Arc<PersistentNode>,
     others: Cache,
-    _heart: Option<Task>,
+    _heartbeat: Option<Task>,
 }
 
 impl Member {
     /// Joins the group at this path. Nobody else in it may have this name.
     #[must_use]
     pub fn join(sessions: &Sessions, path: &str, id: &str, data: &[u8]) -> Member {
-        let node = PersistentNode::new(sessions, &join(path, &as_name(id)), data);
+        let node = PersistentNode::new(sessions, &join(path, &to_node_name(id)), data);
         Member::join_as(sessions, path, id, node)
     }
 
@@ -48,7 +48,7 @@ impl Member {
         id: &str,
         data: &[u8],
     ) -> Result<Member, Error> {
-        let node = PersistentNode::create(sessions, &join(path, &as_name(id)), data).await?;
+        let node = PersistentNode::create(sessions, &join(path, &to_node_name(id)), data).await?;
         Ok(Member::join_as(sessions, path, id, node))
     }
 
@@ -69,18 +69,18 @@ impl Member {
 
     fn join_as(sessions: &Sessions, path: &str, id: &str, node: PersistentNode) -> Member {
         let (others, id) = (Cache::children(sessions, path), id.to_owned());
-        Member { sessions: sessions.clone(), id, node: node.into(), others, _heart: None }
+        Member { sessions: sessions.clone(), id, node: node.into(), others, _heartbeat: None }
     }
 
     /// Says so often that it is alive, for a [`Monitor`]. Servers notice by themselves when a whole session has died; this also shows that the program does something.
     #[must_use]
-    pub fn beating(mut self, every: Duration) -> Member {
+    pub fn heartbeat(mut self, interval: Duration) -> Member {
         let (sessions, node) = (self.sessions.clone(), Arc::downgrade(&self.node));
-        self._heart = Some(Task::spawn(&self.sessions, async move {
+        self._heartbeat = Some(Task::spawn(&self.sessions, async move {
             while let Some(node) = node.upgrade() {
                 node.touch();
                 drop(node);
-                sessions.access().rest(every).await;
+                sessions.current().sleep(interval).await;
             }
         }));
         self
@@ -142,29 +142,29 @@ pub struct Monitor {
     sessions: Sessions,
     cache: Cache,
     changes: Changes,
-    silence_max: Duration,
-    heard: BTreeMap<String, Heard>,
-    news: VecDeque<MemberChange>,
+    suspect_after: Duration,
+    members: BTreeMap<String, MemberState>,
+    pending: VecDeque<MemberChange>,
 }
 
 #[derive(Debug)]
-struct Heard {
+struct MemberState {
     /// Its last sign.
     entry: Arc<Entry>,
     at: Duration,
     is_suspected: bool,
     /// Whether it was told when all were told again.
-    is_there: bool,
+    is_present: bool,
 }
 
 impl Monitor {
     /// Watches the group at this path; who is silent for longer is suspected.
     #[must_use]
-    pub fn new(sessions: &Sessions, path: &str, silence_max: Duration) -> Monitor {
+    pub fn new(sessions: &Sessions, path: &str, suspect_after: Duration) -> Monitor {
         let cache = Cache::children(sessions, path);
         let (changes, sessions) = (cache.changes(), sessions.clone());
-        let (heard, news) = (BTreeMap::new(), VecDeque::new());
-        Monitor { sessions, cache, changes, silence_max, heard, news }
+        let (member, event) = (BTreeMap::new(), VecDeque::new());
+        Monitor { sessions, cache, changes, suspect_after, members: member, pending: event }
     }
 
     /// Waits until it is known who is there.
@@ -178,38 +178,38 @@ impl Monitor {
     /// What has happened next. None once the client is closed.
     pub async fn next(&mut self) -> Option<MemberChange> {
         loop {
-            if let Some(news) = self.news.pop_front() {
-                return Some(news);
+            if let Some(event) = self.pending.pop_front() {
+                return Some(event);
             }
             let runtime = self.sessions.client().runtime().clone();
             let now = runtime.now();
-            let trusted = self.heard.values().filter(|heard| !heard.is_suspected);
-            let due = trusted.map(|heard| heard.at + self.silence_max).min();
-            let alarm: Pending<'static, ()> = match due {
+            let trusted = self.members.values().filter(|member| !member.is_suspected);
+            let due = trusted.map(|member| member.at + self.suspect_after).min();
+            let timer: BoxFuture<'static, ()> = match due {
                 Some(due) => runtime.sleep(due.saturating_sub(now)),
                 None => Box::pin(std::future::pending()),
             };
             tokio::select! {
                 biased;
-                change = self.changes.next() => self.hear(change?, runtime.now()),
-                () = alarm => self.suspect(runtime.now()),
+                change = self.changes.next() => self.handle_change(change?, runtime.now()),
+                () = timer => self.suspect(runtime.now()),
             }
         }
     }
 
-    fn hear(&mut self, change: Change, now: Duration) {
+    fn handle_change(&mut self, change: Change, now: Duration) {
         match change {
             Change::Added(entry) | Change::Updated { new: entry, .. } => {
                 if entry.path != self.cache.root() {
-                    self.hear_of(entry, now);
+                    self.handle_entry(entry, now);
                 }
             }
             Change::Removed(entry) => self.leave(name_of(&entry.path)),
             Change::Restarted => {
-                self.heard.values_mut().for_each(|heard| heard.is_there = false);
+                self.members.values_mut().for_each(|member| member.is_present = false);
             }
             Change::Complete => {
-                let gone = self.heard.iter().filter(|(_, heard)| !heard.is_there);
+                let gone = self.members.iter().filter(|(_, member)| !member.is_present);
                 let gone: Vec<String> = gone.map(|(id, _)| id.clone()).collect();
                 gone.iter().for_each(|id| self.leave(id));
             }
@@ -217,42 +217,42 @@ impl Monitor {
     }
 
     fn leave(&mut self, id: &str) {
-        if self.heard.remove(id).is_some() {
-            self.news.push_back(MemberChange::Left(id.to_owned()));
+        if self.members.remove(id).is_some() {
+            self.pending.push_back(MemberChange::Left(id.to_owned()));
         }
     }
 
     /// A member is there, and may have given a sign.
-    fn hear_of(&mut self, entry: Arc<Entry>, now: Duration) {
+    fn handle_entry(&mut self, entry: Arc<Entry>, now: Duration) {
         let (id, data) = (name_of(&entry.path).to_owned(), entry.data.clone());
-        let Some(heard) = self.heard.get_mut(&id) else {
-            let heard = Heard { entry, at: now, is_suspected: false, is_there: true };
-            self.heard.insert(id.clone(), heard);
-            return self.news.push_back(MemberChange::Joined(id, data));
+        let Some(member) = self.members.get_mut(&id) else {
+            let member = MemberState { entry, at: now, is_suspected: false, is_present: true };
+            self.members.insert(id.clone(), member);
+            return self.pending.push_back(MemberChange::Joined(id, data));
         };
-        heard.is_there = true;
-        let before = std::mem::replace(&mut heard.entry, entry);
-        if before.stat.mzxid == heard.entry.stat.mzxid {
+        member.is_present = true;
+        let before = std::mem::replace(&mut member.entry, entry);
+        if before.stat.mzxid == member.entry.stat.mzxid {
             return;
         }
-        heard.at = now;
-        if std::mem::take(&mut heard.is_suspected) {
-            self.news.push_back(MemberChange::Recovered(id.clone()));
+        member.at = now;
+        if std::mem::take(&mut member.is_suspected) {
+            self.pending.push_back(MemberChange::Recovered(id.clone()));
         }
         if before.data != data {
-            self.news.push_back(MemberChange::Updated(id, data));
+            self.pending.push_back(MemberChange::Updated(id, data));
         }
     }
 
     fn suspect(&mut self, now: Duration) {
         let is_current = self.cache.is_current();
-        for (id, heard) in &mut self.heard {
+        for (id, member) in &mut self.members {
             if !is_current {
                 // It would not have heard them.
-                heard.at = now;
-            } else if !heard.is_suspected && heard.at + self.silence_max <= now {
-                heard.is_suspected = true;
-                self.news.push_back(MemberChange::Suspected(id.clone()));
+                member.at = now;
+            } else if !member.is_suspected && member.at + self.suspect_after <= now {
+                member.is_suspected = true;
+                self.pending.push_back(MemberChange::Suspected(id.clone()));
             }
         }
     }

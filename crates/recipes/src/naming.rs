@@ -7,7 +7,7 @@ use crate::cache::{Cache, Change};
 use crate::counter::Counter;
 use crate::error::Error;
 use crate::node::PersistentNode;
-use crate::sessions::{Access, Sessions, join};
+use crate::sessions::{SessionHandle, Sessions, join};
 
 /// A name may stand for another one, and so on, but no further than this.
 const ALIASES_MAX: usize = 8;
@@ -67,7 +67,7 @@ impl Names {
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str) -> Names {
         // What is above others may stand for something itself.
-        Names { sessions: sessions.clone().with_lasting_folders(), root: path.to_owned() }
+        Names { sessions: sessions.clone().with_persistent_parents(), root: path.to_owned() }
     }
 
     fn path(&self, name: &str) -> String {
@@ -79,7 +79,7 @@ impl Names {
     /// # Errors
     /// When it cannot be written.
     pub async fn bind(&self, name: &str, target: &Target) -> Result<(), Error> {
-        self.sessions.access().write(&self.path(name), target.to_json().as_bytes()).await
+        self.sessions.current().write(&self.path(name), target.to_json().as_bytes()).await
     }
 
     /// Has a name stand for something as long as this program keeps what is returned.
@@ -93,11 +93,11 @@ impl Names {
     /// # Errors
     /// When it cannot be deleted.
     pub async fn unbind(&self, name: &str) -> Result<(), Error> {
-        let (access, path) = (self.sessions.access(), self.path(name));
-        match access.remove(&path).await {
+        let (session, path) = (self.sessions.current(), self.path(name));
+        match session.remove(&path).await {
             // Others are below it, and stay.
             Err(error) if error.code() == Some(ErrorCode::NotEmpty) => {
-                access.write(&path, b"").await
+                session.write(&path, b"").await
             }
             removed => removed,
         }
@@ -108,10 +108,10 @@ impl Names {
     /// # Errors
     /// When it cannot be read, or names stand for each other.
     pub async fn resolve(&self, name: &str) -> Result<Option<Target>, Error> {
-        let access = self.sessions.access();
+        let session = self.sessions.current();
         let mut name = name.to_owned();
         for _ in 0..ALIASES_MAX {
-            match self.read(&access, &self.path(&name)).await? {
+            match self.read(&session, &self.path(&name)).await? {
                 Some(Target { alias: Some(other), .. }) => name = other,
                 target => return Ok(target),
             }
@@ -119,8 +119,8 @@ impl Names {
         Err(Error::foreign(&self.path(&name), "too many names stand for each other"))
     }
 
-    async fn read(&self, access: &Access, path: &str) -> Result<Option<Target>, Error> {
-        let Some(node) = access.get(path).await? else { return Ok(None) };
+    async fn read(&self, session: &SessionHandle, path: &str) -> Result<Option<Target>, Error> {
+        let Some(node) = session.get(path).await? else { return Ok(None) };
         if node.data.is_empty() {
             return Ok(None);
         }
@@ -133,8 +133,8 @@ impl Names {
     /// # Errors
     /// When they cannot be listed.
     pub async fn list(&self, name: &str) -> Result<Vec<String>, Error> {
-        let folder = if name.is_empty() { self.root.clone() } else { self.path(name) };
-        let mut names = self.sessions.access().children(&folder).await?;
+        let dir = if name.is_empty() { self.root.clone() } else { self.path(name) };
+        let mut names = self.sessions.current().children(&dir).await?;
         names.sort();
         Ok(names)
     }
@@ -147,8 +147,8 @@ impl Names {
 
     /// What a change that [`follow`](Names::follow) tells means: a name, and what it stands for now.
     #[must_use]
-    pub fn meaning(&self, change: &Change) -> Option<(String, Option<Target>)> {
-        let (entry, is_there) = match change {
+    pub fn decode_change(&self, change: &Change) -> Option<(String, Option<Target>)> {
+        let (entry, exists) = match change {
             // It has lost its meaning, and others are below it.
             Change::Updated { old, new } if new.data.is_empty() => (old, false),
             Change::Added(entry) | Change::Updated { new: entry, .. } => (entry, true),
@@ -157,7 +157,7 @@ impl Names {
         };
         let target: Target = serde_json::from_slice(&entry.data).ok()?;
         let name = entry.path.strip_prefix(&self.root)?.trim_start_matches('/');
-        Some((name.to_owned(), is_there.then_some(target)))
+        Some((name.to_owned(), exists.then_some(target)))
     }
 
     /// A number that nobody else gets under this name: 1, 2, 3, ...

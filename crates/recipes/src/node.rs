@@ -6,12 +6,12 @@ use rookeeper_client::{CreateError, Event, EventKind, ReadError, SetError};
 use tokio::sync::watch;
 
 use crate::error::{At, Error};
-use crate::named::Named;
-use crate::sessions::{Access, Sessions};
+use crate::named_ephemeral::NamedEphemeral;
+use crate::sessions::{SessionHandle, Sessions};
 use crate::task::Task;
 
 /// After somebody else has deleted it.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Keeps an ephemeral znode in being: it is created anew when somebody has deleted it, and with each new session. Curator calls it
 /// `PersistentNode`.
@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub struct PersistentNode {
     path: String,
     data: Arc<watch::Sender<Vec<u8>>>,
-    is_there: watch::Receiver<bool>,
+    exists: watch::Receiver<bool>,
     _task: Task,
 }
 
@@ -35,7 +35,7 @@ impl PersistentNode {
     /// Keeps a znode at this path.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str, data: &[u8]) -> PersistentNode {
-        PersistentNode::keeping(sessions, path, data, None)
+        PersistentNode::spawn(sessions, path, data, None)
     }
 
     /// The same once it is there.
@@ -47,29 +47,34 @@ impl PersistentNode {
         path: &str,
         data: &[u8],
     ) -> Result<PersistentNode, Error> {
-        let first = sessions.through(|access| Box::pin(create(access, path, data, true))).await?;
-        Ok(PersistentNode::keeping(sessions, path, data, Some(first)))
+        let first = sessions
+            .run_across_sessions(|session| Box::pin(create(session, path, data, true)))
+            .await?;
+        Ok(PersistentNode::spawn(sessions, path, data, Some(first)))
     }
 
-    fn keeping(
+    fn spawn(
         sessions: &Sessions,
         path: &str,
         data: &[u8],
-        mut first: Option<Named>,
+        mut first: Option<NamedEphemeral>,
     ) -> PersistentNode {
-        let (data, wanted) = watch::channel(data.to_owned());
+        let (data, desired) = watch::channel(data.to_owned());
         let data = Arc::new(data);
-        let (held, initial) = (data.clone(), data.borrow().clone());
-        let (there, is_there) = watch::channel(first.is_some());
-        let (kept, has_been) = (path.to_owned(), Arc::new(AtomicBool::new(first.is_some())));
-        let task = Task::with_each_session(sessions, move |access| {
-            let node = first.take().filter(|node| node.is_of(&access));
+        let (current, initial) = (data.clone(), data.borrow().clone());
+        let (exists_tx, exists) = watch::channel(first.is_some());
+        let (node_path, was_created) =
+            (path.to_owned(), Arc::new(AtomicBool::new(first.is_some())));
+        let task = Task::with_each_session(sessions, move |session| {
+            let node = first.take().filter(|node| node.belongs_to(&session));
             let node = node.map(|node| (node, initial.clone()));
-            let (path, there, has_been) = (kept.clone(), there.clone(), has_been.clone());
-            let keeper = Keeper { access, path, there, has_been, held: held.clone() };
-            keeper.keep(node, wanted.clone())
+            let (path, exists_tx, was_created) =
+                (node_path.clone(), exists_tx.clone(), was_created.clone());
+            let node_task =
+                NodeTask { session, path, exists_tx, was_created, current: current.clone() };
+            node_task.run(node, desired.clone())
         });
-        PersistentNode { path: path.to_owned(), data, is_there, _task: task }
+        PersistentNode { path: path.to_owned(), data, exists, _task: task }
     }
 
     /// Where it is.
@@ -96,24 +101,29 @@ impl PersistentNode {
 
     /// Waits until it is there, with the data that it was made with or later ones. False if it never will be: the client is closed.
     pub async fn wait_until_created(&self) -> bool {
-        self.is_there.clone().wait_for(|is_there| *is_there).await.is_ok()
+        self.exists.clone().wait_for(|exists| *exists).await.is_ok()
     }
 }
 
 /// Creates it. What somebody else has left there goes first, unless that is a program that came later: then it waits until that one has gone.
-async fn create(access: Access, path: &str, data: &[u8], is_first: bool) -> Result<Named, Error> {
+async fn create(
+    session: SessionHandle,
+    path: &str,
+    data: &[u8],
+    is_first: bool,
+) -> Result<NamedEphemeral, Error> {
     loop {
-        match Named::create(&access, path, data).await {
+        match NamedEphemeral::create(&session, path, data).await {
             Err(CreateError::NodeExists) => {}
             created => return created.at(path),
         }
-        match access.steadily(|| access.client.get_and_watch(path)).await {
+        match session.with_retry(|| session.client.get_and_watch(path)).await {
             Err(ReadError::NoNode) => {}
             Err(error) => return Err(error).at(path),
             Ok((node, _)) if !is_ephemeral(node.stat.ephemeral_owner) => {
                 return Err(Error::foreign(path, "it is not ephemeral"));
             }
-            Ok(_) if is_first => access.remove(path).await?,
+            Ok(_) if is_first => session.remove(path).await?,
             Ok((_, mut change)) => drop(change.next().await),
         }
     }
@@ -125,90 +135,90 @@ fn is_ephemeral(owner: i64) -> bool {
 }
 
 /// What keeps a znode with one session.
-struct Keeper {
-    access: Access,
+struct NodeTask {
+    session: SessionHandle,
     path: String,
-    there: watch::Sender<bool>,
+    exists_tx: watch::Sender<bool>,
     /// Whether it was there with any session.
-    has_been: Arc<AtomicBool>,
+    was_created: Arc<AtomicBool>,
     /// What it holds, whoever has set it.
-    held: Arc<watch::Sender<Vec<u8>>>,
+    current: Arc<watch::Sender<Vec<u8>>>,
 }
 
-impl Keeper {
-    async fn keep(
+impl NodeTask {
+    async fn run(
         self,
-        mut first: Option<(Named, Vec<u8>)>,
-        mut wanted: watch::Receiver<Vec<u8>>,
+        mut first: Option<(NamedEphemeral, Vec<u8>)>,
+        mut desired: watch::Receiver<Vec<u8>>,
     ) -> Result<(), Error> {
         loop {
             let (own, mut last) = match first.take() {
                 // If it is to hold something else since, that is noticed below.
                 Some((own, data)) => (own, Some(data)),
                 None => {
-                    let data = wanted.borrow_and_update().clone();
-                    let is_first = !self.has_been.load(Ordering::Relaxed);
-                    (create(self.access.clone(), &self.path, &data, is_first).await?, Some(data))
+                    let data = desired.borrow_and_update().clone();
+                    let is_first = !self.was_created.load(Ordering::Relaxed);
+                    (create(self.session.clone(), &self.path, &data, is_first).await?, Some(data))
                 }
             };
-            self.has_been.store(true, Ordering::Relaxed);
-            self.there.send_replace(true);
+            self.was_created.store(true, Ordering::Relaxed);
+            self.exists_tx.send_replace(true);
             loop {
-                match self.attend(&own, &mut last, &mut wanted).await {
-                    Ok(is_there) if is_there => {}
+                match self.sync_once(&own, &mut last, &mut desired).await {
+                    Ok(exists) if exists => {}
                     Ok(_) => break,
                     // It is not given up for that: others would see it go and come.
-                    Err(error) if error.is_transient() => self.hope(&own).await,
+                    Err(error) if error.is_transient() => self.back_off(&own).await,
                     Err(error) => return Err(error),
                 }
             }
-            self.there.send_replace(false);
+            self.exists_tx.send_replace(false);
         }
     }
 
     /// Nobody can be asked just now.
-    async fn hope(&self, own: &Named) {
-        if own.stake.see_that_it_stands().is_err() {
-            self.there.send_replace(false);
+    async fn back_off(&self, own: &NamedEphemeral) {
+        if own.owned.check_session().is_err() {
+            self.exists_tx.send_replace(false);
         }
-        self.access.rest(PAUSE).await;
+        self.session.sleep(RETRY_DELAY).await;
     }
 
     /// Waits until it is gone, or has it hold what is wanted. Whether it is there.
-    async fn attend(
+    async fn sync_once(
         &self,
-        own: &Named,
+        own: &NamedEphemeral,
         last: &mut Option<Vec<u8>>,
-        wanted: &mut watch::Receiver<Vec<u8>>,
+        desired: &mut watch::Receiver<Vec<u8>>,
     ) -> Result<bool, Error> {
-        if self.is_gone(own, last, wanted).await? {
+        if self.wait_for_change(own, last, desired).await? {
             return Ok(false);
         }
-        let next = wanted.borrow_and_update().clone();
+        let next = desired.borrow_and_update().clone();
         // If it fails, nobody knows what is there: it is written again, whatever is found.
         *last = None;
-        self.set(own, &next).await.inspect_err(|_| wanted.mark_changed())?;
+        self.set(own, &next).await.inspect_err(|_| desired.mark_changed())?;
         *last = Some(next);
         Ok(true)
     }
 
-    async fn set(&self, own: &Named, data: &[u8]) -> Result<(), Error> {
-        let Keeper { access, path, .. } = self;
-        if !access.get(path).await?.is_some_and(|node| own.is(&node)) {
+    async fn set(&self, own: &NamedEphemeral, data: &[u8]) -> Result<(), Error> {
+        let NodeTask { session, path, .. } = self;
+        if !session.get(path).await?.is_some_and(|node| own.owns(&node)) {
             // The next look finds that out.
             return Ok(());
         }
-        match access.steadily(|| access.client.set(path, data)).await {
+        match session.with_retry(|| session.client.set(path, data)).await {
             Err(SetError::NoNode) => Ok(()),
             set => set.at(path).map(drop),
         }
     }
 
     /// Somebody else has set it, perhaps: that counts, unless this program has something else to say than it said last.
-    fn take_over(&self, data: Vec<u8>, last: &mut Option<Vec<u8>>) {
-        self.held.send_if_modified(|held| {
-            if last.as_ref().is_some_and(|last| *held == *last && data != *last) {
-                held.clone_from(&data);
+    fn adopt_data(&self, data: Vec<u8>, last: &mut Option<Vec<u8>>) {
+        self.current.send_if_modified(|current| {
+            if last.as_ref().is_some_and(|last| *current == *last && data != *last) {
+                current.clone_from(&data);
                 *last = Some(data);
             }
             // Nobody need write it.
@@ -217,18 +227,19 @@ impl Keeper {
     }
 
     /// Waits until it is gone, or is to hold something else.
-    async fn is_gone(
+    async fn wait_for_change(
         &self,
-        own: &Named,
+        own: &NamedEphemeral,
         last: &mut Option<Vec<u8>>,
-        wanted: &mut watch::Receiver<Vec<u8>>,
+        desired: &mut watch::Receiver<Vec<u8>>,
     ) -> Result<bool, Error> {
-        let Keeper { access, path, .. } = self;
+        let NodeTask { session, path, .. } = self;
         loop {
-            let mut change = match access.steadily(|| access.client.get_and_watch(path)).await {
-                Ok((node, change)) if own.is(&node) => {
-                    self.there.send_if_modified(|there| !std::mem::replace(there, true));
-                    self.take_over(node.data, last);
+            let mut change = match session.with_retry(|| session.client.get_and_watch(path)).await {
+                Ok((node, change)) if own.owns(&node) => {
+                    self.exists_tx
+                        .send_if_modified(|exists_tx| !std::mem::replace(exists_tx, true));
+                    self.adopt_data(node.data, last);
                     change
                 }
                 // What is there now is somebody else's.
@@ -240,11 +251,11 @@ impl Keeper {
                 event = change.next() => {
                     if let Some(Event { kind: EventKind::Deleted, .. }) = event {
                         // Whoever has deleted it to have the name comes first.
-                        access.rest(PAUSE).await;
+                        session.sleep(RETRY_DELAY).await;
                         return Ok(true);
                     }
                 }
-                changed = wanted.changed() => {
+                changed = desired.changed() => {
                     if changed.is_ok() {
                         return Ok(false);
                     }
@@ -254,8 +265,8 @@ impl Keeper {
     }
 }
 
-impl Drop for Keeper {
+impl Drop for NodeTask {
     fn drop(&mut self) {
-        self.there.send_replace(false);
+        self.exists_tx.send_replace(false);
     }
 }

@@ -2,9 +2,9 @@ use std::ops::Deref;
 
 use crate::error::Error;
 use crate::layout::Layout;
-use crate::line::Place;
-use crate::lock::{Held, Line};
+use crate::lock::{LockGuard, WaitQueue};
 use crate::sessions::Sessions;
+use crate::waiter::WaiterNode;
 
 /// A lock that many hold who read, or one who writes, in the order in which they came. Curator calls it `InterProcessReadWriteLock`.
 ///
@@ -16,7 +16,7 @@ use crate::sessions::Sessions;
 #[derive(Clone, Debug)]
 pub struct ReadWriteLock {
     sessions: Sessions,
-    folder: String,
+    dir: String,
     layout: Layout,
 }
 
@@ -24,8 +24,8 @@ impl ReadWriteLock {
     /// The lock at this path. All who use it use the path for nothing else.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str) -> ReadWriteLock {
-        let (sessions, folder) = (sessions.clone(), path.to_owned());
-        ReadWriteLock { sessions, folder, layout: Layout::default() }
+        let (sessions, dir) = (sessions.clone(), path.to_owned());
+        ReadWriteLock { sessions, dir, layout: Layout::default() }
     }
 
     /// Shares it with programs on another library.
@@ -40,70 +40,70 @@ impl ReadWriteLock {
     ///
     /// # Errors
     /// When no server is to be found for a while, or something is forbidden.
-    pub async fn read(&self) -> Result<Held, Error> {
-        self.reading().acquire(&self.sessions).await
+    pub async fn read(&self) -> Result<LockGuard, Error> {
+        self.read_queue().acquire(&self.sessions).await
     }
 
     /// Takes it for reading if nobody writes or waits to write.
     ///
     /// # Errors
     /// When no server is to be found for a while, or something is forbidden.
-    pub async fn try_read(&self) -> Result<Option<Held>, Error> {
-        self.reading().try_acquire(&self.sessions).await
+    pub async fn try_read(&self) -> Result<Option<LockGuard>, Error> {
+        self.read_queue().try_acquire(&self.sessions).await
     }
 
     /// Waits until nobody reads or writes who came before.
     ///
     /// # Errors
     /// When no server is to be found for a while, or something is forbidden.
-    pub async fn write(&self) -> Result<Writing, Error> {
-        let held = self.writing().acquire(&self.sessions).await?;
-        Ok(Writing { held, lock: self.clone() })
+    pub async fn write(&self) -> Result<WriteGuard, Error> {
+        let held = self.write_queue().acquire(&self.sessions).await?;
+        Ok(WriteGuard { held, lock: self.clone() })
     }
 
     /// Takes it for writing if nobody has it or waits for it.
     ///
     /// # Errors
     /// When no server is to be found for a while, or something is forbidden.
-    pub async fn try_write(&self) -> Result<Option<Writing>, Error> {
-        let held = self.writing().try_acquire(&self.sessions).await?;
-        Ok(held.map(|held| Writing { held, lock: self.clone() }))
+    pub async fn try_write(&self) -> Result<Option<WriteGuard>, Error> {
+        let held = self.write_queue().try_acquire(&self.sessions).await?;
+        Ok(held.map(|held| WriteGuard { held, lock: self.clone() }))
     }
 
-    fn reading(&self) -> Line<'_> {
-        let word = self.layout.read();
-        Line { folder: &self.folder, word, waits_for: [self.layout.write(); 2] }
+    fn read_queue(&self) -> WaitQueue<'_> {
+        let marker = self.layout.read();
+        WaitQueue { dir: &self.dir, marker, waits_for: [self.layout.write(); 2] }
     }
 
-    fn writing(&self) -> Line<'_> {
-        let word = self.layout.write();
-        Line { folder: &self.folder, word, waits_for: [self.layout.read(), word] }
+    fn write_queue(&self) -> WaitQueue<'_> {
+        let marker = self.layout.write();
+        WaitQueue { dir: &self.dir, marker, waits_for: [self.layout.read(), marker] }
     }
 }
 
 /// A lock that is held for writing.
 #[derive(Debug)]
 #[must_use = "what is dropped is given back"]
-pub struct Writing {
-    held: Held,
+pub struct WriteGuard {
+    held: LockGuard,
     lock: ReadWriteLock,
 }
 
-impl Writing {
+impl WriteGuard {
     /// Holds it for reading from now on: others may read too, and nobody has written in between.
     ///
     /// # Errors
     /// [`Error::Lost`] if it was lost meanwhile; when no server is to be found for a while.
-    pub async fn downgrade(self) -> Result<Held, Error> {
-        let Writing { held, lock } = self;
-        let writing = held.place();
+    pub async fn downgrade(self) -> Result<LockGuard, Error> {
+        let WriteGuard { held, lock } = self;
+        let writing = held.node();
         // In its own place: writers who wait stay behind it.
-        let word = lock.layout.read();
-        let place = Place::take_again(writing, &lock.folder, word).await?;
+        let marker = lock.layout.read();
+        let node = WaiterNode::create_at_same_position(writing, &lock.dir, marker).await?;
         held.release().await?;
         // If that was given back with its session, this one was, too.
-        place.stake.see_that_it_stands()?;
-        Ok(Held::new(place))
+        node.owned.check_session()?;
+        Ok(LockGuard::new(node))
     }
 
     /// Gives it back, and waits until that is done.
@@ -115,10 +115,10 @@ impl Writing {
     }
 }
 
-impl Deref for Writing {
-    type Target = Held;
+impl Deref for WriteGuard {
+    type Target = LockGuard;
 
-    fn deref(&self) -> &Held {
+    fn deref(&self) -> &LockGuard {
         &self.held
     }
 }

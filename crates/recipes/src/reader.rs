@@ -3,24 +3,24 @@ use std::pin::Pin;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use futures_util::Stream;
-use rookeeper_client::{AccessError, ErrorCode, Event, Failure, ReadError, Stat, Watch};
+use rookeeper_client::{AccessError, ErrorCode, Event, ReadError, RequestError, Stat, Watch};
 
 use crate::cache::{Depth, Entry};
 use crate::error::{At, Error};
-use crate::sessions::{Access, join};
+use crate::sessions::{SessionHandle, join};
 
 /// A znode, if it is there, and the paths of its children, if they are wanted.
 pub(crate) type Read = (Option<Entry>, Vec<String>);
 
 /// How much longer the answer to a read is than the data.
-const ANSWER_BYTES: u32 = 88;
+const REPLY_OVERHEAD_BYTES: u32 = 88;
 
 /// For a znode's data, and for its children.
 type Watches = (Option<Watch>, Option<Watch>);
 
 /// Reads znodes for a cache, and has the server tell of later changes.
 pub(crate) struct Reader {
-    access: Access,
+    session: SessionHandle,
     root: String,
     /// One watch for all, or, with servers before 3.6, two that fire once for each znode.
     armed: Option<Mutex<BTreeMap<String, Watches>>>,
@@ -33,56 +33,57 @@ pub(crate) type Events = Pin<Box<dyn Stream<Item = Event> + Send>>;
 impl Reader {
     /// From here on changes are told.
     pub(crate) async fn begin(
-        access: Access,
+        session: SessionHandle,
         root: &str,
         depth: Depth,
     ) -> Result<(Reader, Events), Error> {
         let watch = match depth {
-            Depth::Node => access.steadily(|| access.client.watch(root)).await,
+            Depth::Node => session.with_retry(|| session.client.watch(root)).await,
             Depth::Children | Depth::Tree => {
-                access.steadily(|| access.client.watch_subtree(root)).await
+                session.with_retry(|| session.client.watch_subtree(root)).await
             }
         };
-        let unknown = AccessError::Failed(Failure::Refused(ErrorCode::Unimplemented));
+        let unknown = AccessError::Failed(RequestError::Refused(ErrorCode::Unimplemented));
         let (events, armed): (Events, _) = match watch {
             Err(error) if error == unknown => {
-                (Box::pin(access.client.notifications()), Some(Mutex::default()))
+                (Box::pin(session.client.notifications()), Some(Mutex::default()))
             }
             watch => (Box::pin(watch.at(root)?), None),
         };
         let too_long = Mutex::default();
-        Ok((Reader { access, root: root.to_owned(), armed, too_long }, events))
+        Ok((Reader { session, root: root.to_owned(), armed, too_long }, events))
     }
 
-    pub(crate) async fn read(&self, path: &str, lists: bool) -> Result<Read, Error> {
+    pub(crate) async fn read(&self, path: &str, with_children: bool) -> Result<Read, Error> {
         let known = self.too_long().get(path).copied();
         if let Some(too_many) = known {
-            let stat = self.look(path).await?;
+            let stat = self.stat(path).await?;
             let is_long = |stat: &Stat| {
-                let bytes = stat.data_length.unsigned_abs().saturating_add(ANSWER_BYTES);
+                let bytes = stat.data_length.unsigned_abs().saturating_add(REPLY_OVERHEAD_BYTES);
                 // A list is tried again once an eighth of it has gone.
-                let has_many = |too_many| lists && stat.num_children > too_many - too_many / 8;
-                bytes > self.access.client.response_bytes_max() || too_many.is_some_and(has_many)
+                let has_many =
+                    |too_many| with_children && stat.num_children > too_many - too_many / 8;
+                bytes > self.session.client.response_bytes_max() || too_many.is_some_and(has_many)
             };
             if stat.as_ref().is_none_or(is_long) {
                 return Ok((None, Vec::new()));
             }
         }
         let read = match &self.armed {
-            None => self.read_plainly(path, lists).await,
-            Some(_) => self.read_and_arm(path, lists).await,
+            None => self.read_unwatched(path, with_children).await,
+            Some(_) => self.read_and_arm(path, with_children).await,
         };
         match read {
             // One of many must not keep the others from being known.
-            Err(Error::Failed { failure: Failure::Refused(ErrorCode::NoAuth), .. })
+            Err(Error::Failed { failure: RequestError::Refused(ErrorCode::NoAuth), .. })
                 if path != self.root =>
             {
                 Ok((None, Vec::new()))
             }
-            Err(Error::Failed { failure: Failure::TooLong, .. }) if path != self.root => {
+            Err(Error::Failed { failure: RequestError::TooLong, .. }) if path != self.root => {
                 self.too_long().entry(path.to_owned()).or_default();
                 if self.armed.is_some() {
-                    self.look(path).await?;
+                    self.stat(path).await?;
                 }
                 Ok((None, Vec::new()))
             }
@@ -96,20 +97,20 @@ impl Reader {
     }
 
     /// How long a znode is, and that it is told when that changes.
-    async fn look(&self, path: &str) -> Result<Option<Stat>, Error> {
-        let client = &self.access.client;
+    async fn stat(&self, path: &str) -> Result<Option<Stat>, Error> {
+        let client = &self.session.client;
         if self.armed.is_none() {
-            return self.access.steadily(|| client.exists(path)).await.at(path);
+            return self.session.with_retry(|| client.exists(path)).await.at(path);
         }
-        let looked = self.access.steadily(|| client.exists_and_watch(path)).await;
-        let (stat, watch) = looked.at(path)?;
+        let lookup = self.session.with_retry(|| client.exists_and_watch(path)).await;
+        let (stat, watch) = lookup.at(path)?;
         self.arm(path, (Some(watch), None));
         Ok(stat)
     }
 
     /// A list that is too long is not asked for again while it is about as long.
-    fn note_list(&self, path: &str, stat: &Stat, error: &Error) {
-        if let Error::Failed { failure: Failure::TooLong, .. } = error {
+    fn record_oversized_list(&self, path: &str, stat: &Stat, error: &Error) {
+        if let Error::Failed { failure: RequestError::TooLong, .. } = error {
             self.too_long().insert(path.to_owned(), Some(stat.num_children));
         }
     }
@@ -118,13 +119,13 @@ impl Reader {
         self.too_long.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn read_plainly(&self, path: &str, lists: bool) -> Result<Read, Error> {
-        let Some(node) = self.access.get(path).await? else { return Ok((None, Vec::new())) };
-        let has_children = lists && node.stat.num_children > 0;
+    async fn read_unwatched(&self, path: &str, with_children: bool) -> Result<Read, Error> {
+        let Some(node) = self.session.get(path).await? else { return Ok((None, Vec::new())) };
+        let has_children = with_children && node.stat.num_children > 0;
         let names = match has_children {
             true => {
-                let names = self.access.children(path).await;
-                names.inspect_err(|error| self.note_list(path, &node.stat, error))?
+                let names = self.session.children(path).await;
+                names.inspect_err(|error| self.record_oversized_list(path, &node.stat, error))?
             }
             false => Vec::new(),
         };
@@ -133,18 +134,18 @@ impl Reader {
         Ok((Some(entry), children))
     }
 
-    async fn read_and_arm(&self, path: &str, lists: bool) -> Result<Read, Error> {
-        let client = &self.access.client;
+    async fn read_and_arm(&self, path: &str, with_children: bool) -> Result<Read, Error> {
+        let client = &self.session.client;
         let (node, watch) = loop {
-            match self.access.steadily(|| client.get_and_watch(path)).await {
+            match self.session.with_retry(|| client.get_and_watch(path)).await {
                 // Only the root is waited for: of others their parents tell.
                 Err(ReadError::NoNode) if path != self.root => {
                     self.disarm(path);
                     return Ok((None, Vec::new()));
                 }
                 Err(ReadError::NoNode) => {
-                    let looked = self.access.steadily(|| client.exists_and_watch(path)).await;
-                    let (stat, watch) = looked.at(path)?;
+                    let lookup = self.session.with_retry(|| client.exists_and_watch(path)).await;
+                    let (stat, watch) = lookup.at(path)?;
                     // Else it has come in between.
                     if stat.is_none() {
                         self.arm(path, (Some(watch), None));
@@ -155,16 +156,16 @@ impl Reader {
             }
         };
         let entry = Entry { path: path.to_owned(), data: node.data, stat: node.stat };
-        if !lists {
+        if !with_children {
             self.arm(path, (Some(watch), None));
             return Ok((Some(entry), Vec::new()));
         }
-        match self.access.steadily(|| client.children_and_watch(path)).await {
+        match self.session.with_retry(|| client.children_and_watch(path)).await {
             Err(ReadError::NoNode) => Ok((None, Vec::new())),
             read => {
                 let read = read.at(path);
                 let (children, below) =
-                    read.inspect_err(|error| self.note_list(path, &entry.stat, error))?;
+                    read.inspect_err(|error| self.record_oversized_list(path, &entry.stat, error))?;
                 self.arm(path, (Some(watch), Some(below)));
                 Ok((Some(entry), children.names.iter().map(|name| join(path, name)).collect()))
             }

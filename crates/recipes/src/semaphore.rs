@@ -2,9 +2,9 @@ use rookeeper_client::ReadError;
 
 use crate::error::{At, Error};
 use crate::layout::Layout;
-use crate::line::Place;
-use crate::lock::{Held, Mutex};
-use crate::sessions::{Access, Sessions, join, name_of};
+use crate::lock::{LockGuard, Mutex};
+use crate::sessions::{SessionHandle, Sessions, join, name_of};
+use crate::waiter::WaiterNode;
 
 /// Leases of which so many are given out at a time, in the order in which they were asked for. Curator calls it `InterProcessSemaphoreV2`; with one
 /// lease it is its `InterProcessSemaphoreMutex`, a lock that cannot be taken twice.
@@ -51,22 +51,22 @@ impl Semaphore {
     ///
     /// # Errors
     /// When no server is to be found for a while, or something is forbidden.
-    pub async fn acquire(&self) -> Result<Held, Error> {
-        self.sessions.through(|access| Box::pin(self.acquire_in(access))).await
+    pub async fn acquire(&self) -> Result<LockGuard, Error> {
+        self.sessions.run_across_sessions(|session| Box::pin(self.acquire_in(session))).await
     }
 
-    async fn acquire_in(&self, access: Access) -> Result<Held, Error> {
+    async fn acquire_in(&self, session: SessionHandle) -> Result<LockGuard, Error> {
         loop {
             let turn = self.turn.acquire().await?;
-            let lease = self.ask(&access).await?;
-            match self.wait_for(&access, &lease).await {
+            let lease = self.create_lease(&session).await?;
+            match self.wait_for(&session, &lease).await {
                 Err(Error::Lost { .. }) => {}
                 waited => {
                     waited?;
                     turn.release().await?;
                     // If that was given back with its session, the lease was, too.
-                    if lease.stake.see_that_it_stands().is_ok() {
-                        return Ok(Held::new(lease));
+                    if lease.owned.check_session().is_ok() {
+                        return Ok(LockGuard::new(lease));
                     }
                 }
             }
@@ -77,38 +77,38 @@ impl Semaphore {
     ///
     /// # Errors
     /// When no server is to be found for a while, or something is forbidden.
-    pub async fn try_acquire(&self) -> Result<Option<Held>, Error> {
-        self.sessions.through(|access| Box::pin(self.try_acquire_in(access))).await
+    pub async fn try_acquire(&self) -> Result<Option<LockGuard>, Error> {
+        self.sessions.run_across_sessions(|session| Box::pin(self.try_acquire_in(session))).await
     }
 
-    async fn try_acquire_in(&self, access: Access) -> Result<Option<Held>, Error> {
+    async fn try_acquire_in(&self, session: SessionHandle) -> Result<Option<LockGuard>, Error> {
         let Some(turn) = self.turn.try_acquire().await? else { return Ok(None) };
-        let lease = self.ask(&access).await?;
-        let is_free = access.children(&self.leases).await?.len() <= self.leases_max;
+        let lease = self.create_lease(&session).await?;
+        let is_free = session.children(&self.leases).await?.len() <= self.leases_max;
         if !is_free {
-            lease.leave().await?;
+            lease.delete().await?;
             return turn.release().await.map(|()| None);
         }
         turn.release().await?;
-        Ok(lease.stake.see_that_it_stands().is_ok().then(|| Held::new(lease)))
+        Ok(lease.owned.check_session().is_ok().then(|| LockGuard::new(lease)))
     }
 
-    async fn ask(&self, access: &Access) -> Result<Place, Error> {
-        Place::take(access, &self.leases, "lease-", access.name.as_bytes()).await
+    async fn create_lease(&self, session: &SessionHandle) -> Result<WaiterNode, Error> {
+        WaiterNode::create(session, &self.leases, "lease-", session.name.as_bytes()).await
     }
 
     /// Waits until there are no more leases than there may be.
-    async fn wait_for(&self, access: &Access, lease: &Place) -> Result<(), Error> {
+    async fn wait_for(&self, session: &SessionHandle, lease: &WaiterNode) -> Result<(), Error> {
         loop {
-            let read = access.steadily(|| access.client.children_and_watch(&self.leases)).await;
+            let read = session.with_retry(|| session.client.children_and_watch(&self.leases)).await;
             let (children, mut change) = match read {
                 Err(ReadError::NoNode) => {
-                    return Err(Error::Lost { path: lease.stake.path.clone() });
+                    return Err(Error::Lost { path: lease.owned.path.clone() });
                 }
                 read => read.at(&self.leases)?,
             };
-            if !children.names.iter().any(|name| name == name_of(&lease.stake.path)) {
-                return Err(Error::Lost { path: lease.stake.path.clone() });
+            if !children.names.iter().any(|name| name == name_of(&lease.owned.path)) {
+                return Err(Error::Lost { path: lease.owned.path.clone() });
             }
             if children.names.len() <= self.leases_max {
                 return Ok(());
@@ -121,7 +121,7 @@ impl Semaphore {
     ///
     /// # Errors
     /// When they cannot be listed.
-    pub async fn given(&self) -> Result<usize, Error> {
-        Ok(self.sessions.access().children(&self.leases).await?.len())
+    pub async fn leases_in_use(&self) -> Result<usize, Error> {
+        Ok(self.sessions.current().children(&self.leases).await?.len())
     }
 }

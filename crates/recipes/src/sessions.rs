@@ -7,8 +7,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rookeeper_client::{
-    Acl, AddressError, Client, Connect, ConnectError, Create, CreateError, Created, DeleteError,
-    ErrorCode, Failure, Node, Pending, Perms, ReadError, Retry, SetError, State, Transient,
+    Acl, AddressError, BoxFuture, Client, ClientBuilder, ConnectError, Create, CreateError,
+    Created, DeleteError, ErrorCode, Node, Perms, ReadError, RequestError, Retry, SetError, State,
+    Transient,
 };
 
 use tokio::sync::watch;
@@ -16,13 +17,13 @@ use tokio::sync::watch;
 use crate::error::{At, Error};
 
 /// How long a request is repeated: long enough to come through a change of leaders.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Before something is tried again that goes on in the background.
-const REST: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 const RETRY: Retry =
-    Retry::between(Duration::from_millis(20), Duration::from_secs(1)).within(PATIENCE);
+    Retry::backoff(Duration::from_millis(20), Duration::from_secs(1)).max_elapsed(RETRY_TIMEOUT);
 
 /// A session, and another when that one has expired: what all recipes stand on. Clones are the same.
 ///
@@ -36,17 +37,17 @@ const RETRY: Retry =
 /// ```
 #[derive(Clone)]
 pub struct Sessions {
-    renewed: Arc<Renewed>,
+    shared: Arc<Shared>,
     name: Arc<str>,
     acl: Arc<[Acl<'static>]>,
-    folders_last: bool,
+    persistent_parents: bool,
 }
 
-struct Renewed {
-    connect: Connect,
-    now: Mutex<Client>,
+struct Shared {
+    builder: ClientBuilder,
+    client: Mutex<Client>,
     /// Which paths are being given up, and how often.
-    leaving: Arc<watch::Sender<BTreeMap<String, usize>>>,
+    cleanups: Arc<watch::Sender<BTreeMap<String, usize>>>,
 }
 
 impl fmt::Debug for Sessions {
@@ -60,30 +61,30 @@ impl Sessions {
     ///
     /// # Errors
     /// When no server gives one in time.
-    pub async fn open(connect: Connect) -> Result<Sessions, ConnectError> {
-        let client = connect.clone().await?;
-        Ok(Sessions::beginning(connect, client))
+    pub async fn open(builder: ClientBuilder) -> Result<Sessions, ConnectError> {
+        let client = builder.clone().await?;
+        Ok(Sessions::from_client(builder, client))
     }
 
     /// The same without waiting for a server.
     ///
     /// # Errors
     /// When the connect string is none.
-    pub fn start(connect: Connect) -> Result<Sessions, AddressError> {
-        let client = connect.clone().start()?;
-        Ok(Sessions::beginning(connect, client))
+    pub fn start(builder: ClientBuilder) -> Result<Sessions, AddressError> {
+        let client = builder.clone().start()?;
+        Ok(Sessions::from_client(builder, client))
     }
 
-    fn beginning(connect: Connect, client: Client) -> Sessions {
+    fn from_client(builder: ClientBuilder, client: Client) -> Sessions {
         Sessions {
-            renewed: Arc::new(Renewed {
-                connect,
-                now: Mutex::new(client),
-                leaving: Arc::default(),
+            shared: Arc::new(Shared {
+                builder,
+                client: Mutex::new(client),
+                cleanups: Arc::default(),
             }),
             name: host_name().into(),
             acl: Arc::new([Acl::world(Perms::ALL)]),
-            folders_last: false,
+            persistent_parents: false,
         }
     }
 
@@ -102,17 +103,17 @@ impl Sessions {
     }
 
     /// The same for recipes whose folders may hold something themselves: they are no containers, which go once they are empty.
-    pub(crate) fn with_lasting_folders(mut self) -> Sessions {
-        self.folders_last = true;
+    pub(crate) fn with_persistent_parents(mut self) -> Sessions {
+        self.persistent_parents = true;
         self
     }
 
     /// The session of this moment. Has the one before expired, this is a new one.
     #[must_use]
     pub fn client(&self) -> Client {
-        let mut now = self.renewed.now.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut now = self.shared.client.lock().unwrap_or_else(PoisonError::into_inner);
         if now.status().state == State::Expired
-            && let Ok(next) = self.renewed.connect.clone().start()
+            && let Ok(next) = self.shared.builder.clone().start()
         {
             *now = next;
         }
@@ -124,23 +125,23 @@ impl Sessions {
         self.client().close().await;
     }
 
-    pub(crate) fn access(&self) -> Access {
-        Access {
+    pub(crate) fn current(&self) -> SessionHandle {
+        SessionHandle {
             client: self.client(),
             acl: self.acl.clone(),
             name: self.name.clone(),
-            folders_last: self.folders_last,
-            leaving: self.renewed.leaving.clone(),
+            persistent_parents: self.persistent_parents,
+            cleanups: self.shared.cleanups.clone(),
         }
     }
 
     /// Does something with a session, and all of it again with the next if that one expires.
-    pub(crate) async fn through<'a, T>(
+    pub(crate) async fn run_across_sessions<'a, T>(
         &self,
-        work: impl Fn(Access) -> Pending<'a, Result<T, Error>>,
+        work: impl Fn(SessionHandle) -> BoxFuture<'a, Result<T, Error>>,
     ) -> Result<T, Error> {
         loop {
-            match work(self.access()).await {
+            match work(self.current()).await {
                 Err(error) if error.has_expired() => {}
                 outcome => return outcome,
             }
@@ -155,21 +156,21 @@ fn host_name() -> String {
 
 /// One session in a recipe's hands.
 #[derive(Clone, Debug)]
-pub(crate) struct Access {
+pub(crate) struct SessionHandle {
     pub(crate) client: Client,
     pub(crate) acl: Arc<[Acl<'static>]>,
     /// Who this is, in the data of what has no other.
     pub(crate) name: Arc<str>,
-    folders_last: bool,
-    leaving: Arc<watch::Sender<BTreeMap<String, usize>>>,
+    persistent_parents: bool,
+    cleanups: Arc<watch::Sender<BTreeMap<String, usize>>>,
 }
 
-impl Access {
+impl SessionHandle {
     /// Carries out what may be done twice, until it succeeds or has failed for a reason that stays.
-    pub(crate) fn steadily<'a, T, E, A>(
+    pub(crate) fn with_retry<'a, T, E, A>(
         &'a self,
         attempt: impl FnMut() -> A + Send + 'a,
-    ) -> Pending<'a, Result<T, E>>
+    ) -> BoxFuture<'a, Result<T, E>>
     where
         T: Send + 'a,
         E: Transient + Send + 'a,
@@ -179,11 +180,11 @@ impl Access {
     }
 
     /// The owner of what this session creates that goes with it.
-    pub(crate) fn session(&self) -> Option<i64> {
+    pub(crate) fn session_id(&self) -> Option<i64> {
         self.client.status().session.map(|session| session.0)
     }
 
-    pub(crate) async fn rest(&self, time: Duration) {
+    pub(crate) async fn sleep(&self, time: Duration) {
         self.client.runtime().sleep(time).await;
     }
 
@@ -193,21 +194,21 @@ impl Access {
 
     /// A znode's data; none if there is no such znode.
     pub(crate) async fn get(&self, path: &str) -> Result<Option<Node>, Error> {
-        match self.steadily(|| self.client.get(path)).await {
+        match self.with_retry(|| self.client.get(path)).await {
             Err(ReadError::NoNode) => Ok(None),
             read => read.at(path).map(Some),
         }
     }
 
     /// The same behind all that this session has sent before, answered or not.
-    pub(crate) async fn get_behind(&self, path: &str) -> Result<Option<Node>, Error> {
-        self.steadily(|| self.client.sync(path)).await.at(path)?;
+    pub(crate) async fn sync_and_get(&self, path: &str) -> Result<Option<Node>, Error> {
+        self.with_retry(|| self.client.sync(path)).await.at(path)?;
         self.get(path).await
     }
 
     /// The names of a znode's children; none if there is no such znode.
     pub(crate) async fn children(&self, path: &str) -> Result<Vec<String>, Error> {
-        match self.steadily(|| self.client.children(path)).await {
+        match self.with_retry(|| self.client.children(path)).await {
             Err(ReadError::NoNode) => Ok(Vec::new()),
             read => Ok(read.at(path)?.names),
         }
@@ -215,49 +216,51 @@ impl Access {
 
     /// Deletes a znode, if it is there.
     pub(crate) async fn remove(&self, path: &str) -> Result<(), Error> {
-        match self.steadily(|| self.client.delete(path)).await {
+        match self.with_retry(|| self.client.delete(path)).await {
             Err(DeleteError::NoNode) => Ok(()),
             deleted => deleted.at(path),
         }
     }
 
     /// Deletes a znode in the background, as often as it takes, unless the session ends before or it is not the one that is meant.
-    pub(crate) fn give_up(&self, path: &str, is_meant: impl Fn(&Node) -> bool + Send + 'static) {
-        let (access, path) = (self.clone(), path.to_owned());
-        let leaving = Leaving::begin(&self.leaving, &path);
+    pub(crate) fn delete_in_background(
+        &self,
+        path: &str,
+        is_own: impl Fn(&Node) -> bool + Send + 'static,
+    ) {
+        let (session, path) = (self.clone(), path.to_owned());
+        let cleanups = Cleanup::begin(&self.cleanups, &path);
         self.client.runtime().clone().spawn(Box::pin(async move {
-            let _leaving = leaving;
+            let _cleanup = cleanups;
             loop {
-                let given_up = match access.get_behind(&path).await {
+                let deleted = match session.sync_and_get(&path).await {
                     // Once: another may have the name before this is tried again.
-                    Ok(Some(node)) if is_meant(&node) => {
-                        access.client.delete(&path).await.at(&path)
-                    }
-                    looked => looked.map(drop),
+                    Ok(Some(node)) if is_own(&node) => session.client.delete(&path).await.at(&path),
+                    lookup => lookup.map(drop),
                 };
                 // Whatever else is the matter, it will not get better.
-                if !given_up.is_err_and(|error| error.is_transient()) {
+                if !deleted.is_err_and(|error| error.is_transient()) {
                     return;
                 }
-                access.rest(REST).await;
+                session.sleep(RETRY_DELAY).await;
             }
         }));
     }
 
     /// Waits until nothing at this path is given up any more: whoever wants the name again must not lose it to that.
-    pub(crate) async fn wait_until_left(&self, path: &str) {
+    pub(crate) async fn wait_for_cleanup(&self, path: &str) {
         // The sender is this one's own.
-        let _ = self.leaving.subscribe().wait_for(|leaving| !leaving.contains_key(path)).await;
+        let _ = self.cleanups.subscribe().wait_for(|cleanups| !cleanups.contains_key(path)).await;
     }
 
     /// Sees that there is a znode, one that stays.
-    pub(crate) async fn make(&self, path: &str, data: &[u8]) -> Result<(), Error> {
+    pub(crate) async fn create_if_absent(&self, path: &str, data: &[u8]) -> Result<(), Error> {
         loop {
-            match self.steadily(|| self.create(path, data)).await {
+            match self.with_retry(|| self.create(path, data)).await {
                 Ok(_) | Err(CreateError::NodeExists) => return Ok(()),
                 // Without what stands for the root there is nothing to be made.
-                Err(CreateError::NoNode) if folder_of(path) != "/" => {
-                    self.ensure(folder_of(path)).await?;
+                Err(CreateError::NoNode) if parent_of(path) != "/" => {
+                    self.ensure(parent_of(path)).await?;
                 }
                 Err(error) => return Err(error).at(path),
             }
@@ -267,8 +270,8 @@ impl Access {
     /// Has a znode hold this. If there was none it is one that stays.
     pub(crate) async fn write(&self, path: &str, data: &[u8]) -> Result<(), Error> {
         loop {
-            match self.steadily(|| self.client.set(path, data)).await {
-                Err(SetError::NoNode) => self.make(path, data).await?,
+            match self.with_retry(|| self.client.set(path, data)).await {
+                Err(SetError::NoNode) => self.create_if_absent(path, data).await?,
                 set => return set.at(path).map(drop),
             }
         }
@@ -278,15 +281,15 @@ impl Access {
     /// containers.
     pub(crate) async fn ensure(&self, path: &str) -> Result<(), Error> {
         // Whoever may use it need not be allowed to create it.
-        if self.steadily(|| self.client.exists(path)).await.at(path)?.is_some() {
+        if self.with_retry(|| self.client.exists(path)).await.at(path)?.is_some() {
             return Ok(());
         }
-        let ends: Vec<usize> = path.match_indices('/').map(|(place, _)| place).skip(1).collect();
+        let ends: Vec<usize> = path.match_indices('/').map(|(index, _)| index).skip(1).collect();
         let levels: Vec<&str> = ends.iter().map(|end| &path[..*end]).chain([path]).collect();
         // The last may be there already; if it is not, those above it are looked at from below.
         let mut level = levels.len() - 1;
         while level < levels.len() {
-            match self.make_container(levels[level]).await {
+            match self.create_parent(levels[level]).await {
                 Ok(()) => level += 1,
                 Err(CreateError::NoNode) if level > 0 => level -= 1,
                 Err(error) => return Err(error).at(levels[level]),
@@ -295,17 +298,17 @@ impl Access {
         Ok(())
     }
 
-    async fn make_container(&self, path: &str) -> Result<(), CreateError> {
+    async fn create_parent(&self, path: &str) -> Result<(), CreateError> {
         if path == "/" {
             return Ok(());
         }
-        let unknown = CreateError::from(Failure::Refused(ErrorCode::Unimplemented));
+        let unknown = CreateError::from(RequestError::Refused(ErrorCode::Unimplemented));
         let mut made = Err(unknown.clone());
-        if !self.folders_last {
-            made = self.steadily(|| self.create(path, b"").container()).await;
+        if !self.persistent_parents {
+            made = self.with_retry(|| self.create(path, b"").container()).await;
         }
         if made.as_ref().err() == Some(&unknown) {
-            made = self.steadily(|| self.create(path, b"")).await;
+            made = self.with_retry(|| self.create(path, b"")).await;
         }
         match made {
             Ok(_) | Err(CreateError::NodeExists) => Ok(()),
@@ -314,16 +317,16 @@ impl Access {
     }
 
     /// Creates something, and what is above it if that is missing.
-    pub(crate) async fn create_below(
+    pub(crate) async fn create_with_parents(
         &self,
-        folder: &str,
+        dir: &str,
         create: Create<'_, &Client>,
     ) -> Result<Created, CreateError> {
         loop {
             match create.await {
                 // It may go again in between: a container that is empty.
-                Err(CreateError::NoNode) if folder != "/" => {
-                    self.ensure(folder).await.map_err(Error::failure)?;
+                Err(CreateError::NoNode) if dir != "/" => {
+                    self.ensure(dir).await.map_err(Error::failure)?;
                 }
                 created => return created,
             }
@@ -332,38 +335,38 @@ impl Access {
 }
 
 /// Something that is being given up. Dropped, it is gone, or will never be.
-struct Leaving {
+struct Cleanup {
     all: Arc<watch::Sender<BTreeMap<String, usize>>>,
     path: String,
 }
 
-impl Leaving {
-    fn begin(all: &Arc<watch::Sender<BTreeMap<String, usize>>>, path: &str) -> Leaving {
-        all.send_modify(|leaving| *leaving.entry(path.to_owned()).or_default() += 1);
-        Leaving { all: all.clone(), path: path.to_owned() }
+impl Cleanup {
+    fn begin(all: &Arc<watch::Sender<BTreeMap<String, usize>>>, path: &str) -> Cleanup {
+        all.send_modify(|cleanups| *cleanups.entry(path.to_owned()).or_default() += 1);
+        Cleanup { all: all.clone(), path: path.to_owned() }
     }
 }
 
-impl Drop for Leaving {
+impl Drop for Cleanup {
     fn drop(&mut self) {
-        self.all.send_modify(|leaving| {
-            let count = leaving.get(&self.path).copied().unwrap_or_default();
+        self.all.send_modify(|cleanups| {
+            let count = cleanups.get(&self.path).copied().unwrap_or_default();
             match count {
-                0 | 1 => drop(leaving.remove(&self.path)),
-                more => drop(leaving.insert(self.path.clone(), more - 1)),
+                0 | 1 => drop(cleanups.remove(&self.path)),
+                more => drop(cleanups.insert(self.path.clone(), more - 1)),
             }
         });
     }
 }
 
 /// What somebody is called, as it may stand in a path.
-pub(crate) fn as_name(id: &str) -> String {
+pub(crate) fn to_node_name(id: &str) -> String {
     id.replace('/', "_")
 }
 
 /// A child's path.
-pub(crate) fn join(folder: &str, name: &str) -> String {
-    format!("{}/{name}", folder.trim_end_matches('/'))
+pub(crate) fn join(dir: &str, name: &str) -> String {
+    format!("{}/{name}", dir.trim_end_matches('/'))
 }
 
 /// A path's last name.
@@ -372,9 +375,9 @@ pub(crate) fn name_of(path: &str) -> &str {
 }
 
 /// The path above; the root's is the root.
-pub(crate) fn folder_of(path: &str) -> &str {
+pub(crate) fn parent_of(path: &str) -> &str {
     match path.rsplit_once('/') {
         Some(("", _)) | None => "/",
-        Some((folder, _)) => folder,
+        Some((dir, _)) => dir,
     }
 }

@@ -1,35 +1,35 @@
 use std::collections::BTreeMap;
 
-use rookeeper_client::{AccessError, ErrorCode, Failure, Node, ReadError};
+use rookeeper_client::{AccessError, ErrorCode, Node, ReadError, RequestError};
 
 use crate::error::{At, Error};
-use crate::sessions::{Access, join};
+use crate::sessions::{SessionHandle, join};
 
 /// So often it is begun anew when others change it meanwhile; then it is read as it comes.
 const ATTEMPTS: usize = 10;
 
 /// All that is at these paths and below them, as of one moment if the servers can tell (since ZooKeeper 3.6, and if it fits into one answer).
 pub(crate) async fn read(
-    access: &Access,
+    session: &SessionHandle,
     roots: &[String],
 ) -> Result<BTreeMap<String, Node>, Error> {
     for _ in 0..ATTEMPTS {
-        let listed = list(access, roots).await?;
+        let listed = list(session, roots).await?;
         let paths: Vec<&str> = listed.keys().map(String::as_str).collect();
-        let nodes = match access.steadily(|| access.client.get_many(&paths)).await {
+        let nodes = match session.with_retry(|| session.client.get_many(&paths)).await {
             Ok(nodes) => nodes,
             Err(AccessError::Failed(
-                Failure::TooLong | Failure::Refused(ErrorCode::Unimplemented),
+                RequestError::TooLong | RequestError::Refused(ErrorCode::Unimplemented),
             )) => break,
             Err(error) => return Err(error).at(&roots.join(" ")),
         };
-        if let Some(all) = settled(&listed, nodes) {
+        if let Some(all) = consistent_nodes(&listed, nodes) {
             return Ok(all);
         }
     }
     let mut all = BTreeMap::new();
-    for path in list(access, roots).await?.into_keys() {
-        if let Some(node) = access.get(&path).await? {
+    for path in list(session, roots).await?.into_keys() {
+        if let Some(node) = session.get(&path).await? {
             all.insert(path, node);
         }
     }
@@ -37,16 +37,16 @@ pub(crate) async fn read(
 }
 
 /// The paths, and in which transaction the children of each changed last.
-async fn list(access: &Access, roots: &[String]) -> Result<BTreeMap<String, i64>, Error> {
+async fn list(session: &SessionHandle, roots: &[String]) -> Result<BTreeMap<String, i64>, Error> {
     let mut listed = BTreeMap::new();
-    let mut folders = roots.to_vec();
-    while let Some(folder) = folders.pop() {
-        match access.steadily(|| access.client.children(&folder)).await {
+    let mut dirs = roots.to_vec();
+    while let Some(dir) = dirs.pop() {
+        match session.with_retry(|| session.client.children(&dir)).await {
             Err(ReadError::NoNode) => {}
             children => {
-                let children = children.at(&folder)?;
-                folders.extend(children.names.iter().map(|name| join(&folder, name)));
-                listed.insert(folder, children.stat.pzxid.0);
+                let children = children.at(&dir)?;
+                dirs.extend(children.names.iter().map(|name| join(&dir, name)));
+                listed.insert(dir, children.stat.pzxid.0);
             }
         }
     }
@@ -54,7 +54,7 @@ async fn list(access: &Access, roots: &[String]) -> Result<BTreeMap<String, i64>
 }
 
 /// What was read, if nothing has come or gone since it was listed.
-fn settled(
+fn consistent_nodes(
     listed: &BTreeMap<String, i64>,
     nodes: Vec<Result<Node, ReadError>>,
 ) -> Option<BTreeMap<String, Node>> {

@@ -5,13 +5,13 @@ use rookeeper_client::Client;
 use tokio::sync::oneshot;
 
 use crate::error::Error;
-use crate::sessions::{Access, Sessions};
+use crate::sessions::{SessionHandle, Sessions};
 
 /// After the first failure.
-const PAUSE: Duration = Duration::from_secs(1);
+const BACKOFF_MIN: Duration = Duration::from_secs(1);
 
 /// After many in a row, for a reason that does not pass by itself.
-const PAUSE_MAX: Duration = Duration::from_secs(30);
+const BACKOFF_MAX: Duration = Duration::from_secs(30);
 
 /// Something that goes on in the background until this is dropped.
 #[derive(Debug)]
@@ -45,25 +45,25 @@ impl Task {
     /// Something that is begun anew with each session, and whenever it has failed, until the client is closed.
     pub(crate) fn with_each_session<F: Future<Output = Result<(), Error>> + Send>(
         sessions: &Sessions,
-        mut work: impl FnMut(Access) -> F + Send + 'static,
+        mut work: impl FnMut(SessionHandle) -> F + Send + 'static,
     ) -> Task {
         let all = sessions.clone();
         Task::spawn(sessions, async move {
-            let mut pause = PAUSE;
+            let mut backoff = BACKOFF_MIN;
             loop {
-                let access = all.access();
-                let begun = access.client.runtime().now();
-                let error = match work(access.clone()).await {
+                let session = all.current();
+                let start = session.client.runtime().now();
+                let error = match work(session.clone()).await {
                     Err(error) if error.is_final() => return,
                     Err(error) if !error.has_expired() => error,
                     Ok(()) | Err(_) => continue,
                 };
-                let has_lasted = access.client.runtime().now() - begun > PAUSE_MAX;
+                let has_lasted = session.client.runtime().now() - start > BACKOFF_MAX;
                 if has_lasted || error.is_transient() {
-                    pause = PAUSE;
+                    backoff = BACKOFF_MIN;
                 }
-                access.rest(pause).await;
-                pause = (pause * 2).min(PAUSE_MAX);
+                session.sleep(backoff).await;
+                backoff = (backoff * 2).min(BACKOFF_MAX);
             }
         })
     }

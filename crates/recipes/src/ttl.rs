@@ -3,7 +3,7 @@ use std::time::Duration;
 use rookeeper_client::{CreateError, SetError};
 
 use crate::error::{At, Error};
-use crate::sessions::{Access, Sessions, folder_of, join};
+use crate::sessions::{SessionHandle, Sessions, join, parent_of};
 use crate::task::Task;
 
 /// Keeps a znode that goes by itself some time after this program has ended, whatever becomes of its sessions. Curator calls it `PersistentTtlNode`.
@@ -24,17 +24,22 @@ impl TtlNode {
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str, data: &[u8], ttl: Duration) -> TtlNode {
         let (path, data) = (path.to_owned(), data.to_owned());
-        let keep = move |access| keep(access, path.clone(), data.clone(), ttl);
+        let keep = move |session| keep(session, path.clone(), data.clone(), ttl);
         TtlNode { _task: Task::with_each_session(sessions, keep) }
     }
 }
 
-async fn keep(access: Access, path: String, data: Vec<u8>, ttl: Duration) -> Result<(), Error> {
-    let create = access.create(&path, &data).ttl(ttl);
-    match access.create_below(folder_of(&path), create).await {
+async fn keep(
+    session: SessionHandle,
+    path: String,
+    data: Vec<u8>,
+    ttl: Duration,
+) -> Result<(), Error> {
+    let create = session.create(&path, &data).ttl(ttl);
+    match session.create_with_parents(parent_of(&path), create).await {
         Ok(_) => {}
         Err(CreateError::NodeExists) => {
-            match access.steadily(|| access.client.set(&path, &data)).await {
+            match session.with_retry(|| session.client.set(&path, &data)).await {
                 // It is made anew.
                 Err(SetError::NoNode) => return Ok(()),
                 set => drop(set.at(&path)?),
@@ -45,9 +50,9 @@ async fn keep(access: Access, path: String, data: Vec<u8>, ttl: Duration) -> Res
     // A child keeps it from being empty, and is set again and again.
     let touch = join(&path, "touch");
     loop {
-        match access.steadily(|| access.client.set(&touch, access.name.as_bytes())).await {
+        match session.with_retry(|| session.client.set(&touch, session.name.as_bytes())).await {
             Err(SetError::NoNode) => {
-                let create = access.create(&touch, access.name.as_bytes()).ttl(ttl);
+                let create = session.create(&touch, session.name.as_bytes()).ttl(ttl);
                 match create.await {
                     // It has gone itself: it is made anew.
                     Err(CreateError::NoNode) => return Ok(()),
@@ -57,6 +62,6 @@ async fn keep(access: Access, path: String, data: Vec<u8>, ttl: Duration) -> Res
             }
             set => drop(set.at(&touch)?),
         }
-        access.rest(ttl / 2).await;
+        session.sleep(ttl / 2).await;
     }
 }

@@ -1,8 +1,8 @@
-use rookeeper_client::{CreateError, Failure, Node, SetError};
+use rookeeper_client::{CreateError, Node, RequestError, SetError};
 
 use crate::cache::Cache;
 use crate::error::{At, Error};
-use crate::sessions::{Access, Sessions, folder_of};
+use crate::sessions::{SessionHandle, Sessions, parent_of};
 
 /// Something that many read and change. Curator calls it `SharedValue`; a number is a [`Counter`](crate::Counter).
 ///
@@ -35,7 +35,7 @@ impl SharedValue {
     /// # Errors
     /// When it cannot be read.
     pub async fn get(&self) -> Result<Option<Vec<u8>>, Error> {
-        Ok(self.sessions.access().get(&self.path).await?.map(|node| node.data))
+        Ok(self.sessions.current().get(&self.path).await?.map(|node| node.data))
     }
 
     /// Changes it by what it is, as often as others come in between; it stays as it is if `next` says none. Returns what it is then.
@@ -61,16 +61,17 @@ impl SharedValue {
         mut next: impl FnMut(Option<&[u8]>) -> Result<Option<Vec<u8>>, Error>,
     ) -> Result<Option<Vec<u8>>, Error> {
         loop {
-            let access = self.sessions.access();
-            let node = access.get(&self.path).await?;
+            let session = self.sessions.current();
+            let node = session.get(&self.path).await?;
             let Some(data) = next(node.as_ref().map(|node| node.data.as_slice()))? else {
                 return Ok(node.map(|node| node.data));
             };
             let version = version_of(node.as_ref());
-            match self.put(&access, version, &data).await {
+            match self.compare_and_set(&session, version, &data).await {
                 Ok(true) => return Ok(Some(data)),
                 Ok(false) => {}
-                Err(Failure::ConnectionLost) if self.is_still(&access, version).await => {}
+                Err(RequestError::ConnectionLost) if self.is_unchanged(&session, version).await => {
+                }
                 Err(failure) => {
                     let error = Err(failure).at(&self.path);
                     if !error.as_ref().is_err_and(|error: &Error| error.has_expired()) {
@@ -83,27 +84,27 @@ impl SharedValue {
 
     /// Whether it is certain that an attempt without an answer has changed nothing: the version is the same, and it will not be changed any more, since
     /// servers carry out nothing that a session has sent on a connection before its present one.
-    async fn is_still(&self, access: &Access, version: Option<i32>) -> bool {
-        let node = access.get_behind(&self.path).await;
+    async fn is_unchanged(&self, session: &SessionHandle, version: Option<i32>) -> bool {
+        let node = session.sync_and_get(&self.path).await;
         node.is_ok_and(|node| version_of(node.as_ref()) == version)
     }
 
     /// Whether it was still in that state, and has this data now.
-    async fn put(
+    async fn compare_and_set(
         &self,
-        access: &Access,
+        session: &SessionHandle,
         version: Option<i32>,
         data: &[u8],
-    ) -> Result<bool, Failure> {
+    ) -> Result<bool, RequestError> {
         let Some(version) = version else {
-            let create = access.create(&self.path, data);
-            return match access.create_below(folder_of(&self.path), create).await {
+            let create = session.create(&self.path, data);
+            return match session.create_with_parents(parent_of(&self.path), create).await {
                 Ok(_) => Ok(true),
                 Err(CreateError::NodeExists) => Ok(false),
                 Err(error) => Err(error.into()),
             };
         };
-        match access.client.set(&self.path, data).version(version).await {
+        match session.client.set(&self.path, data).version(version).await {
             Ok(_) => Ok(true),
             Err(SetError::BadVersion | SetError::NoNode) => Ok(false),
             Err(error) => Err(error.into()),

@@ -19,21 +19,22 @@ static ALLOCATOR: Jemalloc = Jemalloc;
 #[unsafe(export_name = "_rjem_malloc_conf")]
 static OPTIONS: &c_char = unsafe { &*c"narenas:1,tcache_gc_incr_bytes:1048576".as_ptr() };
 
-const REMINDED_EVERY: Duration = Duration::from_secs(1);
+const DECAY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Does `work`, and sees meanwhile that freed memory goes back to the system: jemalloc thinks of that only while it is asked for more.
 /// With a thread of its own for it, it would no longer give the largest blocks back at once.
 /// The thread that does so also calls `every_second`.
-pub(crate) fn giving_back<R>(every_second: fn(), work: impl FnOnce() -> R) -> R {
+pub(crate) fn with_decay_thread<R>(every_second: fn(), work: impl FnOnce() -> R) -> R {
     thread::scope(|scope| {
-        let (_goes_on, ended) = channel::<()>();
-        let remind = move || {
-            while ended.recv_timeout(REMINDED_EVERY) == Err(RecvTimeoutError::Timeout) {
-                give_back_what_is_due();
+        let (_running, ended) = channel::<()>();
+        let decay_loop = move || {
+            while ended.recv_timeout(DECAY_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                decay_arenas();
                 every_second();
             }
         };
-        if let Err(error) = thread::Builder::new().name("memory".into()).spawn_scoped(scope, remind)
+        if let Err(error) =
+            thread::Builder::new().name("memory".into()).spawn_scoped(scope, decay_loop)
         {
             tracing::warn!(%error, "no thread to give memory back");
         }
@@ -42,7 +43,7 @@ pub(crate) fn giving_back<R>(every_second: fn(), work: impl FnOnce() -> R) -> R 
 }
 
 #[allow(unsafe_code, reason = "no library has a safe call for it")]
-fn give_back_what_is_due() {
+fn decay_arenas() {
     // The number stands for all arenas (`MALLCTL_ARENAS_ALL`).
     let name = c"arena.4096.decay";
     // SAFETY: the name ends with a zero, and this control neither reads nor writes a value.

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use bench::{BenchError, NullServer, NullSettings, Target, parse_servers};
 use cli::Credentials;
-use tools::{complain, tell};
+use tools::{eprint_line, outln};
 
 use self::output::Progress;
 
@@ -66,7 +66,7 @@ impl Servers {
     pub(crate) fn target(&self) -> Result<Target, Failure> {
         let servers = parse_servers(&self.server).map_err(Failure::Usage)?;
         let credentials = self.auth.clone().map(|Credentials { scheme, id }| (scheme, id));
-        Ok(Target { servers, patience: self.timeout, credentials })
+        Ok(Target { servers, timeout: self.timeout, credentials })
     }
 }
 
@@ -116,11 +116,11 @@ pub(crate) fn run(command: Command) -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(Failure::Usage(what)) => {
-            complain(&format!("error: {what}"));
+            eprint_line(&format!("error: {what}"));
             ExitCode::from(2)
         }
         Err(Failure::Bench(error)) => {
-            complain(&format!("error: {error}"));
+            eprint_line(&format!("error: {error}"));
             ExitCode::FAILURE
         }
     }
@@ -132,6 +132,6 @@ fn null(arguments: Null) -> Result<(), Failure> {
         dir: arguments.dir,
         value_bytes: arguments.value_bytes,
     })?;
-    tell!("listening on {}", server.address()?);
+    outln!("listening on {}", server.address()?);
     Ok(server.serve()?)
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::{env, fs};
 
 use server::config::Properties;
-use tools::{complain, decode_text};
+use tools::{decode_text, eprint_line};
 
 const MAX_BUFFER: &str = "jute.maxbuffer";
 const SECURE: &str = "zookeeper.client.secure";
@@ -50,7 +50,7 @@ fn read_file(file: &Path, properties: &mut Sources) -> Result<(), String> {
     for entry in parsed.entries() {
         let source = format!("{}, line {}", file.display(), entry.line);
         if ![MAX_BUFFER, SECURE].contains(&entry.key.as_str()) {
-            complain(&format!("warning: {source}: {} has no effect", entry.key));
+            eprint_line(&format!("warning: {source}: {} has no effect", entry.key));
         }
         properties.insert(entry.key.clone(), (entry.value.clone(), source));
     }

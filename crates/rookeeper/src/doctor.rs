@@ -3,9 +3,9 @@
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 
-use server::config::{ServerConfig, Weight};
-use server::{Examination, Origin, Progress};
-use tools::{escape_field, escape_lines, tell};
+use server::config::{ServerConfig, Severity};
+use server::{DoctorReport, Origin, Progress};
+use tools::{escape_field, escape_lines, outln};
 
 use crate::serve::configure;
 
@@ -28,67 +28,67 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let config = match configure(&arguments.words) {
         Ok(config) => config,
         Err(error) => {
-            tell!("configuration\n  refused: {}", escape_lines(&error.to_string()));
-            tell!("\nRookeeper does not start with this configuration.");
+            outln!("configuration\n  refused: {}", escape_lines(&error.to_string()));
+            outln!("\nRookeeper does not start with this configuration.");
             return ExitCode::from(error.exit_code());
         }
     };
-    tell_of_configuration(&config);
-    tell!("\ndata in {}", escape_field(&config.dirs.data_dir.to_string_lossy()));
-    let examined = Examination::take(&config, &mut show_progress);
+    print_configuration(&config);
+    outln!("\ndata in {}", escape_field(&config.dirs.data_dir.to_string_lossy()));
+    let examined = DoctorReport::collect(&config, &mut show_progress);
     if std::io::stderr().is_terminal() {
         eprint!("\r\x1b[K");
     }
     match examined {
-        Ok(found) => {
-            tell_of_data(&found);
-            if !found.problems.is_empty() {
-                found.problems.iter().for_each(|problem| tell!("  error: {problem}"));
-                tell!(
+        Ok(report) => {
+            print_data_report(&report);
+            if !report.problems.is_empty() {
+                report.problems.iter().for_each(|problem| outln!("  error: {problem}"));
+                outln!(
                     "\nRookeeper starts here, but does not serve all clients. Nothing was changed."
                 );
                 return ExitCode::FAILURE;
             }
-            tell!("\nRookeeper starts here. Nothing was changed.");
+            outln!("\nRookeeper starts here. Nothing was changed.");
             ExitCode::SUCCESS
         }
         Err(error) => {
-            tell!("  refused: {error}");
-            tell!("\nRookeeper does not start here. Nothing was changed.");
+            outln!("  refused: {error}");
+            outln!("\nRookeeper does not start here. Nothing was changed.");
             ExitCode::from(error.exit_code())
         }
     }
 }
 
-fn tell_of_configuration(config: &ServerConfig) {
-    tell!("configuration");
+fn print_configuration(config: &ServerConfig) {
+    outln!("configuration");
     match &config.ensemble {
-        Some(ensemble) => tell!("  server {} of {}", ensemble.my_id, ensemble.servers.len()),
-        None => tell!("  a server alone"),
+        Some(ensemble) => outln!("  server {} of {}", ensemble.my_id, ensemble.servers.len()),
+        None => outln!("  a server alone"),
     }
-    tell!("  clients on port {}", config.listen.port);
+    outln!("  clients on port {}", config.listen.port);
     for note in &config.upgrade_notes {
-        tell!("  ! {note}");
+        outln!("  ! {note}");
     }
     for notice in &config.notices {
-        let mark = if notice.weight == Weight::Warning { "!" } else { "-" };
-        tell!("  {mark} {}", escape_field(&notice.text));
+        let mark = if notice.severity == Severity::Warning { "!" } else { "-" };
+        outln!("  {mark} {}", escape_field(&notice.text));
     }
 }
 
-fn tell_of_data(found: &Examination) {
-    match found.origin {
-        Origin::FirstStart => tell!("  nothing yet: a new database"),
-        Origin::Unformatted => tell!("  no database: a member gets one from its leader"),
+fn print_data_report(report: &DoctorReport) {
+    match report.origin {
+        Origin::FirstStart => outln!("  nothing yet: a new database"),
+        Origin::Unformatted => outln!("  no database: a member gets one from its leader"),
         Origin::Snapshot(_) | Origin::LogOnly => {
-            let Examination { zxid, znodes, sessions, ephemerals, .. } = found;
-            tell!("  {znodes} znodes as of {zxid}, {sessions} sessions, {ephemerals} ephemerals");
+            let DoctorReport { zxid, znodes, sessions, ephemerals, .. } = report;
+            outln!("  {znodes} znodes as of {zxid}, {sessions} sessions, {ephemerals} ephemerals");
         }
     }
-    if let (Some(accepted), Some(current)) = (found.epochs.accepted, found.epochs.current) {
-        tell!("  epoch {current}, promised {accepted}");
+    if let (Some(accepted), Some(current)) = (report.epochs.accepted, report.epochs.current) {
+        outln!("  epoch {current}, promised {accepted}");
     }
-    found.notes.iter().for_each(|note| tell!("  ! {note}"));
+    report.notes.iter().for_each(|note| outln!("  ! {note}"));
 }
 
 /// On a terminal, since much takes long.

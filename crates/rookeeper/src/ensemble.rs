@@ -11,14 +11,14 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use tools::{complain, tell};
+use tools::{eprint_line, outln};
 
 use control::Control;
 use member::Member;
 
 /// How far the ports are apart by which servers reach each other: ZooKeeper's usual 2181, 2888 and 3888, nearly.
-const QUORUM_PORTS: u16 = 707;
-const ELECTION_PORTS: u16 = 1707;
+const QUORUM_PORT_OFFSET: u16 = 707;
+const ELECTION_PORT_OFFSET: u16 = 1707;
 
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
@@ -53,7 +53,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     match serve(arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            complain(&format!("rookeeper ensemble: {error}"));
+            eprint_line(&format!("rookeeper ensemble: {error}"));
             ExitCode::FAILURE
         }
     }
@@ -77,8 +77,8 @@ fn serve(arguments: &Arguments) -> io::Result<()> {
     let control = Control::open(&arguments.dir.join("control"))?;
     let addresses: Vec<String> =
         ids.map(|id| format!("127.0.0.1:{}", arguments.port + id - 1)).collect();
-    tell!("clients connect to {}; Ctrl-C ends all servers", addresses.join(","));
-    tell!("{}", control::USAGE);
+    outln!("clients connect to {}; Ctrl-C ends all servers", addresses.join(","));
+    outln!("{}", control::USAGE);
     supervisor::supervise(&mut members, &control)
 }
 
@@ -87,8 +87,8 @@ fn check_ports(arguments: &Arguments, id: u16) -> io::Result<()> {
     let client = arguments.port + id - 1;
     for (role, ip, port) in [
         ("client", Ipv4Addr::UNSPECIFIED, client),
-        ("quorum", Ipv4Addr::LOCALHOST, client + QUORUM_PORTS),
-        ("election", Ipv4Addr::LOCALHOST, client + ELECTION_PORTS),
+        ("quorum", Ipv4Addr::LOCALHOST, client + QUORUM_PORT_OFFSET),
+        ("election", Ipv4Addr::LOCALHOST, client + ELECTION_PORT_OFFSET),
     ] {
         TcpListener::bind((ip, port)).map_err(|error| {
             io::Error::other(format!(
@@ -102,7 +102,7 @@ fn check_ports(arguments: &Arguments, id: u16) -> io::Result<()> {
 
 fn server_line(arguments: &Arguments, id: u16) -> String {
     let first = arguments.port + id - 1;
-    let (quorum, election) = (first + QUORUM_PORTS, first + ELECTION_PORTS);
+    let (quorum, election) = (first + QUORUM_PORT_OFFSET, first + ELECTION_PORT_OFFSET);
     let role = if id > arguments.servers { ":observer" } else { "" };
     format!("server.{id}=127.0.0.1:{quorum}:{election}{role}\n")
 }

@@ -77,14 +77,14 @@ enum Command {
         override_usage = "rookeeper txnlog [-d | -r [-v] [-y] | -c -z ZXID] FILE"
     )]
     #[command(after_help = "Example:\n  rookeeper txnlog data/version-2/log.1")]
-    Txnlog(Passed),
+    Txnlog(ToolArguments),
 
     /// Print the contents of a snapshot file, as zkSnapShotToolkit.sh does.
     ///
     /// -d also prints the data of each znode, in base64. -json prints the tree in the format of ncdu.
     #[command(override_usage = "rookeeper snapshot [-d | -json] FILE")]
     #[command(after_help = "Example:\n  rookeeper snapshot -d data/version-2/snapshot.0")]
-    Snapshot(Passed),
+    Snapshot(ToolArguments),
 
     /// Compare two snapshot files, as zkSnapshotComparer.sh does.
     ///
@@ -96,21 +96,21 @@ enum Command {
     #[command(
         after_help = "Example:\n  rookeeper snapshot-diff -l snapshot.0 -r snapshot.2a -b 0 -n 0"
     )]
-    SnapshotDiff(Passed),
+    SnapshotDiff(ToolArguments),
 
     /// Print the size of each subtree in a snapshot, as zkSnapshotRecursiveSummaryToolkit.sh does.
     ///
     /// Starts at PATH and prints DEPTH levels; 0 prints all.
     #[command(override_usage = "rookeeper snapshot-sum FILE PATH DEPTH")]
     #[command(after_help = "Example:\n  rookeeper snapshot-sum data/version-2/snapshot.0 / 2")]
-    SnapshotSum(Passed),
+    SnapshotSum(ToolArguments),
 
     /// Remove old logs and snapshots, as zkCleanup.sh does.
     ///
     /// Keeps the newest COUNT snapshots, at least 3, and the logs that they need.
     #[command(override_usage = "rookeeper purge DATA_LOG_DIR [DATA_DIR] -n COUNT")]
     #[command(after_help = "Example:\n  rookeeper purge /var/lib/zookeeper -n 3")]
-    Purge(Passed),
+    Purge(ToolArguments),
 
     /// Measure a server: any that speaks ZooKeeper's client protocol.
     #[command(subcommand)]
@@ -128,17 +128,20 @@ enum Command {
 
 /// Arguments that are handed on as they are.
 #[derive(clap::Args)]
-struct Passed {
+struct ToolArguments {
     /// As ZooKeeper's scripts take them.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     arguments: Vec<String>,
 }
 
 /// Runs a tool, and ends as it says.
-fn use_tool(tool: fn(&[String]) -> Result<(), tools::Failure>, passed: &Passed) -> ExitCode {
-    let Err(failure) = tool(&passed.arguments) else { return ExitCode::SUCCESS };
+fn run_tool(
+    tool: fn(&[String]) -> Result<(), tools::Failure>,
+    tool_arguments: &ToolArguments,
+) -> ExitCode {
+    let Err(failure) = tool(&tool_arguments.arguments) else { return ExitCode::SUCCESS };
     if !failure.text.is_empty() {
-        tools::complain(&failure.text);
+        tools::eprint_line(&failure.text);
     }
     ExitCode::from(u8::try_from(failure.exit_code).unwrap_or(1))
 }
@@ -181,7 +184,7 @@ fn run_direct(command: cli::direct::Command) -> Result<u8, String> {
 
 fn or_usage_error(result: Result<u8, String>) -> ExitCode {
     ExitCode::from(result.unwrap_or_else(|error| {
-        tools::complain(&format!("error: {error}"));
+        tools::eprint_line(&format!("error: {error}"));
         USAGE
     }))
 }
@@ -200,16 +203,16 @@ fn main() -> ExitCode {
         Command::Doctor(arguments) => doctor::run(&arguments),
         Command::Recover(command) => recover::run(&command),
         Command::QuorumDump(arguments) => quorum_dump::run(&arguments),
-        Command::Txnlog(passed) => use_tool(tools::txnlog, &passed),
-        Command::Snapshot(passed) => use_tool(tools::show_snapshot, &passed),
-        Command::SnapshotDiff(passed) => use_tool(tools::compare, &passed),
-        Command::SnapshotSum(passed) => use_tool(tools::summarize, &passed),
-        Command::Purge(passed) => use_tool(tools::purge, &passed),
+        Command::Txnlog(tool_arguments) => run_tool(tools::txnlog, &tool_arguments),
+        Command::Snapshot(tool_arguments) => run_tool(tools::show_snapshot, &tool_arguments),
+        Command::SnapshotDiff(tool_arguments) => run_tool(tools::compare, &tool_arguments),
+        Command::SnapshotSum(tool_arguments) => run_tool(tools::summarize, &tool_arguments),
+        Command::Purge(tool_arguments) => run_tool(tools::purge, &tool_arguments),
         Command::Shell(invocation) => or_usage_error(run_shell(invocation)),
         Command::Direct(command) => or_usage_error(run_direct(command)),
         Command::Recipe(command) => {
-            let heeds_hangup = server::is_heeded(Signal::HUP.as_raw());
-            ExitCode::from(cli::recipes::run(&command, heeds_hangup))
+            let handles_sighup = server::is_not_ignored(Signal::HUP.as_raw());
+            ExitCode::from(cli::recipes::run(&command, handles_sighup))
         }
         Command::Guarded(command) => ExitCode::from(command.run()),
         Command::Bench(command) => bench::run(command),

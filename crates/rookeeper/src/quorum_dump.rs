@@ -4,8 +4,8 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use server::capture::{Piece, messages};
-use tools::tell;
+use server::capture::{Chunk, messages};
+use tools::outln;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -23,18 +23,18 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let mut pieces: Vec<Piece> = Vec::new();
+    let mut chunks: Vec<Chunk> = Vec::new();
     for (number, line) in text.lines().enumerate() {
         match line.parse() {
-            Ok(piece) => pieces.push(piece),
+            Ok(chunk) => chunks.push(chunk),
             Err(error) => {
                 eprintln!("{shown}, line {}: {error}", number + 1);
                 return ExitCode::FAILURE;
             }
         }
     }
-    for message in messages(&pieces) {
-        tell!("{message}");
+    for message in messages(&chunks) {
+        outln!("{message}");
     }
     ExitCode::SUCCESS
 }

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use server::DataDirectory;
 use server::config::ServerConfig;
-use tools::tell;
+use tools::outln;
 
 use crate::serve::configure;
 
@@ -61,7 +61,7 @@ pub(crate) fn run(command: &Command) -> ExitCode {
     let config = match configure(&configuration.words) {
         Ok(config) => config,
         Err(error) => {
-            tools::complain(&error.to_string());
+            tools::eprint_line(&error.to_string());
             return ExitCode::from(error.exit_code());
         }
     };
@@ -72,7 +72,7 @@ pub(crate) fn run(command: &Command) -> ExitCode {
     match opened.and_then(|directory| action(&config, &directory)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            tools::complain(&error.to_string());
+            tools::eprint_line(&error.to_string());
             ExitCode::FAILURE
         }
     }
@@ -80,27 +80,29 @@ pub(crate) fn run(command: &Command) -> ExitCode {
 
 fn accept_restored(config: &ServerConfig, directory: &DataDirectory) -> Outcome {
     directory.accept_restored_files()?;
-    tell!("The next start accepts the files as they are. `rookeeper doctor` shows what they hold.");
-    if config.ensemble.as_ref().is_some_and(server::is_spare) {
-        tell!(
+    outln!(
+        "The next start accepts the files as they are. `rookeeper doctor` shows what they hold."
+    );
+    if config.ensemble.as_ref().is_some_and(server::has_quorum_without_me) {
+        outln!(
             "Warning: this member will vote with older data, which can lose acknowledged writes. \
              Unless every member was restored, run `rookeeper recover resync` before you start it."
         );
     }
     if let Some(reason) = directory.quarantine_reason()? {
-        tell!("The server is still quarantined: {reason}. See `rookeeper recover --help`.");
+        outln!("The server is still quarantined: {reason}. See `rookeeper recover --help`.");
     }
     Ok(())
 }
 
 fn resync(config: &ServerConfig, directory: &DataDirectory) -> Outcome {
-    if !config.ensemble.as_ref().is_some_and(server::is_spare) {
+    if !config.ensemble.as_ref().is_some_and(server::has_quorum_without_me) {
         return Err(
             "cannot resync: no quorum exists without this server; nothing was changed".into()
         );
     }
-    let count = directory.set_data_aside()?;
-    tell!("Renamed {count} files to replaced.*. Start the server; it gets the leader's data.");
+    let count = directory.archive_data()?;
+    outln!("Renamed {count} files to replaced.*. Start the server; it gets the leader's data.");
     Ok(())
 }
 
@@ -111,6 +113,6 @@ fn keep_history(_: &ServerConfig, directory: &DataDirectory) -> Outcome {
         return Err(format!("{reason}, so the data is incomplete; run it again").into());
     }
     directory.lift_quarantine()?;
-    tell!("The quarantine has ended. Give the other members this data before you start them.");
+    outln!("The quarantine has ended. Give the other members this data before you start them.");
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::{fs, io};
 
-use tools::{complain, write_output};
+use tools::{eprint_line, write_output};
 
 #[derive(clap::Args)]
 pub(crate) struct Completions {
@@ -30,7 +30,10 @@ pub(crate) fn completions(arguments: &Completions, mut command: clap::Command) -
 pub(crate) fn man(arguments: &Man, command: clap::Command) -> ExitCode {
     let Err(error) = write_pages(arguments, command) else { return ExitCode::SUCCESS };
     let place = arguments.directory.as_ref().map(|path| format!(" to {}", path.display()));
-    complain(&format!("rookeeper: cannot write man pages{}: {error}", place.unwrap_or_default()));
+    eprint_line(&format!(
+        "rookeeper: cannot write man pages{}: {error}",
+        place.unwrap_or_default()
+    ));
     ExitCode::FAILURE
 }
 

@@ -4,19 +4,19 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use server::config::{CommandLine, ConfigError, Machine, ServerConfig, Weight};
-use server::{End, Server, ServerError, Signals};
+use server::config::{CommandLine, ConfigError, ServerConfig, Severity, SystemEnv};
+use server::{ExitReason, Server, ServerError, Signals};
 
-use crate::allocator::giving_back;
+use crate::allocator::with_decay_thread;
 use crate::logging;
 
 /// Where data is kept when no configuration says anything.
 const DEFAULT_DATA_DIR: &str = "rookeeper-data";
 
 /// What a JVM exits with after SIGHUP, SIGINT and SIGTERM, and so what scripts expect (C-007).
-const ENDED_BY_SIGHUP: u8 = 129;
-const ENDED_BY_SIGINT: u8 = 130;
-const ENDED_BY_SIGTERM: u8 = 143;
+const EXIT_SIGHUP: u8 = 129;
+const EXIT_SIGINT: u8 = 130;
+const EXIT_SIGTERM: u8 = 143;
 
 /// How a server exits that could not write its log (C-012).
 const DISK_FAILED: u8 = 10;
@@ -63,7 +63,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         return ExitCode::FAILURE;
     }
     let serve = |signals| serve(signals, words, arguments.ready_file.as_deref());
-    let code = exit_code(signals.map_err(Failure::of_system).and_then(serve));
+    let code = exit_code(signals.map_err(Failure::from_io).and_then(serve));
     logging::finish();
     code
 }
@@ -75,25 +75,25 @@ struct Failure {
 }
 
 impl Failure {
-    fn of_system(error: io::Error) -> Failure {
-        Failure::of_server(&ServerError::from(error))
+    fn from_io(error: io::Error) -> Failure {
+        Failure::from_server(&ServerError::from(error))
     }
 
-    fn of_server(error: &ServerError) -> Failure {
+    fn from_server(error: &ServerError) -> Failure {
         Failure { message: error.to_string(), exit_code: error.exit_code() }
     }
 }
 
-fn exit_code(end: Result<End, Failure>) -> ExitCode {
+fn exit_code(end: Result<ExitReason, Failure>) -> ExitCode {
     match end {
-        Ok(End::Terminated) => ExitCode::from(ENDED_BY_SIGTERM),
-        Ok(End::HungUp) => ExitCode::from(ENDED_BY_SIGHUP),
-        Ok(End::Interrupted) => ExitCode::from(ENDED_BY_SIGINT),
-        Ok(End::Outgrown(error)) => {
+        Ok(ExitReason::Terminated) => ExitCode::from(EXIT_SIGTERM),
+        Ok(ExitReason::HungUp) => ExitCode::from(EXIT_SIGHUP),
+        Ok(ExitReason::Interrupted) => ExitCode::from(EXIT_SIGINT),
+        Ok(ExitReason::ConfigMismatch(error)) => {
             tracing::error!("the server ends: {error}");
             ExitCode::from(DISK_FAILED)
         }
-        Ok(End::DiskFailed(error)) => {
+        Ok(ExitReason::DiskFailed(error)) => {
             tracing::error!("the log cannot be written, so the server ends: {error}");
             tracing::error!(
                 "nothing acknowledged is lost: make room or repair the disk, and start again"
@@ -109,7 +109,7 @@ fn exit_code(end: Result<End, Failure>) -> ExitCode {
 
 pub(crate) fn configure(words: &[String]) -> Result<ServerConfig, ConfigError> {
     let line = CommandLine::read(words, |name| std::env::var(name).ok())?;
-    let machine = Machine::here().map_err(|error| {
+    let machine = SystemEnv::current().map_err(|error| {
         ConfigError::Usage(format!("the working directory cannot be used: {error}"))
     })?;
     if line.operands.is_empty() {
@@ -122,8 +122,8 @@ fn serve(
     mut signals: Signals,
     words: Vec<String>,
     ready_file: Option<&Path>,
-) -> Result<End, Failure> {
-    match signals.during_start(move || start(&words)).map_err(Failure::of_system)? {
+) -> Result<ExitReason, Failure> {
+    match signals.during_start(move || start(&words)).map_err(Failure::from_io)? {
         Ok(started) => {
             let server = started?;
             if let Some(path) = ready_file
@@ -131,7 +131,7 @@ fn serve(
             {
                 tracing::warn!(path = %path.display(), %error, "failed to create the ready file");
             }
-            Ok(giving_back(logging::report_suppressed, || server.serve(&mut signals)))
+            Ok(with_decay_thread(logging::report_suppressed, || server.serve(&mut signals)))
         }
         Err(end) => {
             tracing::info!("start interrupted by a signal");
@@ -144,12 +144,12 @@ fn start(words: &[String]) -> Result<Server, Failure> {
     let config = configure(words)
         .map_err(|error| Failure { message: error.to_string(), exit_code: error.exit_code() })?;
     for notice in &config.notices {
-        match notice.weight {
-            Weight::Note => tracing::info!("{}", notice.text),
-            Weight::Warning => tracing::warn!("{}", notice.text),
+        match notice.severity {
+            Severity::Note => tracing::info!("{}", notice.text),
+            Severity::Warning => tracing::warn!("{}", notice.text),
         }
     }
-    let server = Server::start(&config).map_err(|error| Failure::of_server(&error))?;
+    let server = Server::start(&config).map_err(|error| Failure::from_server(&error))?;
     let (version, address) = (server::version::full_version(), server.address());
     let data_dir = config.dirs.data_dir.display();
     match &config.ensemble {

@@ -18,10 +18,10 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::{mpsc, watch};
 use tree::ConnId;
 
-use crate::buffers::Buffers;
-use crate::client::Client;
+use crate::buffer_pool::BufferPool;
 use crate::config::Listen;
-use crate::connection::{Connection, Desk, Service};
+use crate::connection::{Connection, ConnectionContext, WorkerContext};
+use crate::connection_handle::ConnectionHandle;
 use crate::metrics::Counter;
 use crate::outbox::Outbox;
 use crate::server::Stage;
@@ -35,71 +35,71 @@ const BACKLOG: u32 = 4096;
 pub(crate) const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 
 /// How many open files clients leave to the server: it must go on logging whatever they do (C-030).
-const OWN_FILES: u64 = 64;
+const RESERVED_FDS: u64 = 64;
 
 /// Whether a client may stay with this socket. The system gives out the lowest number that is free, so a high one says
 /// how many files are open.
-pub(crate) fn leaves_files(socket: &impl AsRawFd) -> bool {
+pub(crate) fn has_fd_headroom(socket: &impl AsRawFd) -> bool {
     let Some(limit) = getrlimit(Resource::Nofile).current else { return true };
     let number = u64::try_from(socket.as_raw_fd()).unwrap_or(0);
-    number < limit - OWN_FILES.min(limit / 4)
+    number < limit - RESERVED_FDS.min(limit / 4)
 }
 
 /// A client on its way to the I/O thread that will serve it.
-pub(crate) struct Arrival {
+pub(crate) struct Accepted {
     socket: TcpStream,
     peer: SocketAddr,
-    seat: Seat,
+    permit: ConnectionPermit,
 }
 
 /// How many clients there may be, in all and from one address; 0 is any number.
 #[derive(Debug)]
-pub(crate) struct Seats {
+pub(crate) struct ConnectionLimiter {
     per_ip_max: u32,
     total_max: u32,
-    taken: Mutex<Taken>,
+    counts: Mutex<ConnectionCounts>,
 }
 
 #[derive(Debug, Default)]
-struct Taken {
+struct ConnectionCounts {
     by_ip: HashMap<IpAddr, u32>,
     total: u32,
 }
 
 /// One client's place; it is free again when dropped.
 #[derive(Debug)]
-pub(crate) struct Seat {
-    seats: Arc<Seats>,
+pub(crate) struct ConnectionPermit {
+    limiter: Arc<ConnectionLimiter>,
     ip: IpAddr,
 }
 
-impl Seats {
-    pub(crate) fn new(per_ip_max: u32, total_max: u32) -> Arc<Seats> {
-        Arc::new(Seats { per_ip_max, total_max, taken: Mutex::default() })
+impl ConnectionLimiter {
+    pub(crate) fn new(per_ip_max: u32, total_max: u32) -> Arc<ConnectionLimiter> {
+        Arc::new(ConnectionLimiter { per_ip_max, total_max, counts: Mutex::default() })
     }
 
-    fn take(self: &Arc<Seats>, ip: IpAddr) -> Option<Seat> {
-        let mut taken = self.taken.lock();
-        let Taken { by_ip, total } = &mut *taken;
-        let of_ip = by_ip.get(&ip).copied().unwrap_or(0);
-        let is_full = |taken: u32, max: u32| max > 0 && taken >= max;
-        if is_full(of_ip, self.per_ip_max) || is_full(*total, self.total_max) {
+    fn try_acquire(self: &Arc<ConnectionLimiter>, ip: IpAddr) -> Option<ConnectionPermit> {
+        let mut counts = self.counts.lock();
+        let ConnectionCounts { by_ip, total } = &mut *counts;
+        let ip_count = by_ip.get(&ip).copied().unwrap_or(0);
+        let is_full = |counts: u32, max: u32| max > 0 && counts >= max;
+        if is_full(ip_count, self.per_ip_max) || is_full(*total, self.total_max) {
             return None;
         }
-        by_ip.insert(ip, of_ip + 1);
+        by_ip.insert(ip, ip_count + 1);
         *total += 1;
-        Some(Seat { seats: self.clone(), ip })
+        Some(ConnectionPermit { limiter: self.clone(), ip })
     }
 }
 
-impl Drop for Seat {
+impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        let mut taken = self.seats.taken.lock();
-        taken.total -= 1;
-        if let Some(of_ip) = taken.by_ip.get_mut(&self.ip) {
-            *of_ip -= 1;
-            if *of_ip == 0 {
-                taken.by_ip.remove(&self.ip);
+        let mut counts = self.limiter.counts.lock();
+        counts.total -= 1;
+        if let Some(ip_count) = counts.by_ip.get_mut(&self.ip) {
+            *ip_count -= 1;
+            if *ip_count == 0 {
+                counts.by_ip.remove(&self.ip);
             }
         }
     }
@@ -142,17 +142,17 @@ fn bind_to(address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
 }
 
 /// How long something must not have happened to be said again.
-const COMPLAINT_REST: Duration = Duration::from_secs(60);
+const LOG_QUIET_PERIOD: Duration = Duration::from_secs(60);
 
 /// Something that happens again and again, and is said once.
 #[derive(Debug, Default)]
-struct Complaint(Option<Instant>);
+struct LogLimiter(Option<Instant>);
 
-impl Complaint {
+impl LogLimiter {
     /// It happens. Whether to say so.
-    fn is_news(&mut self) -> bool {
+    fn should_log(&mut self) -> bool {
         let before = self.0.replace(Instant::now());
-        before.is_none_or(|before| before.elapsed() > COMPLAINT_REST)
+        before.is_none_or(|before| before.elapsed() > LOG_QUIET_PERIOD)
     }
 }
 
@@ -160,14 +160,14 @@ impl Complaint {
 pub(crate) async fn accept(
     listener: TcpListener,
     waiting: Vec<Waiting>,
-    seats: Arc<Seats>,
-    service: Arc<Service>,
-    desks: Vec<mpsc::Sender<Arrival>>,
+    limiter: Arc<ConnectionLimiter>,
+    context: Arc<ConnectionContext>,
+    workers: Vec<mpsc::Sender<Accepted>>,
     mut stage: watch::Receiver<Stage>,
 ) {
-    let (mut next, mut waiting) = (desks.iter().cycle(), waiting.into_iter());
-    let metrics = service.hub.metrics.clone();
-    let (mut failure, mut full) = (Complaint::default(), Complaint::default());
+    let (mut next, mut waiting) = (workers.iter().cycle(), waiting.into_iter());
+    let metrics = context.driver.metrics.clone();
+    let (mut failure, mut full) = (LogLimiter::default(), LogLimiter::default());
     loop {
         let accepted = match waiting.next() {
             Some(waiting) => Ok(waiting),
@@ -179,28 +179,28 @@ pub(crate) async fn accept(
         let (socket, peer) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
-                if failure.is_news() {
+                if failure.should_log() {
                     tracing::error!(%error, "cannot accept clients");
                 }
                 tokio::time::sleep(ACCEPT_RETRY).await;
                 continue;
             }
         };
-        if !leaves_files(&socket) {
+        if !has_fd_headroom(&socket) {
             metrics.add(Counter::ConnectionRejected, 1);
-            if full.is_news() {
+            if full.should_log() {
                 tracing::error!(%peer, "too many clients: raise the limit of open files");
             }
             continue;
         }
         let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
-        let Some(seat) = seats.take(peer.ip()) else {
+        let Some(permit) = limiter.try_acquire(peer.ip()) else {
             metrics.add(Counter::ConnectionRejected, 1);
             tracing::warn!(%peer, "too many connections: maxClientCnxns or maxCnxns is reached");
             continue;
         };
-        let (Ok(socket), Some(desk)) = (socket.into_std(), next.next()) else { continue };
-        if desk.send(Arrival { socket, peer, seat }).await.is_err() {
+        let (Ok(socket), Some(worker)) = (socket.into_std(), next.next()) else { continue };
+        if worker.send(Accepted { socket, peer, permit }).await.is_err() {
             return;
         }
     }
@@ -212,26 +212,27 @@ pub(crate) struct ConnIds(AtomicU64);
 
 /// One I/O thread: serves the clients that it is given until there are no more to come.
 pub(crate) async fn serve_clients(
-    service: Arc<Service>,
+    context: Arc<ConnectionContext>,
     ids: Arc<ConnIds>,
     listen: Listen,
-    mut arrivals: mpsc::Receiver<Arrival>,
+    mut incoming: mpsc::Receiver<Accepted>,
 ) {
-    let desk = Rc::new(RefCell::new(Desk::new(service.hub.metrics.recorder())));
-    let (courier, hub) = (desk.clone(), service.hub.clone());
+    let worker = Rc::new(RefCell::new(WorkerContext::new(context.driver.metrics.recorder())));
+    let (flush_worker, driver) = (worker.clone(), context.driver.clone());
     tokio::task::spawn_local(poll_fn(move |cx| {
-        courier.borrow_mut().poll_courier(cx, &hub);
+        flush_worker.borrow_mut().poll_flush_task(cx, &driver);
         Poll::<()>::Pending
     }));
     // Of this thread alone: nothing bounces between cores that every batch of requests touches.
-    let buffers = Buffers::default();
-    while let Some(arrival) = arrivals.recv().await {
+    let buffers = BufferPool::default();
+    while let Some(accepted_conn) = incoming.recv().await {
         let conn = ConnId(ids.0.fetch_add(1, Ordering::Relaxed));
-        let Arrival { socket, peer, seat } = arrival;
-        match seat_client(&service, conn, socket, peer, &listen, &buffers) {
+        let Accepted { socket, peer, permit } = accepted_conn;
+        match init_connection(&context, conn, socket, peer, &listen, &buffers) {
             Ok(connection) => {
-                let patience = Duration::from_millis(listen.sessionless_cnxn_timeout_ms.into());
-                let serve = serve(connection, desk.clone(), patience, seat);
+                let handshake_timeout =
+                    Duration::from_millis(listen.sessionless_cnxn_timeout_ms.into());
+                let serve = serve(connection, worker.clone(), handshake_timeout, permit);
                 tokio::task::spawn_local(serve);
             }
             Err(error) => tracing::debug!(%peer, %error, "the client is gone already"),
@@ -239,51 +240,51 @@ pub(crate) async fn serve_clients(
     }
 }
 
-fn seat_client(
-    service: &Arc<Service>,
+fn init_connection(
+    context: &Arc<ConnectionContext>,
     conn: ConnId,
     socket: TcpStream,
     peer: SocketAddr,
     listen: &Listen,
-    buffers: &Buffers,
+    buffers: &BufferPool,
 ) -> io::Result<Connection> {
     socket.set_nodelay(true)?;
     if listen.tcp_keep_alive {
         rustix::net::sockopt::set_socket_keepalive(&socket, true)?;
     }
     let (reader, writer) = tokio::net::TcpStream::from_std(socket)?.into_split();
-    let hub = &service.hub;
-    let outbox = Outbox::new(writer, &hub.memory.arrears, buffers);
-    let client = Client::new(conn, peer, outbox, hub.clock.now());
-    Ok(Connection::new(service.clone(), Arc::new(client), reader))
+    let driver = &context.driver;
+    let outbox = Outbox::new(writer, &driver.memory.output, buffers);
+    let client = ConnectionHandle::new(conn, peer, outbox, driver.clock.now());
+    Ok(Connection::new(context.clone(), Arc::new(client), reader))
 }
 
 async fn serve(
     mut connection: Connection,
-    desk: Rc<RefCell<Desk>>,
-    patience: Duration,
-    seat: Seat,
+    worker: Rc<RefCell<WorkerContext>>,
+    handshake_timeout: Duration,
+    permit: ConnectionPermit,
 ) {
-    let hub = connection.service.hub.clone();
+    let driver = connection.context.driver.clone();
     // Most connections wait for most of their lives: they keep no timer.
-    let mut impatience = Some(Box::pin(tokio::time::sleep(patience)));
+    let mut handshake_timer = Some(Box::pin(tokio::time::sleep(handshake_timeout)));
     poll_fn(|cx| {
-        let mut desk = desk.borrow_mut();
-        let ended = connection.poll(cx, &mut desk);
-        if ended.is_pending() && connection.is_fresh() {
+        let mut worker = worker.borrow_mut();
+        let ended = connection.poll(cx, &mut worker);
+        if ended.is_pending() && connection.is_awaiting_handshake() {
             // Who says nothing for so long is no client.
-            if impatience.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready()) {
-                desk.recorder.add(Counter::SessionlessConnectionsExpired, 1);
+            if handshake_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready()) {
+                worker.recorder.add(Counter::SessionlessConnectionsExpired, 1);
                 return Poll::Ready(());
             }
         } else {
-            impatience = None;
+            handshake_timer = None;
         }
         ended
     })
     .await;
     // What it asked for comes before its end.
-    desk.borrow_mut().deliver(&hub);
+    worker.borrow_mut().flush(&driver);
     drop(connection);
-    drop(seat);
+    drop(permit);
 }

@@ -15,16 +15,16 @@ pub(crate) struct Candidate {
     /// Of its session, in milliseconds.
     pub(crate) session_timeout_ms: i32,
     /// Whether its connection has ended.
-    pub(crate) is_orphan: bool,
+    pub(crate) is_disconnected: bool,
     /// Requests that the brain owes answers to.
-    pub(crate) in_process: usize,
+    pub(crate) in_flight: usize,
     /// Whether it would take memory that is not there.
     pub(crate) lacks_memory: bool,
 }
 
 /// What becomes of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum Decision {
     /// It is carried out.
     Admit,
     /// It is carried out although nobody may wait for it any more.
@@ -34,7 +34,7 @@ pub(crate) enum Verdict {
     /// It is dropped, and its connection ends, lest what follows is carried out without it.
     Drop,
     /// It is answered with ZooKeeper's throttling error.
-    Refuse,
+    Reject,
 }
 
 impl Admission {
@@ -48,37 +48,37 @@ impl Admission {
     }
 
     /// Whether there is room for another request.
-    pub(crate) fn has_room(&self, in_process: usize) -> bool {
-        !self.may_hold() || in_process < self.0.max_requests as usize
+    pub(crate) fn has_room(&self, in_flight: usize) -> bool {
+        !self.may_hold() || in_flight < self.0.max_requests as usize
     }
 
-    pub(crate) fn judge(&self, candidate: &Candidate) -> Verdict {
+    pub(crate) fn decide(&self, candidate: &Candidate) -> Decision {
         let is_stale = self.is_stale(candidate);
         if self.may_hold() && self.0.drop_stale && is_stale {
-            return Verdict::Drop;
+            return Decision::Drop;
         }
-        if !self.has_room(candidate.in_process) {
-            return Verdict::Hold;
+        if !self.has_room(candidate.in_flight) {
+            return Decision::Hold;
         }
-        let patience_ms = i64::from(self.0.throttled_op_wait_time_ms);
-        let is_late = patience_ms > 0 && candidate.waited_ms > patience_ms;
-        if candidate.lacks_memory || is_late && may_be_refused(candidate.op) {
-            return Verdict::Refuse;
+        let max_wait_ms = i64::from(self.0.throttled_op_wait_time_ms);
+        let is_late = max_wait_ms > 0 && candidate.waited_ms > max_wait_ms;
+        if candidate.lacks_memory || is_late && may_be_throttled(candidate.op) {
+            return Decision::Reject;
         }
-        if is_stale { Verdict::AdmitStale } else { Verdict::Admit }
+        if is_stale { Decision::AdmitStale } else { Decision::Admit }
     }
 
     /// The end of a session outlives whoever asked for it.
     fn is_stale(&self, candidate: &Candidate) -> bool {
         let too_late = || candidate.waited_ms > i64::from(candidate.session_timeout_ms);
         candidate.op != OpCode::CloseSession
-            && (self.0.stale_connection_check && candidate.is_orphan
+            && (self.0.stale_connection_check && candidate.is_disconnected
                 || self.0.stale_latency_check && too_late())
     }
 }
 
 /// What sessions live by is never refused.
-fn may_be_refused(op: OpCode) -> bool {
+fn may_be_throttled(op: OpCode) -> bool {
     !matches!(op, OpCode::Ping | OpCode::CreateSession | OpCode::CloseSession)
 }
 
@@ -90,58 +90,58 @@ mod tests {
         op: OpCode::SetData,
         waited_ms: 50,
         session_timeout_ms: 6_000,
-        is_orphan: false,
-        in_process: 10,
+        is_disconnected: false,
+        in_flight: 10,
         lacks_memory: false,
     };
 
     #[track_caller]
-    fn check(settings: RequestThrottle, candidate: Candidate, expect: Verdict) {
-        assert_eq!(Admission::new(settings).judge(&candidate), expect);
+    fn check(settings: RequestThrottle, candidate: Candidate, expect: Decision) {
+        assert_eq!(Admission::new(settings).decide(&candidate), expect);
     }
 
     #[test]
-    fn by_default_everything_is_carried_out() {
+    fn admits_everything_by_default() {
         let settings = RequestThrottle::default();
-        check(settings, Candidate { in_process: 1_000_000, ..CANDIDATE }, Verdict::Admit);
-        check(settings, Candidate { waited_ms: 1_000_000, ..CANDIDATE }, Verdict::Admit);
-        check(settings, Candidate { is_orphan: true, ..CANDIDATE }, Verdict::AdmitStale);
+        check(settings, Candidate { in_flight: 1_000_000, ..CANDIDATE }, Decision::Admit);
+        check(settings, Candidate { waited_ms: 1_000_000, ..CANDIDATE }, Decision::Admit);
+        check(settings, Candidate { is_disconnected: true, ..CANDIDATE }, Decision::AdmitStale);
     }
 
     #[test]
-    fn requests_wait_while_too_many_are_in_process() {
+    fn holds_requests_while_too_many_are_in_flight() {
         let settings = RequestThrottle { max_requests: 10, ..RequestThrottle::default() };
-        check(settings, CANDIDATE, Verdict::Hold);
-        check(settings, Candidate { in_process: 9, ..CANDIDATE }, Verdict::Admit);
+        check(settings, CANDIDATE, Decision::Hold);
+        check(settings, Candidate { in_flight: 9, ..CANDIDATE }, Decision::Admit);
     }
 
     #[test]
-    fn stale_requests_are_dropped_where_requests_wait() {
+    fn drops_stale_requests_when_throttling() {
         let settings = RequestThrottle { max_requests: 10, ..RequestThrottle::default() };
-        let orphan = Candidate { is_orphan: true, ..CANDIDATE };
-        check(settings, orphan, Verdict::Drop);
-        check(settings, Candidate { op: OpCode::CloseSession, ..orphan }, Verdict::Hold);
-        check(RequestThrottle { drop_stale: false, ..settings }, orphan, Verdict::Hold);
+        let orphan = Candidate { is_disconnected: true, ..CANDIDATE };
+        check(settings, orphan, Decision::Drop);
+        check(settings, Candidate { op: OpCode::CloseSession, ..orphan }, Decision::Hold);
+        check(RequestThrottle { drop_stale: false, ..settings }, orphan, Decision::Hold);
         let unchecked = RequestThrottle { stale_connection_check: false, ..settings };
-        check(unchecked, orphan, Verdict::Hold);
+        check(unchecked, orphan, Decision::Hold);
     }
 
     #[test]
-    fn a_request_older_than_its_session_s_timeout_is_stale_if_asked_for() {
-        let old = Candidate { waited_ms: 6_001, in_process: 0, ..CANDIDATE };
+    fn latency_check_drops_requests_older_than_session_timeout() {
+        let old = Candidate { waited_ms: 6_001, in_flight: 0, ..CANDIDATE };
         let settings = RequestThrottle { max_requests: 10, ..RequestThrottle::default() };
-        check(settings, old, Verdict::Admit);
-        check(RequestThrottle { stale_latency_check: true, ..settings }, old, Verdict::Drop);
+        check(settings, old, Decision::Admit);
+        check(RequestThrottle { stale_latency_check: true, ..settings }, old, Decision::Drop);
     }
 
     #[test]
-    fn who_has_waited_too_long_is_refused_but_for_what_keeps_sessions() {
+    fn rejects_late_requests_except_session_operations() {
         let settings =
             RequestThrottle { throttled_op_wait_time_ms: 40, ..RequestThrottle::default() };
-        check(settings, CANDIDATE, Verdict::Refuse);
-        check(settings, Candidate { waited_ms: 40, ..CANDIDATE }, Verdict::Admit);
+        check(settings, CANDIDATE, Decision::Reject);
+        check(settings, Candidate { waited_ms: 40, ..CANDIDATE }, Decision::Admit);
         for op in [OpCode::Ping, OpCode::CreateSession, OpCode::CloseSession] {
-            check(settings, Candidate { op, ..CANDIDATE }, Verdict::Admit);
+            check(settings, Candidate { op, ..CANDIDATE }, Decision::Admit);
         }
     }
 }

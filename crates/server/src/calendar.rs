@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn dates_are_shown_as_java_shows_them() {
+    fn formats_dates_like_java() {
         check(0, "Thu Jan 01 00:00:00 UTC 1970");
         check(-1, "Wed Dec 31 23:59:59 UTC 1969");
         check(951_782_400, "Tue Feb 29 00:00:00 UTC 2000");
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_build_is_dated_to_the_minute() {
+    fn formats_build_date_to_the_minute() {
         assert_eq!(Utc::from_millis(1_770_841_080_999).minute(), "2026-02-11 20:18");
     }
 }

@@ -1,24 +1,24 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use node::{Input, News, Said, Ticket};
+use node::{Input, LogPosition, PeerInput, PeerMessage};
 use parking_lot::Mutex;
 
-use crate::client::Client;
+use crate::connection_handle::ConnectionHandle;
 use crate::ensemble::Link;
 
 /// What the brain is to know.
 pub(crate) enum Message {
     /// A connection is there.
-    Opened(Arc<Client>),
+    Opened(Arc<ConnectionHandle>),
     /// Something has happened at a connection.
     Input(Input),
     /// Another member of the ensemble has said something, or the disk has done something for it.
-    News(News),
+    Peer(PeerInput),
     /// A learner has come on this link, and says who it is.
-    Greeted(Arc<Link>, Said),
+    LearnerConnected(Arc<Link>, PeerMessage),
     /// The log is durable up to here.
-    Persisted(Ticket),
+    Persisted(LogPosition),
     /// Time has passed.
     Tick {
         /// When that was, on the monotonic clock: the process may stand still before the brain hears of it, and nobody is
@@ -34,8 +34,8 @@ impl Message {
                 Load { requests: 1, bytes: body.len() }
             }
             Message::Input(_)
-            | Message::News(_)
-            | Message::Greeted(..)
+            | Message::Peer(_)
+            | Message::LearnerConnected(..)
             | Message::Opened(_)
             | Message::Persisted(_)
             | Message::Tick { .. } => Load::default(),
@@ -83,7 +83,7 @@ impl Inbox {
         let mut fresh = Load::default();
         waiting.messages[before..].iter().for_each(|message| fresh.add(message.load()));
         waiting.load.add(fresh);
-        fresh.add(self.in_process());
+        fresh.add(self.in_flight());
         self.set(fresh);
     }
 
@@ -96,9 +96,9 @@ impl Inbox {
     }
 
     /// Beyond what waits here, so much is in process. Returns what was told before.
-    pub(crate) fn settle(&self, mut elsewhere: Load) -> Load {
+    pub(crate) fn update_load(&self, mut elsewhere: Load) -> Load {
         let waiting = self.waiting.lock();
-        let before = self.in_process();
+        let before = self.in_flight();
         elsewhere.add(waiting.load);
         self.set(elsewhere);
         before
@@ -108,7 +108,7 @@ impl Inbox {
         self.waiting.lock().messages.is_empty()
     }
 
-    pub(crate) fn in_process(&self) -> Load {
+    pub(crate) fn in_flight(&self) -> Load {
         Load {
             requests: self.requests.load(Ordering::SeqCst),
             bytes: self.bytes.load(Ordering::SeqCst),
@@ -135,17 +135,17 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_in_process_from_the_inbox_until_it_is_settled() {
+    fn request_counts_as_in_flight_until_load_is_updated() {
         let inbox = Inbox::default();
         inbox.put([request(10), Message::Tick { mono_ms: 0 }, request(20)]);
-        assert_eq!(inbox.in_process(), Load { requests: 2, bytes: 30 });
+        assert_eq!(inbox.in_flight(), Load { requests: 2, bytes: 30 });
         let mut messages = Vec::new();
         assert_eq!(inbox.take(&mut messages), Load { requests: 2, bytes: 30 });
         assert_eq!((messages.len(), inbox.is_empty()), (3, true));
         // Whoever comes meanwhile is counted once.
         inbox.put([request(5)]);
-        assert_eq!(inbox.in_process(), Load { requests: 3, bytes: 35 });
-        inbox.settle(Load { requests: 1, bytes: 20 });
-        assert_eq!(inbox.in_process(), Load { requests: 2, bytes: 25 });
+        assert_eq!(inbox.in_flight(), Load { requests: 3, bytes: 35 });
+        inbox.update_load(Load { requests: 1, bytes: 20 });
+        assert_eq!(inbox.in_flight(), Load { requests: 2, bytes: 25 });
     }
 }

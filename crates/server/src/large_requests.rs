@@ -25,30 +25,30 @@ impl LargeRequests {
     }
 
     /// Whether a request of that size could be taken now; asked before the rest of it is read.
-    pub(crate) fn could_enter(&self, bytes: usize) -> bool {
+    pub(crate) fn can_acquire(&self, bytes: usize) -> bool {
         !self.is_large(bytes) || self.bytes.load(Ordering::Relaxed) + bytes <= self.bytes_max
     }
 
     /// Takes a request in: how many bytes it is to [leave](LargeRequests::leave) with, 0 if it is
     /// not large; none if there is no room for it.
-    pub(crate) fn enter(&self, bytes: usize) -> Option<usize> {
+    pub(crate) fn try_acquire(&self, bytes: usize) -> Option<usize> {
         if !self.is_large(bytes) {
             return Some(0);
         }
         let before = self.bytes.fetch_add(bytes, Ordering::Relaxed);
         if before + bytes > self.bytes_max {
-            self.leave(bytes);
+            self.release(bytes);
             return None;
         }
         Some(bytes)
     }
 
     /// How much a request of that size was counted with.
-    pub(crate) fn counted(&self, bytes: usize) -> usize {
+    pub(crate) fn charged_bytes(&self, bytes: usize) -> usize {
         if self.is_large(bytes) { bytes } else { 0 }
     }
 
-    pub(crate) fn leave(&self, bytes: usize) {
+    pub(crate) fn release(&self, bytes: usize) {
         self.bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 }
@@ -68,21 +68,21 @@ mod tests {
     #[test]
     fn nothing_is_large_by_default() {
         let requests = large_requests(None);
-        assert!(requests.could_enter(1_000));
-        assert_eq!(requests.enter(1_000), Some(0));
+        assert!(requests.can_acquire(1_000));
+        assert_eq!(requests.try_acquire(1_000), Some(0));
     }
 
     #[test]
     fn large_requests_share_a_budget() {
         let requests = large_requests(Some(10));
-        assert_eq!(requests.enter(10), Some(0));
-        assert_eq!(requests.enter(60), Some(60));
-        assert!(!requests.could_enter(41) && requests.could_enter(40));
-        assert_eq!(requests.enter(41), None);
-        assert_eq!(requests.enter(40), Some(40));
+        assert_eq!(requests.try_acquire(10), Some(0));
+        assert_eq!(requests.try_acquire(60), Some(60));
+        assert!(!requests.can_acquire(41) && requests.can_acquire(40));
+        assert_eq!(requests.try_acquire(41), None);
+        assert_eq!(requests.try_acquire(40), Some(40));
         // Small ones are not in the way.
-        assert_eq!(requests.enter(10), Some(0));
-        requests.leave(60);
-        assert_eq!(requests.enter(41), Some(41));
+        assert_eq!(requests.try_acquire(10), Some(0));
+        requests.release(60);
+        assert_eq!(requests.try_acquire(41), Some(41));
     }
 }

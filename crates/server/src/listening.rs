@@ -11,7 +11,7 @@ use crate::config::ServerConfig;
 use crate::ensemble::{Ports, open_ports};
 use crate::server::{ServerError, single_threaded};
 
-pub(crate) async fn listen_to_clients(config: &ServerConfig) -> Result<TcpListener, ServerError> {
+pub(crate) async fn bind_client_port(config: &ServerConfig) -> Result<TcpListener, ServerError> {
     let ip = config.listen.ip.map_or_else(|| "*".to_owned(), |ip| ip.to_string());
     let address = format!("{ip}:{}", config.listen.port);
     bind(&config.listen).map_err(|source| {
@@ -35,11 +35,11 @@ pub(crate) async fn listen_to_clients(config: &ServerConfig) -> Result<TcpListen
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Opens the ports for other members. In a container a name may be known only when the others are there, too: that is waited for.
-pub(crate) async fn listen_to_members(config: &ServerConfig) -> Result<Option<Ports>, ServerError> {
-    let attempts = config.ensemble.as_ref().map_or(1, |ensemble| ensemble.port_attempts);
+pub(crate) async fn bind_peer_ports(config: &ServerConfig) -> Result<Option<Ports>, ServerError> {
+    let attempts = config.ensemble.as_ref().map_or(1, |ensemble| ensemble.bind_attempts);
     let mut attempt = 1;
     loop {
-        match try_to_listen(config).await {
+        match try_bind_peer_ports(config).await {
             Err(ServerError::Listen { address, source, .. })
                 if source.kind() != ErrorKind::AddrInUse
                     && (attempts == 0 || attempt < attempts) =>
@@ -54,7 +54,7 @@ pub(crate) async fn listen_to_members(config: &ServerConfig) -> Result<Option<Po
 }
 
 /// Nothing is opened for a server alone.
-async fn try_to_listen(config: &ServerConfig) -> Result<Option<Ports>, ServerError> {
+async fn try_bind_peer_ports(config: &ServerConfig) -> Result<Option<Ports>, ServerError> {
     let Some(ensemble) = &config.ensemble else { return Ok(None) };
     let opened = open_ports(ensemble).await;
     opened.map(Some).map_err(|(address, source)| {
@@ -70,9 +70,9 @@ async fn try_to_listen(config: &ServerConfig) -> Result<Option<Ports>, ServerErr
 }
 
 /// Opens all ports for a moment. Returns those that are taken: perhaps by the server that runs here now.
-pub(crate) fn try_ports(config: &ServerConfig) -> Result<Vec<String>, ServerError> {
+pub(crate) fn probe_ports(config: &ServerConfig) -> Result<Vec<String>, ServerError> {
     let attempts = single_threaded()?.block_on(async {
-        [listen_to_clients(config).await.map(drop), try_to_listen(config).await.map(drop)]
+        [bind_client_port(config).await.map(drop), try_bind_peer_ports(config).await.map(drop)]
     });
     let is_taken = |source: &Error| source.kind() == ErrorKind::AddrInUse;
     let mut taken = Vec::new();

@@ -3,11 +3,11 @@ use std::time::Instant;
 
 use tokio::net::tcp::OwnedWriteHalf;
 
-use crate::buffers::Buffers;
-use crate::memory::{Arrears, Share};
+use crate::buffer_pool::BufferPool;
+use crate::memory::{OutputBudget, OutputUsage};
 use crate::metrics::Recorder;
-use crate::traffic::note_sent;
-use crate::unsent::Unsent;
+use crate::send_buffer::SendBuffer;
+use crate::traffic::record_sent;
 
 /// Past this many unsent bytes no more requests are read from the client, so that one who asks
 /// faster than it listens holds back itself alone.
@@ -29,10 +29,10 @@ enum Stage {
 #[derive(Debug)]
 pub(crate) struct Outbox {
     socket: Option<OwnedWriteHalf>,
-    unsent: Unsent,
+    buffer: SendBuffer,
     /// Where the buffer comes from, and goes to when it is empty.
-    buffers: Buffers,
-    arrears: Share,
+    pool: BufferPool,
+    budget: OutputUsage,
     stage: Stage,
     /// Replies and events so far, as `cons` shows them.
     pub(crate) packets: u64,
@@ -52,12 +52,12 @@ pub(crate) enum Flushed {
 }
 
 impl Outbox {
-    pub(crate) fn new(socket: OwnedWriteHalf, arrears: &Arrears, buffers: &Buffers) -> Outbox {
+    pub(crate) fn new(socket: OwnedWriteHalf, budget: &OutputBudget, pool: &BufferPool) -> Outbox {
         Outbox {
             socket: Some(socket),
-            unsent: Unsent::default(),
-            buffers: buffers.clone(),
-            arrears: arrears.share(),
+            buffer: SendBuffer::default(),
+            pool: pool.clone(),
+            budget: budget.register(),
             stage: Stage::Open,
             packets: 0,
             is_dirty: false,
@@ -66,16 +66,16 @@ impl Outbox {
 
     /// Appends replies and events; false once the connection is ending.
     pub(crate) fn append(&mut self, recorder: &Recorder, write: impl FnOnce(&mut Vec<u8>)) -> bool {
-        self.cut_if_deaf();
-        let start = self.unsent.len();
+        self.evict_if_slow();
+        let start = self.buffer.len();
         let was_open = self.write(write);
-        self.arrears.together().note_length(self.unsent.len() - start);
-        self.packets += note_sent(recorder, &self.unsent.rest()[start..]);
+        self.budget.total().record_length(self.buffer.len() - start);
+        self.packets += record_sent(recorder, &self.buffer.unsent()[start..]);
         was_open
     }
 
     /// Appends what is no reply to a request: the end of the handshake, the answer to a word.
-    pub(crate) fn append_greeting(
+    pub(crate) fn append_raw(
         &mut self,
         recorder: &Recorder,
         write: impl FnOnce(&mut Vec<u8>),
@@ -88,25 +88,25 @@ impl Outbox {
         was_open
     }
 
-    fn cut_if_deaf(&mut self) {
-        self.note_arrears();
-        if self.arrears.is_too_much() {
+    fn evict_if_slow(&mut self) {
+        self.update_usage();
+        if self.budget.is_over_limit() {
             tracing::warn!(unsent = self.unsent_bytes(), "client does not listen: cut off");
             self.abort();
         }
     }
 
-    fn note_arrears(&mut self) {
-        self.arrears.set(self.unsent_bytes());
+    fn update_usage(&mut self) {
+        self.budget.set(self.unsent_bytes());
     }
 
     fn write(&mut self, write: impl FnOnce(&mut Vec<u8>)) -> bool {
         let is_open = self.is_open();
         if is_open {
-            if self.unsent.bytes.capacity() == 0 {
-                self.unsent.bytes = self.buffers.take();
+            if self.buffer.bytes.capacity() == 0 {
+                self.buffer.bytes = self.pool.take();
             }
-            write(&mut self.unsent.bytes);
+            write(&mut self.buffer.bytes);
         }
         is_open
     }
@@ -122,8 +122,8 @@ impl Outbox {
     pub(crate) fn abort(&mut self) {
         self.stage = Stage::Closed;
         self.socket = None;
-        self.unsent = Unsent::default();
-        self.note_arrears();
+        self.buffer = SendBuffer::default();
+        self.update_usage();
     }
 
     /// Whether the client must first take what it was sent before it is read again.
@@ -132,11 +132,11 @@ impl Outbox {
     }
 
     pub(crate) fn unsent_bytes(&self) -> usize {
-        self.unsent.len()
+        self.buffer.len()
     }
 
-    pub(crate) fn behind_since(&self) -> Option<Instant> {
-        self.arrears.since()
+    pub(crate) fn lagging_since(&self) -> Option<Instant> {
+        self.budget.since()
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -150,13 +150,13 @@ impl Outbox {
     /// Sends as much as the socket takes without waiting.
     pub(crate) fn flush(&mut self) -> Flushed {
         let Some(socket) = &self.socket else { return Flushed::Ended };
-        while self.unsent.len() > 0 {
-            match socket.try_write(self.unsent.rest()) {
-                Ok(n) if n > 0 => self.unsent.sent += n,
+        while self.buffer.len() > 0 {
+            match socket.try_write(self.buffer.unsent()) {
+                Ok(n) if n > 0 => self.buffer.sent += n,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                    self.unsent.forget_sent();
-                    self.unsent.shrink(0);
-                    self.cut_if_deaf();
+                    self.buffer.compact();
+                    self.buffer.shrink(0);
+                    self.evict_if_slow();
                     return if self.socket.is_some() { Flushed::Blocked } else { Flushed::Ended };
                 }
                 Ok(_) | Err(_) => {
@@ -165,8 +165,8 @@ impl Outbox {
                 }
             }
         }
-        self.buffers.give(std::mem::take(&mut self.unsent).bytes);
-        self.note_arrears();
+        self.pool.put(std::mem::take(&mut self.buffer).bytes);
+        self.update_usage();
         if self.stage == Stage::Closing {
             self.abort();
             return Flushed::Ended;

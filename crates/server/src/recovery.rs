@@ -7,8 +7,8 @@ use tree::ExtendedTypes;
 
 use crate::auth_gaps;
 use crate::config::ServerConfig;
-use crate::ensemble::is_spare;
-use crate::memory::Part;
+use crate::ensemble::has_quorum_without_me;
+use crate::memory::MemoryBudget;
 use crate::metrics::{Counter, Metrics, Summary};
 use crate::server::{ServerError, random_seed, snapshot_options};
 
@@ -17,22 +17,22 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How loading went by the clock.
 struct Stopwatch {
-    begun: Instant,
+    started: Instant,
     /// When the snapshot was loaded and the log's turn came.
-    replay_begun: Option<Instant>,
+    replay_started: Option<Instant>,
     reported: Instant,
 }
 
 impl Stopwatch {
     fn start() -> Stopwatch {
         let now = Instant::now();
-        Stopwatch { begun: now, replay_begun: None, reported: now }
+        Stopwatch { started: now, replay_started: None, reported: now }
     }
 
-    fn follow(&mut self, progress: Progress) {
+    fn on_progress(&mut self, progress: Progress) {
         let now = Instant::now();
         if matches!(progress, Progress::Log { .. }) {
-            self.replay_begun.get_or_insert(now);
+            self.replay_started.get_or_insert(now);
         }
         if now.duration_since(self.reported) > REPORT_INTERVAL {
             self.reported = now;
@@ -52,12 +52,13 @@ pub(crate) fn recover(
 ) -> Result<Recovered, ServerError> {
     let mut stopwatch = Stopwatch::start();
     let options = recovery_options(config);
-    let recovered = directory.recover(&options, &mut |progress| stopwatch.follow(progress));
+    let recovered = directory.recover(&options, &mut |progress| stopwatch.on_progress(progress));
     let mut recovered = match recovered {
         Err(storage::Error::Refused(finding))
-            if config.ensemble.as_ref().is_some_and(is_spare) && finding.case.is_loss() =>
+            if config.ensemble.as_ref().is_some_and(has_quorum_without_me)
+                && finding.case.is_loss() =>
         {
-            let begun = directory.begin_without(options.tree)?;
+            let begun = directory.start_empty(options.tree)?;
             if begun.epochs.accepted.is_none() {
                 // What it has promised is lost as well: it could take that back.
                 return Err(storage::Error::Refused(finding).into());
@@ -67,7 +68,7 @@ pub(crate) fn recover(
         }
         recovered => recovered?,
     };
-    recovered.notes().for_each(|finding| tracing::warn!("{finding}"));
+    recovered.warnings().for_each(|finding| tracing::warn!("{finding}"));
     auth_gaps::find(config, &recovered.tree).iter().for_each(|gap| tracing::warn!("{gap}"));
     if recovered.origin == Origin::Unformatted && config.ensemble.is_some() {
         tracing::warn!(
@@ -81,10 +82,10 @@ pub(crate) fn recover(
         let findings: Vec<String> = recovered.findings.iter().map(ToString::to_string).collect();
         return Err(ServerError::Unformatted(findings.join("; ")));
     }
-    note(metrics, &stopwatch, &recovered);
+    record_recovery(metrics, &stopwatch, &recovered);
     if config.ensemble.is_some() {
         let last = recovered.tree.last_zxid();
-        directory.renew_epochs(last)?;
+        directory.advance_epochs(last)?;
         let Epochs { accepted, current } = &mut recovered.epochs;
         for known in [accepted, current].into_iter().flatten() {
             *known = (*known).max(i64::from(last.epoch().0));
@@ -125,17 +126,17 @@ pub(crate) fn recovery_options(config: &ServerConfig) -> RecoveryOptions {
         snapshot: snapshot_options(config),
         trust_empty: config.snapshots.trust_empty,
         db_autocreate: config.snapshots.db_autocreate,
-        kept_bytes_max: Part::HISTORY.bytes(),
-        entries_kept: config.ensemble.as_ref().map_or(0, |e| e.transactions_kept as usize),
+        tail_bytes_max: MemoryBudget::HISTORY.bytes(),
+        tail_entries_max: config.ensemble.as_ref().map_or(0, |e| e.commit_log_count as usize),
         is_member: config.ensemble.is_some(),
         is_running: false,
     }
 }
 
-fn note(metrics: &Metrics, stopwatch: &Stopwatch, recovered: &Recovered) {
+fn record_recovery(metrics: &Metrics, stopwatch: &Stopwatch, recovered: &Recovered) {
     let whole_ms = |took: Duration| u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
-    let took = stopwatch.begun.elapsed();
-    let replay = stopwatch.replay_begun.map_or(Duration::ZERO, |begun| begun.elapsed());
+    let took = stopwatch.started.elapsed();
+    let replay = stopwatch.replay_started.map_or(Duration::ZERO, |begun| begun.elapsed());
     metrics.sample(Summary::DbInitTime, whole_ms(took));
     metrics.sample(Summary::StartupSnapLoadTime, whole_ms(took.saturating_sub(replay)));
     if recovered.origin != Origin::FirstStart {

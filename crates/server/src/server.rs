@@ -10,53 +10,53 @@ use std::time::{Duration, Instant};
 
 use base::{Now, Prng, Zxid};
 use node::zab::Input;
-use node::{Brain, News, Replica, SessionLimits, Settings};
+use node::{PeerInput, Replica, ServerCore, SessionLimits, Settings};
 use storage::{
-    DataDirectory, LogOptions, Old, Origin, Recovered, RecoveryOptions, SnapshotOptions,
+    DataDirectory, LogOptions, OldFiles, Origin, Recovered, RecoveryOptions, SnapshotOptions,
 };
 use tokio::sync::{mpsc, watch};
 use tokio::task::LocalSet;
 use tree::{Authenticator, DigestAlgorithm, DigestScheme, Rules, Watches};
 
-use crate::acceptor::{Arrival, ConnIds, Seats, accept, serve_clients};
+use crate::acceptor::{Accepted, ConnIds, ConnectionLimiter, accept, serve_clients};
 use crate::clock::Clock;
 use crate::config::{self, DigestAlg, ServerConfig};
-use crate::connection::Service;
+use crate::connection::ConnectionContext;
 use crate::disk_thread::{DiskSettings, DiskThread};
-use crate::ensemble::{MemberDisk, Ports, TakingOptions, Tasks, membership};
-use crate::hub::{Hub, WatchCell};
+use crate::driver::{Driver, WatchCell};
+use crate::ensemble::{MemberDisk, Ports, QuorumTasks, ReceiverOptions, quorum_settings};
+use crate::four_letter::{self, Environment, Whitelist};
+use crate::idle_detector::IdleDetector;
 use crate::inbox::Message;
-use crate::listening::{listen_to_clients, listen_to_members};
-use crate::lull::Lull;
+use crate::listening::{bind_client_port, bind_peer_ports};
 use crate::memory::Compactor;
 use crate::metrics::Metrics;
 use crate::recovery::{is_quarantined, recover, recovery_options};
 use crate::signals::Signals;
 use crate::startup_port::{StartupPort, Waiting};
+use crate::status_collector::{StatusCollector, log_status, quorum_conf};
 use crate::version::full_version;
-use crate::words::{self, Environment, Whitelist};
-use crate::words_desk::{WordsDesk, log_status, quorum_conf};
 
 /// A standalone server's id, as its session ids show it.
 const STANDALONE_ID: u8 = 1;
 
 /// Clients that wait between the acceptor and an I/O thread.
-const ARRIVALS_MAX: usize = 1024;
+const ACCEPTED_QUEUE_MAX: usize = 1024;
 
 /// The longest that time goes unnoticed.
 const TICK_MAX: Duration = Duration::from_millis(100);
 
 /// Who wakes up so much later than planned may have stood still.
-const OVERSLEPT: Duration = Duration::from_millis(500);
+const PAUSE_THRESHOLD: Duration = Duration::from_millis(500);
 
 /// How often in a row that is believed: who is late again and again is busy, and time must not stop for that.
-const OVERSLEPT_MAX: usize = 3;
+const PAUSES_MAX: usize = 3;
 
 /// How long a server that ends looks after those who go on asking.
-const SETTLE_MAX: Duration = Duration::from_secs(2);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a member that ends waits for its brain to leave the ensemble, which hands over sooner unless it is busy with its files.
-const LEAVING_MAX: Duration = Duration::from_millis(500);
+const LEAVE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Why a server does not start, or cannot go on.
 #[derive(Debug, thiserror::Error)]
@@ -100,7 +100,7 @@ impl ServerError {
 /// A running server. It ends when [`Server::stop`] is called or its disk fails.
 pub struct Server {
     address: SocketAddr,
-    hub: Arc<Hub>,
+    driver: Arc<Driver>,
     stages: watch::Sender<Stage>,
     failed: mpsc::Receiver<storage::Error>,
     disk: JoinHandle<()>,
@@ -109,7 +109,7 @@ pub struct Server {
 
 /// How serving ended.
 #[derive(Debug)]
-pub enum End {
+pub enum ExitReason {
     /// SIGTERM.
     Terminated,
     /// SIGINT.
@@ -119,15 +119,15 @@ pub enum End {
     /// The log cannot be written. Nothing that was acknowledged is lost.
     DiskFailed(storage::Error),
     /// The ensemble has gone on in a way that this server's files or configuration do not allow. The error says what is to be done.
-    Outgrown(storage::Error),
+    ConfigMismatch(storage::Error),
 }
 
-impl End {
+impl ExitReason {
     /// How the log's thread ended.
-    fn of_disk(error: storage::Error) -> End {
+    fn from_disk_error(error: storage::Error) -> ExitReason {
         match error {
-            storage::Error::Directory { .. } => End::Outgrown(error),
-            _ => End::DiskFailed(error),
+            storage::Error::Directory { .. } => ExitReason::ConfigMismatch(error),
+            _ => ExitReason::DiskFailed(error),
         }
     }
 }
@@ -153,7 +153,7 @@ impl Server {
         let metrics = Metrics::new();
         // The port is opened first, so that a taken one is reported before any file is touched.
         let runtime = single_threaded()?;
-        let listener = runtime.block_on(listen_to_clients(config))?;
+        let listener = runtime.block_on(bind_client_port(config))?;
         let address = listener.local_addr()?;
         let port =
             StartupPort { whitelist: whitelist(config), is_member: config.ensemble.is_some() };
@@ -161,24 +161,25 @@ impl Server {
             runtime.block_on(port.serve_during(&listener, load(config, &metrics)));
         let (directory, mut recovered, ports) = loaded?;
         let seed = recovered.tree.options().hash_seed;
-        let brain = brain(config, &directory, &mut recovered, clock.now())?;
+        let server_core = server_core(config, &directory, &mut recovered, clock.now())?;
         let watches = WatchCell::new(Watches::new(seed));
         let since_snapshot = (recovered.replayed_txns, recovered.replayed_bytes);
         let last = recovered.tree.last_zxid();
         // Damaged files, if any, are kept until a leader's state takes their place, and behind it.
         let is_lost = recovered.origin == Origin::Unformatted;
         let member = MemberDisk {
-            old: if is_lost { Old::Kept } else { Old::Removed },
+            old_files: if is_lost { OldFiles::Kept } else { OldFiles::Removed },
             recovery: RecoveryOptions { is_running: true, ..recovery_options(config) },
             ..MemberDisk::default()
         };
         let replica = Replica { tree: recovered.tree, watches };
         let tasks = config.ensemble.as_ref().zip(ports);
-        let (links, tasks) = tasks.map(|(ensemble, ports)| Tasks::new(ensemble, ports)).unzip();
-        let hub = Arc::new(Hub::new(brain, replica, clock, metrics, config, links));
+        let (links, tasks) =
+            tasks.map(|(ensemble, ports)| QuorumTasks::new(ensemble, ports)).unzip();
+        let driver = Arc::new(Driver::new(server_core, replica, clock, metrics, config, links));
 
         let (fail, failed) = mpsc::channel(1);
-        let disk = disk_thread(config, &hub, &directory, (last, since_snapshot), member);
+        let disk = disk_thread(config, &driver, &directory, (last, since_snapshot), member);
         let disk = thread::Builder::new().name("log".into()).spawn(move || {
             if let Err(error) = disk.run() {
                 // Nobody listening means that the server is ending anyway.
@@ -187,11 +188,11 @@ impl Server {
         })?;
         let (stages, stage) = watch::channel(Stage::Serving);
         spawn_purge(config, &directory, stage.clone(), is_lost)?;
-        let members = tasks.map(|tasks| (tasks, taking_options(config, &directory)));
-        let service = Arc::new(service(config, &hub, directory, address));
-        let head = Head { runtime, listener, waiting, members };
-        let threads = io_threads(config, &service, head, &stage)?;
-        Ok(Server { address, hub, stages, failed, disk, threads })
+        let members = tasks.map(|tasks| (tasks, receiver_options(config, &directory)));
+        let connection_context = Arc::new(connection_context(config, &driver, directory, address));
+        let listeners = Listeners { runtime, listener, waiting, members };
+        let threads = io_threads(config, &connection_context, listeners, &stage)?;
+        Ok(Server { address, driver, stages, failed, disk, threads })
     }
 
     /// Where clients connect.
@@ -202,15 +203,15 @@ impl Server {
 
     /// Serves until SIGTERM, SIGINT or SIGHUP comes, and then stops cleanly, or until the log cannot
     /// be written.
-    pub fn serve(mut self, signals: &mut Signals) -> End {
+    pub fn serve(mut self, signals: &mut Signals) -> ExitReason {
         let failure = async {
             // The channel closes without an error only when the server is stopped.
             match self.failed.recv().await {
-                Some(error) => End::of_disk(error),
+                Some(error) => ExitReason::from_disk_error(error),
                 None => std::future::pending().await,
             }
         };
-        signals.wait_for(failure, || log_status(&self.hub)).unwrap_or_else(|end| {
+        signals.wait_for(failure, || log_status(&self.driver)).unwrap_or_else(|end| {
             tracing::info!("ending: clients get their replies, the log is closed");
             self.stop();
             end
@@ -219,25 +220,25 @@ impl Server {
 
     /// Takes no more clients, makes durable and answers what is under way, then ends.
     pub fn stop(self) {
-        let voters = self.hub.look().brain.voters();
-        if let Some(links) = self.hub.links.as_ref().filter(|_| voters > Some(1)) {
+        let voters = self.driver.lock().server_core.voters();
+        if let Some(links) = self.driver.links.as_ref().filter(|_| voters > Some(1)) {
             // A leader hands over. Then the others elect at once, and clients look for another server.
-            self.hub.tell([Message::News(News::Agreement(Input::Dismissed))]);
-            links.await_leaving(LEAVING_MAX);
-            dismiss(&self.hub);
+            self.driver.submit([Message::Peer(PeerInput::Zab(Input::Shutdown))]);
+            links.wait_until_left(LEAVE_TIMEOUT);
+            close_connections(&self.driver);
         }
         self.stages.send_replace(Stage::Closing);
-        self.hub.log.close();
+        self.driver.log.close();
         join(self.disk);
         // What became durable last may still wait for somebody to answer it; clients may go on asking.
-        let patience = Instant::now() + SETTLE_MAX;
+        let deadline = Instant::now() + DRAIN_TIMEOUT;
         loop {
-            let _core = self.hub.look();
-            if self.hub.is_settled() || Instant::now() > patience {
+            let _state = self.driver.lock();
+            if self.driver.is_inbox_empty() || Instant::now() > deadline {
                 break;
             }
         }
-        dismiss(&self.hub);
+        close_connections(&self.driver);
         self.stages.send_replace(Stage::Ended);
         self.threads.into_iter().for_each(join);
     }
@@ -249,7 +250,7 @@ async fn load(
     metrics: &Metrics,
 ) -> Result<(Arc<DataDirectory>, Recovered, Option<Ports>), ServerError> {
     // The ports are closed again during the recovery, or elections would wait for this member.
-    drop(listen_to_members(config).await?);
+    drop(bind_peer_ports(config).await?);
     let (owned, metrics) = (config.clone(), metrics.clone());
     let recovering = tokio::task::spawn_blocking(move || {
         let directory = Arc::new(DataDirectory::open(&owned.dirs.options())?);
@@ -261,12 +262,12 @@ async fn load(
         recover(&owned, &directory, &metrics).map(|recovered| (directory, recovered))
     });
     let (directory, recovered) = recovering.await.map_err(std::io::Error::from)??;
-    Ok((directory, recovered, listen_to_members(config).await?))
+    Ok((directory, recovered, bind_peer_ports(config).await?))
 }
 
 /// Clients get what was written for them, and nothing more.
-fn dismiss(hub: &Hub) {
-    let clients: Vec<_> = hub.look().clients.values().cloned().collect();
+fn close_connections(driver: &Driver) {
+    let clients: Vec<_> = driver.lock().clients.values().cloned().collect();
     for client in clients {
         client.outbox.lock().close();
         client.flush();
@@ -282,22 +283,22 @@ pub(crate) fn single_threaded() -> std::io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
 }
 
-fn brain(
+fn server_core(
     config: &ServerConfig,
     directory: &DataDirectory,
     recovered: &mut Recovered,
     now: Now,
-) -> Result<Brain, ServerError> {
+) -> Result<ServerCore, ServerError> {
     let settings = settings(config);
     let Some(ensemble) = &config.ensemble else {
-        return Ok(Brain::new(settings, &recovered.tree, now));
+        return Ok(ServerCore::new(settings, &recovered.tree, now));
     };
-    let membership = membership(ensemble, config, recovered, is_quarantined(directory)?);
-    Ok(Brain::member(settings, &mut recovered.tree, now, membership))
+    let membership = quorum_settings(ensemble, config, recovered, is_quarantined(directory)?);
+    Ok(ServerCore::member(settings, &mut recovered.tree, now, membership))
 }
 
-fn taking_options(config: &ServerConfig, directory: &Arc<DataDirectory>) -> TakingOptions {
-    TakingOptions {
+fn receiver_options(config: &ServerConfig, directory: &Arc<DataDirectory>) -> ReceiverOptions {
+    ReceiverOptions {
         directory: directory.clone(),
         snapshot: snapshot_options(config),
         tree: recovery_options(config).tree,
@@ -381,7 +382,7 @@ fn settings(config: &ServerConfig) -> Settings {
 /// The log's thread. No snapshot is written at the start (C-008): recovery has left one.
 fn disk_thread(
     config: &ServerConfig,
-    hub: &Arc<Hub>,
+    driver: &Arc<Driver>,
     directory: &Arc<DataDirectory>,
     (last, since_snapshot): (Zxid, (u64, u64)),
     member: MemberDisk,
@@ -393,9 +394,9 @@ fn disk_thread(
     };
     let bytes_max = config.snapshots.size_limit_kb.map(|kb| kb.saturating_mul(1024));
     DiskThread {
-        hub: hub.clone(),
+        driver: driver.clone(),
         directory: directory.clone(),
-        log: directory.log_writer(log).behind(last),
+        log: directory.log_writer(log).with_last_zxid(last),
         policy: storage::SnapshotPolicy::new(
             config.snapshots.snap_count.map(u64::from),
             bytes_max,
@@ -409,37 +410,37 @@ fn disk_thread(
             fsync_warning: Duration::from_millis(config.txn_log.fsync_warning_threshold_ms),
         },
         since_snapshot,
-        settled: Instant::now(),
-        rest: Duration::ZERO,
+        watermark_synced: Instant::now(),
+        watermark_interval: Duration::ZERO,
         logged: Arc::default(),
-        lull: Lull::default(),
+        idle: IdleDetector::default(),
         snapshot: None,
         member,
     }
 }
 
 fn whitelist(config: &ServerConfig) -> Whitelist {
-    match &config.words {
-        config::Words::All => Whitelist::parse(Some("*"), false),
-        config::Words::Listed(names) => {
+    match &config.whitelist {
+        config::AllowedWords::All => Whitelist::parse(Some("*"), false),
+        config::AllowedWords::Listed(names) => {
             Whitelist::from_names(names.iter().map(String::as_str), config.features.read_only_mode)
         }
     }
 }
 
-fn service(
+fn connection_context(
     config: &ServerConfig,
-    hub: &Arc<Hub>,
+    driver: &Arc<Driver>,
     directory: Arc<DataDirectory>,
     address: SocketAddr,
-) -> Service {
+) -> ConnectionContext {
     let version_2 = |dir: &std::path::Path| dir.join("version-2");
-    let conf = words::ConfView {
+    let conf = four_letter::ConfView {
         client_port: address.port().into(),
         secure_client_port: -1,
         data_dir: version_2(&config.dirs.data_dir),
         data_log_dir: version_2(&config.dirs.data_log_dir),
-        sizes: words::DirsView { data_dir_bytes: 0, log_dir_bytes: 0 },
+        sizes: four_letter::DirsView { data_dir_bytes: 0, log_dir_bytes: 0 },
         tick_time_ms: config.sessions.tick_time_ms.into(),
         max_client_cnxns: config.limits.max_client_cnxns.into(),
         min_session_timeout_ms: config.sessions.min_session_timeout_ms.into(),
@@ -448,19 +449,19 @@ fn service(
         server_id: config.ensemble.as_ref().map_or(0, |ensemble| ensemble.my_id),
         quorum: config.ensemble.as_ref().and_then(quorum_conf),
     };
-    Service {
-        hub: hub.clone(),
+    ConnectionContext {
+        driver: driver.clone(),
         schemes: schemes(config),
         ensemble_names: config.access.ensemble_names.clone(),
         skip_acl: config.access.skip_acl,
         limits: limits(config),
-        words: WordsDesk {
+        status: StatusCollector {
             whitelist: whitelist(config),
             conf,
             environment: Environment::of_process(full_version()),
             directory,
             idle_bucket_ms: i64::from(config.listen.sessionless_cnxn_timeout_ms).max(1),
-            trace_mask: AtomicI64::new(words::TRACE_MASK),
+            trace_mask: AtomicI64::new(four_letter::TRACE_MASK),
         },
     }
 }
@@ -471,7 +472,7 @@ fn spawn_purge(
     config: &ServerConfig,
     directory: &Arc<DataDirectory>,
     mut stage: watch::Receiver<Stage>,
-    mut waits: bool,
+    mut skip_first: bool,
 ) -> std::io::Result<()> {
     let Some(hours) = config.purge.interval_hours else { return Ok(()) };
     let interval = Duration::from_secs(u64::from(hours) * 3600);
@@ -480,7 +481,7 @@ fn spawn_purge(
     let runtime = single_threaded()?;
     let purging = async move {
         loop {
-            if !std::mem::take(&mut waits) {
+            if !std::mem::take(&mut skip_first) {
                 purge(&directory, retain);
             }
             let closing = stage.wait_for(|stage| *stage >= Stage::Closing);
@@ -510,51 +511,59 @@ fn io_thread_count(configured: Option<u32>) -> usize {
 }
 
 /// What the first I/O thread has besides its clients.
-struct Head {
+struct Listeners {
     runtime: tokio::runtime::Runtime,
     listener: tokio::net::TcpListener,
     waiting: Vec<Waiting>,
-    members: Option<(Tasks, TakingOptions)>,
+    members: Option<(QuorumTasks, ReceiverOptions)>,
 }
 
 fn io_threads(
     config: &ServerConfig,
-    service: &Arc<Service>,
-    head: Head,
+    connection_context: &Arc<ConnectionContext>,
+    listeners: Listeners,
     stage: &watch::Receiver<Stage>,
 ) -> std::io::Result<Vec<JoinHandle<()>>> {
     let ids = Arc::new(ConnIds::default());
-    let mut desks = Vec::new();
+    let mut workers = Vec::new();
     let mut threads = Vec::new();
-    let mut arrivals = Vec::new();
+    let mut receivers = Vec::new();
     for _ in 0..io_thread_count(config.listen.io_threads) {
-        let (desk, arriving) = mpsc::channel::<Arrival>(ARRIVALS_MAX);
-        desks.push(desk);
-        arrivals.push(arriving);
+        let (worker, receiver) = mpsc::channel::<Accepted>(ACCEPTED_QUEUE_MAX);
+        workers.push(worker);
+        receivers.push(receiver);
     }
-    let seats = Seats::new(config.limits.max_client_cnxns, config.limits.max_cnxns);
-    let Head { runtime, listener, waiting, members } = head;
-    let mut first = Some((listener, waiting, members, desks));
+    let limiter = ConnectionLimiter::new(config.limits.max_client_cnxns, config.limits.max_cnxns);
+    let Listeners { runtime, listener, waiting, members } = listeners;
+    let mut first = Some((listener, waiting, members, workers));
     // If one cannot be had, no client has come yet.
-    let others = (1..arrivals.len()).map(|_| single_threaded());
+    let others = (1..receivers.len()).map(|_| single_threaded());
     let runtimes = std::iter::once(Ok(runtime)).chain(others).collect::<Result<Vec<_>, _>>()?;
-    for (number, (arriving, runtime)) in arrivals.into_iter().zip(runtimes).enumerate() {
+    for (number, (receiver, runtime)) in receivers.into_iter().zip(runtimes).enumerate() {
         let (ids, listen) = (ids.clone(), config.listen.clone());
-        let (service, seats, mut stage) = (service.clone(), seats.clone(), stage.clone());
-        let head = first.take();
+        let (connection_context, limiter, mut stage) =
+            (connection_context.clone(), limiter.clone(), stage.clone());
+        let listeners = first.take();
         let name = format!("io-{number}");
         threads.push(thread::Builder::new().name(name).spawn(move || {
             let local = LocalSet::new();
-            let hub = service.hub.clone();
-            local.spawn_local(async move { hub.attend().await });
-            let serving = serve_clients(service.clone(), ids, listen, arriving);
-            if let Some((listener, waiting, members, desks)) = head {
-                let hub = service.hub.clone();
+            let driver = connection_context.driver.clone();
+            local.spawn_local(async move { driver.run().await });
+            let serving = serve_clients(connection_context.clone(), ids, listen, receiver);
+            if let Some((listener, waiting, members, workers)) = listeners {
+                let driver = connection_context.driver.clone();
                 if let Some((tasks, options)) = members {
-                    local.spawn_local(tasks.begin(hub.clone(), options, stage.clone()));
+                    local.spawn_local(tasks.spawn(driver.clone(), options, stage.clone()));
                 }
-                local.spawn_local(tick(hub, stage.clone()));
-                local.spawn_local(accept(listener, waiting, seats, service, desks, stage.clone()));
+                local.spawn_local(tick(driver, stage.clone()));
+                local.spawn_local(accept(
+                    listener,
+                    waiting,
+                    limiter,
+                    connection_context,
+                    workers,
+                    stage.clone(),
+                ));
             }
             // Dropping the set ends the connections that are still there.
             let _ended = runtime.block_on(local.run_until(async {
@@ -570,35 +579,35 @@ fn io_threads(
 
 /// Sleeps, and again after a sleep that was much too long: then the process was stopped, or its whole machine, and what
 /// clients said meanwhile is to be read before it is decided who was silent (C-031).
-async fn sleep_well(mut wait: Duration) {
-    for _ in 0..OVERSLEPT_MAX {
+async fn sleep_detecting_pause(mut wait: Duration) {
+    for _ in 0..PAUSES_MAX {
         let wakes = Instant::now() + wait;
         tokio::time::sleep(wait).await;
         let late = wakes.elapsed();
-        if late < OVERSLEPT {
+        if late < PAUSE_THRESHOLD {
             return;
         }
         tracing::warn!(
             "the server woke up {} ms late: it was stopped, or is overloaded",
             late.as_millis()
         );
-        wait = OVERSLEPT;
+        wait = PAUSE_THRESHOLD;
     }
 }
 
 /// Tells the brain when time has come for something.
-async fn tick(hub: Arc<Hub>, mut stage: watch::Receiver<Stage>) {
+async fn tick(driver: Arc<Driver>, mut stage: watch::Receiver<Stage>) {
     let mut compactor = Compactor::new();
     loop {
-        let due_ms = hub.next_timeout_ms() - hub.clock.mono_ms();
+        let due_ms = driver.next_timeout_ms() - driver.clock.mono_ms();
         let wait = Duration::from_millis(u64::try_from(due_ms).unwrap_or(0).max(1)).min(TICK_MAX);
         tokio::select! {
-            () = sleep_well(wait) => {}
-            () = hub.hurry.notified() => continue,
+            () = sleep_detecting_pause(wait) => {}
+            () = driver.timer_changed.notified() => continue,
             _ = stage.wait_for(|stage| *stage >= Stage::Closing) => return,
         }
-        hub.tick();
-        hub.see_to_memory();
-        compactor.check(&hub);
+        driver.tick();
+        driver.enforce_memory_limits();
+        compactor.check(&driver);
     }
 }

@@ -10,7 +10,7 @@ use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
-use crate::server::{End, single_threaded};
+use crate::server::{ExitReason, single_threaded};
 
 /// The stack of the start thread: as large as the main thread's usually is.
 const STACK_BYTES: usize = 8 << 20;
@@ -18,9 +18,9 @@ const STACK_BYTES: usize = 8 << 20;
 /// The handlers of SIGTERM, SIGINT and SIGHUP, which end the server, and of SIGQUIT, which does not.
 pub struct Signals {
     runtime: Runtime,
-    terminate: EndSignal,
-    interrupt: EndSignal,
-    hang_up: EndSignal,
+    terminate: ExitSignal,
+    interrupt: ExitSignal,
+    hang_up: ExitSignal,
     quit: Signal,
 }
 
@@ -32,9 +32,9 @@ impl Signals {
     pub fn install() -> io::Result<Signals> {
         let runtime = single_threaded()?;
         let context = runtime.enter();
-        let terminate = EndSignal::new(SignalKind::terminate())?;
-        let interrupt = EndSignal::new(SignalKind::interrupt())?;
-        let hang_up = EndSignal::new(SignalKind::hangup())?;
+        let terminate = ExitSignal::new(SignalKind::terminate())?;
+        let interrupt = ExitSignal::new(SignalKind::interrupt())?;
+        let hang_up = ExitSignal::new(SignalKind::hangup())?;
         // Like a JVM, this handles SIGQUIT even in a background job, where the shell ignores it.
         let quit = signal(SignalKind::quit())?;
         drop(context);
@@ -49,7 +49,7 @@ impl Signals {
     pub fn during_start<T: Send + 'static>(
         &mut self,
         start: impl FnOnce() -> T + Send + 'static,
-    ) -> io::Result<Result<T, End>> {
+    ) -> io::Result<Result<T, ExitReason>> {
         let (done, result) = oneshot::channel();
         let thread = thread::Builder::new().name("start".into()).stack_size(STACK_BYTES);
         thread.spawn(move || drop(done.send(start())))?;
@@ -64,15 +64,15 @@ impl Signals {
         &mut self,
         event: impl Future<Output = T>,
         mut log_status: impl FnMut(),
-    ) -> Result<T, End> {
+    ) -> Result<T, ExitReason> {
         let Signals { runtime, terminate, interrupt, hang_up, quit } = self;
         runtime.block_on(async {
             let mut event = std::pin::pin!(event);
             loop {
                 tokio::select! {
-                    () = terminate.comes() => return Err(End::Terminated),
-                    () = interrupt.comes() => return Err(End::Interrupted),
-                    () = hang_up.comes() => return Err(End::HungUp),
+                    () = terminate.recv() => return Err(ExitReason::Terminated),
+                    () = interrupt.recv() => return Err(ExitReason::Interrupted),
+                    () = hang_up.recv() => return Err(ExitReason::HungUp),
                     Some(()) = quit.recv() => log_status(),
                     value = &mut event => return Ok(value),
                 }
@@ -82,14 +82,14 @@ impl Signals {
 }
 
 /// A signal that ends the server, unless it was ignored when the process started (`nohup`).
-struct EndSignal(Option<Signal>);
+struct ExitSignal(Option<Signal>);
 
-impl EndSignal {
-    fn new(kind: SignalKind) -> io::Result<EndSignal> {
-        Ok(EndSignal(if is_heeded(kind.as_raw_value()) { Some(signal(kind)?) } else { None }))
+impl ExitSignal {
+    fn new(kind: SignalKind) -> io::Result<ExitSignal> {
+        Ok(ExitSignal(if is_not_ignored(kind.as_raw_value()) { Some(signal(kind)?) } else { None }))
     }
 
-    async fn comes(&mut self) {
+    async fn recv(&mut self) {
         match &mut self.0 {
             Some(signal) => drop(signal.recv().await),
             None => std::future::pending().await,
@@ -99,7 +99,7 @@ impl EndSignal {
 
 /// Whether this process does something at a signal: `nohup`, say, has it ignore some.
 #[must_use]
-pub fn is_heeded(signal: i32) -> bool {
+pub fn is_not_ignored(signal: i32) -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     !is_ignored(&status, signal)
 }

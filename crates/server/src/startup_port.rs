@@ -13,8 +13,8 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::acceptor::{ACCEPT_RETRY, leaves_files};
-use crate::words::{self, Whitelist, Word};
+use crate::acceptor::{ACCEPT_RETRY, has_fd_headroom};
+use crate::four_letter::{self, Whitelist, Word};
 
 /// Limit for the connections that are being looked at, and again for those that wait.
 const CONNECTIONS_MAX: usize = 4096;
@@ -53,7 +53,7 @@ impl StartupPort {
                 }
                 accepted = listener.accept(), if unclassified.len() < CONNECTIONS_MAX => {
                     match accepted {
-                        Ok((socket, _)) if !leaves_files(&socket) => {}
+                        Ok((socket, _)) if !has_fd_headroom(&socket) => {}
                         Ok(accepted) => drop(unclassified.spawn(self.classify(accepted, stopped.clone()))),
                         Err(_) => sleep(ACCEPT_RETRY).await,
                     }
@@ -79,11 +79,11 @@ impl StartupPort {
             },
         };
         let answer = match word {
-            Some(Word::Ruok) if self.whitelist.allows(Word::Ruok) => words::IMOK.to_owned(),
+            Some(Word::Ruok) if self.whitelist.allows(Word::Ruok) => four_letter::IMOK.to_owned(),
             _ if !self.is_member => return Some((socket, peer)),
             Some(word) if !self.whitelist.allows(word) => word.not_in_whitelist(),
-            Some(Word::Isro) => words::isro(None).to_owned(),
-            Some(_) => words::NOT_SERVING.to_owned(),
+            Some(Word::Isro) => four_letter::isro(None).to_owned(),
+            Some(_) => four_letter::NOT_SERVING.to_owned(),
             None => return None,
         };
         // Closing a socket with unread bytes would reset it, and the answer could be lost.

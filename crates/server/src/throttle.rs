@@ -2,7 +2,7 @@ use crate::config::ConnectionThrottle as Settings;
 
 /// What a client wants that connects: sessions cost the server differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Errand {
+pub(crate) enum ConnectKind {
     /// A session.
     New,
     /// A session that only this server will know.
@@ -45,15 +45,15 @@ impl ConnectionThrottle {
     }
 
     /// Whether the client may go on. `chance` is any number from 0 up to 1.
-    pub(crate) fn admits(&mut self, errand: Errand, now_ms: i64, chance: f64) -> bool {
+    pub(crate) fn try_admit(&mut self, kind: ConnectKind, now_ms: i64, random: f64) -> bool {
         if self.tokens_max == 0 {
             return true;
         }
         self.fill(now_ms);
-        if self.is_unlucky(now_ms, chance) {
+        if self.should_drop(now_ms, random) {
             return false;
         }
-        let left = self.tokens.checked_sub(self.cost(errand));
+        let left = self.tokens.checked_sub(self.cost(kind));
         self.tokens = left.unwrap_or(self.tokens);
         left.is_some()
     }
@@ -68,11 +68,11 @@ impl ConnectionThrottle {
         self.drop_probability
     }
 
-    fn cost(&self, errand: Errand) -> u64 {
-        let cost = self.settings.weights.map_or(1, |weights| match errand {
-            Errand::New => weights.global_session,
-            Errand::NewLocal => weights.local_session,
-            Errand::Renew => weights.renew_session,
+    fn cost(&self, kind: ConnectKind) -> u64 {
+        let cost = self.settings.weights.map_or(1, |weights| match kind {
+            ConnectKind::New => weights.global_session,
+            ConnectKind::NewLocal => weights.local_session,
+            ConnectKind::Renew => weights.renew_session,
         });
         cost.into()
     }
@@ -87,22 +87,22 @@ impl ConnectionThrottle {
         }
     }
 
-    fn is_unlucky(&mut self, now_ms: i64, chance: f64) -> bool {
+    fn should_drop(&mut self, now_ms: i64, random: f64) -> bool {
         let Some(freeze_ms) = self.settings.freeze_time_ms else { return false };
         if now_ms - self.frozen_ms > freeze_ms.into() {
             self.frozen_ms = now_ms;
             if self.tokens == 0 {
                 let more = self.drop_probability + self.settings.drop_increase;
                 self.drop_probability = more.min(1.0);
-            } else if self.is_relaxed() {
+            } else if self.is_nearly_full() {
                 let less = self.drop_probability - self.settings.drop_decrease;
                 self.drop_probability = less.max(0.0);
             }
         }
-        chance < self.drop_probability
+        random < self.drop_probability
     }
 
-    fn is_relaxed(&self) -> bool {
+    fn is_nearly_full(&self) -> bool {
         let part = |tokens: u64| u32::try_from(tokens).map_or(f64::MAX, f64::from);
         part(self.deficit()) <= (part(self.tokens_max) * self.settings.decrease_ratio).round()
     }
@@ -118,11 +118,11 @@ mod tests {
     }
 
     fn admitted(throttle: &mut ConnectionThrottle, now_ms: i64, tries: usize) -> usize {
-        (0..tries).filter(|_| throttle.admits(Errand::New, now_ms, 0.5)).count()
+        (0..tries).filter(|_| throttle.try_admit(ConnectKind::New, now_ms, 0.5)).count()
     }
 
     #[test]
-    fn without_tokens_everybody_is_let_in() {
+    fn zero_tokens_disables_the_throttle() {
         let mut throttle = ConnectionThrottle::new(settings(0), 0);
         assert_eq!(admitted(&mut throttle, 0, 1000), 1000);
         assert_eq!(throttle.deficit(), 0);
@@ -141,17 +141,17 @@ mod tests {
     }
 
     #[test]
-    fn weights_make_new_sessions_dearer_than_renewed_ones() {
+    fn weights_make_new_sessions_cost_more_than_renewals() {
         let weights = Some(ConnectionWeights::default());
         let mut throttle = ConnectionThrottle::new(Settings { weights, ..settings(2) }, 0);
-        assert!(throttle.admits(Errand::New, 0, 0.0));
-        assert!(throttle.admits(Errand::Renew, 0, 0.0));
+        assert!(throttle.try_admit(ConnectKind::New, 0, 0.0));
+        assert!(throttle.try_admit(ConnectKind::Renew, 0, 0.0));
         assert_eq!(throttle.deficit(), 5);
-        assert!(!throttle.admits(Errand::Renew, 0, 0.0));
+        assert!(!throttle.try_admit(ConnectKind::Renew, 0, 0.0));
     }
 
     #[test]
-    fn clients_are_dropped_the_likelier_the_longer_the_bucket_is_empty() {
+    fn drop_probability_rises_while_bucket_is_empty() {
         let blue = Settings {
             freeze_time_ms: Some(5),
             drop_increase: 0.4,
@@ -162,12 +162,12 @@ mod tests {
         let mut throttle = ConnectionThrottle::new(blue, 0);
         assert_eq!(admitted(&mut throttle, 0, 2), 1);
         for (now_ms, probability) in [(6, 0.4), (10, 0.4), (12, 0.8), (18, 1.0), (24, 1.0)] {
-            assert!(!throttle.admits(Errand::New, now_ms, 0.9));
+            assert!(!throttle.try_admit(ConnectKind::New, now_ms, 0.9));
             assert!((throttle.drop_probability() - probability).abs() < 1e-9, "at {now_ms}");
         }
         // A full bucket calms it down, one step each interval.
-        assert!(!throttle.admits(Errand::New, 2_000, 0.5));
-        assert!(throttle.admits(Errand::New, 2_010, 0.5));
+        assert!(!throttle.try_admit(ConnectKind::New, 2_000, 0.5));
+        assert!(throttle.try_admit(ConnectKind::New, 2_010, 0.5));
         assert!((throttle.drop_probability() - 0.2).abs() < 1e-9);
     }
 }

@@ -10,19 +10,19 @@ use crate::metrics::{Counter, Recorder, SummarySet};
 const STAT_BYTES: usize = 68;
 
 /// Counts the replies and events in a run of whole frames; returns their number.
-pub(crate) fn note_sent(recorder: &Recorder, mut frames: &[u8]) -> u64 {
+pub(crate) fn record_sent(recorder: &Recorder, mut frames: &[u8]) -> u64 {
     let mut packets = 0;
     while let Some((head, rest)) = frames.split_first_chunk::<4>() {
         let len = (u32::from_be_bytes(*head) as usize).min(rest.len());
-        let (payload, behind) = rest.split_at(len);
-        note_packet(recorder, payload);
+        let (payload, remaining) = rest.split_at(len);
+        record_packet(recorder, payload);
         packets += 1;
-        frames = behind;
+        frames = remaining;
     }
     packets
 }
 
-fn note_packet(recorder: &Recorder, payload: &[u8]) {
+fn record_packet(recorder: &Recorder, payload: &[u8]) {
     let bytes = payload.len() as u64;
     recorder.packet_sent();
     recorder.response_encoded(bytes);
@@ -35,20 +35,25 @@ fn note_packet(recorder: &Recorder, payload: &[u8]) {
 }
 
 /// Counts a read that has taken so many bytes from the node that its request's `body` begins with.
-pub(crate) fn note_read(recorder: &Recorder, body: &[u8], bytes: usize) {
+pub(crate) fn record_read(recorder: &Recorder, body: &[u8], bytes: usize) {
     if let Some(path) = path::leading(body) {
-        note_set(recorder, SummarySet::ReadPerNamespace, path, path.len() + bytes + STAT_BYTES);
+        record_namespace(
+            recorder,
+            SummarySet::ReadPerNamespace,
+            path,
+            path.len() + bytes + STAT_BYTES,
+        );
     }
 }
 
 /// Counts a change of a node.
-pub(crate) fn note_write(recorder: &Recorder, change: &Change<'_>) {
+pub(crate) fn record_write(recorder: &Recorder, change: &Change<'_>) {
     let path = change.path.as_bytes();
     let bytes = path.len() + change.data_bytes;
-    note_set(recorder, SummarySet::WritePerNamespace, path, bytes);
+    record_namespace(recorder, SummarySet::WritePerNamespace, path, bytes);
 }
 
-fn note_set(recorder: &Recorder, set: SummarySet, path: &[u8], bytes: usize) {
+fn record_namespace(recorder: &Recorder, set: SummarySet, path: &[u8], bytes: usize) {
     if let Some(namespace) = namespace(path) {
         recorder.sample_set(set, namespace, bytes as u64);
     }
@@ -69,7 +74,7 @@ mod tests {
     use wire::{EventType, WatcherEvent, write_reply};
 
     #[test]
-    fn frames_are_told_apart_by_their_xids() {
+    fn frames_are_classified_by_xid() {
         let metrics = Metrics::new();
         let mut out = Vec::new();
         WatcherEvent::new(EventType::NodeDeleted, "/a").write_framed(Zxid(5), &mut out);
@@ -77,7 +82,7 @@ mod tests {
         for xid in [ReplyHeader::PING_XID, 7] {
             write_reply(&mut out, ReplyHeader { xid, zxid: Zxid(5), err: 0 }, |_| {});
         }
-        assert_eq!(note_sent(&metrics.recorder(), &out), 3);
+        assert_eq!(record_sent(&metrics.recorder(), &out), 3);
         let snapshot = metrics.snapshot();
         assert_eq!(snapshot.counter(Counter::WatchBytes), event);
         assert_eq!(snapshot.counter(Counter::ResponseBytes), 16);
@@ -90,9 +95,9 @@ mod tests {
     fn a_read_counts_path_data_and_stat_under_its_namespace() {
         let metrics = Metrics::new();
         let recorder = metrics.recorder();
-        note_read(&recorder, b"\0\0\0\x04/a/b\0", 10);
-        note_read(&recorder, b"\0\0\0\x01/\0", 10);
-        note_read(&recorder, b"\0\0\xff\xff/a", 10);
+        record_read(&recorder, b"\0\0\0\x04/a/b\0", 10);
+        record_read(&recorder, b"\0\0\0\x01/\0", 10);
+        record_read(&recorder, b"\0\0\xff\xff/a", 10);
         let sets = metrics.snapshot();
         let sets = sets.summary_set(SummarySet::ReadPerNamespace);
         assert_eq!(sets.keys().map(|key| &**key).collect::<Vec<_>>(), ["a"]);

@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_version_has_the_form_that_clients_take_apart() {
+    fn version_has_the_format_that_clients_parse() {
         let full = format_version("f674c75a1b2c", 1_770_841_080);
         let (version, built) = full.split_once(", built on ").unwrap();
         let (zookeeper, rest) = version.split_once('-').unwrap();
@@ -53,7 +53,7 @@ mod tests {
 
     /// What kazoo's `server_version` and Telegraf's and Datadog's checks take from the text.
     #[test]
-    fn the_leading_digits_are_zookeeper_s_version() {
+    fn leading_digits_are_the_zookeeper_version() {
         let digits = |c: char| c.is_ascii_digit() || c == '.';
         let end = full_version().find(|c| !digits(c)).unwrap();
         assert_eq!(&full_version()[..end], "3.9.5");

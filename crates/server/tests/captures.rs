@@ -5,44 +5,45 @@ use std::collections::BTreeMap;
 
 use base::{ServerId, Zxid};
 use node::zab::{
-    Effect, Ensemble, Epochs, History, Input, Kept, Notification, Packet, Patience, Peer, Quorum,
-    State, Timing, Vote,
+    Effect, ElectionTimeouts, Epochs, History, Input, Notification, Packet, Peer, Quorum,
+    QuorumConfig, Retention, State, Timing, Vote,
 };
-use node::{Entry, Introduction, Said};
-use server::capture::{Message, Piece, Spoken, messages};
+use node::{Entry, PeerIdentity, PeerMessage};
+use server::capture::{Chunk, Message, MessageBody, messages};
 
 const JAVA: &str = include_str!("captures/java.txt");
 
-const KEPT: Kept = Kept { count: 1000, bytes: 1 << 20 };
+const RETENTION: Retention = Retention { count: 1000, bytes: 1 << 20 };
 
 fn recorded() -> Vec<Message> {
-    let pieces = JAVA.lines().map(|line| line.parse().expect("a piece"));
-    messages(&pieces.collect::<Vec<Piece>>())
+    let chunks = JAVA.lines().map(|line| line.parse().expect("a piece"));
+    messages(&chunks.collect::<Vec<Chunk>>())
 }
 
 #[test]
-fn fault_19_4787_all_is_understood_and_written_as_they_write_it() {
+fn fault_19_4787_java_messages_round_trip() {
     let all = recorded();
     assert!(all.len() > 150, "{} messages", all.len());
     let mut written = 0;
     for message in &all {
-        let me = Introduction { server: ServerId(message.from), votes: true };
+        let me = PeerIdentity { server: ServerId(message.from), votes: true };
         let mut bytes = Vec::new();
-        match &message.spoken {
-            Spoken::Greeting(greeting) => greeting.write(&mut bytes),
-            Spoken::Vote(vote) => {
+        match &message.body {
+            MessageBody::Handshake(greeting) => greeting.write(&mut bytes),
+            MessageBody::Vote(vote) => {
                 let mut payload = Vec::new();
                 vote.write(&mut payload);
                 bytes.extend(u32::try_from(payload.len()).expect("it is short").to_be_bytes());
                 bytes.extend(payload);
             }
             // The members that it names, our leaders do not repeat; nobody reads them.
-            Spoken::OfLeader(Said::Zab(Packet::NewLeader(_))) | Spoken::State(_) => continue,
-            Spoken::OfLearner(said) | Spoken::OfLeader(said) => {
-                said.write(me, &mut bytes);
+            MessageBody::FromLeader(PeerMessage::Zab(Packet::NewLeader(_)))
+            | MessageBody::Snapshot(_) => continue,
+            MessageBody::FromLearner(sent) | MessageBody::FromLeader(sent) => {
+                sent.write(me, &mut bytes);
                 bytes = without_extensions(&bytes);
             }
-            Spoken::Nonsense(why) => panic!("{message}: {why}"),
+            MessageBody::Malformed(why) => panic!("{message}: {why}"),
         }
         assert_eq!(bytes, message.bytes, "{message}");
         written += 1;
@@ -67,7 +68,7 @@ struct Member(Peer<Entry>);
 
 impl Member {
     fn new(me: ServerId, epochs: Epochs, last: Zxid) -> Member {
-        let ensemble = Ensemble {
+        let ensemble = QuorumConfig {
             quorum: Quorum::Majority((1..=3).map(ServerId).collect()),
             observers: [].into(),
         };
@@ -75,61 +76,64 @@ impl Member {
             tick_ms: 1000,
             init_ms: 10_000,
             sync_ms: 5000,
-            rest_ms_max: 1000,
-            election: Patience::default(),
+            backoff_ms_max: 1000,
+            election: ElectionTimeouts::default(),
             epoch_txns_max: u32::MAX,
         };
         // It remembers the last few.
         let base = Zxid(last.0 - i64::from(last.counter().min(3)));
         let kept = (base.0 + 1..=last.0).map(|zxid| (Zxid(zxid), Entry::new()));
-        let history = History::recovered(base, kept, Zxid::ZERO, KEPT);
+        let history = History::recovered(base, kept, Zxid::ZERO, RETENTION);
         Member(Peer::new(me, ensemble, timing, epochs, history, 0))
     }
 
     /// What it says to others then.
-    fn hear(&mut self, input: Input<Entry>) -> Vec<(ServerId, Packet<Entry>)> {
+    fn handle(&mut self, input: Input<Entry>) -> Vec<(ServerId, Packet<Entry>)> {
         self.0.handle(1, input);
-        self.say()
+        self.drain_packets()
     }
 
-    fn say(&mut self) -> Vec<(ServerId, Packet<Entry>)> {
-        let mut said = Vec::new();
+    fn drain_packets(&mut self) -> Vec<(ServerId, Packet<Entry>)> {
+        let mut sent = Vec::new();
         while let Some(effect) = self.0.poll_effect() {
             let done = match effect {
                 Effect::Send(to, packet) => {
-                    said.push((to, packet));
+                    sent.push((to, packet));
                     continue;
                 }
                 Effect::Connect(leader) => Input::Connected(leader),
-                Effect::Append(ticket, _) | Effect::Truncate(ticket) => Input::Persisted(ticket),
-                Effect::TakeState(ticket) => Input::StateTaken(ticket),
+                Effect::Append(position, _) | Effect::Truncate(position) => {
+                    Input::Persisted(position)
+                }
+                Effect::ReceiveSnapshot(position) => Input::SnapshotReceived(position),
                 Effect::SaveAcceptedEpoch(epoch) => Input::AcceptedEpochSaved(epoch),
                 Effect::SaveCurrentEpoch(epoch) => Input::CurrentEpochSaved(epoch),
                 _ => continue,
             };
             self.0.handle(1, done);
         }
-        said
+        sent
     }
 
     /// It hears that this server leads.
-    fn learn_of(&mut self, leader: ServerId) -> Vec<(ServerId, Packet<Entry>)> {
+    fn announce_leader(&mut self, leader: ServerId) -> Vec<(ServerId, Packet<Entry>)> {
         let vote = Vote { epoch: i64::MAX >> 33, zxid: Zxid(i64::MAX), leader };
         let others = (1..=3).map(ServerId).filter(|id| *id != leader);
-        let mut said = Vec::new();
+        let mut sent = Vec::new();
         for (from, state) in
             others.map(|id| (id, State::Following)).chain([(leader, State::Leading)])
         {
-            said.extend(self.hear(Input::Notified(from, Notification { state, vote, round: 1 })));
+            sent.extend(self.handle(Input::Notified(from, Notification { state, vote, round: 1 })));
         }
-        said
+        sent
     }
 }
 
 /// What belongs to the agreement, but for pings: they come with time.
-fn agreed(spoken: &Spoken) -> Option<&Packet<Entry>> {
-    match spoken {
-        Spoken::OfLearner(Said::Zab(packet)) | Spoken::OfLeader(Said::Zab(packet)) => {
+fn zab_packet(body: &MessageBody) -> Option<&Packet<Entry>> {
+    match body {
+        MessageBody::FromLearner(PeerMessage::Zab(packet))
+        | MessageBody::FromLeader(PeerMessage::Zab(packet)) => {
             Some(packet).filter(|packet| !matches!(packet, Packet::Ping(_) | Packet::Pong(_)))
         }
         _ => None,
@@ -139,20 +143,20 @@ fn agreed(spoken: &Spoken) -> Option<&Packet<Entry>> {
 /// For each connection of a learner: what it said, and what its leader said.
 fn links() -> BTreeMap<u64, Vec<Message>> {
     let mut links: BTreeMap<u64, Vec<Message>> = BTreeMap::new();
-    for message in recorded().into_iter().filter(|message| agreed(&message.spoken).is_some()) {
+    for message in recorded().into_iter().filter(|message| zab_packet(&message.body).is_some()) {
         links.entry(message.connection).or_default().push(message);
     }
     links
 }
 
 #[test]
-fn in_the_place_of_a_learner_we_say_the_same() {
+fn learner_sends_the_same_packets_as_java() {
     let mut kinds = [0; 3];
     for (connection, link) in links() {
         let (me, leader) = (ServerId(link[0].from), ServerId(link[0].to));
         let packets = |by: ServerId| {
             let by_it = link.iter().filter(move |message| message.from == by.0);
-            by_it.filter_map(|message| agreed(&message.spoken).cloned())
+            by_it.filter_map(|message| zab_packet(&message.body).cloned())
         };
         let mut java: Vec<_> = packets(me).collect();
         // They acknowledge UPTODATE, too, which no leader waits for.
@@ -160,15 +164,15 @@ fn in_the_place_of_a_learner_we_say_the_same() {
         let (mut epochs, mut last) = (Epochs::default(), Zxid::ZERO);
         for packet in &java {
             match packet {
-                Packet::Info { accepted } => {
+                Packet::LearnerInfo { accepted } => {
                     epochs = Epochs { accepted: *accepted, current: *accepted }
                 }
-                Packet::Promise { last: held, .. } => last = *held,
+                Packet::AckEpoch { last: held, .. } => last = *held,
                 _ => {}
             }
         }
         let mut member = Member::new(me, epochs, last);
-        let mut ours = member.learn_of(leader);
+        let mut ours = member.announce_leader(leader);
         for packet in packets(leader) {
             match packet {
                 Packet::Diff(_) => kinds[0] += 1,
@@ -176,7 +180,7 @@ fn in_the_place_of_a_learner_we_say_the_same() {
                 Packet::Snap(_) => kinds[2] += 1,
                 _ => {}
             }
-            ours.extend(member.hear(Input::Received(leader, packet)));
+            ours.extend(member.handle(Input::Received(leader, packet)));
         }
         let ours: Vec<_> = ours.into_iter().map(|(_, packet)| packet).collect();
         // Who is killed has not acknowledged all.
@@ -188,15 +192,15 @@ fn in_the_place_of_a_learner_we_say_the_same() {
 
 /// The connections of one epoch, all that was said on them in its order, and what our leader would have said on each.
 #[test]
-fn in_the_place_of_a_leader_we_say_the_same() {
+fn leader_sends_the_same_packets_as_java() {
     let all = recorded();
-    let first = all.iter().find(|it| matches!(it.spoken, Spoken::OfLearner(_)));
+    let first = all.iter().find(|it| matches!(it.body, MessageBody::FromLearner(_)));
     let leader = ServerId(first.expect("somebody learns").to);
     let mut member = Member::new(leader, Epochs::default(), Zxid::ZERO);
     let vote = Vote { epoch: 0, zxid: Zxid::ZERO, leader };
     for voter in (1..=3).map(ServerId).filter(|id| *id != leader) {
-        let said = Notification { state: State::Looking, vote, round: 1 };
-        member.hear(Input::Notified(voter, said));
+        let sent = Notification { state: State::Looking, vote, round: 1 };
+        member.handle(Input::Notified(voter, sent));
     }
     let mut current: BTreeMap<ServerId, u64> = BTreeMap::new();
     let mut ours: BTreeMap<u64, Vec<Packet<Entry>>> = BTreeMap::new();
@@ -204,30 +208,30 @@ fn in_the_place_of_a_leader_we_say_the_same() {
     let mut proposed = Zxid::ZERO;
     for message in &all {
         let (from, to, connection) = (ServerId(message.from), message.to, message.connection);
-        let Some(packet) = agreed(&message.spoken) else { continue };
-        let said = match packet {
+        let Some(packet) = zab_packet(&message.body) else { continue };
+        let sent = match packet {
             _ if to == leader.0 => {
-                let mut said = Vec::new();
+                let mut sent = Vec::new();
                 if current.insert(from, connection).is_some_and(|old| old != connection) {
-                    said.extend(member.hear(Input::Disconnected(from)));
+                    sent.extend(member.handle(Input::Disconnected(from)));
                 }
-                said.extend(member.hear(Input::Received(from, packet.clone())));
-                said
+                sent.extend(member.handle(Input::Received(from, packet.clone())));
+                sent
             }
-            _ if from != leader || matches!(message.spoken, Spoken::OfLearner(_)) => continue,
+            _ if from != leader || matches!(message.body, MessageBody::FromLearner(_)) => continue,
             packet => {
                 java.entry(connection).or_default().push(packet.clone());
                 match packet {
                     Packet::Proposal(zxid, entry) if *zxid > proposed => {
                         proposed = *zxid;
                         assert_eq!(member.0.propose(1, entry.clone()), Some(*zxid));
-                        member.say()
+                        member.drain_packets()
                     }
                     _ => continue,
                 }
             }
         };
-        for (to, packet) in said {
+        for (to, packet) in sent {
             ours.entry(current[&to]).or_default().push(packet);
         }
     }
@@ -238,8 +242,8 @@ fn in_the_place_of_a_leader_we_say_the_same() {
             continue;
         }
         // When somebody has acknowledged depends on the disks.
-        let parts = |said: &[Packet<Entry>]| {
-            said.iter().cloned().partition::<Vec<_>, _>(|it| matches!(it, Packet::Commit(_)))
+        let parts = |sent: &[Packet<Entry>]| {
+            sent.iter().cloned().partition::<Vec<_>, _>(|it| matches!(it, Packet::Commit(_)))
         };
         let (java, ours) = (parts(&java), parts(&ours[&connection]));
         assert_eq!(ours.1[..java.1.len()], java.1, "#{connection}");

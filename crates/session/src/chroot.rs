@@ -30,7 +30,7 @@ impl Chroot {
 
     /// Whether a server's `path` is a part of it.
     #[must_use]
-    pub fn has(&self, path: &str) -> bool {
+    pub fn contains(&self, path: &str) -> bool {
         path.strip_prefix(self.0.as_str())
             .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_go_there_and_back() {
+    fn paths_round_trip() {
         let (all, part) = (Chroot::new("/").unwrap(), Chroot::new("/a/b").unwrap());
         for (chroot, client, server) in
             [(&all, "/", "/"), (&all, "/x", "/x"), (&part, "/", "/a/b"), (&part, "/x", "/a/b/x")]

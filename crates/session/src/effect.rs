@@ -3,7 +3,7 @@ use alloc::string::String;
 use base::{SessionId, Zxid};
 use wire::EventType;
 
-use crate::request::{Outcome, Ticket};
+use crate::request::{Outcome, RequestId};
 
 /// How a session stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub enum State {
 impl State {
     /// Whether nothing can be asked any more.
     #[must_use]
-    pub fn is_over(self) -> bool {
+    pub fn is_terminal(self) -> bool {
         matches!(self, State::Expired | State::Refused | State::Closed)
     }
 }
@@ -56,7 +56,7 @@ pub enum Effect {
     /// End the connection, or the attempt. Nothing more may be told of it.
     Disconnect,
     /// A request has its outcome.
-    Done(Ticket, Outcome),
+    Done(RequestId, Outcome),
     /// Something happened to a node that is watched.
     Fired(WatchEvent),
     /// The session stands otherwise now.

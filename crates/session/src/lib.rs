@@ -26,6 +26,6 @@ mod watches;
 
 pub use chroot::Chroot;
 pub use effect::{Effect, State, WatchEvent};
-pub use request::{Outcome, OversizedReply, Reply, Request, Ticket, Watching};
+pub use request::{Outcome, OversizedReply, Reply, Request, RequestId, Watching};
 pub use session::{Full, Input, Session, Settings};
 pub use watches::{Watch, WatchKind};

@@ -9,7 +9,7 @@ use crate::watches::Watch;
 
 /// Names a request to whoever made it. The session only hands it back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Ticket(pub u64);
+pub struct RequestId(pub u64);
 
 /// A request, ready to be sent.
 #[derive(Clone, Debug, PartialEq, Eq)]

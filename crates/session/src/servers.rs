@@ -3,9 +3,9 @@ use alloc::vec::Vec;
 use base::Prng;
 
 /// The longest pause before an attempt to connect, in milliseconds.
-const PAUSE_MS_MAX: u64 = 1000;
+const BACKOFF_MS_MAX: u64 = 1000;
 /// The pause after all servers were tried once, at most, in milliseconds; it doubles each time.
-const FIRST_PAUSE_MS_MAX: u64 = 50;
+const BACKOFF_BASE_MS: u64 = 50;
 
 /// The order in which servers are tried: drawn once, so that clients spread over them, then round
 /// and round. Only after a whole round without a session is there a pause before each attempt.
@@ -42,8 +42,8 @@ impl Servers {
 
     /// Has this one be the next.
     pub(crate) fn prefer(&mut self, server: usize) {
-        if let Some(place) = self.order.iter().position(|it| *it == server) {
-            self.turn = place;
+        if let Some(index) = self.order.iter().position(|it| *it == server) {
+            self.turn = index;
         }
     }
 
@@ -53,10 +53,10 @@ impl Servers {
     }
 
     /// How long to wait before the next attempt, in milliseconds.
-    pub(crate) fn pause_ms(&self, prng: &mut Prng) -> u64 {
+    pub(crate) fn backoff_ms(&self, prng: &mut Prng) -> u64 {
         match self.failures / self.order.len() {
             0 => 0,
-            rounds => prng.below(PAUSE_MS_MAX.min(FIRST_PAUSE_MS_MAX << rounds.min(16))),
+            rounds => prng.below(BACKOFF_MS_MAX.min(BACKOFF_BASE_MS << rounds.min(16))),
         }
     }
 }
@@ -68,19 +68,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_are_tried_at_once_and_then_with_pauses() {
+    fn backoff_starts_after_one_full_round() {
         let mut prng = Prng::new(1);
         let mut servers = Servers::new(5, &mut prng);
         let tried: BTreeSet<usize> = (0..5)
             .map(|_| {
-                assert_eq!(servers.pause_ms(&mut prng), 0);
+                assert_eq!(servers.backoff_ms(&mut prng), 0);
                 servers.next()
             })
             .collect();
         assert_eq!(tried.len(), 5);
-        let pauses: Vec<u64> = (0..50).map(|_| servers.pause_ms(&mut prng)).collect();
+        let pauses: Vec<u64> = (0..50).map(|_| servers.backoff_ms(&mut prng)).collect();
         assert!(pauses.iter().all(|pause| *pause < 100) && pauses.iter().any(|pause| *pause > 0));
         servers.succeeded();
-        assert_eq!(servers.pause_ms(&mut prng), 0);
+        assert_eq!(servers.backoff_ms(&mut prng), 0);
     }
 }

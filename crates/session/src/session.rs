@@ -18,7 +18,7 @@ use wire::{
 };
 
 use crate::effect::{Effect, State, WatchEvent};
-use crate::request::{Outcome, OversizedReply, Reply, Request, Ticket, Watching};
+use crate::request::{Outcome, OversizedReply, Reply, Request, RequestId, Watching};
 use crate::servers::Servers;
 use crate::watches::{Watch, WatchKind, Watches};
 
@@ -27,7 +27,7 @@ const TIMEOUT_MS_MIN: i32 = 10;
 
 /// A server has at least so long to be reached, and to give a session, however soon requests give up, in milliseconds.
 const OPENING_MS_MIN: i64 = 1000;
-const GREETING_MS_MIN: i64 = 5000;
+const HANDSHAKE_MS_MIN: i64 = 5000;
 
 /// The first pause between two looks for a server that has a leader, in milliseconds; it doubles each time.
 const PROBE_MS_MIN: i64 = 100;
@@ -43,7 +43,7 @@ pub struct Settings {
     /// How many requests may be without an outcome at once.
     pub requests_max: usize,
     /// How long a request may wait for a server, in milliseconds.
-    pub patience_ms: i64,
+    pub connect_timeout_ms: i64,
     /// Whether servers will do that have lost the others, and only show what they have.
     pub may_be_read_only: bool,
     /// How long frames and fields may be that servers send.
@@ -80,11 +80,11 @@ enum Link {
     /// It is being opened, and given up then.
     Opening { until_ms: i64 },
     /// The session was asked for, and the answer is awaited until then.
-    Greeting { until_ms: i64 },
+    Handshaking { until_ms: i64 },
     /// Requests are sent.
     Up,
     /// There will be no other.
-    Over,
+    Finished,
 }
 
 /// A request that was sent.
@@ -93,7 +93,7 @@ struct Sent {
     xid: i32,
     op: OpCode,
     /// None of our own.
-    ticket: Option<Ticket>,
+    request_id: Option<RequestId>,
     watching: Watching,
     sent_ms: i64,
     /// The body of a read, which starts with its path. Kept to name an oversized reply.
@@ -116,11 +116,11 @@ pub struct Session {
     zxid: Zxid,
     last_xid: i32,
     /// What is to be sent, and until when it may wait.
-    waiting: VecDeque<(Ticket, Request, i64)>,
+    waiting: VecDeque<(RequestId, Request, i64)>,
     sent: VecDeque<Sent>,
     watches: Watches,
     /// What proves who it is, as each server is told it.
-    proofs: Vec<Vec<u8>>,
+    credentials: Vec<Vec<u8>>,
     /// What has come of a frame that is not whole yet.
     input: Vec<u8>,
     output: Vec<u8>,
@@ -128,16 +128,16 @@ pub struct Session {
     /// When the newest message was sent that was answered: a server heard of us then, or later.
     confirmed_ms: i64,
     /// When the last answer came.
-    answered_ms: i64,
-    spoke_ms: i64,
+    last_reply_ms: i64,
+    last_sent_ms: i64,
     /// When messages were sent that have no number of their own and no answer yet, by what stands for it.
     unnumbered_ms: BTreeMap<i32, VecDeque<i64>>,
-    distrusted: usize,
+    protocol_errors: usize,
     oversized_reply: Option<OversizedReply>,
     /// Whether the session's end was asked for.
     is_closing: bool,
     /// Whether more than one server knows of the session.
-    is_known: bool,
+    is_global: bool,
     /// When to look next for a server that has a leader, and the pause after that.
     probe: (i64, i64),
 }
@@ -161,18 +161,18 @@ impl Session {
             waiting: VecDeque::new(),
             sent: VecDeque::new(),
             watches: Watches::default(),
-            proofs: Vec::new(),
+            credentials: Vec::new(),
             input: Vec::new(),
             output: Vec::new(),
             effects: VecDeque::new(),
             confirmed_ms: now_ms,
-            answered_ms: now_ms,
-            spoke_ms: now_ms,
+            last_reply_ms: now_ms,
+            last_sent_ms: now_ms,
             unnumbered_ms: BTreeMap::new(),
-            distrusted: 0,
+            protocol_errors: 0,
             oversized_reply: None,
             is_closing: false,
-            is_known: false,
+            is_global: false,
             probe: (now_ms, PROBE_MS_MIN),
         };
         session.connect(now_ms);
@@ -199,8 +199,8 @@ impl Session {
 
     /// How many connections were given up because the server said what cannot be.
     #[must_use]
-    pub fn distrusted(&self) -> usize {
-        self.distrusted
+    pub fn protocol_errors(&self) -> usize {
+        self.protocol_errors
     }
 
     /// Returns and clears the details of the last [`Outcome::TooLong`].
@@ -212,16 +212,21 @@ impl Session {
     ///
     /// # Errors
     /// [`Full`]; the request is not taken then.
-    pub fn ask(&mut self, now_ms: i64, ticket: Ticket, request: Request) -> Result<(), Full> {
-        if self.is_closing || self.link == Link::Over {
-            self.effects.push_back(Effect::Done(ticket, Outcome::SessionOver));
+    pub fn submit(
+        &mut self,
+        now_ms: i64,
+        request_id: RequestId,
+        request: Request,
+    ) -> Result<(), Full> {
+        if self.is_closing || self.link == Link::Finished {
+            self.effects.push_back(Effect::Done(request_id, Outcome::SessionOver));
             return Ok(());
         }
         if self.waiting.len() + self.sent.len() >= self.settings.requests_max {
             return Err(Full);
         }
-        let until_ms = now_ms.saturating_add(self.settings.patience_ms);
-        self.waiting.push_back((ticket, request, until_ms));
+        let until_ms = now_ms.saturating_add(self.settings.connect_timeout_ms);
+        self.waiting.push_back((request_id, request, until_ms));
         if self.link == Link::Up {
             self.send_waiting(now_ms);
         }
@@ -229,34 +234,34 @@ impl Session {
     }
 
     /// Takes a request back that was not sent yet; it gets no outcome. Whether it could be.
-    pub fn withdraw(&mut self, ticket: Ticket) -> bool {
-        let place = self.waiting.iter().position(|(waits, ..)| *waits == ticket);
-        place.is_some_and(|place| self.waiting.remove(place).is_some())
+    pub fn withdraw(&mut self, request_id: RequestId) -> bool {
+        let index = self.waiting.iter().position(|(waits, ..)| *waits == request_id);
+        index.is_some_and(|index| self.waiting.remove(index).is_some())
     }
 
     /// Proves to be somebody, to this server and to all later ones. What is asked for from now on may rely on it.
-    pub fn identify(&mut self, now_ms: i64, scheme: &str, credentials: &[u8]) {
-        let mut proof = Vec::new();
+    pub fn authenticate(&mut self, now_ms: i64, scheme: &str, credentials: &[u8]) {
+        let mut auth_body = Vec::new();
         let packet = AuthPacket { kind: 0, scheme: Some(scheme.into()), auth: Some(credentials) };
-        packet.write(&mut proof);
+        packet.write(&mut auth_body);
         if self.link == Link::Up {
-            self.send(now_ms, ReplyHeader::AUTH_XID, OpCode::Auth, &proof);
+            self.send(now_ms, ReplyHeader::AUTH_XID, OpCode::Auth, &auth_body);
         }
-        self.proofs.push(proof);
+        self.credentials.push(auth_body);
     }
 
     /// Takes in what has happened.
     pub fn handle(&mut self, now_ms: i64, input: Input<'_>) {
         match input {
-            Input::Connected => self.greet(now_ms),
+            Input::Connected => self.send_connect_request(now_ms),
             Input::Received(bytes) => self.receive(now_ms, bytes),
-            Input::Disconnected => self.lose(now_ms),
+            Input::Disconnected => self.handle_connection_loss(now_ms),
             Input::Closed => self.close(now_ms),
-            Input::TimePassed => self.look_at_the_clock(now_ms),
+            Input::TimePassed => self.handle_timeouts(now_ms),
             Input::Writable(server) => {
                 if self.is_read_only() {
                     self.servers.prefer(server);
-                    self.give_up(now_ms);
+                    self.disconnect(now_ms);
                 }
             }
         }
@@ -285,16 +290,16 @@ impl Session {
     pub fn poll_timeout(&self) -> Option<i64> {
         let link_ms = match self.link {
             Link::Down { retry_ms } => retry_ms,
-            Link::Opening { until_ms } | Link::Greeting { until_ms } => until_ms,
+            Link::Opening { until_ms } | Link::Handshaking { until_ms } => until_ms,
             Link::Up if self.is_read_only() => {
-                self.silence_ends_ms().min(self.ping_due_ms()).min(self.probe.0)
+                self.read_deadline_ms().min(self.ping_due_ms()).min(self.probe.0)
             }
-            Link::Up => self.silence_ends_ms().min(self.ping_due_ms()),
-            Link::Over => return None,
+            Link::Up => self.read_deadline_ms().min(self.ping_due_ms()),
+            Link::Finished => return None,
         };
         let waits_ms = self.waiting.front().map_or(i64::MAX, |(.., until_ms)| *until_ms);
         let is_suspended = self.state == State::Suspended;
-        let ends_ms = if is_suspended { self.session_ends_ms() } else { i64::MAX };
+        let ends_ms = if is_suspended { self.session_deadline_ms() } else { i64::MAX };
         Some(link_ms.min(waits_ms).min(ends_ms))
     }
 
@@ -305,59 +310,60 @@ impl Session {
     /// A server that answers nothing for so long is not there any more. As Java's client has it: a
     /// third of the timeout is left to find another. One that is behind with its answers is left only when it may not
     /// have heard of us for the whole timeout.
-    fn silence_ends_ms(&self) -> i64 {
-        (self.answered_ms + self.timeout_ms * 2 / 3).min(self.session_ends_ms())
+    fn read_deadline_ms(&self) -> i64 {
+        (self.last_reply_ms + self.timeout_ms * 2 / 3).min(self.session_deadline_ms())
     }
 
     fn ping_due_ms(&self) -> i64 {
-        self.spoke_ms + self.timeout_ms / 3
+        self.last_sent_ms + self.timeout_ms / 3
     }
 
     /// No server need keep the session for longer: what it heard of us last may be what it answered
     /// last.
-    fn session_ends_ms(&self) -> i64 {
+    fn session_deadline_ms(&self) -> i64 {
         self.confirmed_ms + self.timeout_ms
     }
 
-    fn look_at_the_clock(&mut self, now_ms: i64) {
-        self.note_loss(now_ms);
-        while let Some((ticket, request, _)) =
+    fn handle_timeouts(&mut self, now_ms: i64) {
+        self.check_session_lost(now_ms);
+        while let Some((request_id, request, _)) =
             self.waiting.pop_front_if(|(.., until)| *until <= now_ms)
         {
             self.forget_removed(&request.watching);
-            self.effects.push_back(Effect::Done(ticket, Outcome::Unreachable));
+            self.effects.push_back(Effect::Done(request_id, Outcome::Unreachable));
         }
         if self.is_read_only() && now_ms >= self.probe.0 {
-            let (_, pause_ms) = self.probe;
-            self.probe = (now_ms + pause_ms, PROBE_MS_MAX.min(2 * pause_ms));
+            let (_, backoff_ms) = self.probe;
+            self.probe = (now_ms + backoff_ms, PROBE_MS_MAX.min(2 * backoff_ms));
             self.effects.push_back(Effect::Probe(self.servers.next()));
         }
         match self.link {
             Link::Down { retry_ms } if now_ms >= retry_ms => self.connect(now_ms),
-            Link::Opening { until_ms } | Link::Greeting { until_ms } if now_ms >= until_ms => {
-                self.give_up(now_ms);
+            Link::Opening { until_ms } | Link::Handshaking { until_ms } if now_ms >= until_ms => {
+                self.disconnect(now_ms);
             }
-            Link::Up if now_ms >= self.silence_ends_ms() => self.give_up(now_ms),
+            Link::Up if now_ms >= self.read_deadline_ms() => self.disconnect(now_ms),
             Link::Up if now_ms >= self.ping_due_ms() => {
                 self.send(now_ms, ReplyHeader::PING_XID, OpCode::Ping, &[]);
             }
             Link::Down { .. }
             | Link::Opening { .. }
-            | Link::Greeting { .. }
+            | Link::Handshaking { .. }
             | Link::Up
-            | Link::Over => {}
+            | Link::Finished => {}
         }
     }
 
     /// Tells at once if servers need not keep the session any more: whoever has slept for long is not to go on for a moment.
-    fn note_loss(&mut self, now_ms: i64) {
+    fn check_session_lost(&mut self, now_ms: i64) {
         let is_overlooked = is_planted(Mutant::LossOverlooked);
-        if self.state == State::Suspended && now_ms >= self.session_ends_ms() && !is_overlooked {
-            self.change(State::Lost);
+        if self.state == State::Suspended && now_ms >= self.session_deadline_ms() && !is_overlooked
+        {
+            self.set_state(State::Lost);
         }
     }
 
-    fn change(&mut self, state: State) {
+    fn set_state(&mut self, state: State) {
         if state != self.state {
             self.state = state;
             self.effects.push_back(Effect::Changed(state));
@@ -367,28 +373,31 @@ impl Session {
     // --- the connection
 
     fn connect(&mut self, now_ms: i64) {
-        let patience_ms = self.patience_ms().max(OPENING_MS_MIN);
-        self.link = Link::Opening { until_ms: now_ms + self.turn_ms().min(patience_ms) };
+        let limit_ms = self.connect_timeout_per_server_ms().max(OPENING_MS_MIN);
+        self.link =
+            Link::Opening { until_ms: now_ms + self.session_timeout_per_server_ms().min(limit_ms) };
         self.effects.push_back(Effect::Connect(self.servers.next()));
     }
 
     /// How long one server may take for anything, so that all have their turn before the session is over.
-    fn turn_ms(&self) -> i64 {
+    fn session_timeout_per_server_ms(&self) -> i64 {
         (self.timeout_ms / i64::try_from(self.servers.count()).unwrap_or(1)).max(1)
     }
 
     /// The same, so that others have their turn before those give up who wait for one.
-    fn patience_ms(&self) -> i64 {
-        self.settings.patience_ms / i64::try_from(self.servers.count()).unwrap_or(1)
+    fn connect_timeout_per_server_ms(&self) -> i64 {
+        self.settings.connect_timeout_ms / i64::try_from(self.servers.count()).unwrap_or(1)
     }
 
-    fn greet(&mut self, now_ms: i64) {
+    fn send_connect_request(&mut self, now_ms: i64) {
         if !matches!(self.link, Link::Opening { .. }) {
             return;
         }
-        let patience_ms = self.patience_ms().max(GREETING_MS_MIN);
-        self.link = Link::Greeting { until_ms: now_ms + self.turn_ms().min(patience_ms) };
-        if !self.is_known {
+        let limit_ms = self.connect_timeout_per_server_ms().max(HANDSHAKE_MS_MIN);
+        self.link = Link::Handshaking {
+            until_ms: now_ms + self.session_timeout_per_server_ms().min(limit_ms),
+        };
+        if !self.is_global {
             // The one server that knew it has lost the others, or has not answered.
             (self.id, self.password) = (SessionId::NONE, [0; PASSWORD_LEN]);
         }
@@ -403,16 +412,16 @@ impl Session {
         let start = begin_frame(&mut self.output);
         request.write(&mut self.output);
         end_frame(&mut self.output, start);
-        self.spoke_ms = now_ms;
+        self.last_sent_ms = now_ms;
     }
 
     /// The connection is of no use any more.
-    fn give_up(&mut self, now_ms: i64) {
+    fn disconnect(&mut self, now_ms: i64) {
         self.effects.push_back(Effect::Disconnect);
-        self.lose(now_ms);
+        self.handle_connection_loss(now_ms);
     }
 
-    fn lose(&mut self, now_ms: i64) {
+    fn handle_connection_loss(&mut self, now_ms: i64) {
         if !is_planted(Mutant::HalfFrameKept) {
             self.input.clear();
         }
@@ -420,11 +429,11 @@ impl Session {
         self.unnumbered_ms.clear();
         for sent in core::mem::take(&mut self.sent) {
             self.forget_removed(&sent.watching);
-            if let Some(ticket) = sent.ticket {
-                self.effects.push_back(Effect::Done(ticket, Outcome::ConnectionLost));
+            if let Some(request_id) = sent.request_id {
+                self.effects.push_back(Effect::Done(request_id, Outcome::ConnectionLost));
             }
         }
-        if self.link == Link::Over {
+        if self.link == Link::Finished {
             return;
         }
         if self.is_closing {
@@ -432,22 +441,22 @@ impl Session {
             return self.finish(State::Closed);
         }
         if matches!(self.state, State::Connected(_) | State::ReadOnly(_)) {
-            self.change(State::Suspended);
-            self.note_loss(now_ms);
+            self.set_state(State::Suspended);
+            self.check_session_lost(now_ms);
         }
-        let pause_ms = i64::try_from(self.servers.pause_ms(&mut self.prng)).unwrap_or(0);
-        self.link = Link::Down { retry_ms: now_ms + pause_ms };
+        let backoff_ms = i64::try_from(self.servers.backoff_ms(&mut self.prng)).unwrap_or(0);
+        self.link = Link::Down { retry_ms: now_ms + backoff_ms };
     }
 
     /// Nothing can be asked any more.
     fn finish(&mut self, state: State) {
-        self.link = Link::Over;
+        self.link = Link::Finished;
         self.effects.push_back(Effect::Disconnect);
-        self.lose(0);
-        for (ticket, ..) in core::mem::take(&mut self.waiting) {
-            self.effects.push_back(Effect::Done(ticket, Outcome::SessionOver));
+        self.handle_connection_loss(0);
+        for (request_id, ..) in core::mem::take(&mut self.waiting) {
+            self.effects.push_back(Effect::Done(request_id, Outcome::SessionOver));
         }
-        self.change(state);
+        self.set_state(state);
     }
 
     fn close(&mut self, now_ms: i64) {
@@ -457,12 +466,19 @@ impl Session {
                 let xid = self.next_xid();
                 let op = OpCode::CloseSession;
                 self.send(now_ms, xid, op, &[]);
-                let (ticket, watching, read_body) = (None, Watching::Unchanged, None);
-                self.sent.push_back(Sent { xid, op, ticket, watching, sent_ms: now_ms, read_body });
+                let (request_id, watching, read_body) = (None, Watching::Unchanged, None);
+                self.sent.push_back(Sent {
+                    xid,
+                    op,
+                    request_id,
+                    watching,
+                    sent_ms: now_ms,
+                    read_body,
+                });
             }
-            Link::Over => {}
+            Link::Finished => {}
             // The server will find out by itself.
-            Link::Down { .. } | Link::Opening { .. } | Link::Greeting { .. } => {
+            Link::Down { .. } | Link::Opening { .. } | Link::Handshaking { .. } => {
                 self.finish(State::Closed);
             }
         }
@@ -484,26 +500,26 @@ impl Session {
         if xid < 0 {
             self.unnumbered_ms.entry(xid).or_default().push_back(now_ms);
         }
-        self.spoke_ms = now_ms;
+        self.last_sent_ms = now_ms;
     }
 
     fn send_waiting(&mut self, now_ms: i64) {
-        while let Some((ticket, Request { op, body, watching }, _)) = self.waiting.pop_front() {
+        while let Some((request_id, Request { op, body, watching }, _)) = self.waiting.pop_front() {
             let xid = self.next_xid();
             self.send(now_ms, xid, op, &body);
             let is_read = matches!(
                 op,
                 OpCode::GetData | OpCode::GetChildren | OpCode::GetChildren2 | OpCode::GetAcl
             );
-            let (ticket, read_body) = (Some(ticket), is_read.then_some(body));
-            self.sent.push_back(Sent { xid, op, ticket, watching, sent_ms: now_ms, read_body });
+            let (request_id, read_body) = (Some(request_id), is_read.then_some(body));
+            self.sent.push_back(Sent { xid, op, request_id, watching, sent_ms: now_ms, read_body });
         }
     }
 
     // --- what comes
 
     fn receive(&mut self, now_ms: i64, bytes: &[u8]) {
-        if !self.listens() {
+        if !self.is_receiving() {
             return;
         }
         let mut input = core::mem::take(&mut self.input);
@@ -511,19 +527,19 @@ impl Session {
         let mut frames = Frames::new(&input, self.settings.limits);
         loop {
             let taken = match frames.next_frame() {
-                Ok(Some(payload)) => self.take_frame(now_ms, payload),
+                Ok(Some(payload)) => self.handle_frame(now_ms, payload),
                 Ok(None) => break,
                 Err(FrameError { length, .. }) => {
-                    self.note_too_long(length);
+                    self.record_oversized_reply(length);
                     None
                 }
             };
             // Whoever sends what cannot be is no server to rely on.
             if taken.is_none() {
-                self.distrusted += 1;
-                return self.give_up(now_ms);
+                self.protocol_errors += 1;
+                return self.disconnect(now_ms);
             }
-            if !self.listens() {
+            if !self.is_receiving() {
                 return;
             }
         }
@@ -533,11 +549,12 @@ impl Session {
     }
 
     /// What is too long is the answer to what was asked first: asked again it would be no shorter.
-    fn note_too_long(&mut self, length: i32) {
+    fn record_oversized_reply(&mut self, length: i32) {
         if self.link != Link::Up || length < 0 {
             return;
         }
-        let Some(Sent { ticket: Some(ticket), read_body, .. }) = self.sent.pop_front() else {
+        let Some(Sent { request_id: Some(request_id), read_body, .. }) = self.sent.pop_front()
+        else {
             return;
         };
         let path = read_body.and_then(|body| {
@@ -546,23 +563,23 @@ impl Session {
         });
         let (bytes, bytes_max) = (length.unsigned_abs(), self.settings.limits.frame_bytes_max);
         self.oversized_reply = Some(OversizedReply { path, bytes, bytes_max });
-        self.effects.push_back(Effect::Done(ticket, Outcome::TooLong));
+        self.effects.push_back(Effect::Done(request_id, Outcome::TooLong));
     }
 
-    fn listens(&self) -> bool {
-        matches!(self.link, Link::Up | Link::Greeting { .. })
+    fn is_receiving(&self) -> bool {
+        matches!(self.link, Link::Up | Link::Handshaking { .. })
     }
 
     /// None if the frame cannot be from a server in order.
-    fn take_frame(&mut self, now_ms: i64, payload: &[u8]) -> Option<()> {
+    fn handle_frame(&mut self, now_ms: i64, payload: &[u8]) -> Option<()> {
         match self.link {
-            Link::Greeting { .. } => self.take_greeting(now_ms, payload),
-            Link::Up => self.take_message(now_ms, payload),
-            Link::Down { .. } | Link::Opening { .. } | Link::Over => None,
+            Link::Handshaking { .. } => self.handle_connect_response(now_ms, payload),
+            Link::Up => self.handle_message(now_ms, payload),
+            Link::Down { .. } | Link::Opening { .. } | Link::Finished => None,
         }
     }
 
-    fn take_greeting(&mut self, now_ms: i64, payload: &[u8]) -> Option<()> {
+    fn handle_connect_response(&mut self, now_ms: i64, payload: &[u8]) -> Option<()> {
         let response = ConnectResponse::decode(payload, self.settings.limits).ok()?;
         if response.session == SessionId::NONE || response.timeout_ms <= 0 {
             self.finish(State::Expired);
@@ -574,33 +591,33 @@ impl Session {
         }
         (self.id, self.password) = (response.session, response.password);
         self.timeout_ms = response.timeout_ms.into();
-        (self.confirmed_ms, self.answered_ms) = (self.spoke_ms, now_ms);
+        (self.confirmed_ms, self.last_reply_ms) = (self.last_sent_ms, now_ms);
         self.link = Link::Up;
         if response.read_only == Some(true) {
             self.probe = (now_ms + PROBE_MS_MIN, 2 * PROBE_MS_MIN);
-            self.change(State::ReadOnly(self.id));
+            self.set_state(State::ReadOnly(self.id));
         } else {
-            self.is_known = true;
-            self.change(State::Connected(self.id));
+            self.is_global = true;
+            self.set_state(State::Connected(self.id));
         }
-        let proofs = core::mem::take(&mut self.proofs);
+        let credentials = core::mem::take(&mut self.credentials);
         let is_silent = is_planted(Mutant::ProofNotRepeated) && self.zxid > Zxid::ZERO;
-        for proof in proofs.iter().filter(|_| !is_silent) {
-            self.send(now_ms, ReplyHeader::AUTH_XID, OpCode::Auth, proof);
+        for auth_body in credentials.iter().filter(|_| !is_silent) {
+            self.send(now_ms, ReplyHeader::AUTH_XID, OpCode::Auth, auth_body);
         }
-        self.proofs = proofs;
-        for (op, body) in self.watches.set_again(self.zxid) {
+        self.credentials = credentials;
+        for (op, body) in self.watches.restore_requests(self.zxid) {
             self.send(now_ms, ReplyHeader::SET_WATCHES_XID, op, &body);
         }
         self.send_waiting(now_ms);
         Some(())
     }
 
-    fn take_message(&mut self, now_ms: i64, payload: &[u8]) -> Option<()> {
+    fn handle_message(&mut self, now_ms: i64, payload: &[u8]) -> Option<()> {
         let mut input = Reader::new(payload, self.settings.limits);
         let header: ReplyHeader = input.read().ok()?;
         if header.xid == ReplyHeader::NOTIFICATION_XID {
-            return self.take_event(header.zxid, &mut input);
+            return self.handle_event(header.zxid, &mut input);
         }
         if header.xid < 0 {
             let sent_ms = self.unnumbered_ms.get_mut(&header.xid)?.pop_front()?;
@@ -619,31 +636,31 @@ impl Session {
         if header.zxid.0 > 0 {
             self.zxid = self.zxid.max(header.zxid);
         }
-        self.note_watch(&sent, header.err);
+        self.update_watches(&sent, header.err);
         if sent.op == OpCode::CloseSession {
             self.finish(State::Closed);
-        } else if let Some(ticket) = sent.ticket {
+        } else if let Some(request_id) = sent.request_id {
             let reply = Reply { zxid: header.zxid, err: header.err, body: input.rest().to_vec() };
-            self.effects.push_back(Effect::Done(ticket, Outcome::Answered(reply)));
+            self.effects.push_back(Effect::Done(request_id, Outcome::Answered(reply)));
         }
         Some(())
     }
 
     /// The server answers now what was sent then.
     fn confirm(&mut self, now_ms: i64, sent_ms: i64) {
-        self.answered_ms = now_ms;
+        self.last_reply_ms = now_ms;
         self.confirmed_ms = self.confirmed_ms.max(sent_ms);
         self.servers.succeeded();
     }
 
-    fn note_watch(&mut self, sent: &Sent, err: i32) {
+    fn update_watches(&mut self, sent: &Sent, err: i32) {
         let is_absent = sent.op == OpCode::Exists && err == ErrorCode::NoNode.code();
         match &sent.watching {
             Watching::Adds(watch) if is_absent => {
                 self.watches.add(Watch { kind: WatchKind::Exist, ..watch.clone() });
             }
             Watching::Adds(watch) if err == 0 => self.watches.add(watch.clone()),
-            Watching::Removes(path, kind) if err == 0 => self.watches.forget(path, *kind),
+            Watching::Removes(path, kind) if err == 0 => self.watches.remove(path, *kind),
             Watching::Adds(_) | Watching::Removes(..) | Watching::Unchanged => {}
         }
     }
@@ -651,15 +668,15 @@ impl Session {
     /// A watch that was to be removed is gone with the connection, and is not set again.
     fn forget_removed(&mut self, watching: &Watching) {
         if let Watching::Removes(path, kind) = watching {
-            self.watches.forget(path, *kind);
+            self.watches.remove(path, *kind);
         }
     }
 
-    fn take_event(&mut self, zxid: Zxid, input: &mut Reader<'_>) -> Option<()> {
+    fn handle_event(&mut self, zxid: Zxid, input: &mut Reader<'_>) -> Option<()> {
         let event: WatcherEvent<'_> = input.read().ok()?;
         let kind = EventType::from_code(event.event_type)?;
-        let is_news = self.watches.fired(kind, &event.path) || zxid.0 >= 0;
-        if !is_news {
+        let is_new = self.watches.fired(kind, &event.path) || zxid.0 >= 0;
+        if !is_new {
             // Watches set again are answered one by one: a deletion is told for each of a node's.
             return Some(());
         }

@@ -23,7 +23,7 @@ pub enum WatchKind {
 impl WatchKind {
     /// Whether a server tells such a watch of this.
     #[must_use]
-    pub fn hears_of(self, event: EventType) -> bool {
+    pub fn is_triggered_by(self, event: EventType) -> bool {
         match (self, event) {
             (WatchKind::Persistent, _) | (_, EventType::NodeDeleted) => true,
             (WatchKind::Children, EventType::NodeChildrenChanged) => true,
@@ -34,7 +34,7 @@ impl WatchKind {
 
     /// Whether it is told once.
     #[must_use]
-    pub fn is_used_up(self) -> bool {
+    pub fn is_one_shot(self) -> bool {
         matches!(self, WatchKind::Data | WatchKind::Exist | WatchKind::Children)
     }
 }
@@ -65,23 +65,23 @@ impl Watches {
     pub(crate) fn fired(&mut self, event: EventType, path: &str) -> bool {
         use WatchKind::{Children, Data, Exist};
         let before = self.0.len();
-        for kind in [Data, Exist, Children].into_iter().filter(|kind| kind.hears_of(event)) {
+        for kind in [Data, Exist, Children].into_iter().filter(|kind| kind.is_triggered_by(event)) {
             self.0.remove(&Watch { kind, path: path.into() });
         }
-        self.0.len() < before || self.is_always_watched(path)
+        self.0.len() < before || self.has_persistent_watch(path)
     }
 
-    fn is_always_watched(&self, path: &str) -> bool {
+    fn has_persistent_watch(&self, path: &str) -> bool {
         let watches = |kind, path: &str| self.0.contains(&Watch { kind, path: path.into() });
-        let ends = path.match_indices('/').map(|(place, _)| place.max(1)).chain([path.len()]);
+        let ends = path.match_indices('/').map(|(index, _)| index.max(1)).chain([path.len()]);
         watches(WatchKind::Persistent, path)
             || ends.into_iter().any(|end| watches(WatchKind::Recursive, &path[..end]))
     }
 
     /// Those at `path` that are meant are gone.
-    pub(crate) fn forget(&mut self, path: &str, meant: WatchedKind) {
+    pub(crate) fn remove(&mut self, path: &str, watched_kind: WatchedKind) {
         use WatchKind::{Children, Data, Exist, Persistent, Recursive};
-        let kinds: &[WatchKind] = match meant {
+        let kinds: &[WatchKind] = match watched_kind {
             WatchedKind::Children => &[Children],
             WatchedKind::Data => &[Data, Exist],
             WatchedKind::Any if is_planted(Mutant::RemovedWatchSetAgain) => {
@@ -95,7 +95,7 @@ impl Watches {
     }
 
     /// The requests that set them all again, each with its body.
-    pub(crate) fn set_again(&self, seen: Zxid) -> Vec<(OpCode, Vec<u8>)> {
+    pub(crate) fn restore_requests(&self, seen: Zxid) -> Vec<(OpCode, Vec<u8>)> {
         let mut requests = Vec::new();
         let mut rest = self.0.iter().peekable();
         while rest.peek().is_some() {
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_uses_up_what_it_answers() {
+    fn event_removes_triggered_one_shot_watches() {
         let mut watches = Watches::default();
         for kind in [WatchKind::Data, WatchKind::Children, WatchKind::Persistent] {
             watches.add(watch(kind, "/a"));
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_watched_always_is_watched_after_its_events() {
+    fn persistent_watches_survive_events() {
         let mut watches = Watches::default();
         watches.add(watch(WatchKind::Persistent, "/a"));
         watches.add(watch(WatchKind::Recursive, "/b"));
@@ -167,10 +167,10 @@ mod tests {
     }
 
     #[test]
-    fn many_are_set_in_several_requests() {
+    fn large_watch_sets_are_split_across_requests() {
         let mut watches = Watches::default();
         (0..3000).for_each(|n| watches.add(watch(WatchKind::Data, &format!("/{n:0>100}"))));
-        let requests = watches.set_again(Zxid(7));
+        let requests = watches.restore_requests(Zxid(7));
         assert_eq!(requests.len(), 3);
         assert!(
             requests.iter().all(|(op, body)| {

@@ -1,20 +1,20 @@
 use std::collections::BTreeSet;
 
 use base::{Prng, Zxid};
-use session::{Effect, Input, Session, Settings, State, Ticket};
+use session::{Effect, Input, RequestId, Session, Settings, State};
 use wire::{Limits, Record, RequestHeader, begin_frame, end_frame};
 
-use crate::ask::{Ask, FRIENDS_PROOF};
-use crate::history::{Fact, Life};
+use crate::history::{SessionEvent, SessionHistory};
 use crate::network::LinkId;
-use crate::user::{Happening, User, Wish};
+use crate::operation::{Operation, USER_CREDENTIALS};
+use crate::sim_client::{ClientAction, ClientEvent, SimClient};
 
 /// The session timeout that clients ask for, in milliseconds.
 pub(crate) const TIMEOUT_MS: i32 = 6000;
 
 /// The client that writes nothing, and the one that says so little that its session lives on pings: a server's brain hears of neither.
-const READER: usize = 2;
-const IDLER: usize = 5;
+const READ_ONLY_CLIENT: usize = 2;
+const IDLE_CLIENT: usize = 5;
 
 /// A user with a session, and with another when that is over. It asks for anything.
 pub struct Client {
@@ -24,36 +24,38 @@ pub struct Client {
     session: Session,
     link: Option<LinkId>,
     prng: Prng,
-    asked: u64,
+    request_count: u64,
     /// What follows the session's end, which no client in order sends.
-    late: Vec<u8>,
+    after_close: Vec<u8>,
     /// Connections of the sessions before that were given up.
-    distrusted: usize,
-    losses: Losses,
+    protocol_errors: usize,
+    losses: ConnectionLosses,
     /// The session as it goes on, and those before it.
-    life: Life,
-    past: Vec<Life>,
+    history: SessionHistory,
+    past_sessions: Vec<SessionHistory>,
 }
 
 /// Connections that a session has lost.
 #[derive(Default)]
-struct Losses {
+struct ConnectionLosses {
     /// Whether a handshake is unanswered.
-    is_greeting: bool,
+    is_handshaking: bool,
     /// Whether one was given up since the last loss. It may still reach its server, which then has the session: the connection that was
     /// made meanwhile ends with its first write, however late that comes (Java: `SessionMovedException`).
-    has_stray: bool,
+    has_abandoned_handshake: bool,
     /// When the last was lost without such a reason.
     last_us: Option<u64>,
 }
 
-impl Losses {
-    fn note(&mut self, effect: &Effect, now_us: u64) {
+impl ConnectionLosses {
+    fn record(&mut self, effect: &Effect, now_us: u64) {
         match effect {
-            Effect::Connect(_) => self.is_greeting = true,
-            Effect::Changed(State::Connected(_)) => self.is_greeting = false,
-            Effect::Disconnect => self.has_stray |= self.is_greeting,
-            Effect::Changed(State::Suspended) if self.has_stray => self.has_stray = false,
+            Effect::Connect(_) => self.is_handshaking = true,
+            Effect::Changed(State::Connected(_)) => self.is_handshaking = false,
+            Effect::Disconnect => self.has_abandoned_handshake |= self.is_handshaking,
+            Effect::Changed(State::Suspended) if self.has_abandoned_handshake => {
+                self.has_abandoned_handshake = false
+            }
             Effect::Changed(State::Suspended) => self.last_us = Some(now_us),
             Effect::Changed(_) | Effect::Probe(_) | Effect::Done(..) | Effect::Fired(_) => {}
         }
@@ -65,32 +67,32 @@ impl Client {
     #[must_use]
     pub fn new(number: usize, servers: usize, seed: u64, now_ms: i64) -> Client {
         let mut prng = Prng::new(seed);
-        let is_friend = number % 2 == 1;
+        let is_authenticated = number % 2 == 1;
         Client {
             number,
-            session: session(servers, is_friend, &mut prng, now_ms),
+            session: session(servers, is_authenticated, &mut prng, now_ms),
             servers,
             link: None,
             prng,
-            asked: 0,
-            late: Vec::new(),
-            distrusted: 0,
-            losses: Losses::default(),
-            life: Life { is_friend, ..Life::default() },
-            past: Vec::new(),
+            request_count: 0,
+            after_close: Vec::new(),
+            protocol_errors: 0,
+            losses: ConnectionLosses::default(),
+            history: SessionHistory { is_authenticated, ..SessionHistory::default() },
+            past_sessions: Vec::new(),
         }
     }
 
     /// What it has done and seen in its present session.
     #[must_use]
-    pub fn life(&self) -> &Life {
-        &self.life
+    pub fn history(&self) -> &SessionHistory {
+        &self.history
     }
 
-    fn put(&mut self, now_us: u64, ask: Ask) {
-        let ticket = Ticket(self.asked);
-        if self.session.ask(ms(now_us), ticket, ask.request()).is_ok() {
-            self.life.facts.push((now_us, Fact::Asked(ticket, ask)));
+    fn submit(&mut self, now_us: u64, ask: Operation) {
+        let request_id = RequestId(self.request_count);
+        if self.session.submit(ms(now_us), request_id, ask.request()).is_ok() {
+            self.history.events.push((now_us, SessionEvent::Requested(request_id, ask)));
         }
     }
 
@@ -99,56 +101,60 @@ impl Client {
     }
 
     /// Whether a request of before then has no outcome.
-    fn waits_since(&self, before_us: u64) -> bool {
+    fn has_pending_before(&self, before_us: u64) -> bool {
         let mut waiting = BTreeSet::new();
-        for (at_us, fact) in &self.life.facts {
-            match fact {
-                Fact::Asked(ticket, _) if *at_us < before_us => waiting.insert(*ticket),
-                Fact::Done(ticket, _) => waiting.remove(ticket),
-                Fact::Asked(..) | Fact::Fired(_) | Fact::Changed(_) => false,
+        for (at_us, observed) in &self.history.events {
+            match observed {
+                SessionEvent::Requested(request_id, _) if *at_us < before_us => {
+                    waiting.insert(*request_id)
+                }
+                SessionEvent::Completed(request_id, _) => waiting.remove(request_id),
+                SessionEvent::Requested(..)
+                | SessionEvent::WatchFired(_)
+                | SessionEvent::StateChanged(_) => false,
             };
         }
         !waiting.is_empty()
     }
 }
 
-impl User for Client {
+impl SimClient for Client {
     /// What the session tells becomes history.
-    fn next_wish(&mut self, now_us: u64) -> Option<Wish> {
+    fn poll_action(&mut self, now_us: u64) -> Option<ClientAction> {
         while let Some(effect) = self.session.poll_effect() {
-            self.losses.note(&effect, now_us);
-            let fact = match effect {
-                Effect::Connect(server) => return Some(Wish::Connect(server)),
+            self.losses.record(&effect, now_us);
+            let observed = match effect {
+                Effect::Connect(server) => return Some(ClientAction::Connect(server)),
                 Effect::Disconnect => match self.link.take() {
-                    Some(link) => return Some(Wish::Disconnect(link)),
+                    Some(link) => return Some(ClientAction::Disconnect(link)),
                     None => continue,
                 },
                 // No server here serves without a leader.
                 Effect::Probe(_) => continue,
-                Effect::Done(ticket, outcome) => Fact::Done(ticket, outcome),
-                Effect::Fired(event) => Fact::Fired(event),
-                Effect::Changed(state) => Fact::Changed(state),
+                Effect::Done(request_id, outcome) => SessionEvent::Completed(request_id, outcome),
+                Effect::Fired(event) => SessionEvent::WatchFired(event),
+                Effect::Changed(state) => SessionEvent::StateChanged(state),
             };
-            self.life.facts.push((now_us, fact));
+            self.history.events.push((now_us, observed));
         }
         let mut output = self.session.take_output();
-        output.append(&mut self.late);
+        output.append(&mut self.after_close);
         if let Some(link) = self.link.filter(|_| !output.is_empty()) {
-            return Some(Wish::Send(link, output));
+            return Some(ClientAction::Send(link, output));
         }
-        if self.session.state().is_over() {
-            let is_friend = self.life.is_friend;
-            let next = Life { is_friend, ..Life::default() };
-            self.past.push(std::mem::replace(&mut self.life, next));
-            self.losses = Losses::default();
-            self.distrusted += self.session.distrusted();
-            self.session = session(self.servers, is_friend, &mut self.prng, ms(now_us));
-            return self.next_wish(now_us);
+        if self.session.state().is_terminal() {
+            let is_authenticated = self.history.is_authenticated;
+            let next = SessionHistory { is_authenticated, ..SessionHistory::default() };
+            self.past_sessions.push(std::mem::replace(&mut self.history, next));
+            self.losses = ConnectionLosses::default();
+            self.protocol_errors += self.session.protocol_errors();
+            self.session = session(self.servers, is_authenticated, &mut self.prng, ms(now_us));
+            return self.poll_action(now_us);
         }
         None
     }
 
-    fn connects(&mut self, link: LinkId) {
+    fn on_link_assigned(&mut self, link: LinkId) {
         self.link = Some(link);
     }
 
@@ -156,19 +162,19 @@ impl User for Client {
         self.link.into_iter().collect()
     }
 
-    fn has(&self, link: LinkId) -> bool {
+    fn has_link(&self, link: LinkId) -> bool {
         self.link == Some(link)
     }
 
-    fn handle(&mut self, now_us: u64, happening: Happening<'_>) {
-        let input = match happening {
-            Happening::Connected(_) => Input::Connected,
-            Happening::Received(_, bytes) => Input::Received(bytes),
-            Happening::Disconnected(_) => {
+    fn handle(&mut self, now_us: u64, event: ClientEvent<'_>) {
+        let input = match event {
+            ClientEvent::Connected(_) => Input::Connected,
+            ClientEvent::Received(_, bytes) => Input::Received(bytes),
+            ClientEvent::Disconnected(_) => {
                 self.link = None;
                 Input::Disconnected
             }
-            Happening::TimePassed => Input::TimePassed,
+            ClientEvent::TimePassed => Input::TimePassed,
         };
         self.session.handle(ms(now_us), input);
     }
@@ -182,73 +188,77 @@ impl User for Client {
     }
 
     /// Asks for anything, if there is room.
-    fn ask(&mut self, now_us: u64) {
-        self.asked += 1;
-        if self.number == IDLER && !self.prng.one_in(32) {
+    fn issue_request(&mut self, now_us: u64) {
+        self.request_count += 1;
+        if self.number == IDLE_CLIENT && !self.prng.one_in(32) {
             return;
         }
-        let name = format!("{}:{}", self.number, self.asked);
-        let mut ask = Ask::draw(&mut self.prng, &name);
-        while self.number == READER && ask.is_write() {
-            ask = Ask::draw(&mut self.prng, &name);
+        let name = format!("{}:{}", self.number, self.request_count);
+        let mut ask = Operation::random(&mut self.prng, &name);
+        while self.number == READ_ONLY_CLIENT && ask.is_write() {
+            ask = Operation::random(&mut self.prng, &name);
         }
-        self.put(now_us, ask);
+        self.submit(now_us, ask);
     }
 
     /// Ends the session right behind a write, and asks for another in spite of that.
-    fn leave(&mut self, now_us: u64) {
+    fn close_session(&mut self, now_us: u64) {
         if !self.is_connected() {
             return;
         }
-        self.asked += 1;
-        let name = format!("{}:{}", self.number, self.asked);
-        self.put(now_us, Ask::last_words(&name));
+        self.request_count += 1;
+        let name = format!("{}:{}", self.number, self.request_count);
+        self.submit(now_us, Operation::final_ephemeral(&name));
         self.session.handle(ms(now_us), Input::Closed);
-        let late = Ask::last_words(&format!("{name} late")).request();
-        let start = begin_frame(&mut self.late);
-        RequestHeader { xid: i32::MAX, op: late.op.code() }.write(&mut self.late);
-        self.late.extend(late.body);
-        end_frame(&mut self.late, start);
+        let late = Operation::final_ephemeral(&format!("{name} late")).request();
+        let start = begin_frame(&mut self.after_close);
+        RequestHeader { xid: i32::MAX, op: late.op.code() }.write(&mut self.after_close);
+        self.after_close.extend(late.body);
+        end_frame(&mut self.after_close, start);
     }
 
-    fn fall_asleep(&mut self, _: u64) {}
+    fn on_pause(&mut self, _: u64) {}
 
-    fn fall_silent(&mut self) {}
+    fn on_unresponsive(&mut self) {}
 
-    fn complaint(&self, quiet_us: u64, patience_us: u64) -> Option<(&'static str, String)> {
-        let told = |rule, what: &str| Some((rule, format!("client {} {what}", self.number)));
-        if self.distrusted + self.session.distrusted() > 0 {
-            return told("protocol", "was told what cannot be");
+    fn final_violation(
+        &self,
+        quiet_us: u64,
+        issued_before_us: u64,
+    ) -> Option<(&'static str, String)> {
+        let violation = |rule, what: &str| Some((rule, format!("client {} {what}", self.number)));
+        if self.protocol_errors + self.session.protocol_errors() > 0 {
+            return violation("protocol", "was told what cannot be");
         }
         if !self.is_connected() || self.losses.last_us >= Some(quiet_us) {
-            return told("liveness", "is without a server in quiet times");
+            return violation("liveness", "is without a server in quiet times");
         }
-        if self.waits_since(patience_us) {
-            return told("liveness", "waits for an answer in quiet times");
+        if self.has_pending_before(issued_before_us) {
+            return violation("liveness", "waits for an answer in quiet times");
         }
         None
     }
 
-    fn take_lives(&mut self) -> Vec<Life> {
-        let mut lives = std::mem::take(&mut self.past);
-        lives.push(std::mem::take(&mut self.life));
-        lives
+    fn take_histories(&mut self) -> Vec<SessionHistory> {
+        let mut histories = std::mem::take(&mut self.past_sessions);
+        histories.push(std::mem::take(&mut self.history));
+        histories
     }
 }
 
-fn session(servers: usize, is_friend: bool, prng: &mut Prng, now_ms: i64) -> Session {
+fn session(servers: usize, is_authenticated: bool, prng: &mut Prng, now_ms: i64) -> Session {
     let settings = Settings {
         servers,
         timeout_ms: TIMEOUT_MS,
         requests_max: 64,
         // The world itself ends what cannot go on.
-        patience_ms: i64::MAX,
+        connect_timeout_ms: i64::MAX,
         may_be_read_only: false,
         limits: Limits::default(),
     };
     let mut session = Session::new(settings, prng.bits(), now_ms);
-    if is_friend {
-        session.identify(now_ms, "digest", FRIENDS_PROOF.as_bytes());
+    if is_authenticated {
+        session.authenticate(now_ms, "digest", USER_CREDENTIALS.as_bytes());
     }
     session
 }

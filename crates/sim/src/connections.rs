@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::{SessionId, Zxid};
-use node::{Answered, ReadGate, Sink, WatchLock};
+use node::{Completion, ReadGate, Sink, WatchLock};
 use tree::{ConnId, Watches};
 use wire::{Id, TxnHeader};
 
@@ -26,15 +26,15 @@ impl WatchLock for WatchCell {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// Nothing has come yet.
-    Fresh,
+    AwaitingHandshake,
     /// The handshake is with the brain.
     Connecting,
     /// Requests are taken.
     Serving,
     /// It ends once everything is sent.
-    Ending,
+    Closing,
     /// Nobody is there any more.
-    Ended,
+    Closed,
 }
 
 /// What a server keeps of a connection.
@@ -44,7 +44,7 @@ pub(crate) struct Connection {
     pub(crate) gate: Arc<ReadGate>,
     pub(crate) identities: Arc<[Id<'static>]>,
     pub(crate) session: SessionId,
-    pub(crate) heard_ms: i64,
+    pub(crate) last_seen_ms: i64,
     /// What has come and was not taken.
     pub(crate) input: Vec<u8>,
     pub(crate) outbox: Vec<u8>,
@@ -54,18 +54,18 @@ impl Connection {
     fn new(link: LinkId, now_ms: i64) -> Connection {
         Connection {
             link,
-            stage: Stage::Fresh,
+            stage: Stage::AwaitingHandshake,
             gate: Arc::default(),
             identities: Arc::from([Id::new("ip", "10.0.0.1")]),
             session: SessionId::NONE,
-            heard_ms: now_ms,
+            last_seen_ms: now_ms,
             input: Vec::new(),
             outbox: Vec::new(),
         }
     }
 
     fn is_busy(&self) -> bool {
-        !self.input.is_empty() || !self.outbox.is_empty() || self.stage == Stage::Ending
+        !self.input.is_empty() || !self.outbox.is_empty() || self.stage == Stage::Closing
     }
 }
 
@@ -74,9 +74,9 @@ impl Connection {
 pub(crate) struct Connections {
     all: BTreeMap<ConnId, Connection>,
     /// The last transaction that made another tree here than where it was prepared.
-    pub(crate) differs: Option<Zxid>,
+    pub(crate) digest_mismatch: Option<Zxid>,
     /// What was applied since this was looked at last, each with what the tree ended with before, if that is known.
-    pub(crate) delivered: Vec<(Option<Zxid>, Zxid)>,
+    pub(crate) applied: Vec<(Option<Zxid>, Zxid)>,
 }
 
 impl Connections {
@@ -101,7 +101,7 @@ impl Connections {
     fn alive(&mut self, conn: ConnId) -> Option<&mut Connection> {
         self.all
             .get_mut(&conn)
-            .filter(|connection| !matches!(connection.stage, Stage::Ending | Stage::Ended))
+            .filter(|connection| !matches!(connection.stage, Stage::Closing | Stage::Closed))
     }
 }
 
@@ -112,30 +112,30 @@ impl Sink for Connections {
         }
     }
 
-    fn established(&mut self, conn: ConnId, session: SessionId, _timeout_ms: i32) {
+    fn on_established(&mut self, conn: ConnId, session: SessionId, _timeout_ms: i32) {
         if let Some(connection) = self.alive(conn) {
             (connection.session, connection.stage) = (session, Stage::Serving);
         }
     }
 
-    fn committed(&mut self, header: &TxnHeader) {
-        let before = self.delivered.last().map(|(_, zxid)| *zxid);
-        self.delivered.push((before, header.zxid));
+    fn on_commit(&mut self, header: &TxnHeader) {
+        let before = self.applied.last().map(|(_, zxid)| *zxid);
+        self.applied.push((before, header.zxid));
     }
 
-    fn differs(&mut self, zxid: Zxid, _is_first: bool) {
-        self.differs = Some(zxid);
+    fn on_digest_mismatch(&mut self, zxid: Zxid, _is_first: bool) {
+        self.digest_mismatch = Some(zxid);
     }
 
-    fn answered(&mut self, _conn: ConnId, _answered: Answered) {}
+    fn on_completed(&mut self, _conn: ConnId, _answered: Completion) {}
 
     fn close(&mut self, conn: ConnId) {
         if let Some(connection) = self.alive(conn) {
-            connection.stage = Stage::Ending;
+            connection.stage = Stage::Closing;
         }
     }
 
-    fn heard_ms(&self, conn: ConnId) -> Option<i64> {
-        Some(self.all.get(&conn)?.heard_ms)
+    fn last_seen_ms(&self, conn: ConnId) -> Option<i64> {
+        Some(self.all.get(&conn)?.last_seen_ms)
     }
 }

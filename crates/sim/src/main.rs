@@ -7,7 +7,7 @@ use std::time::Instant;
 use base::Mutant;
 use clap::Parser;
 use clap::builder::RangedU64ValueParser;
-use sim::{Plan, Recipe, Tally, haunt, hunt, run, run_many, shrink, with_mutant};
+use sim::{Plan, Recipe, Summary, find_seed, plan_for_mutant, run, run_many, shrink, with_mutant};
 
 /// Lives through simulated worlds and checks what clients saw
 #[derive(Parser)]
@@ -24,7 +24,7 @@ struct Arguments {
     from: u64,
     /// Plant a bug first, for the simulator to find; "all" hunts for each in turn
     #[arg(long, value_name = "NAME", value_parser = mutants)]
-    mutant: Option<Chosen>,
+    mutant: Option<SelectedMutants>,
     /// Have clients use a recipe together, on the client library: this one, or each in turn
     #[arg(long, value_name = "NAME", num_args = 0..=1)]
     recipe: Option<Option<Recipe>>,
@@ -44,43 +44,45 @@ fn within(range: RangeInclusive<u64>) -> RangedU64ValueParser<usize> {
 }
 
 #[derive(Clone)]
-struct Chosen(Vec<Mutant>);
+struct SelectedMutants(Vec<Mutant>);
 
 /// The bugs of that name.
-fn mutants(name: &str) -> Result<Chosen, String> {
-    let is_meant = |mutant: &&Mutant| name == "all" || mutant.name() == name;
-    let found: Vec<Mutant> = Mutant::ALL.iter().filter(is_meant).copied().collect();
+fn mutants(name: &str) -> Result<SelectedMutants, String> {
+    let is_selected = |mutant: &&Mutant| name == "all" || mutant.name() == name;
+    let found: Vec<Mutant> = Mutant::ALL.iter().filter(is_selected).copied().collect();
     if found.is_empty() {
         let names: Vec<&str> = Mutant::ALL.iter().map(|mutant| mutant.name()).collect();
         return Err(format!("there are {}, or all", names.join(", ")));
     }
-    Ok(Chosen(found))
+    Ok(SelectedMutants(found))
 }
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    let draw = |seed| match arguments.recipe {
-        None if arguments.restore => Plan::of_restore(seed),
-        None => Plan::drawn(seed),
-        Some(None) => Plan::of_any_recipe(seed),
-        Some(Some(recipe)) => Plan::of_recipe(seed, recipe),
+    let make_plan = |seed| match arguments.recipe {
+        None if arguments.restore => Plan::for_restore(seed),
+        None => Plan::from_seed(seed),
+        Some(None) => Plan::for_any_recipe(seed),
+        Some(Some(recipe)) => Plan::for_recipe(seed, recipe),
     };
     match (arguments.seed, arguments.mutant) {
-        (Some(seed), Some(Chosen(mutants))) => {
+        (Some(seed), Some(SelectedMutants(mutants))) => {
             let mutant = mutants[0];
-            with_mutant(mutant, || replay(haunt(mutant, seed)))
+            with_mutant(mutant, || replay(plan_for_mutant(mutant, seed)))
         }
-        (Some(seed), None) => replay(draw(seed)),
-        (None, Some(Chosen(mutants))) => hunt_all(&mutants, arguments.from, arguments.seeds),
+        (Some(seed), None) => replay(make_plan(seed)),
+        (None, Some(SelectedMutants(mutants))) => {
+            find_mutants(&mutants, arguments.from, arguments.seeds)
+        }
         (None, None) => {
             let seeds = (arguments.from..).filter(|seed| {
-                let plan = Plan::drawn(*seed);
+                let plan = Plan::from_seed(*seed);
                 arguments.voters.is_none_or(|voters| plan.voters == voters)
                     && arguments.clients.is_none_or(|clients| plan.clients == clients)
             });
             let seeds: Vec<u64> =
                 seeds.take(usize::try_from(arguments.seeds).unwrap_or(usize::MAX)).collect();
-            many(draw, &seeds)
+            run_seeds(make_plan, &seeds)
         }
     }
 }
@@ -101,10 +103,10 @@ fn replay(plan: Plan) -> ExitCode {
     }
 }
 
-fn many(draw: impl Fn(u64) -> Plan + Sync, seeds: &[u64]) -> ExitCode {
-    let begun = Instant::now();
-    let Tally { seconds, checked, failed, .. } = run_many(draw, seeds.iter().copied());
-    let took = begun.elapsed().as_secs_f64();
+fn run_seeds(make_plan: impl Fn(u64) -> Plan + Sync, seeds: &[u64]) -> ExitCode {
+    let started = Instant::now();
+    let Summary { seconds, checked, failed, .. } = run_many(make_plan, seeds.iter().copied());
+    let took = started.elapsed().as_secs_f64();
     failed.iter().for_each(|(seed, violation)| println!("seed {seed}: {violation}"));
     println!(
         "{} seeds, {seconds} simulated seconds, {checked} answers in {took:.1} s; {} failed",
@@ -117,16 +119,16 @@ fn many(draw: impl Fn(u64) -> Plan + Sync, seeds: &[u64]) -> ExitCode {
 }
 
 /// A line of a table for each bug: how many worlds it took to find it, and how it showed.
-fn hunt_all(mutants: &[Mutant], from: u64, count: u64) -> ExitCode {
+fn find_mutants(mutants: &[Mutant], from: u64, count: u64) -> ExitCode {
     println!("| bug | what | worlds | seed | found by |");
     println!("|---|---|---|---|---|");
     let mut missed = 0;
     for mutant in mutants {
         let (name, what) = (mutant.name(), mutant.what());
-        match hunt(*mutant, from..from + count) {
-            Some(caught) => {
-                let (worlds, seed) = (caught.seed - from + 1, caught.seed);
-                println!("| {name} | {what} | {worlds} | {seed} | {} |", caught.violation.rule);
+        match find_seed(*mutant, from..from + count) {
+            Some(detection) => {
+                let (runs, seed) = (detection.seed - from + 1, detection.seed);
+                println!("| {name} | {what} | {runs} | {seed} | {} |", detection.violation.rule);
             }
             None => {
                 missed += 1;

@@ -72,7 +72,7 @@ impl Network {
     }
 
     /// When what a client sends now, or is sent to it, leaves.
-    pub(crate) fn departure_us(&self, client: usize, now_us: u64) -> u64 {
+    pub(crate) fn send_time_us(&self, client: usize, now_us: u64) -> u64 {
         self.isolated.get(&client).map_or(now_us, |until_us| now_us.max(*until_us))
     }
 
@@ -84,16 +84,16 @@ impl Network {
         now_us: u64,
         prng: &mut Prng,
     ) -> Option<u64> {
-        let from_us = self.departure_us(self.links.get(&link)?.client, now_us);
+        let from_us = self.send_time_us(self.links.get(&link)?.client, now_us);
         let link = self.links.get_mut(&link)?;
         let is_late = prng.one_in(50);
-        let usual_us = 30 + prng.below(if is_late { 20_000 } else { 300 });
-        let more_us = match self.slow.get(&link.client) {
+        let base_us = 30 + prng.below(if is_late { 20_000 } else { 300 });
+        let extra_us = match self.slow.get(&link.client) {
             Some((by_us, until_us)) if now_us < *until_us => prng.below(*by_us),
             _ => 0,
         };
         let last_us = &mut link.last_us[to as usize];
-        *last_us = (from_us + usual_us + more_us).max(*last_us);
+        *last_us = (from_us + base_us + extra_us).max(*last_us);
         Some(*last_us)
     }
 }

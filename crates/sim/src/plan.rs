@@ -3,19 +3,19 @@ use std::mem::{Discriminant, discriminant};
 use base::{Prng, ServerId};
 use clap::ValueEnum;
 
-use crate::fault::{Ambush, Fault};
-use crate::process::Place;
+use crate::fault::{Fault, TriggeredFault};
+use crate::process::Topology;
 use crate::programs::Recipe;
-use crate::world::{Action, RETURN_US_MAX};
+use crate::simulation::{Action, RETURN_US_MAX};
 
 /// Seconds without faults at the end, for everything to come right again.
 const QUIET_S: u64 = 20;
 
 /// How long after another a fault may come that meets it, in microseconds.
-const MEETING_US: u64 = 500_000;
+const OVERLAP_US: u64 = 500_000;
 
 /// Clocks are slow or fast by so many thousandths at most.
-pub(crate) const CLOCKS_DRIFT_MAX: i64 = 2;
+pub(crate) const CLOCK_DRIFT_MAX: i64 = 2;
 
 /// What a run depends on, and nothing else does.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,9 +43,9 @@ pub struct Plan {
 impl Plan {
     /// A world as a seed draws it.
     #[must_use]
-    pub fn drawn(seed: u64) -> Plan {
+    pub fn from_seed(seed: u64) -> Plan {
         let mut prng = Prng::new(seed ^ 0x706c_616e);
-        let kinds = Kinds::draw(&mut prng);
+        let kinds = FaultKinds::random(&mut prng);
         let clients = 1 + usize::try_from(prng.below(8)).unwrap_or(0);
         let seconds = 60 + prng.below(60);
         let upto_us = (seconds - QUIET_S) * 1_000_000;
@@ -53,11 +53,11 @@ impl Plan {
         for _ in 0..5 + prng.below(5) {
             let client = usize::try_from(prng.below(clients as u64)).unwrap_or(0);
             let at_us = prng.below(upto_us);
-            faults.push((at_us, kinds.first(|| Fault::draw(&mut prng, client))));
+            faults.push((at_us, kinds.sample(|| Fault::random(&mut prng, client))));
             // Two that meet at one client find what neither finds alone.
             if prng.one_in(2) {
-                let later_us = at_us + prng.below(MEETING_US);
-                faults.push((later_us, kinds.first(|| Fault::draw(&mut prng, client))));
+                let later_us = at_us + prng.below(OVERLAP_US);
+                faults.push((later_us, kinds.sample(|| Fault::random(&mut prng, client))));
             }
         }
         let rate = (25 + prng.below(40)).div_ceil(clients as u64);
@@ -72,19 +72,20 @@ impl Plan {
         let is_ensemble = voters + observers > 1;
         if is_ensemble && voters <= 2 {
             // They cannot do without any voter, and who has lost what it knew has no say.
-            let damages = |fault: &&mut Fault| matches!(fault, Fault::BitRot | Fault::Lie(_));
+            let damages =
+                |fault: &&mut Fault| matches!(fault, Fault::BitRot | Fault::SilentDiskFault(_));
             let all = faults.iter_mut().map(|(_, fault)| fault);
             all.filter(damages).for_each(|fault| *fault = Fault::PowerCut);
         }
         if is_ensemble {
             for _ in 0..2 + prng.below(5) {
-                let at_us = prng.below(upto_us - Fault::BETWEEN_US_MAX);
-                faults.push((at_us, kinds.first(|| Fault::draw_between(&mut prng))));
+                let at_us = prng.below(upto_us - Fault::DURATION_US_MAX);
+                faults.push((at_us, kinds.sample(|| Fault::random_ensemble_fault(&mut prng))));
             }
             // Each waits for what another fault brings about.
             for _ in 0..prng.below(8) {
-                let at_us = faults[prng.pick(faults.len())].0.min(upto_us - Fault::BETWEEN_US_MAX);
-                faults.push((at_us, Fault::Ambush(Ambush::draw(&mut prng))));
+                let at_us = faults[prng.pick(faults.len())].0.min(upto_us - Fault::DURATION_US_MAX);
+                faults.push((at_us, Fault::Triggered(TriggeredFault::random(&mut prng))));
             }
         }
         faults.sort_by_key(|(at_us, _)| *at_us);
@@ -103,22 +104,22 @@ impl Plan {
 
     /// A world in which the recipe is used whose turn it is.
     #[must_use]
-    pub fn of_any_recipe(seed: u64) -> Plan {
+    pub fn for_any_recipe(seed: u64) -> Plan {
         let all = Recipe::value_variants();
         // Whether there is an ensemble the lowest bit says: each recipe meets one, and none.
         let turn = usize::try_from(seed / 2 % all.len() as u64).unwrap_or(0);
-        Plan::of_recipe(seed, all[turn])
+        Plan::for_recipe(seed, all[turn])
     }
 
     /// A world in which a recipe is used.
     #[must_use]
-    pub fn of_recipe(seed: u64, recipe: Recipe) -> Plan {
-        let mut plan = Plan::drawn(seed);
+    pub fn for_recipe(seed: u64, recipe: Recipe) -> Plan {
+        let mut plan = Plan::from_seed(seed);
         plan.clients = plan.clients.max(2);
         let mut prng = Prng::new(seed ^ 0x6861_6c66);
         for _ in 0..prng.below(4) {
             let at_us = prng.below((plan.seconds - QUIET_S) * 1_000_000);
-            plan.faults.push((at_us, Fault::draw_isolation(&mut prng, plan.clients)));
+            plan.faults.push((at_us, Fault::random_isolation(&mut prng, plan.clients)));
         }
         plan.faults.sort_by_key(|(at_us, _)| *at_us);
         // Everything has to come to its end: sessions that have died, and then what waited for them.
@@ -131,7 +132,7 @@ impl Plan {
     /// No fault strikes until those have met the new leader: before that, a stale member can win
     /// an election.
     #[must_use]
-    pub fn of_restore(seed: u64) -> Plan {
+    pub fn for_restore(seed: u64) -> Plan {
         const SECOND_US: u64 = 1_000_000;
         const RESTORE_US: u64 = 45 * SECOND_US;
         const SETTLED_US: u64 = RESTORE_US + RETURN_US_MAX + 10 * SECOND_US;
@@ -177,9 +178,9 @@ impl Plan {
     }
 
     /// A server's place among the others, if there are any.
-    pub(crate) fn place(&self, number: usize) -> Option<Place> {
+    pub(crate) fn topology(&self, number: usize) -> Option<Topology> {
         let signed = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
-        (self.servers() > 1).then(|| Place {
+        (self.servers() > 1).then(|| Topology {
             me: ServerId(signed(number) + 1),
             voters: signed(self.voters),
             observers: signed(self.observers),
@@ -215,29 +216,30 @@ impl Plan {
     /// By how many thousandths a server's clock is fast: more than any quartz.
     pub(crate) fn drift(&self, number: usize) -> i64 {
         let clock = self.seed ^ 0x6472_6966 ^ ((1 + number as u64) << 32);
-        [-CLOCKS_DRIFT_MAX, 0, CLOCKS_DRIFT_MAX][Prng::new(clock).pick(3)]
+        [-CLOCK_DRIFT_MAX, 0, CLOCK_DRIFT_MAX][Prng::new(clock).pick(3)]
     }
 
     /// The server that something happens to which goes wrong then.
-    pub(crate) fn struck(&self, at_us: u64) -> usize {
+    pub(crate) fn fault_target(&self, at_us: u64) -> usize {
         Prng::new(self.seed ^ at_us).pick(self.servers())
     }
 }
 
 /// The kinds of faults that a world has. In one of three they are few, and meet each other and themselves more often than among all
 /// (Groce et al., "Swarm Testing", ISSTA 2012).
-struct Kinds(Option<Vec<Discriminant<Fault>>>);
+struct FaultKinds(Option<Vec<Discriminant<Fault>>>);
 
-impl Kinds {
-    fn draw(prng: &mut Prng) -> Kinds {
-        Kinds(prng.one_in(3).then(|| {
-            let few = (0..3).flat_map(|_| [Fault::draw(prng, 0), Fault::draw_between(prng)]);
+impl FaultKinds {
+    fn random(prng: &mut Prng) -> FaultKinds {
+        FaultKinds(prng.one_in(3).then(|| {
+            let few =
+                (0..3).flat_map(|_| [Fault::random(prng, 0), Fault::random_ensemble_fault(prng)]);
             few.map(|fault| discriminant(&fault)).collect()
         }))
     }
 
     /// The first fault that is drawn and of these kinds.
-    fn first(&self, mut draw: impl FnMut() -> Fault) -> Fault {
+    fn sample(&self, mut draw: impl FnMut() -> Fault) -> Fault {
         loop {
             let fault = draw();
             if self.0.as_ref().is_none_or(|few| few.contains(&discriminant(&fault))) {

@@ -10,14 +10,15 @@ use std::sync::Arc;
 
 use base::{Now, Prng, ServerId, SessionId, Zxid};
 use bytes::Bytes;
-use node::zab::{Input as Fact, Packet};
+use node::zab::{Input as ZabInput, Packet};
 use node::{
-    Answer, Append, Asker, Brain, Chore, Handshake, Input, News, Order, Replica, Said,
-    SessionLimits, Settings, Standing, Ticket, is_read, read,
+    AppendBatch, DiskOp, Handshake, Input, LogPosition, MemberEffect, PeerInput, PeerMessage,
+    ReadContext, ReadResult, Replica, ServerCore, ServerMode, SessionLimits, Settings, is_read,
+    read,
 };
 use storage::{
-    AtRest, Case, DataDirectory, DirectoryOptions, EpochFile, Error, FakeDisk, FullSpeed,
-    LogOptions, LogWriter, Origin, RecoveryOptions, SnapshotFile, SnapshotOptions, SnapshotPolicy,
+    Case, DataDirectory, DirectoryOptions, EpochFile, Error, FakeDisk, FrozenTree, LogOptions,
+    LogWriter, Origin, RecoveryOptions, SnapshotFile, SnapshotOptions, SnapshotPolicy, Unthrottled,
     frame_entry,
 };
 use tree::{Authenticator, ConnId, DigestScheme, ExtendedTypes, Rules, View, Watches};
@@ -27,7 +28,7 @@ use wire::{
 };
 
 use self::member::MemberDisk;
-pub(crate) use self::member::Place;
+pub(crate) use self::member::Topology;
 use crate::connections::{Connections, Stage, WatchCell};
 use crate::network::LinkId;
 
@@ -41,7 +42,7 @@ pub(crate) const REAP_INTERVAL_MS: i64 = 2000;
 const SNAP_COUNT: u64 = 400;
 
 /// How many log entries a server remembers for others when it starts: few, so that whole states are sent.
-const ENTRIES_KEPT: usize = 100;
+const RETAINED_ENTRIES: usize = 100;
 
 const LOG: LogOptions = LogOptions { preallocate_bytes: 64 << 10, force_sync: true };
 
@@ -52,18 +53,18 @@ pub(crate) struct Process {
     policy: SnapshotPolicy,
     /// Transactions and bytes logged since the last snapshot.
     since_snapshot: (u64, u64),
-    brain: Brain,
+    core: ServerCore,
     pub(crate) replica: Replica<WatchCell>,
     pub(crate) connections: Connections,
-    inbox: VecDeque<Heard>,
-    log_queue: VecDeque<Chore>,
+    inbox: VecDeque<CoreInput>,
+    log_queue: VecDeque<DiskOp>,
     pub(crate) member: MemberDisk,
     /// What the world is to do for it.
-    pub(crate) deeds: VecDeque<Deed>,
+    pub(crate) effects: VecDeque<HostEffect>,
     /// What is on its way to the log, for the world to see.
-    pub(crate) logged: Vec<Append>,
+    pub(crate) logged: Vec<AppendBatch>,
     /// Written and not synced yet.
-    syncing: Option<Ticket>,
+    syncing: Option<LogPosition>,
     /// The last transaction that is written.
     written: Zxid,
     /// The last that this server still has after a power cut.
@@ -73,18 +74,18 @@ pub(crate) struct Process {
 }
 
 /// What the world does for a member of an ensemble, in its order.
-pub(crate) enum Deed {
-    Order(Order),
+pub(crate) enum HostEffect {
+    Core(MemberEffect),
     /// The brain takes in a learner's first word now: what it says to it from now on is for the connection on which that came.
     Admit(ServerId),
     /// An epoch is durable.
-    Saved(EpochFile, i64),
+    EpochSaved(EpochFile, i64),
 }
 
 /// What the brain is told.
-enum Heard {
-    Input(Input),
-    News(News),
+enum CoreInput {
+    Client(Input),
+    Peer(PeerInput),
 }
 
 fn settings() -> Settings {
@@ -120,44 +121,48 @@ impl Process {
         disk: &FakeDisk,
         now: Now,
         prng: &mut Prng,
-        place: Option<&Place>,
+        topology: Option<&Topology>,
     ) -> Result<Process, Error> {
         let directory = open_directory(disk)?;
         let hash_seed = prng.bits();
         let types = ExtendedTypes { enabled: true, ..ExtendedTypes::default() };
         let tree = tree::Options { hash_seed, types, ..tree::Options::default() };
-        let is_member = place.is_some();
-        let entries_kept = if is_member { ENTRIES_KEPT } else { 0 };
-        let options =
-            RecoveryOptions { tree, is_member, entries_kept, ..RecoveryOptions::default() };
+        let is_member = topology.is_some();
+        let entries_kept = if is_member { RETAINED_ENTRIES } else { 0 };
+        let options = RecoveryOptions {
+            tree,
+            is_member,
+            tail_entries_max: entries_kept,
+            ..RecoveryOptions::default()
+        };
         let mut recovered = match directory.recover(&options, &mut |_| {}) {
-            Err(Error::Refused(finding)) if place.is_some() && finding.case.is_loss() => {
-                directory.begin_without(options.tree)?
+            Err(Error::Refused(finding)) if topology.is_some() && finding.case.is_loss() => {
+                directory.start_empty(options.tree)?
             }
             recovered => recovered?,
         };
         // What Java's files may have, ours may not.
         let is_wrong = |case| match case {
             Case::LogDigest | Case::SnapshotDigest | Case::AclLost | Case::TtlOff => true,
-            Case::EpochUnreadable => place.is_some(),
+            Case::EpochUnreadable => topology.is_some(),
             _ => false,
         };
         if let Some(finding) = recovered.findings.iter().find(|finding| is_wrong(finding.case)) {
             return Err(finding.clone().into());
         }
-        let is_quarantined = place.is_some() && directory.quarantine_reason()?.is_some();
-        let brain = match place {
-            None => Brain::new(settings(), &recovered.tree, now),
-            Some(place) => place.brain(&mut recovered, is_quarantined, now),
+        let is_quarantined = topology.is_some() && directory.quarantine_reason()?.is_some();
+        let core = match topology {
+            None => ServerCore::new(settings(), &recovered.tree, now),
+            Some(topology) => topology.build_core(&mut recovered, is_quarantined, now),
         };
         let watches = WatchCell(RefCell::new(Watches::new(hash_seed)));
         let last = recovered.tree.last_zxid();
         Ok(Process {
-            log: directory.log_writer(LOG).behind(last),
+            log: directory.log_writer(LOG).with_last_zxid(last),
             directory,
             policy: SnapshotPolicy::new(Some(SNAP_COUNT), None, prng),
             since_snapshot: (recovered.replayed_txns, recovered.replayed_bytes),
-            brain,
+            core,
             replica: Replica { tree: recovered.tree, watches },
             connections: Connections::default(),
             inbox: VecDeque::new(),
@@ -168,7 +173,7 @@ impl Process {
                 is_quarantined,
                 ..MemberDisk::default()
             },
-            deeds: VecDeque::new(),
+            effects: VecDeque::new(),
             logged: Vec::new(),
             syncing: None,
             written: last,
@@ -201,12 +206,12 @@ impl Process {
     }
 
     /// A connection has ended. It is kept until the brain knows, who asks when it was heard last.
-    pub(crate) fn end(&mut self, conn: ConnId) {
+    pub(crate) fn close(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get(conn)
-            && connection.stage != Stage::Ended
+            && connection.stage != Stage::Closed
         {
-            connection.stage = Stage::Ended;
-            self.inbox.push_back(Heard::Input(Input::Disconnected { conn }));
+            connection.stage = Stage::Closed;
+            self.inbox.push_back(CoreInput::Client(Input::Disconnected { conn }));
         }
     }
 
@@ -214,7 +219,7 @@ impl Process {
     /// once.
     pub(crate) fn receive(&mut self, conn: ConnId, bytes: &[u8], now: Now) -> Option<SessionId> {
         let connection = self.connections.get(conn)?;
-        connection.heard_ms = now.mono_ms;
+        connection.last_seen_ms = now.mono_ms;
         connection.input.extend_from_slice(bytes);
         let session = connection.session;
         self.serve(conn, now);
@@ -230,15 +235,15 @@ impl Process {
                 Ok(Some(payload)) => Bytes::copy_from_slice(payload),
                 Ok(None) => return,
                 Err(_) => {
-                    connection.stage = Stage::Ending;
+                    connection.stage = Stage::Closing;
                     return;
                 }
             };
             let consumed = frames.consumed();
             match connection.stage {
-                Stage::Fresh => self.greet(conn, &payload),
-                Stage::Serving => self.take_request(conn, &payload, now),
-                Stage::Connecting | Stage::Ending | Stage::Ended => return,
+                Stage::AwaitingHandshake => self.handle_handshake(conn, &payload),
+                Stage::Serving => self.handle_request(conn, &payload, now),
+                Stage::Connecting | Stage::Closing | Stage::Closed => return,
             }
             if let Some(connection) = self.connections.get(conn) {
                 connection.input.drain(..consumed);
@@ -246,10 +251,10 @@ impl Process {
         }
     }
 
-    fn greet(&mut self, conn: ConnId, payload: &Bytes) {
+    fn handle_handshake(&mut self, conn: ConnId, payload: &Bytes) {
         let Some(connection) = self.connections.get(conn) else { return };
         let Ok(request) = ConnectRequest::decode(payload, Limits::default()) else {
-            connection.stage = Stage::Ending;
+            connection.stage = Stage::Closing;
             return;
         };
         connection.stage = Stage::Connecting;
@@ -263,10 +268,10 @@ impl Process {
         };
         let (gate, identities) = (connection.gate.clone(), connection.identities.clone());
         let connected = Input::Connected { conn, gate, identities, handshake };
-        self.inbox.push_back(Heard::Input(connected));
+        self.inbox.push_back(CoreInput::Client(connected));
     }
 
-    fn take_request(&mut self, conn: ConnId, payload: &Bytes, now: Now) {
+    fn handle_request(&mut self, conn: ConnId, payload: &Bytes, now: Now) {
         let Some(connection) = self.connections.get(conn) else { return };
         let mut input = Reader::new(payload, Limits::default());
         let header = input.read::<RequestHeader>().ok();
@@ -275,23 +280,23 @@ impl Process {
             (op != OpCode::Sasl).then_some((header.xid, op))
         });
         let Some((xid, op)) = known else {
-            connection.stage = Stage::Ending;
+            connection.stage = Stage::Closing;
             return;
         };
         if op == OpCode::Auth {
-            return self.identify(conn, xid, &mut input);
+            return self.authenticate(conn, xid, &mut input);
         }
         let body = payload.slice(payload.len() - input.rest().len()..);
         if !is_read(op) || !connection.gate.is_open() {
             connection.gate.enter();
             let received_ms = now.mono_ms;
             let requested = Input::Requested { conn, xid, op, body, received_ms };
-            self.inbox.push_back(Heard::Input(requested));
+            self.inbox.push_back(CoreInput::Client(requested));
             return;
         }
         let settings = settings();
-        let asker = Asker {
-            verdicts: None,
+        let context = ReadContext {
+            acl_cache: None,
             conn,
             session: connection.session,
             identities: &connection.identities,
@@ -299,21 +304,22 @@ impl Process {
             skip_acl: false,
             limits: settings.limits,
         };
-        let Answer { .. } = read(&self.replica, &asker, xid, op, &body, &mut connection.outbox);
+        let ReadResult { .. } =
+            read(&self.replica, &context, xid, op, &body, &mut connection.outbox);
     }
 
     /// Adds to what a connection has proved to be.
-    fn identify(&mut self, conn: ConnId, xid: i32, input: &mut Reader<'_>) {
+    fn authenticate(&mut self, conn: ConnId, xid: i32, input: &mut Reader<'_>) {
         let Some(connection) = self.connections.get(conn) else { return };
         let schemes = settings().rules.schemes;
         let mut identities = connection.identities.to_vec();
-        let proved = input.read::<AuthPacket<'_>>().is_ok_and(|packet| {
+        let is_authenticated = input.read::<AuthPacket<'_>>().is_ok_and(|packet| {
             let scheme = packet.scheme.unwrap_or_default();
             let peer = IpAddr::V4(Ipv4Addr::LOCALHOST);
             schemes.authenticate(&scheme, packet.auth, peer, &mut identities).is_ok()
         });
         let answer = |err| ReplyHeader { xid, zxid: Zxid::ZERO, err };
-        if !proved {
+        if !is_authenticated {
             // Clients here are who they say they are; whoever throws bytes at this is none.
             return write_reply(
                 &mut connection.outbox,
@@ -323,30 +329,30 @@ impl Process {
         }
         connection.identities = identities.into();
         connection.gate.enter();
-        let identified = Input::Identified { conn, identities: connection.identities.clone() };
-        self.inbox.push_back(Heard::Input(identified));
+        let identified = Input::Authenticated { conn, identities: connection.identities.clone() };
+        self.inbox.push_back(CoreInput::Client(identified));
         write_reply(&mut connection.outbox, answer(0), |_| {});
     }
 
     // --- the brain's turns
 
     /// What this server is among others.
-    pub(crate) fn standing(&self) -> Standing {
-        self.brain.standing()
+    pub(crate) fn mode(&self) -> ServerMode {
+        self.core.mode()
     }
 
     /// Whether the brain is to be told anything.
-    pub(crate) fn has_news(&self) -> bool {
-        !self.inbox.is_empty() || self.brain.has_committed()
+    pub(crate) fn has_input(&self) -> bool {
+        !self.inbox.is_empty() || self.core.has_committed()
     }
 
     /// The brain takes in what has come, and the log gets what it has prepared.
-    pub(crate) fn think(&mut self, now: Now) {
-        while let Some(heard) = self.inbox.pop_front() {
-            let input = match heard {
-                Heard::Input(input) => input,
-                Heard::News(news) => {
-                    self.take_in(news, now);
+    pub(crate) fn step_core(&mut self, now: Now) {
+        while let Some(queued) = self.inbox.pop_front() {
+            let input = match queued {
+                CoreInput::Client(input) => input,
+                CoreInput::Peer(peer_input) => {
+                    self.handle_peer_input(peer_input, now);
                     continue;
                 }
             };
@@ -354,60 +360,64 @@ impl Process {
                 Input::Disconnected { conn } => Some(*conn),
                 _ => None,
             };
-            self.brain.handle(&self.replica, now, input, &mut self.connections);
+            self.core.handle(&self.replica, now, input, &mut self.connections);
             ended.into_iter().for_each(|conn| self.connections.remove(conn));
         }
-        self.take_orders(now);
-        if let Some(append) = self.brain.poll_append() {
+        self.drain_effects(now);
+        if let Some(append) = self.core.poll_append() {
             self.log(append);
         }
     }
 
-    fn take_in(&mut self, news: News, now: Now) {
-        if let News::Said(from, Said::Zab(Packet::Info { .. })) = &news {
-            self.take_orders(now);
-            if self.comes_anew(*from) {
+    fn handle_peer_input(&mut self, peer_input: PeerInput, now: Now) {
+        if let PeerInput::Message(from, PeerMessage::Zab(Packet::LearnerInfo { .. })) = &peer_input
+        {
+            self.drain_effects(now);
+            if self.has_reconnected(*from) {
                 return;
             }
-            self.deeds.push_back(Deed::Admit(*from));
+            self.effects.push_back(HostEffect::Admit(*from));
         }
-        self.brain.hear(&self.replica, now, news, &mut self.connections);
+        self.core.handle_peer_input(&self.replica, now, peer_input, &mut self.connections);
     }
 
     /// Whether a learner has connected once more, or gone, since it said what is being taken in.
-    fn comes_anew(&self, learner: ServerId) -> bool {
-        self.inbox.iter().any(|heard| match heard {
-            Heard::News(News::Said(from, Said::Zab(Packet::Info { .. }))) => *from == learner,
-            Heard::News(News::Agreement(Fact::Disconnected(from))) => *from == learner,
-            Heard::News(_) | Heard::Input(_) => false,
+    fn has_reconnected(&self, learner: ServerId) -> bool {
+        self.inbox.iter().any(|queued| match queued {
+            CoreInput::Peer(PeerInput::Message(
+                from,
+                PeerMessage::Zab(Packet::LearnerInfo { .. }),
+            )) => *from == learner,
+            CoreInput::Peer(PeerInput::Zab(ZabInput::Disconnected(from))) => *from == learner,
+            CoreInput::Peer(_) | CoreInput::Client(_) => false,
         })
     }
 
-    fn log(&mut self, append: Append) {
+    fn log(&mut self, append: AppendBatch) {
         self.logged.push(append.clone());
-        self.log_queue.push_back(Chore::Append(append));
+        self.log_queue.push_back(DiskOp::Append(append));
     }
 
     /// What is committed is applied and answered.
     pub(crate) fn apply(&mut self, now: Now) {
-        while self.brain.has_committed() {
+        while self.core.has_committed() {
             let (seed, last) = (self.replica.tree.options().hash_seed, self.last_zxid());
-            let first = self.connections.delivered.len();
-            self.brain.apply_committed(&mut self.replica, now, &mut self.connections);
-            if let Some((before, _)) = self.connections.delivered.get_mut(first) {
+            let first = self.connections.applied.len();
+            self.core.apply_committed(&mut self.replica, now, &mut self.connections);
+            if let Some((before, _)) = self.connections.applied.get_mut(first) {
                 // Another tree may have taken its place.
                 *before = (seed == self.replica.tree.options().hash_seed).then_some(last);
             }
-            self.take_orders(now);
+            self.drain_effects(now);
         }
     }
 
     /// Whether anything was due.
     pub(crate) fn tick(&mut self, now: Now) -> bool {
-        let is_due = self.brain.poll_timeout().is_some_and(|due_ms| due_ms <= now.mono_ms);
+        let is_due = self.core.poll_timeout().is_some_and(|due_ms| due_ms <= now.mono_ms);
         if is_due {
-            self.brain.tick(&self.replica, now, &mut self.connections);
-            self.take_orders(now);
+            self.core.tick(&self.replica, now, &mut self.connections);
+            self.drain_effects(now);
         }
         is_due
     }
@@ -415,18 +425,21 @@ impl Process {
     // --- the log's thread
 
     /// Whether the log's thread has something to do and does nothing.
-    pub(crate) fn may_write(&self) -> bool {
+    pub(crate) fn can_write(&self) -> bool {
         self.syncing.is_none() && !self.log_queue.is_empty()
     }
 
     /// Whether anything is left to be done about what has come.
     pub(crate) fn is_busy(&self) -> bool {
-        self.has_news() || self.syncing.is_some() || !self.log_queue.is_empty()
+        self.has_input() || self.syncing.is_some() || !self.log_queue.is_empty()
     }
 
     /// Whether the next thing to write is that it takes part in an epoch.
-    pub(crate) fn enters_epoch(&self) -> bool {
-        matches!(self.log_queue.front(), Some(Chore::SaveCurrentEpoch(_) | Chore::Adopt(_)))
+    pub(crate) fn is_saving_epoch_next(&self) -> bool {
+        matches!(
+            self.log_queue.front(),
+            Some(DiskOp::SaveCurrentEpoch(_) | DiskOp::InstallSnapshot(_))
+        )
     }
 
     /// Writes all groups that wait, or does what is to be done before them.
@@ -434,21 +447,21 @@ impl Process {
     /// # Errors
     /// When the disk fails; the process ends then.
     pub(crate) fn write(&mut self, now: Now, prng: &mut Prng) -> Result<(), Error> {
-        let is_append = |chore: &mut Chore| matches!(chore, Chore::Append(_));
-        if let Some(chore) = self.log_queue.pop_front_if(|chore| !is_append(chore)) {
-            return self.do_chore(chore, now, prng);
+        let is_append = |disk_op: &mut DiskOp| matches!(disk_op, DiskOp::Append(_));
+        if let Some(disk_op) = self.log_queue.pop_front_if(|disk_op| !is_append(disk_op)) {
+            return self.run_disk_op(disk_op, now, prng);
         }
         let mut frames = Vec::new();
         let mut zxids = Vec::new();
-        while let Some(Chore::Append(append)) = self.log_queue.pop_front_if(is_append) {
+        while let Some(DiskOp::Append(append)) = self.log_queue.pop_front_if(is_append) {
             append.payloads().for_each(|payload| frame_entry(payload, &mut frames));
             zxids.extend(append.entries.iter().map(|(zxid, _)| *zxid));
-            self.syncing = Some(append.ticket);
+            self.syncing = Some(append.position);
         }
         self.written = zxids.last().copied().unwrap_or(self.written);
-        match (&zxids[..], &mut self.member.aside) {
+        match (&zxids[..], &mut self.member.staged) {
             ([], _) => Ok(()),
-            ([first, ..], Some(aside)) => aside.append(*first, &frames),
+            ([first, ..], Some(staged)) => staged.append(*first, &frames),
             ([first, ..], None) => {
                 self.since_snapshot.0 += zxids.len() as u64;
                 self.since_snapshot.1 += frames.len() as u64;
@@ -461,25 +474,25 @@ impl Process {
     ///
     /// # Errors
     /// As [`Process::write`].
-    pub(crate) fn sync(&mut self, now: Now, prng: &mut Prng) -> Result<(), Error> {
-        let Some(ticket) = self.syncing else { return Ok(()) };
-        match &mut self.member.aside {
-            Some(aside) => aside.sync()?,
+    pub(crate) fn fsync(&mut self, now: Now, prng: &mut Prng) -> Result<(), Error> {
+        let Some(position) = self.syncing else { return Ok(()) };
+        match &mut self.member.staged {
+            Some(staged) => staged.sync()?,
             None => self.log.sync()?,
         }
         self.syncing = None;
-        if self.member.aside.is_none() {
+        if self.member.staged.is_none() {
             self.durable = self.written;
         }
-        self.brain.persisted(now, ticket);
-        self.take_orders(now);
+        self.core.handle_persisted(now, position);
+        self.drain_effects(now);
         let is_unloaded = self.last_zxid() == Zxid::ZERO;
-        if self.member.aside.is_some() || self.member.has_other_tree || is_unloaded {
+        if self.member.staged.is_some() || self.member.has_other_tree || is_unloaded {
             return Ok(());
         }
         if self.policy.is_due(self.since_snapshot.0, self.since_snapshot.1) {
             self.since_snapshot = (0, 0);
-            self.policy.draw(prng);
+            self.policy.randomize_thresholds(prng);
             if self.snapshot.is_none() {
                 self.log.roll()?;
                 self.snapshot = Some(self.replica.tree.view());
@@ -492,8 +505,8 @@ impl Process {
     ///
     /// # Errors
     /// As [`Process::write`].
-    pub(crate) fn settle(&mut self) -> Result<(), Error> {
-        self.log.settle()
+    pub(crate) fn sync_watermark(&mut self) -> Result<(), Error> {
+        self.log.sync_watermark()
     }
 
     pub(crate) fn has_snapshot(&self) -> bool {
@@ -509,9 +522,9 @@ impl Process {
         if !view.is_of(&self.replica.tree) {
             return Ok(None);
         }
-        let mut state = AtRest::since(&mut self.replica.tree, view);
+        let mut state = FrozenTree::with_view(&mut self.replica.tree, view);
         let options = SnapshotOptions::default();
-        let written = self.directory.write_snapshot(&mut state, options, &mut FullSpeed)?;
+        let written = self.directory.write_snapshot(&mut state, options, &mut Unthrottled)?;
         drop(state);
         self.directory.purge(3)?;
         Ok(Some(written))

@@ -1,5 +1,5 @@
 use crate::plan::Plan;
-use crate::world::run;
+use crate::simulation::run;
 
 /// The same failure with as few faults as do: each is left out in turn, as long as the run still
 /// fails in the same way.
@@ -10,14 +10,14 @@ pub fn shrink(plan: &Plan) -> Plan {
     let mut smallest = plan.clone();
     loop {
         let before = smallest.faults.len();
-        let mut place = 0;
-        while place < smallest.faults.len() {
-            let mut less = smallest.clone();
-            less.faults.remove(place);
-            if kind(&less) == Some(failure) {
-                smallest = less;
+        let mut index = 0;
+        while index < smallest.faults.len() {
+            let mut candidate = smallest.clone();
+            candidate.faults.remove(index);
+            if kind(&candidate) == Some(failure) {
+                smallest = candidate;
             } else {
-                place += 1;
+                index += 1;
             }
         }
         if smallest.faults.len() == before {

@@ -1,23 +1,23 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::history::{Fact, Life};
+use crate::history::{SessionEvent, SessionHistory};
 
 /// So much of what clients heard is worth reading: what went wrong is mostly near the end.
-const TOLD_MAX: usize = 60;
+const CLIENT_LINES_MAX: usize = 60;
 
 /// What happened, for a person to read, and a hash of all of it for runs to be compared.
 #[derive(Clone, Debug)]
 pub struct Trace {
     hash: u64,
-    is_kept: bool,
+    keeps_lines: bool,
     /// With their times in microseconds.
     lines: Vec<(u64, String)>,
 }
 
 impl Trace {
-    pub(crate) fn new(is_kept: bool) -> Trace {
-        Trace { hash: 0xcbf2_9ce4_8422_2325, is_kept, lines: Vec::new() }
+    pub(crate) fn new(keeps_lines: bool) -> Trace {
+        Trace { hash: 0xcbf2_9ce4_8422_2325, keeps_lines, lines: Vec::new() }
     }
 
     /// Adds to the hash.
@@ -33,37 +33,41 @@ impl Trace {
 
     /// Adds a line, if lines are kept.
     pub(crate) fn line(&mut self, at_us: u64, line: impl FnOnce() -> String) {
-        if self.is_kept {
+        if self.keeps_lines {
             self.lines.push((at_us, line()));
         }
     }
 
     /// Adds what became of sessions, and the last things that clients heard, at their times.
-    pub(crate) fn tell_last(&mut self, lives: &[Life]) {
-        if !self.is_kept {
+    pub(crate) fn add_client_events(&mut self, histories: &[SessionHistory]) {
+        if !self.keeps_lines {
             return;
         }
-        let mut told = Vec::new();
-        for (life, number) in lives.iter().zip(1..) {
-            let session = life.session().map_or_else(String::new, |id| format!(" ({id})"));
-            let mut asked = BTreeMap::new();
-            for (at_us, fact) in &life.facts {
-                let of_what = match fact {
-                    Fact::Asked(ticket, ask) => {
-                        asked.insert(ticket, ask);
+        let mut replies = Vec::new();
+        for (history, number) in histories.iter().zip(1..) {
+            let session = history.session().map_or_else(String::new, |id| format!(" ({id})"));
+            let mut pending = BTreeMap::new();
+            for (at_us, event) in &history.events {
+                let request = match event {
+                    SessionEvent::Requested(request_id, operation) => {
+                        pending.insert(request_id, operation);
                         continue;
                     }
-                    Fact::Done(ticket, _) => asked.remove(ticket),
-                    Fact::Fired(_) | Fact::Changed(_) => None,
+                    SessionEvent::Completed(request_id, _) => pending.remove(request_id),
+                    SessionEvent::WatchFired(_) | SessionEvent::StateChanged(_) => None,
                 };
-                let of_what = of_what.map_or_else(String::new, |ask| format!(" [{ask}]"));
-                let lines =
-                    if matches!(fact, Fact::Changed(_)) { &mut self.lines } else { &mut told };
-                lines.push((*at_us, format!("  client {number}{session} {fact}{of_what}")));
+                let request =
+                    request.map_or_else(String::new, |operation| format!(" [{operation}]"));
+                let lines = if matches!(event, SessionEvent::StateChanged(_)) {
+                    &mut self.lines
+                } else {
+                    &mut replies
+                };
+                lines.push((*at_us, format!("  client {number}{session} {event}{request}")));
             }
         }
-        told.sort_by_key(|(at_us, _)| *at_us);
-        self.lines.extend(told.split_off(told.len().saturating_sub(TOLD_MAX)));
+        replies.sort_by_key(|(at_us, _)| *at_us);
+        self.lines.extend(replies.split_off(replies.len().saturating_sub(CLIENT_LINES_MAX)));
         self.lines.sort_by_key(|(at_us, _)| *at_us);
     }
 

@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use base::Mutant;
 use libtest_mimic::{Arguments, Failed, Trial};
-use sim::{Plan, haunt, hunt, run, shrink, with_mutant};
+use sim::{Plan, find_seed, plan_for_mutant, run, shrink, with_mutant};
 
 /// Seeds to try, from the recorded one on. Any change to the product changes what a seed does.
-const WORLDS: u64 = 1000;
+const SEEDS_PER_MUTANT: u64 = 1000;
 
 /// Found by `cargo xtask sim --mutant all --seeds 2000`.
 const FOUND: &[(Mutant, u64)] = &[
@@ -123,18 +123,19 @@ fn main() -> std::process::ExitCode {
 fn seeds(mutant: Mutant) -> Result<Range<u64>, Failed> {
     let found = FOUND.iter().find(|(found, _)| *found == mutant);
     let (_, seed) = found.ok_or("the mutant has no seed in FOUND")?;
-    Ok(*seed..seed + WORLDS)
+    Ok(*seed..seed + SEEDS_PER_MUTANT)
 }
 
 fn finds(mutant: Mutant) -> Result<(), Failed> {
     let seeds = seeds(mutant)?;
-    let caught = hunt(mutant, seeds.clone()).ok_or(format!("not found with seeds {seeds:?}"))?;
-    println!("seed {}, rule {}", caught.seed, caught.violation.rule);
+    let detection =
+        find_seed(mutant, seeds.clone()).ok_or(format!("not found with seeds {seeds:?}"))?;
+    println!("seed {}, rule {}", detection.seed, detection.violation.rule);
     Ok(())
 }
 
 fn checks(rule: &str, mutant: Mutant) -> Result<(), Failed> {
-    let violation = |seed| with_mutant(mutant, || run(&haunt(mutant, seed)).violation);
+    let violation = |seed| with_mutant(mutant, || run(&plan_for_mutant(mutant, seed)).violation);
     let is_found = seeds(mutant)?.filter_map(violation).any(|violation| violation.rule == rule);
     if is_found { Ok(()) } else { Err(format!("{} never violates it", mutant.name()).into()) }
 }
@@ -142,14 +143,14 @@ fn checks(rule: &str, mutant: Mutant) -> Result<(), Failed> {
 /// The trace of a replayed seed shows the cause of the violation.
 fn a_failure_can_be_read() {
     let (plan, report) = with_mutant(Mutant::AnsweredBeforeDurable, || {
-        let plan = shrink(&Plan::drawn(9));
+        let plan = shrink(&Plan::from_seed(9));
         let report = run(&Plan { is_traced: true, ..plan.clone() });
         (plan, report)
     });
-    assert!(plan.faults.len() < Plan::drawn(9).faults.len(), "the others are needless");
-    let told = report.trace.to_string();
+    assert!(plan.faults.len() < Plan::from_seed(9).faults.len(), "the others are needless");
+    let text = report.trace.to_string();
     // A client is told of a write, the power is cut, and the server starts without it.
-    let places = ["is answered at", "power is cut", "VIOLATION durability"]
-        .map(|words| told.find(words).unwrap_or_else(|| panic!("nothing says {words:?}:\n{told}")));
-    assert!(places.is_sorted(), "{told}");
+    let positions = ["is answered at", "power is cut", "VIOLATION durability"]
+        .map(|words| text.find(words).unwrap_or_else(|| panic!("nothing says {words:?}:\n{text}")));
+    assert!(positions.is_sorted(), "{text}");
 }

@@ -1,14 +1,14 @@
 //! Programs that use recipes together, in worlds where things go wrong.
 
-use sim::{Plan, Tally, run, run_many};
+use sim::{Plan, Summary, run, run_many};
 
 /// Simulator runs. `cargo xtask ci` asks for more.
-fn worlds() -> u64 {
+fn run_count() -> u64 {
     std::env::var("ROOKEEPER_WORLDS").map_or(15, |text| text.parse().expect("a number"))
 }
 
 /// Worlds in which something was wrong once.
-const FAILED_BEFORE: [u64; 4] = [
+const REGRESSION_SEEDS: [u64; 4] = [
     13_210_675_768_583_313_001,
     5_982_792_989_070_070_958,
     17_511_929_680_160_512_718,
@@ -26,9 +26,9 @@ fn seeds(count: u64) -> impl Iterator<Item = u64> {
 }
 
 #[test]
-fn whatever_goes_wrong_recipes_do_what_they_promise() {
-    let seeds = seeds(worlds()).chain(FAILED_BEFORE);
-    let Tally { failed, .. } = run_many(Plan::of_any_recipe, seeds);
+fn recipes_keep_their_guarantees_under_faults() {
+    let seeds = seeds(run_count()).chain(REGRESSION_SEEDS);
+    let Summary { failed, .. } = run_many(Plan::for_any_recipe, seeds);
     if let Some((seed, violation)) = failed.first() {
         panic!("{violation}\nread what happened: cargo xtask sim --recipe --seed {seed}");
     }
@@ -37,8 +37,8 @@ fn whatever_goes_wrong_recipes_do_what_they_promise() {
 #[test]
 fn equal_plans_give_equal_runs() {
     // A campaign has many slices.
-    for seed in seeds((worlds() / 10).min(50)) {
-        let plan = Plan::of_any_recipe(seed);
+    for seed in seeds((run_count() / 10).min(50)) {
+        let plan = Plan::for_any_recipe(seed);
         assert_eq!(run(&plan).trace.hash(), run(&plan).trace.hash(), "seed {seed}");
     }
 }

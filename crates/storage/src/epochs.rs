@@ -25,7 +25,7 @@ impl EpochFile {
     }
 
     /// Java writes by way of a file of this name, too, and takes its content for current when it finds one.
-    const fn unfinished(self) -> &'static str {
+    const fn tmp_name(self) -> &'static str {
         match self {
             EpochFile::Accepted => "acceptedEpoch.tmp",
             EpochFile::Current => "currentEpoch.tmp",
@@ -51,12 +51,12 @@ impl EpochFile {
     /// When the disk refuses. The file says then what it said, or the new number.
     pub(crate) fn write(self, disk: &dyn Disk, layout: &Layout, epoch: i64) -> Result<(), Error> {
         let path = layout.snap_dir.join(self.name());
-        write_whole(disk, &layout.snap_dir.join(self.unfinished()), &path, &epoch.to_string())
+        write_atomically(disk, &layout.snap_dir.join(self.tmp_name()), &path, &epoch.to_string())
     }
 }
 
 /// Puts a file with this text in its place, durably, and never a part of it.
-pub(crate) fn write_whole(
+pub(crate) fn write_atomically(
     disk: &dyn Disk,
     unfinished: &Path,
     path: &Path,

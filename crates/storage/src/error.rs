@@ -65,7 +65,7 @@ impl Error {
     }
 
     /// The same of a server that has not begun yet: its directory is not usable.
-    pub(crate) fn of_directory(self) -> Error {
+    pub(crate) fn into_directory_error(self) -> Error {
         match self {
             Error::Io { action, path, source } => {
                 let what = format!("cannot {action} it: {source}");

@@ -40,17 +40,17 @@ pub enum FileName {
 
 /// What a file being written is called until it is whole. Java takes whatever starts with
 /// `snapshot.` for a snapshot, so this one does not.
-pub(crate) const UNFINISHED: &str = "unfinished.";
+pub(crate) const UNFINISHED_PREFIX: &str = "unfinished.";
 
 impl FileName {
     /// Reads a name; `None` when it is not exactly one that a server writes.
     #[must_use]
     pub fn parse(name: &str) -> Option<FileName> {
-        let parsed = Self::candidate(name)?;
+        let parsed = Self::parse_lenient(name)?;
         (parsed.to_string() == name).then_some(parsed)
     }
 
-    fn candidate(name: &str) -> Option<FileName> {
+    fn parse_lenient(name: &str) -> Option<FileName> {
         let hex = |digits| i64::from_str_radix(digits, 16).ok().map(Zxid);
         if let Some(digits) = name.strip_prefix("log.") {
             return hex(digits).map(FileName::Log);
@@ -73,8 +73,8 @@ impl FileName {
 
     /// The name while the file is being written.
     #[must_use]
-    pub(crate) fn unfinished(self) -> String {
-        format!("{UNFINISHED}{self}")
+    pub(crate) fn unfinished_name(self) -> String {
+        format!("{UNFINISHED_PREFIX}{self}")
     }
 }
 
@@ -82,8 +82,8 @@ impl fmt::Display for FileName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             FileName::Log(zxid) => write!(f, "log.{:x}", zxid.0),
-            FileName::Snapshot(zxid, packed) => {
-                write!(f, "snapshot.{:x}{}", zxid.0, packed.suffix())
+            FileName::Snapshot(zxid, compression) => {
+                write!(f, "snapshot.{:x}{}", zxid.0, compression.suffix())
             }
         }
     }
@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn exact_names_are_read() {
+    fn parses_exact_names() {
         let check = |name, expect| assert_eq!(FileName::parse(name), Some(expect), "{name}");
         check("log.1", FileName::Log(Zxid(1)));
         check("log.10000000a", FileName::Log(Zxid(0x1_0000_000a)));
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_is_somebody_elses() {
+    fn rejects_inexact_names() {
         for name in [
             "log.5.bak",
             "log.05",

@@ -12,8 +12,6 @@
 //! - A snapshot appears under its name only when it is whole and durable.
 //! - What is doubtful stops the start; nothing committed is dropped in silence.
 
-mod ahead;
-mod aside;
 mod directory;
 mod disk;
 mod epochs;
@@ -22,30 +20,32 @@ mod file_name;
 mod log;
 mod policy;
 mod purge;
+mod read_ahead;
 mod recovery;
 mod snapshot;
+mod staging;
 #[cfg(test)]
 mod tests;
 
-pub use aside::{Aside, Asides, Old, is_all_there_is};
 pub use directory::{DataDirectory, DirectoryOptions, Layout};
 #[cfg(any(test, feature = "fakes"))]
-pub use disk::fake::{FakeDisk, Fault, Lie};
-pub use disk::{Access, Disk, DiskFile, Entry, RealDisk, UntouchedDisk};
+pub use disk::fake::{FakeDisk, Fault, SilentFault};
+pub use disk::{Access, Disk, DiskFile, Entry, OverlayDisk, RealDisk};
 pub use epochs::EpochFile;
 pub use error::Error;
 pub use file_name::{Compression, FileName};
 pub use log::{
-    LogEnd, LogEntryBytes, LogOptions, LogReader, LogStep, LogWriter, Logged, frame_entry,
+    LogEnd, LogEntryBytes, LogOptions, LogRange, LogReader, LogStep, LogWriter, frame_entry,
     truncate_log,
 };
 pub use policy::SnapshotPolicy;
 pub use purge::purge;
 pub use recovery::{
-    Case, Epochs, Finding, KeptEntries, Origin, Progress, Recovered, RecoveryOptions, Verdict,
-    recover,
+    Case, Epochs, Finding, LogTail, Origin, Progress, Recovered, RecoveryOptions, Verdict, recover,
 };
 pub use snapshot::{
-    AtRest, FullSpeed, Pace, PieceDone, Shared, SnapshotContent, SnapshotFile, SnapshotOptions,
-    State, Step, load_snapshot, receive_state, send_state, valid_snapshots, write_snapshot,
+    ChunkSynced, FrozenTree, SharedDiskThrottle, SnapshotContent, SnapshotFile, SnapshotOptions,
+    SnapshotSource, Throttle, ThrottleStep, Unthrottled, load_snapshot, receive_snapshot,
+    send_snapshot, valid_snapshots, write_snapshot,
 };
+pub use staging::{OldFiles, StagedSnapshot, StagingArea, has_unique_txns};

@@ -2,13 +2,13 @@ use std::path::{Path, PathBuf};
 
 use base::Zxid;
 
-use crate::aside::remove;
 use crate::directory::Layout;
 use crate::disk::Disk;
 use crate::error::Error;
 use crate::file_name::FileName;
-use crate::log::log_names;
+use crate::log::list_logs;
 use crate::snapshot::{SnapshotFile, candidates, valid_snapshots, verify_snapshot};
+use crate::staging::remove_if_exists;
 
 /// Removes what is not needed to restore any of the `retain` newest valid snapshots: older files
 /// of both kinds, but of the logs that which the oldest kept snapshot lies in stays. Returns what
@@ -25,41 +25,41 @@ pub fn purge(
     disk: &dyn Disk,
     layout: &Layout,
     retain: usize,
-    tell: &mut dyn FnMut(&Path),
+    on_remove: &mut dyn FnMut(&Path),
 ) -> Result<Vec<PathBuf>, Error> {
-    let kept = valid_snapshots(disk, &layout.snap_dir, retain)?;
-    let Some(oldest) = kept.last().map(|snapshot| snapshot.zxid) else {
+    let retained = valid_snapshots(disk, &layout.snap_dir, retain)?;
+    let Some(oldest) = retained.last().map(|snapshot| snapshot.zxid) else {
         return Ok(Vec::new());
     };
-    let doomed = doomed(disk, layout, oldest)?;
-    if doomed.is_empty() {
-        return Ok(doomed);
+    let purgeable = purgeable(disk, layout, oldest)?;
+    if purgeable.is_empty() {
+        return Ok(purgeable);
     }
-    verify_one(disk, &kept)?;
-    for path in &doomed {
-        tell(path);
+    verify_one(disk, &retained)?;
+    for path in &purgeable {
+        on_remove(path);
         // Somebody else may tidy up, too.
-        remove(disk, path)?;
+        remove_if_exists(disk, path)?;
     }
-    Ok(doomed)
+    Ok(purgeable)
 }
 
-fn doomed(disk: &dyn Disk, layout: &Layout, oldest: Zxid) -> Result<Vec<PathBuf>, Error> {
-    let logs = log_names(disk, &layout.log_dir)?;
+fn purgeable(disk: &dyn Disk, layout: &Layout, oldest: Zxid) -> Result<Vec<PathBuf>, Error> {
+    let logs = list_logs(disk, &layout.log_dir)?;
     // The newest log that begins no later than the snapshot ends may run beyond it.
     let needed = logs.partition_point(|first| *first <= oldest).saturating_sub(1);
     let name = |zxid: &Zxid| layout.log_dir.join(FileName::Log(*zxid).to_string());
-    let mut doomed: Vec<PathBuf> = logs[..needed].iter().map(name).collect();
+    let mut purgeable: Vec<PathBuf> = logs[..needed].iter().map(name).collect();
     let older = candidates(disk, &layout.snap_dir)?.into_iter().rev();
-    doomed.extend(
+    purgeable.extend(
         older.filter(|candidate| candidate.file.zxid < oldest).map(|candidate| candidate.file.path),
     );
-    Ok(doomed)
+    Ok(purgeable)
 }
 
-fn verify_one(disk: &dyn Disk, kept: &[SnapshotFile]) -> Result<(), Error> {
+fn verify_one(disk: &dyn Disk, retained: &[SnapshotFile]) -> Result<(), Error> {
     let mut verified = Ok(());
-    for snapshot in kept {
+    for snapshot in retained {
         verified = verify_snapshot(disk, snapshot);
         if verified.is_ok() {
             break;

@@ -22,13 +22,13 @@ fn refused(dir: &Path) -> String {
 }
 
 #[test]
-fn missing_directories_are_made_unless_that_is_forbidden() {
+fn missing_directories_are_created_only_with_autocreate() {
     let dir = tempfile::tempdir().unwrap();
     let (data, logs) = (dir.path().join("a/data"), dir.path().join("b/logs"));
     let mut options = options(&data, &logs);
     options.autocreate = false;
-    let said = DataDirectory::open(&options).unwrap_err().to_string();
-    assert!(said.contains("missing") && said.contains("datadir.autocreate"), "{said}");
+    let message = DataDirectory::open(&options).unwrap_err().to_string();
+    assert!(message.contains("missing") && message.contains("datadir.autocreate"), "{message}");
     assert!(!dir.path().join("a").exists());
     options.autocreate = true;
     DataDirectory::open(&options).unwrap();
@@ -36,7 +36,7 @@ fn missing_directories_are_made_unless_that_is_forbidden() {
 }
 
 #[test]
-fn a_file_where_a_directory_should_be_is_named() {
+fn file_in_place_of_a_directory_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("data");
     fs::write(&file, "x").unwrap();
@@ -49,7 +49,7 @@ fn a_file_where_a_directory_should_be_is_named() {
 }
 
 #[test]
-fn exchanged_directories_are_refused() {
+fn swapped_directories_are_refused() {
     let dir = tempfile::tempdir().unwrap();
     let (data, logs) = (dir.path().join("data"), dir.path().join("logs"));
     for (place, name, what) in [
@@ -59,28 +59,28 @@ fn exchanged_directories_are_refused() {
         fs::create_dir_all(place.join("version-2")).unwrap();
         let file = place.join("version-2").join(name);
         fs::write(&file, "").unwrap();
-        let said = DataDirectory::open(&options(&data, &logs)).unwrap_err().to_string();
-        assert!(said.contains(what) && said.contains(name), "{said}");
+        let message = DataDirectory::open(&options(&data, &logs)).unwrap_err().to_string();
+        assert!(message.contains(what) && message.contains(name), "{message}");
         fs::remove_file(file).unwrap();
     }
     DataDirectory::open(&options(&data, &logs)).unwrap();
 }
 
 #[test]
-fn the_lock_is_free_again_when_its_holder_is_gone() {
+fn lock_is_released_on_drop() {
     let dir = tempfile::tempdir().unwrap();
-    let held = open(dir.path()).unwrap();
-    let said = refused(dir.path());
-    assert!(said.contains(&format!("process {}", std::process::id())), "{said}");
-    drop(held);
+    let directory = open(dir.path()).unwrap();
+    let message = refused(dir.path());
+    assert!(message.contains(&format!("process {}", std::process::id())), "{message}");
+    drop(directory);
     open(dir.path()).unwrap();
 }
 
 #[test]
-fn a_log_directory_has_one_server_too() {
+fn log_directory_is_locked_too() {
     let dir = tempfile::tempdir().unwrap();
     let (a, b, logs) = (dir.path().join("a"), dir.path().join("b"), dir.path().join("logs"));
-    let _held = DataDirectory::open(&options(&a, &logs)).unwrap();
-    let said = DataDirectory::open(&options(&b, &logs)).unwrap_err().to_string();
-    assert!(said.contains("in use"), "{said}");
+    let _directory = DataDirectory::open(&options(&a, &logs)).unwrap();
+    let message = DataDirectory::open(&options(&b, &logs)).unwrap_err().to_string();
+    assert!(message.contains("in use"), "{message}");
 }

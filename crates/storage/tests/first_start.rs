@@ -36,41 +36,41 @@ fn create(zxid: i64, path: &str) -> Vec<u8> {
 }
 
 #[test]
-fn what_was_synced_is_there_at_the_next_start() {
+fn synced_txns_survive_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     {
-        let held = DataDirectory::open(&options(dir.path())).unwrap();
-        let first = held.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
+        let directory = DataDirectory::open(&options(dir.path())).unwrap();
+        let first = directory.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
         assert_eq!(first.origin, Origin::FirstStart);
-        let mut log = held.log_writer(LogOptions::default());
+        let mut log = directory.log_writer(LogOptions::default());
         let group = [create(1, "/a"), create(2, "/a/b")].concat();
         log.append(Zxid(1)..=Zxid(2), &group).unwrap();
         log.sync().unwrap();
         assert_eq!(std::fs::metadata(log.path().unwrap()).unwrap().len(), 67_108_880);
     }
-    let held = DataDirectory::open(&options(dir.path())).unwrap();
-    let again = held.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
+    let directory = DataDirectory::open(&options(dir.path())).unwrap();
+    let again = directory.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
     assert_eq!(again.origin, Origin::Snapshot(Zxid(0)));
     assert_eq!((again.tree.last_zxid(), again.replayed_txns), (Zxid(2), 2));
     assert_eq!(again.tree.node("/a/b").unwrap().data(), Some(&b"x"[..]));
-    assert_eq!(again.notes().count(), 0, "{:?}", again.findings);
+    assert_eq!(again.warnings().count(), 0, "{:?}", again.findings);
 }
 
 /// Whoever has lost the snapshots, and trusts the log for once, need not do so again.
 #[test]
-fn a_log_that_was_trusted_once_is_enough() {
+fn trust_empty_is_needed_only_once() {
     let dir = tempfile::tempdir().unwrap();
     let start = |trust_empty| {
-        let held = DataDirectory::open(&options(dir.path())).unwrap();
+        let directory = DataDirectory::open(&options(dir.path())).unwrap();
         let options = RecoveryOptions { trust_empty, ..RecoveryOptions::default() };
-        let recovered = held.recover(&options, &mut |_| {});
-        recovered.map(|recovered| (held, recovered.tree.last_zxid()))
+        let recovered = directory.recover(&options, &mut |_| {});
+        recovered.map(|recovered| (directory, recovered.tree.last_zxid()))
     };
-    let (held, _) = start(false).unwrap();
-    let mut log = held.log_writer(LogOptions::default());
+    let (directory, _) = start(false).unwrap();
+    let mut log = directory.log_writer(LogOptions::default());
     log.append(Zxid(1)..=Zxid(1), &create(1, "/a")).unwrap();
     log.sync().unwrap();
-    drop((held, log));
+    drop((directory, log));
     std::fs::remove_file(dir.path().join("version-2/snapshot.0")).unwrap();
     assert!(start(false).is_err());
     assert_eq!(start(true).unwrap().1, Zxid(1));
@@ -79,20 +79,22 @@ fn a_log_that_was_trusted_once_is_enough() {
 
 /// The disk on which an operator has put it is not there.
 #[test]
-fn a_link_to_a_missing_log_is_not_overlooked() {
+fn dangling_log_symlink_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::create_dir(dir.path().join("version-2")).unwrap();
     std::os::unix::fs::symlink("/nowhere/log.1", dir.path().join("version-2/log.1")).unwrap();
-    let opened = DataDirectory::open(&options(dir.path())).and_then(|held| {
-        held.recover(&RecoveryOptions::default(), &mut |_| {}).map(|recovered| recovered.origin)
+    let opened = DataDirectory::open(&options(dir.path())).and_then(|directory| {
+        directory
+            .recover(&RecoveryOptions::default(), &mut |_| {})
+            .map(|recovered| recovered.origin)
     });
     assert!(opened.unwrap_err().to_string().contains("log.1 is a link to nothing"));
 }
 
 #[test]
-fn a_directory_has_one_server() {
+fn second_open_of_a_directory_fails() {
     let dir = tempfile::tempdir().unwrap();
-    let _held = DataDirectory::open(&options(dir.path())).unwrap();
+    let _directory = DataDirectory::open(&options(dir.path())).unwrap();
     let second = DataDirectory::open(&options(dir.path()));
     assert!(matches!(second, Err(Error::InUse { .. })), "{second:?}");
 }

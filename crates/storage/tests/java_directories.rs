@@ -41,12 +41,12 @@ fn start(dir: &Path) -> Recovered {
 }
 
 #[test]
-fn ours_starts_where_java_would() {
+fn recovery_matches_java() {
     for (name, zxid, digest) in WRITTEN_BY_JAVA {
         let recovered = start(copy_of(name).path());
         assert_eq!(recovered.tree.last_zxid(), Zxid(zxid), "{name}");
         assert_eq!(recovered.tree.digest(), digest, "{name}");
-        assert_eq!(recovered.notes().count(), 0, "{:?}", recovered.findings);
+        assert_eq!(recovered.warnings().count(), 0, "{:?}", recovered.findings);
     }
 }
 
@@ -61,15 +61,15 @@ fn every_snapshot_leads_to_the_same_tree() {
             let recovered = start(copy.path());
             assert_eq!(recovered.tree.last_zxid(), Zxid(zxid), "{name}");
             assert_eq!(recovered.tree.digest(), digest, "{name}");
-            let told = recovered.findings.iter().any(|f| f.case == Case::LogDigest);
-            assert!(!told, "{:?}", recovered.findings);
+            let reported = recovered.findings.iter().any(|f| f.case == Case::LogDigest);
+            assert!(!reported, "{:?}", recovered.findings);
             fs::remove_file(snapshot.path).unwrap();
         }
     }
 }
 
 #[test]
-fn names_are_those_that_java_gives() {
+fn java_file_names_are_parsed() {
     for (name, ..) in WRITTEN_BY_JAVA {
         for file in fs::read_dir(fixture(name).join("version-2")).unwrap() {
             let file = file.unwrap().file_name();

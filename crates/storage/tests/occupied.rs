@@ -22,10 +22,10 @@ fn refused(dir: &Path) -> String {
 }
 
 /// A process that waits until it is dropped.
-struct Waiting(Child);
+struct IdleProcess(Child);
 
-impl Waiting {
-    fn start(script: &str, arguments: &[&str]) -> Waiting {
+impl IdleProcess {
+    fn start(script: &str, arguments: &[&str]) -> IdleProcess {
         let mut command = Command::new("sh");
         command.args(["-c", &format!("{script}; echo ready; read line")]);
         command.args(arguments);
@@ -35,11 +35,11 @@ impl Waiting {
         let output = child.stdout.as_mut().expect("its output is a pipe");
         BufReader::new(output).read_line(&mut line).expect("it says ready");
         assert_eq!(line, "ready\n");
-        Waiting(child)
+        IdleProcess(child)
     }
 }
 
-impl Drop for Waiting {
+impl Drop for IdleProcess {
     fn drop(&mut self) {
         drop(self.0.stdin.take());
         let _ = self.0.wait();
@@ -47,37 +47,37 @@ impl Drop for Waiting {
 }
 
 #[test]
-fn a_process_that_writes_into_the_directory_is_noticed() {
+fn process_writing_to_the_directory_is_detected() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir(dir.path().join("version-2")).unwrap();
     let log = dir.path().join("version-2/log.1");
     let log = log.to_str().unwrap();
     {
-        let writer = Waiting::start("exec 3>>\"$0\"", &[log]);
-        let said = refused(dir.path());
-        assert!(said.contains(&format!("process {}", writer.0.id())), "{said}");
+        let writer = IdleProcess::start("exec 3>>\"$0\"", &[log]);
+        let message = refused(dir.path());
+        assert!(message.contains(&format!("process {}", writer.0.id())), "{message}");
     }
-    let _reader = Waiting::start("exec 3<\"$0\"", &[log]);
+    let _reader = IdleProcess::start("exec 3<\"$0\"", &[log]);
     open(dir.path()).unwrap();
 }
 
 #[test]
-fn an_idle_java_server_is_known_by_its_command_line_or_pid_file() {
+fn idle_java_server_is_detected_by_command_line_or_pid_file() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("data");
     fs::create_dir_all(data.join("version-2")).unwrap();
     let config = dir.path().join("zoo.cfg");
     fs::write(&config, format!("tickTime=2000\ndataDir = {}\n", data.display())).unwrap();
     let main = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
-    let java = Waiting::start("true", &[main, config.to_str().unwrap()]);
-    let said = refused(&data);
-    assert!(said.contains(&format!("process {}", java.0.id())), "{said}");
+    let java = IdleProcess::start("true", &[main, config.to_str().unwrap()]);
+    let message = refused(&data);
+    assert!(message.contains(&format!("process {}", java.0.id())), "{message}");
     let other = dir.path().join("other");
     fs::create_dir_all(other.join("version-2")).unwrap();
     fs::write(other.join("zookeeper_server.pid"), format!("{}", java.0.id())).unwrap();
     // A pid file outlives its process, and the number is another's by now.
     open(&other).unwrap();
-    let unknown = Waiting::start("true", &[main]);
+    let unknown = IdleProcess::start("true", &[main]);
     fs::write(other.join("zookeeper_server.pid"), format!("{}", unknown.0.id())).unwrap();
     assert!(refused(&other).contains("zookeeper_server.pid"));
     drop((java, unknown));

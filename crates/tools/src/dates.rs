@@ -21,7 +21,7 @@ pub fn medium(ms: i64) -> String {
     format(ms, "%b %-d, %Y, %-I:%M:%S %p")
 }
 
-fn format(ms: i64, how: &str) -> String {
-    let moment = Timestamp::from_millisecond(ms).unwrap_or_default();
-    moment.to_zoned(TimeZone::system()).strftime(how).to_string()
+fn format(ms: i64, pattern: &str) -> String {
+    let timestamp = Timestamp::from_millisecond(ms).unwrap_or_default();
+    timestamp.to_zoned(TimeZone::system()).strftime(pattern).to_string()
 }

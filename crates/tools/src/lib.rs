@@ -18,7 +18,7 @@ pub use progress::Progress;
 pub use purge::purge;
 pub use snapshot::{compare, show as show_snapshot, summarize};
 pub use terminal::{
-    ClosedOutput, Colour, Failure, complain, complain_in, is_output_closed, mention,
-    on_closed_output, say, write_output,
+    ClosedOutput, Color, Failure, eprint_colored, eprint_if_terminal, eprint_line,
+    is_output_closed, on_closed_output, print_line, write_output,
 };
 pub use txnlog::run as txnlog;

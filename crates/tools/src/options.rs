@@ -2,7 +2,7 @@
 
 /// An option that a command has.
 #[derive(Clone, Copy, Debug)]
-pub struct Choice {
+pub struct OptionSpec {
     /// A letter, or a word behind one dash.
     pub name: &'static str,
     /// A word behind two dashes; empty if it has none.
@@ -10,25 +10,25 @@ pub struct Choice {
     /// Whether a value stands behind it.
     pub takes_value: bool,
     /// What it is for.
-    pub what: &'static str,
+    pub description: &'static str,
 }
 
 /// One without a value.
 #[must_use]
-pub const fn flag(name: &'static str, what: &'static str) -> Choice {
-    Choice { name, long: "", takes_value: false, what }
+pub const fn flag(name: &'static str, description: &'static str) -> OptionSpec {
+    OptionSpec { name, long: "", takes_value: false, description }
 }
 
 /// One with a value.
 #[must_use]
-pub const fn value(name: &'static str, what: &'static str) -> Choice {
-    Choice { name, long: "", takes_value: true, what }
+pub const fn value(name: &'static str, description: &'static str) -> OptionSpec {
+    OptionSpec { name, long: "", takes_value: true, description }
 }
 
-impl Choice {
+impl OptionSpec {
     /// It has a long name as well.
     #[must_use]
-    pub const fn or(mut self, long: &'static str) -> Choice {
+    pub const fn with_long(mut self, long: &'static str) -> OptionSpec {
         self.long = long;
         self
     }
@@ -38,7 +38,7 @@ impl Choice {
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
     /// They.
-    pub all: &'static [Choice],
+    pub all: &'static [OptionSpec],
     /// Whether only one of them may be given.
     pub only_one: bool,
     /// Whether one has to be.
@@ -51,26 +51,26 @@ impl Options {
 
     /// Any of these.
     #[must_use]
-    pub const fn any(all: &'static [Choice]) -> Options {
+    pub const fn any(all: &'static [OptionSpec]) -> Options {
         Options { all, only_one: false, is_required: false }
     }
 
     /// One of these at most.
     #[must_use]
-    pub const fn one(all: &'static [Choice]) -> Options {
+    pub const fn one(all: &'static [OptionSpec]) -> Options {
         Options { all, only_one: true, is_required: false }
     }
 }
 
 /// What was given: the words, the command first, and the options apart.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Given {
+pub struct ParsedArgs {
     /// The words.
     pub words: Vec<String>,
     options: Vec<(&'static str, String)>,
 }
 
-impl Given {
+impl ParsedArgs {
     /// Whether an option was given.
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
@@ -80,14 +80,14 @@ impl Given {
     /// What was given with an option.
     #[must_use]
     pub fn value(&self, name: &str) -> Option<&str> {
-        let mut given = self.options.iter();
-        given.find_map(|(option, value)| (*option == name).then_some(value.as_str()))
+        let mut args = self.options.iter();
+        args.find_map(|(option, value)| (*option == name).then_some(value.as_str()))
     }
 
     /// A word behind the command's name; usages say how many there have to be.
     #[must_use]
-    pub fn word(&self, place: usize) -> &str {
-        self.words.get(place).map_or("", String::as_str)
+    pub fn word(&self, index: usize) -> &str {
+        self.words.get(index).map_or("", String::as_str)
     }
 }
 
@@ -96,35 +96,38 @@ impl Options {
     ///
     /// # Errors
     /// What Commons CLI says, its class included: people have seen it for years.
-    pub fn read(self, words: &[String]) -> Result<Given, String> {
-        let mut given = Given::default();
+    pub fn parse(self, words: &[String]) -> Result<ParsedArgs, String> {
+        let mut args = ParsedArgs::default();
         let mut rest = words.iter();
         while let Some(word) = rest.next() {
             if word == "--" {
-                given.words.extend(rest.by_ref().cloned());
+                args.words.extend(rest.by_ref().cloned());
             } else if word.len() < 2 || !word.starts_with('-') {
-                given.words.push(word.clone());
+                args.words.push(word.clone());
             } else {
                 let mut next = || rest.next().cloned();
-                self.read_options(word, &mut next, &mut given)?;
+                self.parse_option(word, &mut next, &mut args)?;
             }
         }
-        if self.is_required && given.options.is_empty() {
-            let all: Vec<String> =
-                self.all.iter().map(|option| format!("-{} {}", option.name, option.what)).collect();
+        if self.is_required && args.options.is_empty() {
+            let all: Vec<String> = self
+                .all
+                .iter()
+                .map(|option| format!("-{} {}", option.name, option.description))
+                .collect();
             return Err(exception(
                 "MissingOption",
                 &format!("Missing required option: [{}]", all.join(", ")),
             ));
         }
-        Ok(given)
+        Ok(args)
     }
 
-    fn read_options(
+    fn parse_option(
         self,
         word: &str,
         next: &mut dyn FnMut() -> Option<String>,
-        given: &mut Given,
+        args: &mut ParsedArgs,
     ) -> Result<(), String> {
         let unknown = || exception("UnrecognizedOption", &format!("Unrecognized option: {word}"));
         let text = &word[1..];
@@ -139,33 +142,34 @@ impl Options {
             return Err(unknown());
         }
         if let Some(option) = named.or_else(|| self.find(whole)) {
-            return self.take(option, value, next, given);
+            return self.take(option, value, next, args);
         }
-        for (place, letter) in text.char_indices() {
-            let behind = &text[place + letter.len_utf8()..];
-            let option = self.find(&text[place..text.len() - behind.len()]).ok_or_else(unknown)?;
-            if option.takes_value && !behind.is_empty() {
-                return self.take(option, Some(behind.to_owned()), next, given);
+        for (index, letter) in text.char_indices() {
+            let remainder = &text[index + letter.len_utf8()..];
+            let option =
+                self.find(&text[index..text.len() - remainder.len()]).ok_or_else(unknown)?;
+            if option.takes_value && !remainder.is_empty() {
+                return self.take(option, Some(remainder.to_owned()), next, args);
             }
-            self.take(option, None, next, given)?;
+            self.take(option, None, next, args)?;
         }
         Ok(())
     }
 
-    fn find(self, name: &str) -> Option<Choice> {
+    fn find(self, name: &str) -> Option<OptionSpec> {
         self.all.iter().copied().find(|option| option.name == name)
     }
 
     fn take(
         self,
-        option: Choice,
+        option: OptionSpec,
         value: Option<String>,
         next: &mut dyn FnMut() -> Option<String>,
-        given: &mut Given,
+        args: &mut ParsedArgs,
     ) -> Result<(), String> {
         let name = option.name;
         if let Some((other, _)) =
-            given.options.first().filter(|(other, _)| self.only_one && *other != name)
+            args.options.first().filter(|(other, _)| self.only_one && *other != name)
         {
             let text = format!(
                 "The option '{name}' was specified but an option from this group has already been selected: '{other}'"
@@ -178,7 +182,7 @@ impl Options {
             })?,
             value => value.unwrap_or_default(),
         };
-        given.options.push((name, value));
+        args.options.push((name, value));
         Ok(())
     }
 }
@@ -194,29 +198,30 @@ mod tests {
     const SOME: Options =
         Options::any(&[flag("s", ""), flag("R", ""), value("v", ""), value("add", "")]);
 
-    fn read(options: Options, line: &str) -> Result<Given, String> {
-        options.read(&line.split_whitespace().map(String::from).collect::<Vec<_>>())
+    fn read(options: Options, line: &str) -> Result<ParsedArgs, String> {
+        options.parse(&line.split_whitespace().map(String::from).collect::<Vec<_>>())
     }
 
     #[test]
-    fn options_stand_anywhere() {
-        let given = read(SOME, "set /a -sR x -v 3 -add=y -- -z").unwrap();
-        assert_eq!(given.words, ["set", "/a", "x", "-z"]);
-        assert!(given.has("s") && given.has("R"));
-        assert_eq!((given.value("v"), given.value("add")), (Some("3"), Some("y")));
+    fn options_may_appear_anywhere() {
+        let args = read(SOME, "set /a -sR x -v 3 -add=y -- -z").unwrap();
+        assert_eq!(args.words, ["set", "/a", "x", "-z"]);
+        assert!(args.has("s") && args.has("R"));
+        assert_eq!((args.value("v"), args.value("add")), (Some("3"), Some("y")));
         assert_eq!(read(SOME, "set -sv7").unwrap().value("v"), Some("7"));
     }
 
     #[test]
     fn errors_are_those_of_commons_cli() {
-        let told = |options, line| read(options, line).unwrap_err();
+        let parse_error = |options, line| read(options, line).unwrap_err();
         assert!(
-            told(SOME, "set -q").ends_with("UnrecognizedOptionException: Unrecognized option: -q")
+            parse_error(SOME, "set -q")
+                .ends_with("UnrecognizedOptionException: Unrecognized option: -q")
         );
-        assert!(told(SOME, "set -v").ends_with("Missing argument for option: v"));
-        const LIMITS: &[Choice] = &[value("n", "num"), value("b", "bytes")];
+        assert!(parse_error(SOME, "set -v").ends_with("Missing argument for option: v"));
+        const LIMITS: &[OptionSpec] = &[value("n", "num"), value("b", "bytes")];
         let one = Options { is_required: true, ..Options::one(LIMITS) };
-        assert!(told(one, "x -n 1 -b 2").ends_with("already been selected: 'n'"));
-        assert!(told(one, "x").ends_with("Missing required option: [-n num, -b bytes]"));
+        assert!(parse_error(one, "x -n 1 -b 2").ends_with("already been selected: 'n'"));
+        assert!(parse_error(one, "x").ends_with("Missing required option: [-n num, -b bytes]"));
     }
 }

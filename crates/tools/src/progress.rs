@@ -48,7 +48,7 @@ impl Progress {
     }
 
     /// Sets how much is done.
-    pub fn reach(&mut self, done: u64) {
+    pub fn set_position(&mut self, done: u64) {
         if !self.is_shown && self.bar.elapsed() >= DELAY {
             self.show();
         }
@@ -57,7 +57,7 @@ impl Progress {
 
     /// Adds to how much is done.
     pub fn advance(&mut self, count: u64) {
-        self.reach(self.bar.position() + count);
+        self.set_position(self.bar.position() + count);
     }
 
     /// Adds to the total, for work that is discovered on the way.

@@ -6,7 +6,7 @@ use std::time::UNIX_EPOCH;
 use storage::{Layout, RealDisk};
 
 use crate::dates;
-use crate::terminal::{ClosedOutput, Failure, complain, on_closed_output, say};
+use crate::terminal::{ClosedOutput, Failure, eprint_line, on_closed_output, print_line};
 
 const USAGE: &str = "Usage:
 PurgeTxnLog dataLogDir [snapDir] -n count
@@ -25,24 +25,27 @@ pub fn purge(arguments: &[String]) -> Result<(), Failure> {
     let (log_dir, snap_dir, option, count) = match arguments {
         [dir, option, count] => (dir, dir, option, count),
         [log_dir, snap_dir, option, count] => (log_dir, snap_dir, option, count),
-        _ => return Err(misused("")),
+        _ => return Err(usage_error("")),
     };
     for dir in [log_dir, snap_dir] {
         if !Path::new(dir).exists() {
             let path = std::path::absolute(dir).unwrap_or_default();
-            return Err(misused(&format!("Path '{}' does not exist. ", path.display())));
+            return Err(usage_error(&format!("Path '{}' does not exist. ", path.display())));
         }
     }
-    let count: usize =
-        count.parse().map_err(|_| misused(&format!("'{count}' can not be parsed to integer.")))?;
+    let count: usize = count
+        .parse()
+        .map_err(|_| usage_error(&format!("'{count}' can not be parsed to integer.")))?;
     if count < COUNT_MIN {
-        return Err(misused("count should be greater than or equal to 3"));
+        return Err(usage_error("count should be greater than or equal to 3"));
     }
     if option != "-n" {
-        return Err(misused(""));
+        return Err(usage_error(""));
     }
     if !Path::new(snap_dir).join("version-2").exists() {
-        complain(&format!("warning: {snap_dir} has no version-2 directory; name dataDir itself"));
+        eprint_line(&format!(
+            "warning: {snap_dir} has no version-2 directory; name dataDir itself"
+        ));
     }
     on_closed_output(ClosedOutput::Continue);
     let layout = Layout::new(Path::new(snap_dir), Path::new(log_dir));
@@ -50,16 +53,16 @@ pub fn purge(arguments: &[String]) -> Result<(), Failure> {
         let changed = path.metadata().and_then(|metadata| metadata.modified());
         let changed = changed.ok().and_then(|changed| changed.duration_since(UNIX_EPOCH).ok());
         let ms = changed.map_or(0, |changed| i64::try_from(changed.as_millis()).unwrap_or(0));
-        say(&format!("Removing file: {}\t{}", dates::medium(ms), path.display()));
+        print_line(&format!("Removing file: {}\t{}", dates::medium(ms), path.display()));
     })
     .map_err(|error| Failure::new(1, error.to_string()))?;
     Ok(())
 }
 
-fn misused(complaint: &str) -> Failure {
-    if !complaint.is_empty() {
-        complain(complaint);
+fn usage_error(message: &str) -> Failure {
+    if !message.is_empty() {
+        eprint_line(message);
     }
-    say(USAGE);
+    print_line(USAGE);
     Failure::new(1, "")
 }

@@ -15,9 +15,9 @@ use tree::Tree;
 
 use crate::dates;
 use crate::escape::escape_json;
-use crate::options::{Choice, Options, flag, value};
+use crate::options::{OptionSpec, Options, flag, value};
 use crate::progress::Progress;
-use crate::terminal::{Failure, complain, say};
+use crate::terminal::{Failure, eprint_line, print_line};
 
 const USAGE: &str = "USAGE: SnapshotFormatter [-d|-json] snapshot_file
        -d dump the data for each znode
@@ -44,16 +44,17 @@ fn load(path: &str) -> Result<(Tree, Zxid), Failure> {
     let snapshot = SnapshotFile { path: file.to_owned(), zxid, compression, bytes };
     let options = tree::Options { digest_disabled: true, ..tree::Options::default() };
     let mut progress = Progress::bytes("reading the snapshot", bytes);
-    let loaded = load_snapshot(&RealDisk, &snapshot, options, &mut |read| progress.reach(read));
+    let loaded =
+        load_snapshot(&RealDisk, &snapshot, options, &mut |read| progress.set_position(read));
     let loaded = loaded.map_err(|error| Failure::new(1, error.to_string()))?;
     Ok((loaded.tree, zxid))
 }
 
 /// All znodes, parents before their children, in the order of their names.
-fn walk(tree: &Tree, path: &str, see: &mut impl FnMut(&str)) {
-    see(path);
+fn walk(tree: &Tree, path: &str, visit: &mut impl FnMut(&str)) {
+    visit(path);
     for child in children(tree, path) {
-        walk(tree, &child, see);
+        walk(tree, &child, visit);
     }
 }
 
@@ -87,10 +88,10 @@ pub fn show(arguments: &[String]) -> Result<(), Failure> {
         return Err(Failure::new(2, text));
     }
     if is_json {
-        say(&escape_json(&as_json(&tree)));
+        print_line(&escape_json(&as_json(&tree)));
         return Ok(());
     }
-    say(&format!("ZNode Details (count={}):", tree.node_count()));
+    print_line(&format!("ZNode Details (count={}):", tree.node_count()));
     let mut last = zxid;
     walk(&tree, "/", &mut |path| {
         let Some(node) = tree.node(path) else { return };
@@ -101,7 +102,7 @@ pub fn show(arguments: &[String]) -> Result<(), Failure> {
             true => format!("data = {}", BASE64.encode(data)),
             false => format!("dataLength = {}", data.len()),
         };
-        say(&format!(
+        print_line(&format!(
             "----\n{path}\n  cZxid = {}\n  ctime = {}\n  mZxid = {}\n  mtime = {}\n  pZxid = {}\n  cversion = {}\n  \
              dataVersion = {}\n  aclVersion = {}\n  ephemeralOwner = {}\n  {data}",
             hex(stat.czxid.0),
@@ -115,14 +116,14 @@ pub fn show(arguments: &[String]) -> Result<(), Failure> {
             hex(stat.ephemeral_owner),
         ));
     });
-    say("----\nSession Details (sid, timeout, ephemeralCount):");
+    print_line("----\nSession Details (sid, timeout, ephemeralCount):");
     let mut sessions: Vec<_> = tree.sessions().collect();
     sessions.sort_unstable_by_key(|(session, _)| session.0);
     for (session, timeout_ms) in sessions {
         let count = tree.ephemerals(session).count();
-        say(&format!("{}, {timeout_ms}, {count}", hex(session.0)));
+        print_line(&format!("{}, {timeout_ms}, {count}", hex(session.0)));
     }
-    say(&format!("----\nLast zxid: 0x{:x}", last.0));
+    print_line(&format!("----\nLast zxid: 0x{:x}", last.0));
     Ok(())
 }
 
@@ -178,7 +179,7 @@ pub fn summarize(arguments: &[String]) -> Result<(), Failure> {
     }
     let mut text = String::new();
     sum(&tree, start, 0, depth, &mut text);
-    say(&text);
+    print_line(&text);
     Ok(())
 }
 
@@ -202,18 +203,18 @@ fn sum(tree: &Tree, path: &str, level: usize, depth: usize, text: &mut String) -
     (count, bytes)
 }
 
-const COMPARE: &[Choice] = &[
-    value("l", "(Required) The left snapshot file.").or("left"),
-    value("r", "(Required) The right snapshot file.").or("right"),
+const COMPARE: &[OptionSpec] = &[
+    value("l", "(Required) The left snapshot file.").with_long("left"),
+    value("r", "(Required) The right snapshot file.").with_long("right"),
     value("b", "(Required) The node data delta size threshold, in bytes, for printing the node.")
-        .or("bytes"),
+        .with_long("bytes"),
     value(
         "n",
         "(Required) The descendant node delta size threshold, in nodes, for printing the node.",
     )
-    .or("nodes"),
-    flag("d", "Use debug output.").or("debug"),
-    flag("i", "Enter interactive mode.").or("interactive"),
+    .with_long("nodes"),
+    flag("d", "Use debug output.").with_long("debug"),
+    flag("i", "Enter interactive mode.").with_long("interactive"),
 ];
 
 /// What somebody may type, in ZooKeeper's words.
@@ -223,60 +224,63 @@ const MENU: &str = "- Press enter to move to print current depth layer;
 
 /// How much is at and below a znode.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Weight {
+struct SubtreeSize {
     bytes: i64,
     descendants: i64,
 }
 
 /// The znodes of a snapshot by their depth.
-struct Layers(Vec<BTreeMap<String, Weight>>);
+struct Layers(Vec<BTreeMap<String, SubtreeSize>>);
 
 impl Layers {
     fn load(path: &str) -> Result<Layers, Failure> {
-        let begun = Instant::now();
+        let started = Instant::now();
         let (tree, _) = load(path)?;
         let name = Path::new(path).file_name().unwrap_or_default().to_string_lossy();
-        say(&format!(
+        print_line(&format!(
             "Deserialized snapshot in {name} in {:.6} seconds",
-            begun.elapsed().as_secs_f64()
+            started.elapsed().as_secs_f64()
         ));
-        let begun = Instant::now();
+        let started = Instant::now();
         let mut layers = Layers(Vec::new());
-        layers.weigh(&tree, "/", 0);
-        say(&format!("Processed data tree in {:.6} seconds", begun.elapsed().as_secs_f64()));
+        layers.measure(&tree, "/", 0);
+        print_line(&format!(
+            "Processed data tree in {:.6} seconds",
+            started.elapsed().as_secs_f64()
+        ));
         Ok(layers)
     }
 
-    fn weigh(&mut self, tree: &Tree, path: &str, depth: usize) -> Weight {
+    fn measure(&mut self, tree: &Tree, path: &str, depth: usize) -> SubtreeSize {
         let bytes = i64::try_from(data_len(tree, path)).unwrap_or(i64::MAX);
-        let mut weight = Weight { bytes, descendants: 0 };
+        let mut size = SubtreeSize { bytes, descendants: 0 };
         for child in children(tree, path) {
-            let below = self.weigh(tree, &child, depth + 1);
-            weight.bytes += below.bytes;
-            weight.descendants += below.descendants + 1;
+            let below = self.measure(tree, &child, depth + 1);
+            size.bytes += below.bytes;
+            size.descendants += below.descendants + 1;
         }
         if self.0.len() <= depth {
             self.0.resize(depth + 1, BTreeMap::new());
         }
         // There the root has no name.
         let name = if path == "/" { "" } else { path };
-        self.0[depth].insert(name.to_owned(), weight);
-        weight
+        self.0[depth].insert(name.to_owned(), size);
+        size
     }
 
     /// Those at a depth.
-    fn layer(&self, depth: usize) -> impl Iterator<Item = (&String, &Weight)> {
+    fn layer(&self, depth: usize) -> impl Iterator<Item = (&String, &SubtreeSize)> {
         self.0.get(depth).into_iter().flatten()
     }
 
     /// The children of a znode; none if there is no such znode.
-    fn below(&self, path: &str) -> Option<impl Iterator<Item = (&String, &Weight)>> {
+    fn children_of(&self, path: &str) -> Option<impl Iterator<Item = (&String, &SubtreeSize)>> {
         let (depth, parent) = (path.matches('/').count(), format!("{path}/"));
         self.0.get(depth)?.get(path)?;
         Some(self.layer(depth + 1).filter(move |(child, _)| child.starts_with(&parent)))
     }
 
-    fn say(&self) {
+    fn print_summary(&self) {
         let count: usize = self.0.iter().map(BTreeMap::len).sum();
         let bytes = self.0.first().and_then(|root| root.get("")).map_or(0, |root| root.bytes);
         let mut text =
@@ -284,7 +288,7 @@ impl Layers {
         for (depth, layer) in self.0.iter().enumerate() {
             let _ = writeln!(text, "Count of nodes at depth {depth}: {}", layer.len());
         }
-        say(&text);
+        print_line(&text);
     }
 }
 
@@ -293,111 +297,117 @@ impl Layers {
 /// # Errors
 /// What is to be complained of.
 pub fn compare(arguments: &[String]) -> Result<(), Failure> {
-    let given = Options::any(COMPARE).read(arguments).map_err(|text| Failure::new(2, text))?;
+    let args = Options::any(COMPARE).parse(arguments).map_err(|text| Failure::new(2, text))?;
     let missing: Vec<&str> =
-        COMPARE[..4].iter().map(|option| option.name).filter(|option| !given.has(option)).collect();
+        COMPARE[..4].iter().map(|option| option.name).filter(|option| !args.has(option)).collect();
     if !missing.is_empty() {
         let plural = if missing.len() == 1 { "" } else { "s" };
-        complain(&format!("Missing required option{plural}: {}", missing.join(", ")));
+        eprint_line(&format!("Missing required option{plural}: {}", missing.join(", ")));
         let options = COMPARE
             .iter()
-            .map(|option| format!(" -{},--{}   {}", option.name, option.long, option.what));
-        say(&format!("usage: zkSnapshotComparer.sh\n{}", options.collect::<Vec<_>>().join("\n")));
+            .map(|option| format!(" -{},--{}   {}", option.name, option.long, option.description));
+        print_line(&format!(
+            "usage: zkSnapshotComparer.sh\n{}",
+            options.collect::<Vec<_>>().join("\n")
+        ));
         return Err(Failure::new(2, ""));
     }
     let threshold = |option| {
-        let text = given.value(option).unwrap_or_default();
+        let text = args.value(option).unwrap_or_default();
         text.parse::<i64>().map_err(|_| Failure::new(1, format!("For input string: \"{text}\"")))
     };
-    let limit = Weight { bytes: threshold("b")?, descendants: threshold("n")? };
-    say("Successfully parsed options!");
-    let left = Layers::load(given.value("l").unwrap_or_default())?;
-    let right = Layers::load(given.value("r").unwrap_or_default())?;
-    left.say();
-    right.say();
-    let (is_debug, is_interactive) = (given.has("d"), given.has("i"));
+    let limit = SubtreeSize { bytes: threshold("b")?, descendants: threshold("n")? };
+    print_line("Successfully parsed options!");
+    let left = Layers::load(args.value("l").unwrap_or_default())?;
+    let right = Layers::load(args.value("r").unwrap_or_default())?;
+    left.print_summary();
+    right.print_summary();
+    let (is_debug, is_interactive) = (args.has("d"), args.has("i"));
     let comparison = Comparison { limit, is_debug, shows_equal: is_debug || is_interactive };
     let depths = left.0.len().max(right.0.len());
     if is_interactive {
-        comparison.converse(&left, &right, depths)?;
+        comparison.run_interactive(&left, &right, depths)?;
     } else {
-        comparison.say_limit();
-        (0..depths).for_each(|depth| comparison.say_layer(&left, &right, depth));
+        comparison.print_thresholds();
+        (0..depths).for_each(|depth| comparison.print_layer(&left, &right, depth));
     }
-    say("All layers compared.");
+    print_line("All layers compared.");
     Ok(())
 }
 
 /// How two snapshots are compared.
 struct Comparison {
     /// What differs by no more is left out.
-    limit: Weight,
+    limit: SubtreeSize,
     is_debug: bool,
     /// Unless that is said, too.
     shows_equal: bool,
 }
 
 impl Comparison {
-    fn say_limit(&self) {
-        let Weight { bytes, descendants } = self.limit;
-        say(&format!(
+    fn print_thresholds(&self) {
+        let SubtreeSize { bytes, descendants } = self.limit;
+        print_line(&format!(
             "Printing analysis for nodes difference larger than {bytes} bytes or node count difference larger than {descendants}."
         ));
     }
 
-    fn say_layer(&self, left: &Layers, right: &Layers, depth: usize) {
-        say(&format!("Analysis for depth {depth}"));
-        self.say_all(left.layer(depth), right.layer(depth));
+    fn print_layer(&self, left: &Layers, right: &Layers, depth: usize) {
+        print_line(&format!("Analysis for depth {depth}"));
+        self.print_differences(left.layer(depth), right.layer(depth));
     }
 
     /// Says what it is asked for, until it has come to the last depth or nobody asks any more.
-    fn converse(&self, left: &Layers, right: &Layers, depths: usize) -> Result<(), Failure> {
+    fn run_interactive(&self, left: &Layers, right: &Layers, depths: usize) -> Result<(), Failure> {
         let (mut depth, last) = (0, depths.saturating_sub(1));
         let mut lines = io::stdin().lines();
         while depth < depths {
-            say(&format!("Current depth is {depth}\n{MENU}"));
+            print_line(&format!("Current depth is {depth}\n{MENU}"));
             let Some(line) = lines.next() else { return Err(Failure::new(1, "")) };
             let line = line.map_err(|error| Failure::new(1, error.to_string()))?;
-            self.say_limit();
+            self.print_thresholds();
             let number = line.parse::<i64>();
             match number.map(|wanted| usize::try_from(wanted).ok().filter(|it| *it < depths)) {
                 _ if line.is_empty() => {
-                    self.say_layer(left, right, depth);
+                    self.print_layer(left, right, depth);
                     depth += 1;
                 }
                 _ if line.starts_with('/') => {
-                    say(&format!("Analysis for node {line}"));
-                    match (left.below(&line), right.below(&line)) {
-                        (None, None) => say(&format!(
+                    print_line(&format!("Analysis for node {line}"));
+                    match (left.children_of(&line), right.children_of(&line)) {
+                        (None, None) => print_line(&format!(
                             "Path {line} is neither found in left tree nor right tree."
                         )),
                         (left, right) => {
-                            self.say_all(left.into_iter().flatten(), right.into_iter().flatten());
+                            self.print_differences(
+                                left.into_iter().flatten(),
+                                right.into_iter().flatten(),
+                            );
                         }
                     }
                 }
                 Ok(Some(wanted)) => {
                     depth = wanted;
-                    self.say_layer(left, right, depth);
+                    self.print_layer(left, right, depth);
                 }
                 Ok(None) => {
-                    say(&format!("Depth must be in range [0, {last}]"));
+                    print_line(&format!("Depth must be in range [0, {last}]"));
                     continue;
                 }
-                Err(_) => say(&format!(
+                Err(_) => print_line(&format!(
                     "Input {line} is not valid. Depth must be in range [0, {last}]. Path must be an absolute path which starts with '/'."
                 )),
             }
-            say("");
+            print_line("");
         }
         Ok(())
     }
 
     /// Goes through both in the order of their paths.
-    fn say_all<'w>(
+    fn print_differences<'w>(
         &self,
-        left: impl Iterator<Item = (&'w String, &'w Weight)>,
-        right: impl Iterator<Item = (&'w String, &'w Weight)>,
+        left: impl Iterator<Item = (&'w String, &'w SubtreeSize)>,
+        right: impl Iterator<Item = (&'w String, &'w SubtreeSize)>,
     ) {
         let (mut left, mut right) = (left.peekable(), right.peekable());
         loop {
@@ -413,17 +423,21 @@ impl Comparison {
                             Ordering::Equal => "same",
                             Ordering::Greater => "right is less",
                         };
-                        say(&format!("Comparing {one} to {other}\n{word}"));
+                        print_line(&format!("Comparing {one} to {other}\n{word}"));
                     }
                     order
                 }
             };
             let one = left.next_if(|_| order.is_le());
-            self.say_difference(one, right.next_if(|_| order.is_ge()));
+            self.print_difference(one, right.next_if(|_| order.is_ge()));
         }
     }
 
-    fn say_difference(&self, left: Option<(&String, &Weight)>, right: Option<(&String, &Weight)>) {
+    fn print_difference(
+        &self,
+        left: Option<(&String, &SubtreeSize)>,
+        right: Option<(&String, &SubtreeSize)>,
+    ) {
         let exceeds = |bytes: i64, descendants: i64| {
             bytes.abs() > self.limit.bytes || descendants.abs() > self.limit.descendants
         };
@@ -432,23 +446,25 @@ impl Comparison {
                 let bytes = right.bytes - left.bytes;
                 let descendants = right.descendants - left.descendants;
                 if exceeds(bytes, descendants) {
-                    say(&format!(
+                    print_line(&format!(
                         "Node {path} found in both trees. Delta: {bytes} bytes, {descendants} descendants"
                     ));
                 } else if self.shows_equal {
                     let (left, right) = (left.bytes, right.bytes);
-                    say(&format!("Filtered node {path} of left size {left}, right size {right}"));
+                    print_line(&format!(
+                        "Filtered node {path} of left size {left}, right size {right}"
+                    ));
                 }
             }
-            (Some((path, weight)), None) | (None, Some((path, weight))) => {
+            (Some((path, size)), None) | (None, Some((path, size))) => {
                 let side = if left.is_some() { "left" } else { "right" };
-                let Weight { bytes, descendants } = *weight;
+                let SubtreeSize { bytes, descendants } = *size;
                 if exceeds(bytes, descendants) {
-                    say(&format!(
+                    print_line(&format!(
                         "Node {path} found only in {side} tree. Descendant size: {bytes}. Descendant count: {descendants}"
                     ));
                 } else if self.shows_equal {
-                    say(&format!("Filtered {side} node {path} of size {bytes}"));
+                    print_line(&format!("Filtered {side} node {path} of size {bytes}"));
                 }
             }
             (None, None) => {}

@@ -64,14 +64,14 @@ pub(crate) fn is_stdout_terminal() -> bool {
 }
 
 /// Prints a line on stdout.
-pub fn say(text: &str) {
+pub fn print_line(text: &str) {
     write_output(format!("{}\n", escape_on_terminal(text)).as_bytes());
 }
 
 /// Like `println!`, but through [`say`], which does not panic on a closed pipe.
 #[macro_export]
-macro_rules! tell {
-    ($($text:tt)*) => { $crate::say(&format!($($text)*)) };
+macro_rules! outln {
+    ($($text:tt)*) => { $crate::print_line(&format!($($text)*)) };
 }
 
 /// Writes bytes to stdout unchanged.
@@ -79,7 +79,7 @@ pub fn write_output(bytes: &[u8]) {
     let mut stdout = io::stdout().lock();
     let Err(error) = stdout.write_all(bytes).and_then(|()| stdout.flush()) else { return };
     if error.kind() != ErrorKind::BrokenPipe {
-        complain(&format!("cannot write to standard output: {error}"));
+        eprint_line(&format!("cannot write to standard output: {error}"));
         std::process::exit(FAILED);
     }
     match ON_CLOSED_OUTPUT.get() {
@@ -90,20 +90,20 @@ pub fn write_output(bytes: &[u8]) {
 }
 
 /// Prints a line on stderr if that is a terminal.
-pub fn mention(text: &str) {
+pub fn eprint_if_terminal(text: &str) {
     if io::stderr().is_terminal() {
-        complain(text);
+        eprint_line(text);
     }
 }
 
 /// Prints a line on stderr.
-pub fn complain(text: &str) {
+pub fn eprint_line(text: &str) {
     write_error(&escape_for_stderr(text));
 }
 
 /// Prints a line on stderr, in color where colors are enabled.
-pub fn complain_in(colour: Colour, text: &str) {
-    write_error(&colour.paint(&escape_for_stderr(text), &io::stderr()));
+pub fn eprint_colored(color: Color, text: &str) {
+    write_error(&color.paint(&escape_for_stderr(text), &io::stderr()));
 }
 
 fn escape_for_stderr(text: &str) -> Cow<'_, str> {
@@ -117,7 +117,7 @@ fn write_error(line: &str) {
 
 /// A text color.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Colour {
+pub enum Color {
     /// A failure.
     Red,
     /// A healthy state.
@@ -126,7 +126,7 @@ pub enum Colour {
     Yellow,
 }
 
-impl Colour {
+impl Color {
     /// Colors `text` if `stream` takes colors. `anstream` decides that from the stream, `TERM`,
     /// `NO_COLOR`, `CLICOLOR` and `CLICOLOR_FORCE`.
     pub fn paint(self, text: &str, stream: &impl RawStream) -> String {
@@ -134,9 +134,9 @@ impl Colour {
             return text.to_owned();
         }
         let code = match self {
-            Colour::Red => 31,
-            Colour::Green => 32,
-            Colour::Yellow => 33,
+            Color::Red => 31,
+            Color::Green => 32,
+            Color::Yellow => 33,
         };
         format!("\x1b[{code}m{text}\x1b[0m")
     }

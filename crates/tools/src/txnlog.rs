@@ -6,19 +6,20 @@ use std::path::{Path, PathBuf};
 
 use storage::frame_entry;
 
-use crate::options::{Choice, Given, Options, flag, value};
+use crate::options::{OptionSpec, Options, ParsedArgs, flag, value};
 use crate::progress::Progress;
 use crate::records;
-use crate::terminal::{ClosedOutput, Failure, complain, on_closed_output, say};
+use crate::terminal::{ClosedOutput, Failure, eprint_line, on_closed_output, print_line};
 
-const OPTIONS: &[Choice] = &[
-    flag("h", "Print help message").or("help"),
-    flag("r", "Recovery mode. Re-calculate CRC for broken entries.").or("recover"),
-    flag("v", "Be verbose in recovery mode: print all entries, not just fixed ones.").or("verbose"),
-    flag("d", "Dump mode. Dump all entries of the log file (default)").or("dump"),
-    flag("y", "Non-interactive mode: repair all CRC errors without asking").or("yes"),
-    flag("c", "Chop mode. Chop txn file to a zxid.").or("chop"),
-    value("z", "Used with chop. Zxid to which to chop.").or("zxid"),
+const OPTIONS: &[OptionSpec] = &[
+    flag("h", "Print help message").with_long("help"),
+    flag("r", "Recovery mode. Re-calculate CRC for broken entries.").with_long("recover"),
+    flag("v", "Be verbose in recovery mode: print all entries, not just fixed ones.")
+        .with_long("verbose"),
+    flag("d", "Dump mode. Dump all entries of the log file (default)").with_long("dump"),
+    flag("y", "Non-interactive mode: repair all CRC errors without asking").with_long("yes"),
+    flag("c", "Chop mode. Chop txn file to a zxid.").with_long("chop"),
+    value("z", "Used with chop. Zxid to which to chop.").with_long("zxid"),
 ];
 
 const MAGIC: &[u8] = b"ZKLG";
@@ -34,43 +35,44 @@ const END: u8 = b'B';
 /// # Errors
 /// What is to be complained of.
 pub fn run(arguments: &[String]) -> Result<(), Failure> {
-    let given = Options::any(OPTIONS).read(arguments);
-    let given = given.map_err(|text| Failure::new(1, plain(&text) + "\n\n" + &usage()))?;
-    if given.has("h") {
-        say(&usage());
+    let args = Options::any(OPTIONS).parse(arguments);
+    let args =
+        args.map_err(|text| Failure::new(1, strip_exception_class(&text) + "\n\n" + &usage()))?;
+    if args.has("h") {
+        print_line(&usage());
         return Ok(());
     }
-    let Some(name) = given.words.first() else {
-        say(&usage());
+    let Some(name) = args.words.first() else {
+        print_line(&usage());
         return Err(Failure::new(1, ""));
     };
     let path = Path::new(name);
     if File::open(path).is_err() {
         return Err(Failure::new(1, format!("File doesn't exist or not readable: {name}")));
     }
-    warn_of_unused(&given);
-    if given.has("r") || (given.has("c") && given.has("z")) {
+    warn_of_unused(&args);
+    if args.has("r") || (args.has("c") && args.has("z")) {
         // The new file must be completed even if the output is not read.
         on_closed_output(ClosedOutput::Continue);
     }
-    match given.value("z").filter(|_| given.has("c")) {
+    match args.value("z").filter(|_| args.has("c")) {
         Some(zxid) => chop(path, zxid),
-        None => dump(path, &given),
+        None => dump(path, &args),
     }
 }
 
 /// Names the arguments that Apache's toolkit ignores silently.
-fn warn_of_unused(given: &Given) {
+fn warn_of_unused(args: &ParsedArgs) {
     for (option, needed) in [("c", "z"), ("z", "c"), ("y", "r")] {
-        if given.has(option) && !given.has(needed) {
-            complain(&format!("warning: -{option} has no effect without -{needed}"));
+        if args.has(option) && !args.has(needed) {
+            eprint_line(&format!("warning: -{option} has no effect without -{needed}"));
         }
     }
-    if given.has("r") && given.has("c") && given.has("z") {
-        complain("warning: -r has no effect with -c");
+    if args.has("r") && args.has("c") && args.has("z") {
+        eprint_line("warning: -r has no effect with -c");
     }
-    if let [first, _, ..] = given.words.as_slice() {
-        complain(&format!("warning: only the first file, {first}, is read"));
+    if let [first, _, ..] = args.words.as_slice() {
+        eprint_line(&format!("warning: only the first file, {first}, is read"));
     }
 }
 
@@ -78,18 +80,18 @@ fn usage() -> String {
     let mut usage = String::from("usage: TxnLogToolkit [-dhrvc] <txn_log_file_name> (-z <zxid>)");
     for option in OPTIONS {
         let value = if option.takes_value { " <arg>" } else { "" };
-        usage += &format!("\n -{},--{}{value}   {}", option.name, option.long, option.what);
+        usage += &format!("\n -{},--{}{value}   {}", option.name, option.long, option.description);
     }
     usage + "\n\nExample: rookeeper txnlog data/version-2/log.1"
 }
 
 /// The text without the class that said it.
-fn plain(text: &str) -> String {
+fn strip_exception_class(text: &str) -> String {
     text.split_once(": ").map_or(text, |(_, text)| text).to_owned()
 }
 
 /// A log that is read from its front, whatever is wrong with it.
-struct Log {
+struct LogReader {
     input: BufReader<File>,
     bytes: u64,
     read: u64,
@@ -99,16 +101,16 @@ struct Log {
 
 /// An entry as it lies in the file.
 struct Entry {
-    written_sum: [u8; 8],
+    stored_checksum: [u8; 8],
     payload: Vec<u8>,
-    is_closed: bool,
+    has_end_marker: bool,
 }
 
-impl Log {
-    fn open(path: &Path) -> io::Result<Log> {
+impl LogReader {
+    fn open(path: &Path) -> io::Result<LogReader> {
         let file = File::open(path)?;
         let bytes = file.metadata()?.len();
-        Ok(Log {
+        Ok(LogReader {
             input: BufReader::with_capacity(1 << 20, file),
             bytes,
             read: 0,
@@ -126,7 +128,7 @@ impl Log {
 
     /// The next entry; none where the log ends, or what is preallocated begins.
     fn next(&mut self) -> io::Result<Option<Entry>> {
-        let Ok(written_sum) = self.take() else { return Ok(None) };
+        let Ok(stored_checksum) = self.take() else { return Ok(None) };
         let Ok(length) = self.take() else { return Ok(None) };
         let length = u64::from(u32::from_be_bytes(length));
         if length == 0 {
@@ -134,29 +136,29 @@ impl Log {
         }
         let at = self.read - 12;
         // What is longer than the file was cut short.
-        let is_there = length <= self.bytes.saturating_sub(self.read);
+        let fits_in_file = length <= self.bytes.saturating_sub(self.read);
         let mut payload = Vec::new();
         self.read += (&mut self.input).take(length).read_to_end(&mut payload)? as u64;
-        let is_closed = is_there && self.take().is_ok_and(|[mark]| mark == END);
-        if !is_closed && has_entry(&payload) {
+        let has_end_marker = fits_in_file && self.take().is_ok_and(|[mark]| mark == END);
+        if !has_end_marker && has_entry(&payload) {
             return Err(io::Error::other(format!(
                 "the length of the transaction at {at} is damaged, and others follow it"
             )));
         }
-        if !is_there {
+        if !fits_in_file {
             return Ok(None);
         }
         if let Some(progress) = &mut self.progress {
-            progress.reach(self.read);
+            progress.set_position(self.read);
         }
-        Ok(Some(Entry { written_sum, payload, is_closed }))
+        Ok(Some(Entry { stored_checksum, payload, has_end_marker }))
     }
 
     /// Whether nothing but zeros follows.
     fn has_ended(&mut self) -> io::Result<bool> {
         loop {
-            let piece = self.input.fill_buf()?;
-            let (length, is_empty) = (piece.len(), piece.iter().all(|byte| *byte == 0));
+            let chunk = self.input.fill_buf()?;
+            let (length, is_empty) = (chunk.len(), chunk.iter().all(|byte| *byte == 0));
             if length == 0 || !is_empty {
                 return Ok(is_empty);
             }
@@ -173,15 +175,15 @@ impl Entry {
         framed
     }
 
-    fn is_whole(&self) -> bool {
-        self.framed()[..8] == self.written_sum
+    fn has_valid_checksum(&self) -> bool {
+        self.framed()[..8] == self.stored_checksum
     }
 
-    fn say(&self, prefix: &str) -> Result<(), Failure> {
+    fn print(&self, prefix: &str) -> Result<(), Failure> {
         let text = records::entry(&self.payload);
         let text =
             text.map_err(|error| Failure::new(1, format!("an entry cannot be read: {error}")))?;
-        say(&format!("{prefix}{}", text.strip_suffix('\n').unwrap_or(&text)));
+        print_line(&format!("{prefix}{}", text.strip_suffix('\n').unwrap_or(&text)));
         Ok(())
     }
 }
@@ -190,10 +192,10 @@ fn failed(error: &io::Error) -> Failure {
     Failure::new(1, error.to_string())
 }
 
-fn dump(path: &Path, given: &Given) -> Result<(), Failure> {
-    let recovers = given.has("r");
-    let mut mended = if recovers { Some(Mended::create(path)?) } else { None };
-    let mut log = Log::open(path).map_err(|error| failed(&error))?;
+fn dump(path: &Path, args: &ParsedArgs) -> Result<(), Failure> {
+    let recovers = args.has("r");
+    let mut repaired = if recovers { Some(RepairedLog::create(path)?) } else { None };
+    let mut log = LogReader::open(path).map_err(|error| failed(&error))?;
     let too_short = |_| Failure::new(1, format!("{} is too short to be a log", path.display()));
     let header: [u8; HEADER_LEN] = log.take().map_err(too_short)?;
     if !header.starts_with(MAGIC) {
@@ -202,72 +204,72 @@ fn dump(path: &Path, given: &Given) -> Result<(), Failure> {
     }
     let [_, _, _, _, v0, v1, v2, v3, database @ ..] = header;
     let (version, database) = (u32::from_be_bytes([v0, v1, v2, v3]), i64::from_be_bytes(database));
-    say(&format!(
+    print_line(&format!(
         "ZooKeeper Transactional Log File with dbid {database} txnlog format version {version}"
     ));
-    if let Some(mended) = &mut mended {
-        mended.write(&header)?;
+    if let Some(repaired) = &mut repaired {
+        repaired.write(&header)?;
     }
     let mut count = 0;
     while let Some(entry) = log.next().map_err(|error| failed(&error))? {
         // It was being written when its server or the power went.
-        if recovers && !entry.is_closed && log.has_ended().map_err(|error| failed(&error))? {
-            say("The last transaction was cut short, and is left out.");
+        if recovers && !entry.has_end_marker && log.has_ended().map_err(|error| failed(&error))? {
+            print_line("The last transaction was cut short, and is left out.");
             break;
         }
         let mut framed = entry.framed();
-        if !entry.is_whole() {
-            let is_mended = match &mut mended {
+        if !entry.has_valid_checksum() {
+            let is_repaired = match &mut repaired {
                 None => {
-                    entry.say("CRC ERROR - ")?;
+                    entry.print("CRC ERROR - ")?;
                     false
                 }
-                Some(mended) => mended.ask(&entry, given.has("y"))?,
+                Some(repaired) => repaired.confirm_repair(&entry, args.has("y"))?,
             };
-            if !is_mended {
-                framed[..8].copy_from_slice(&entry.written_sum);
+            if !is_repaired {
+                framed[..8].copy_from_slice(&entry.stored_checksum);
             }
         }
-        if !recovers || given.has("v") {
-            entry.say("")?;
+        if !recovers || args.has("v") {
+            entry.print("")?;
         }
-        if !entry.is_closed {
+        if !entry.has_end_marker {
             return Err(Failure::new(1, "Last transaction was partial."));
         }
-        if let Some(mended) = &mut mended {
-            mended.write(&framed)?;
+        if let Some(repaired) = &mut repaired {
+            repaired.write(&framed)?;
         }
         count += 1;
     }
-    say(&format!("EOF reached after {count} txns."));
-    mended.map_or(Ok(()), Mended::finish)
+    print_line(&format!("EOF reached after {count} txns."));
+    repaired.map_or(Ok(()), RepairedLog::finish)
 }
 
 /// The log that is written beside one that is to be mended.
-struct Mended {
+struct RepairedLog {
     path: PathBuf,
     output: BufWriter<File>,
     count: usize,
-    is_whole: bool,
+    is_complete: bool,
 }
 
-impl Drop for Mended {
+impl Drop for RepairedLog {
     fn drop(&mut self) {
-        if !self.is_whole {
+        if !self.is_complete {
             // It would be in the way of the next attempt.
             let _ = fs::remove_file(&self.path);
         }
     }
 }
 
-impl Mended {
-    fn create(log: &Path) -> Result<Mended, Failure> {
+impl RepairedLog {
+    fn create(log: &Path) -> Result<RepairedLog, Failure> {
         let path = PathBuf::from(format!("{}.fixed", log.display()));
         let file = File::create_new(&path).map_err(|_| {
             let path = path.display();
             Failure::new(1, format!("Recovery file {path} already exists or not writable"))
         })?;
-        Ok(Mended { path, output: BufWriter::new(file), count: 0, is_whole: false })
+        Ok(RepairedLog { path, output: BufWriter::new(file), count: 0, is_complete: false })
     }
 
     fn write(&mut self, bytes: &[u8]) -> Result<(), Failure> {
@@ -275,13 +277,13 @@ impl Mended {
     }
 
     /// Whether an entry is to get the checksum that it should have.
-    fn ask(&mut self, entry: &Entry, is_agreed: bool) -> Result<bool, Failure> {
-        if is_agreed {
-            entry.say("CRC FIXED - ")?;
+    fn confirm_repair(&mut self, entry: &Entry, assume_yes: bool) -> Result<bool, Failure> {
+        if assume_yes {
+            entry.print("CRC FIXED - ")?;
             self.count += 1;
             return Ok(true);
         }
-        entry.say("CRC ERROR - ")?;
+        entry.print("CRC ERROR - ")?;
         loop {
             print_question("Would you like to fix it (Yes/No/Abort) ? ");
             let mut answer = String::new();
@@ -303,9 +305,11 @@ impl Mended {
     fn finish(mut self) -> Result<(), Failure> {
         let synced = self.output.flush().and_then(|()| self.output.get_ref().sync_all());
         synced.map_err(|error| failed(&error))?;
-        self.is_whole = true;
+        self.is_complete = true;
         let (path, count) = (self.path.display(), self.count);
-        say(&format!("Recovery file {path} has been written with {count} fixed CRC error(s)"));
+        print_line(&format!(
+            "Recovery file {path} has been written with {count} fixed CRC error(s)"
+        ));
         Ok(())
     }
 }
@@ -324,16 +328,16 @@ fn chop(path: &Path, wanted: &str) -> Result<(), Failure> {
     };
     let zxid = zxid.map_err(|_| Failure::new(1, format!("For input string: \"{wanted}\"")))?;
     let target = PathBuf::from(format!("{}.chopped{zxid}", path.display()));
-    let count = chopped(path, &target, zxid);
+    let count = write_chopped(path, &target, zxid);
     if !matches!(count, Ok(Some(_))) {
         // What is not what was asked for is of no use.
         let _ = fs::remove_file(&target);
     }
     match count.map_err(|error| failed(&error))? {
-        Some(count) => say(&format!("Chopping at {zxid:x} new log has {count} records")),
+        Some(count) => print_line(&format!("Chopping at {zxid:x} new log has {count} records")),
         None => {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            say(&format!("Got exception: Failed to chop {name}"));
+            print_line(&format!("Got exception: Failed to chop {name}"));
         }
     }
     Ok(())
@@ -342,30 +346,30 @@ fn chop(path: &Path, wanted: &str) -> Result<(), Failure> {
 /// Whether there is a whole entry anywhere.
 fn has_entry(bytes: &[u8]) -> bool {
     let entry = |at: usize| {
-        let (written_sum, rest) = bytes[at..].split_first_chunk()?;
+        let (stored_checksum, rest) = bytes[at..].split_first_chunk()?;
         let (length, rest) = rest.split_first_chunk()?;
         let length = usize::try_from(u32::from_be_bytes(*length)).ok().filter(|it| *it > 0)?;
-        let is_closed = rest.get(length) == Some(&END);
-        let payload = if is_closed { rest[..length].to_vec() } else { return None };
-        Some(Entry { written_sum: *written_sum, payload, is_closed })
+        let has_end_marker = rest.get(length) == Some(&END);
+        let payload = if has_end_marker { rest[..length].to_vec() } else { return None };
+        Some(Entry { stored_checksum: *stored_checksum, payload, has_end_marker })
     };
-    (0..bytes.len()).filter_map(entry).any(|entry| entry.is_whole())
+    (0..bytes.len()).filter_map(entry).any(|entry| entry.has_valid_checksum())
 }
 
 /// How many entries are left; none if the transaction is not there.
-fn chopped(path: &Path, target: &Path, zxid: i64) -> io::Result<Option<usize>> {
-    let mut log = Log::open(path)?;
+fn write_chopped(path: &Path, target: &Path, zxid: i64) -> io::Result<Option<usize>> {
+    let mut log = LogReader::open(path)?;
     let header: [u8; HEADER_LEN] = log.take()?;
     let mut output = BufWriter::new(File::create(target)?);
     output.write_all(&header)?;
-    say(&format!(
+    print_line(&format!(
         "ZooKeeper Transactional Log File with dbid {} txnlog format version {}",
         i64::from_be_bytes(header[8..].try_into().unwrap_or_default()),
         u32::from_be_bytes(header[4..8].try_into().unwrap_or_default()),
     ));
     let mut count = 0;
     while let Some(entry) = log.next()? {
-        if !entry.is_whole() || !entry.is_closed {
+        if !entry.has_valid_checksum() || !entry.has_end_marker {
             return Err(io::Error::other(format!(
                 "transaction {} of the log is damaged, or was cut short",
                 count + 1

@@ -26,7 +26,7 @@ impl AclId {
 struct Entry {
     list: AclList,
     encoded: Box<[u8]>,
-    uses: u32,
+    ref_count: u32,
 }
 
 /// Lists in use, each once. Ids start at 1, as Java's do.
@@ -59,15 +59,15 @@ impl AclTable {
             None => self.insert(list),
         };
         if let Some(entry) = &mut self.entries[id as usize] {
-            entry.uses += 1;
+            entry.ref_count += 1;
         }
         AclId(id)
     }
 
     /// Takes one more use of a list that is in use.
-    pub(crate) fn acquire_again(&mut self, id: AclId) -> AclId {
+    pub(crate) fn add_ref(&mut self, id: AclId) -> AclId {
         if let Some(Some(entry)) = self.entries.get_mut(id.0 as usize) {
-            entry.uses += 1;
+            entry.ref_count += 1;
         }
         id
     }
@@ -77,7 +77,7 @@ impl AclTable {
         let entry = Entry {
             list: list.iter().map(|acl| acl.clone().into_owned()).collect(),
             encoded: encoded.clone(),
-            uses: 0,
+            ref_count: 0,
         };
         let id = self.free.pop().unwrap_or_else(|| {
             self.entries.push(None);
@@ -95,8 +95,8 @@ impl AclTable {
         }
         let slot = &mut self.entries[id.0 as usize];
         let Some(entry) = slot else { return };
-        entry.uses -= 1;
-        if entry.uses == 0 {
+        entry.ref_count -= 1;
+        if entry.ref_count == 0 {
             self.by_bytes.remove(&entry.encoded);
             *slot = None;
             self.free.push(id.0);
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_lists_are_one_and_go_with_their_last_use() {
+    fn equal_lists_are_shared_and_freed_with_the_last_reference() {
         let mut table = AclTable::new(1);
         let list = [Acl::world(1)];
         let (a, b) = (table.acquire(Some(&list)), table.acquire(Some(&list)));

@@ -10,8 +10,8 @@ use wire::{
 use crate::acl_table::AclList;
 use crate::owner::{Owner, TTL_MS_MAX};
 use crate::quota;
-use crate::store::{NodeId, Store, WARM_MAX};
-use crate::tree::{CONFIG, Newcomer, Tree, length, signed};
+use crate::store::{NodeId, PREFETCH_MAX, Store};
+use crate::tree::{CONFIG, NewNode, Tree, length, signed};
 
 /// What happened to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +62,7 @@ impl<'t, 'a> Creation<'t, 'a> {
             data: create.data,
             acl: create.acl.as_deref(),
             parent_cversion: create.parent_cversion,
-            owner: if create.ephemeral { Owner::Session(session) } else { Owner::Nobody },
+            owner: if create.ephemeral { Owner::Session(session) } else { Owner::Persistent },
             plain,
         }
     }
@@ -73,7 +73,7 @@ impl<'t, 'a> Creation<'t, 'a> {
             data: create.data,
             acl: create.acl.as_deref(),
             parent_cversion: create.parent_cversion,
-            owner: Owner::Children,
+            owner: Owner::Container,
             plain: false,
         }
     }
@@ -144,10 +144,10 @@ impl Tree {
         &mut self,
         header: &TxnHeader,
         txn: &Txn<'a>,
-        fired: &mut dyn FnMut(Change<'_>),
+        on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'a> {
-        let outcome = self.apply_one(header, txn, fired);
-        self.reached(header.zxid);
+        let outcome = self.apply_one(header, txn, on_change);
+        self.advance_zxid(header.zxid);
         self.log_digest(header.zxid);
         outcome
     }
@@ -158,7 +158,7 @@ impl Tree {
     pub fn replay(&mut self, entry: &LogEntry<'_>) -> Replayed {
         let zxid = entry.header.zxid;
         self.apply_one(&entry.header, &entry.txn, &mut |_| {});
-        self.reached(zxid);
+        self.advance_zxid(zxid);
         let expected = entry.digest.map(|digest| digest.tree_digest.cast_unsigned());
         match expected {
             Some(expected) if !self.options.digest_disabled && expected != self.digest => {
@@ -174,26 +174,26 @@ impl Tree {
         &mut self,
         header: &TxnHeader,
         txn: &Txn<'a>,
-        fired: &mut dyn FnMut(Change<'_>),
+        on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'a> {
         let zxid = header.zxid;
         match txn {
             Txn::Create(create) => {
-                self.create(header, &Creation::node(create, header.session, true), fired)
+                self.create(header, &Creation::node(create, header.session, true), on_change)
             }
             Txn::Create2(create) => {
-                self.create(header, &Creation::node(create, header.session, false), fired)
+                self.create(header, &Creation::node(create, header.session, false), on_change)
             }
             Txn::CreateContainer(create) => {
-                self.create(header, &Creation::container(create), fired)
+                self.create(header, &Creation::container(create), on_change)
             }
-            Txn::CreateTtl(create) => self.create(header, &Creation::with_ttl(create), fired),
+            Txn::CreateTtl(create) => self.create(header, &Creation::with_ttl(create), on_change),
             Txn::Delete(delete) | Txn::DeleteContainer(delete) => {
-                self.delete(zxid, &delete.path, fired)
+                self.delete(zxid, &delete.path, on_change)
             }
-            Txn::SetData(set) => self.set_data(header, set, fired),
+            Txn::SetData(set) => self.set_data(header, set, on_change),
             Txn::Reconfig(set) => {
-                let outcome = self.set_data(header, set, fired);
+                let outcome = self.set_data(header, set, on_change);
                 if let Outcome::Set(stat) = outcome {
                     Outcome::Configured(set.data, stat)
                 } else {
@@ -208,11 +208,11 @@ impl Tree {
             }
             Txn::CloseSession(closing) => {
                 let paths = closing.as_ref().map(|closing| closing.paths.as_slice());
-                self.close_session(header.session, zxid, paths.unwrap_or_default(), fired);
+                self.close_session(header.session, zxid, paths.unwrap_or_default(), on_change);
                 Outcome::Session
             }
             Txn::Error(code) => Outcome::Failed(*code),
-            Txn::Multi(parts) => self.multi(header, parts, fired),
+            Txn::Multi(parts) => self.multi(header, parts, on_change),
         }
     }
 
@@ -220,7 +220,7 @@ impl Tree {
         &mut self,
         header: &TxnHeader,
         creation: &Creation<'_, 'a>,
-        fired: &mut dyn FnMut(Change<'_>),
+        on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'a> {
         let path = creation.path;
         // Java logs a create with a ttl out of range and then stops at it, at every start (C-004).
@@ -236,15 +236,20 @@ impl Tree {
         };
         // Only what a fuzzy snapshot already holds can be there: the ACL is made whole, and for
         // type 1, as in Java, the parent's stat.
-        let spot = self.store.spot(path);
-        if let Some(id) = spot.node {
+        let lookup = self.store.lookup(path);
+        if let Some(id) = lookup.node {
             self.replace_acl(id, creation.acl);
             if creation.plain {
-                self.count_creation(parent_id, parent, creation.parent_cversion, header.zxid);
+                self.update_parent_on_create(
+                    parent_id,
+                    parent,
+                    creation.parent_cversion,
+                    header.zxid,
+                );
             }
             return Outcome::error(ErrorCode::NodeExists);
         }
-        self.count_creation(parent_id, parent, creation.parent_cversion, header.zxid);
+        self.update_parent_on_create(parent_id, parent, creation.parent_cversion, header.zxid);
         let stat = StatPersisted {
             czxid: header.zxid,
             mzxid: header.zxid,
@@ -256,12 +261,12 @@ impl Tree {
         };
         let acl = self.acls.acquire(creation.acl);
         let (data, digest) = (creation.data, self.digest_of(path, creation.data, &stat));
-        let newcomer = Newcomer { path, name, data, acl, stat, digest };
-        let id = self.place(parent_id, spot, &newcomer);
+        let new_node = NewNode { path, name, data, acl, stat, digest };
+        let id = self.insert_node(parent_id, lookup, &new_node);
         // As it was created: a node that counts for a quota is written to at once.
         let stat = self.node_ref(id).stat();
         self.quota_after_create(parent, name, path, creation.data);
-        fired(Change {
+        on_change(Change {
             kind: ChangeKind::Created,
             path,
             acl: self.acl_of(id),
@@ -274,8 +279,8 @@ impl Tree {
         Outcome::Created { path: path.clone(), stat, plain: creation.plain }
     }
 
-    fn count_creation(&mut self, parent: NodeId, path: &str, cversion: i32, zxid: Zxid) {
-        self.restat(parent, path, |stat| {
+    fn update_parent_on_create(&mut self, parent: NodeId, path: &str, cversion: i32, zxid: Zxid) {
+        self.update_stat(parent, path, |stat| {
             let cversion = if cversion == -1 { stat.cversion.wrapping_add(1) } else { cversion };
             // Wrapping order: after 2147483647 comes -2147483648, which is newer.
             if cversion.wrapping_sub(stat.cversion) > 0 {
@@ -289,7 +294,7 @@ impl Tree {
         &mut self,
         zxid: Zxid,
         path: &str,
-        fired: &mut dyn FnMut(Change<'_>),
+        on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'static> {
         let Some((parent, name)) = wire::path::split(path) else {
             return Outcome::error(ErrorCode::BadArguments);
@@ -297,15 +302,15 @@ impl Tree {
         let Some(parent_id) = self.store.find_parent(parent) else {
             return Outcome::error(ErrorCode::NoNode);
         };
-        self.restat(parent_id, parent, |stat| stat.pzxid = stat.pzxid.max(zxid));
+        self.update_stat(parent_id, parent, |stat| stat.pzxid = stat.pzxid.max(zxid));
         let Some(id) = self.store.find(path) else {
             return Outcome::error(ErrorCode::NoNode);
         };
         self.delete_descendants(id);
         let acl = self.acl_of(id).clone();
-        let data_len = self.displace(id, path);
+        let data_len = self.remove_node(id, path);
         self.quota_after_delete(parent, name, path, data_len);
-        fired(Change {
+        on_change(Change {
             kind: ChangeKind::Deleted,
             path,
             acl: &acl,
@@ -323,13 +328,13 @@ impl Tree {
     fn delete_descendants(&mut self, top: NodeId) {
         let mut descendants = Vec::new();
         let mut at = top;
-        while let Some(id) = self.store.after(at, top) {
+        while let Some(id) = self.store.next_preorder(at, top) {
             descendants.push(id);
             at = id;
         }
         for id in descendants.into_iter().rev() {
             let path = self.store.path(id);
-            let data_len = self.displace(id, &path);
+            let data_len = self.remove_node(id, &path);
             self.count_usage(&path, -signed(data_len), -1);
         }
     }
@@ -338,12 +343,12 @@ impl Tree {
         &mut self,
         header: &TxnHeader,
         set: &SetDataTxn<'_>,
-        fired: &mut dyn FnMut(Change<'_>),
+        on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'static> {
         let Some(id) = self.store.find(&set.path) else {
             return Outcome::error(ErrorCode::NoNode);
         };
-        let before = self.redata(id, &set.path, set.data, |stat| {
+        let before = self.update_data(id, &set.path, set.data, |stat| {
             stat.version = set.version;
             stat.mzxid = header.zxid;
             stat.mtime = header.time_ms;
@@ -351,7 +356,7 @@ impl Tree {
         self.count_usage(&set.path, set.data.map_or(0, length) - signed(before), 0);
         let parent = self.store.node(id).links().parent;
         let parent = if parent == NodeId::NONE { id } else { parent };
-        fired(Change {
+        on_change(Change {
             kind: ChangeKind::DataChanged,
             path: &set.path,
             acl: self.acl_of(id),
@@ -366,7 +371,7 @@ impl Tree {
 
     /// Writes down for clients who the members of the ensemble are (`/zookeeper/config`). No transaction does: each server knows it
     /// by itself, and its digest does not depend on it.
-    pub fn show_members(&mut self, list: &str, wall_ms: i64) {
+    pub fn set_config_node(&mut self, list: &str, wall_ms: i64) {
         let header = TxnHeader {
             session: SessionId::NONE,
             cxid: 0,
@@ -384,7 +389,7 @@ impl Tree {
             return Outcome::error(ErrorCode::NoNode);
         };
         self.replace_acl(id, set.acl.as_deref());
-        self.restat(id, &set.path, |stat| stat.aversion = set.version);
+        self.update_stat(id, &set.path, |stat| stat.aversion = set.version);
         Outcome::Set(self.node_ref(id).stat())
     }
 
@@ -399,17 +404,17 @@ impl Tree {
         session: SessionId,
         zxid: Zxid,
         listed: &[Text<'_>],
-        fired: &mut dyn FnMut(Change<'_>),
+        on_change: &mut dyn FnMut(Change<'_>),
     ) {
         self.sessions.remove(&session);
         for path in listed {
-            self.delete(zxid, path, fired);
+            self.delete(zxid, path, on_change);
         }
         // What the transaction does not list: all of it, when logs carry no paths.
         let mut rest: Vec<String> = self.ephemerals(session).collect();
         rest.sort_unstable();
         for path in rest {
-            self.delete(zxid, &path, fired);
+            self.delete(zxid, &path, on_change);
         }
     }
 
@@ -417,7 +422,7 @@ impl Tree {
         &mut self,
         header: &TxnHeader,
         parts: &[SubTxn<'a>],
-        fired: &mut dyn FnMut(Change<'_>),
+        on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'a> {
         let limits = self.options.limits;
         let error = OpCode::Error.code();
@@ -427,14 +432,14 @@ impl Tree {
             return Outcome::Multi(failed_parts(parts, limits));
         }
         let mut outcomes = Vec::with_capacity(parts.len());
-        for (place, part) in parts.iter().enumerate() {
-            if place % WARM_MAX == 0 {
-                let next = parts[place..].iter().take(WARM_MAX).filter_map(|part| part.data);
-                self.warm(next.filter_map(wire::path::leading));
+        for (index, part) in parts.iter().enumerate() {
+            if index % PREFETCH_MAX == 0 {
+                let next = parts[index..].iter().take(PREFETCH_MAX).filter_map(|part| part.data);
+                self.prefetch(next.filter_map(wire::path::leading));
             }
             let header = TxnHeader { op: part.op, ..*header };
             outcomes.push(match part.txn(limits) {
-                Ok(txn) => self.apply_one(&header, &txn, fired),
+                Ok(txn) => self.apply_one(&header, &txn, on_change),
                 Err(_) => Outcome::error(ErrorCode::MarshallingError),
             });
         }
@@ -446,10 +451,10 @@ impl Tree {
     }
 
     fn quota_after_create(&mut self, parent: &str, name: &str, path: &str, data: Option<&[u8]>) {
-        if let Some(subject) = quota::subject(parent) {
+        if let Some(quota_path) = quota::limited_path(parent) {
             match name {
-                quota::LIMITS => self.limited.insert(subject),
-                quota::STATS => self.recount(subject),
+                quota::LIMITS => self.limited.insert(quota_path),
+                quota::STATS => self.recount_quota(quota_path),
                 _ => {}
             }
         }
@@ -457,8 +462,8 @@ impl Tree {
     }
 
     fn quota_after_delete(&mut self, parent: &str, name: &str, path: &str, data_len: usize) {
-        if let (Some(subject), quota::LIMITS) = (quota::subject(parent), name) {
-            self.limited.remove(subject);
+        if let (Some(quota_path), quota::LIMITS) = (quota::limited_path(parent), name) {
+            self.limited.remove(quota_path);
         }
         self.count_usage(path, -signed(data_len), -1);
     }
@@ -474,7 +479,7 @@ impl Tree {
         };
         let used = quota::Limits::parse(self.store.node(id).data().unwrap_or_default());
         let used = used.plus(count, bytes);
-        self.redata(id, &stats, Some(used.to_string().as_bytes()), |_| {});
+        self.update_data(id, &stats, Some(used.to_string().as_bytes()), |_| {});
     }
 }
 

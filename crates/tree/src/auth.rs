@@ -108,7 +108,8 @@ impl Authenticator {
             ("digest", Some(digest)) => {
                 let credentials = credentials.ok_or(AuthError)?;
                 let id = digest.identity(&String::from_utf8_lossy(credentials));
-                if digest.super_digest.as_deref().is_some_and(|known| equal(known, &id)) {
+                if digest.super_digest.as_deref().is_some_and(|known| constant_time_eq(known, &id))
+                {
                     add(identities, Id::new("super", ""));
                 }
                 add(identities, Id::new("digest", id));
@@ -121,19 +122,19 @@ impl Authenticator {
     /// True if a client can satisfy an ACL entry of this scheme.
     #[must_use]
     pub fn can_match(&self, scheme: &str) -> bool {
-        scheme == "world" || self.offers(scheme)
+        scheme == "world" || self.supports(scheme)
     }
 
     /// Whether the scheme is one that looks at names.
-    pub(crate) fn offers(&self, scheme: &str) -> bool {
+    pub(crate) fn supports(&self, scheme: &str) -> bool {
         scheme == "ip" || (scheme == "digest" && self.digest.is_some())
     }
 
     /// Whether `id` may stand in an ACL under `scheme`.
-    pub(crate) fn accepts(&self, scheme: &str, id: &str) -> bool {
+    pub(crate) fn is_valid_id(&self, scheme: &str, id: &str) -> bool {
         match scheme {
             "ip" => IpRange::parse(id).is_some(),
-            "digest" => self.digest.is_some() && java_parts(id) == 2,
+            "digest" => self.digest.is_some() && java_split_len(id) == 2,
             _ => false,
         }
     }
@@ -147,7 +148,7 @@ impl Authenticator {
     pub(crate) fn matches(&self, scheme: &str, id: &str, pattern: &str) -> bool {
         match scheme {
             "ip" => IpRange::parse(pattern).is_some_and(|range| range.contains(id)),
-            "digest" => self.digest.is_some() && equal(id, pattern),
+            "digest" => self.digest.is_some() && constant_time_eq(id, pattern),
             _ => false,
         }
     }
@@ -170,13 +171,13 @@ fn add(identities: &mut Vec<Id<'static>>, id: Id<'static>) {
 }
 
 /// Compares without telling by its time where the difference is.
-fn equal(a: &str, b: &str) -> bool {
+fn constant_time_eq(a: &str, b: &str) -> bool {
     let differ = |acc: u8, (x, y): (u8, u8)| acc | (x ^ y);
     a.len() == b.len() && a.bytes().zip(b.bytes()).fold(0, differ) == 0
 }
 
 /// Number of parts that Java's `split(":")` makes: empty ones at the end do not count.
-fn java_parts(id: &str) -> usize {
+fn java_split_len(id: &str) -> usize {
     id.trim_end_matches(':').split(':').count()
 }
 
@@ -235,13 +236,13 @@ mod tests {
     }
 
     #[test]
-    fn digest_identities_are_those_of_java() {
+    fn digest_identities_match_java() {
         let digest = DigestScheme::default();
         assert_eq!(digest.identity("super:test"), "super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
     }
 
     #[test]
-    fn the_super_user_is_told_by_its_digest() {
+    fn super_user_is_recognized_by_its_digest() {
         let digest = DigestScheme {
             super_digest: Some("super:D/InIHSb7yEEbrWz8b9l71RjZJU=".into()),
             ..DigestScheme::default()
@@ -278,12 +279,12 @@ mod tests {
             ("world", "someone", false),
             ("sasl", "x", false),
         ] {
-            assert_eq!(server.accepts(scheme, id), accepted, "{scheme}:{id}");
+            assert_eq!(server.is_valid_id(scheme, id), accepted, "{scheme}:{id}");
         }
     }
 
     #[test]
-    fn an_ip_range_is_told_by_its_first_bits() {
+    fn ip_range_matches_by_prefix() {
         let server = offered();
         for (id, pattern, matches) in [
             ("10.1.2.3", "10.0.0.0/8", true),

@@ -13,7 +13,7 @@ use bstr::ByteSlice;
 use wire::StatPersisted;
 
 use crate::acl_table::AclId;
-use crate::record::{self, Elsewhere, Head, Links, Record};
+use crate::record::{self, Header, Links, OverflowRef, Record};
 
 /// Nodes per chunk: what is moved about when one of them grows, and as many as have their places in
 /// one cache line.
@@ -53,7 +53,7 @@ pub(crate) struct Chunk {
     /// The records, in no order.
     heap: Vec<u8>,
     /// Where the record of each slot is in the heap.
-    places: [u16; CHUNK],
+    offsets: [u16; CHUNK],
     /// None as long as no node was large.
     large: Option<Box<Large>>,
 }
@@ -104,21 +104,21 @@ impl<'a> Node<'a> {
     pub(crate) fn name_bytes(self) -> &'a [u8] {
         match self.large() {
             None => self.record.name(),
-            Some((bytes, elsewhere)) => &bytes[..elsewhere.name_len as usize],
+            Some((bytes, overflow)) => &bytes[..overflow.name_len as usize],
         }
     }
 
     pub(crate) fn data(self) -> Option<&'a [u8]> {
         match self.large() {
             None => self.record.data(),
-            Some((bytes, elsewhere)) => {
-                elsewhere.has_data.then(|| &bytes[elsewhere.name_len as usize..])
+            Some((bytes, overflow)) => {
+                overflow.has_data.then(|| &bytes[overflow.name_len as usize..])
             }
         }
     }
 
-    fn large(self) -> Option<(&'a [u8], Elsewhere)> {
-        self.large.zip(self.record.elsewhere())
+    fn large(self) -> Option<(&'a [u8], OverflowRef)> {
+        self.large.zip(self.record.overflow())
     }
 
     pub(crate) fn data_len(self) -> usize {
@@ -128,11 +128,11 @@ impl<'a> Node<'a> {
 
 impl Chunk {
     pub(crate) fn new() -> Chunk {
-        Chunk { heap: Vec::new(), places: [FREE; CHUNK], large: None }
+        Chunk { heap: Vec::new(), offsets: [FREE; CHUNK], large: None }
     }
 
     /// The chunk that is filled next. It has room for whatever comes, and gives the rest back when it is full.
-    pub(crate) fn roomy() -> Chunk {
+    pub(crate) fn with_max_capacity() -> Chunk {
         Chunk { heap: Vec::with_capacity(CHUNK * record::RECORD_MAX), ..Chunk::new() }
     }
 
@@ -141,23 +141,23 @@ impl Chunk {
     #[inline(always)]
     pub(crate) fn node(&self, slot: usize) -> Node<'_> {
         let record = Record(self.record(slot).expect("links name live nodes"));
-        Node { record, large: record.elsewhere().map(|elsewhere| &self.large(elsewhere)[..]) }
+        Node { record, large: record.overflow().map(|overflow| &self.large(overflow)[..]) }
     }
 
     /// The record in a slot, if it is taken.
     pub(crate) fn record(&self, slot: usize) -> Option<&[u8]> {
-        let place = Some(self.places[slot]).filter(|place| *place != FREE)?;
-        Some(record::record_at(&self.heap[usize::from(place)..]))
+        let offset = Some(self.offsets[slot]).filter(|offset| *offset != FREE)?;
+        Some(record::record_at(&self.heap[usize::from(offset)..]))
     }
 
     /// What the node in a slot keeps outside the heap.
     pub(crate) fn large_of(&self, slot: usize) -> Option<&Arc<[u8]>> {
-        Record(self.record(slot)?).elsewhere().map(|elsewhere| self.large(elsewhere))
+        Record(self.record(slot)?).overflow().map(|overflow| self.large(overflow))
     }
 
     /// The heap from a slot's record on, found without a look into it; nothing if the slot is free.
     pub(crate) fn heap_from(&self, slot: usize) -> &[u8] {
-        self.heap.get(usize::from(self.places[slot])..).unwrap_or_default()
+        self.heap.get(usize::from(self.offsets[slot])..).unwrap_or_default()
     }
 
     /// Changes the node's links.
@@ -176,21 +176,21 @@ impl Chunk {
 
     /// Takes a free slot.
     pub(crate) fn insert(&mut self, slot: usize, content: &Content<'_>, links: Links) {
-        debug_assert_eq!(self.places[slot], FREE, "the slot is free");
+        debug_assert_eq!(self.offsets[slot], FREE, "the slot is free");
         let bytes = record::len(content.name.as_bytes(), content.data, &content.stat);
         self.heap.reserve(bytes + SPARE_BYTES);
-        self.places[slot] = short(self.heap.len());
+        self.offsets[slot] = to_offset(self.heap.len());
         pack(content, links, &mut self.large, &mut self.heap);
-        if !self.places.contains(&FREE) {
+        if !self.offsets.contains(&FREE) {
             self.heap.shrink_to(size_class(self.heap.len() + SPARE_BYTES));
         }
     }
 
     /// Frees a slot.
     pub(crate) fn remove(&mut self, slot: usize) {
-        self.forget_large(slot);
+        self.free_large(slot);
         self.put(slot, &[]);
-        self.places[slot] = FREE;
+        self.offsets[slot] = FREE;
         if self.heap.is_empty() {
             *self = Chunk::new();
         }
@@ -221,9 +221,9 @@ impl Chunk {
         }
         let old = self.node(slot).record;
         let mut packed = Vec::with_capacity(old.0.len() + 60);
-        match old.elsewhere() {
-            None => record::put_small(&old.head(), old.name(), old.data(), stat, &mut packed),
-            Some(elsewhere) => record::put_large(&old.head(), elsewhere, stat, &mut packed),
+        match old.overflow() {
+            None => record::put_small(&old.header(), old.name(), old.data(), stat, &mut packed),
+            Some(overflow) => record::put_large(&old.header(), overflow, stat, &mut packed),
         }
         self.put(slot, &packed);
     }
@@ -243,56 +243,55 @@ impl Chunk {
         }
         let node = self.node(slot);
         let (links, acl, name) = (node.links(), node.acl(), node.name().to_owned());
-        self.forget_large(slot);
+        self.free_large(slot);
         let content = Content { name: &name, data, stat: *stat, acl, digest_prefix };
         let mut packed = Vec::with_capacity(record::RECORD_MAX);
         pack(&content, links, &mut self.large, &mut packed);
         self.put(slot, &packed);
     }
 
-    fn large(&self, elsewhere: Elsewhere) -> &Arc<[u8]> {
-        let kept = self.large.as_ref().and_then(|it| it.0[usize::from(elsewhere.index)].as_ref());
-        kept.expect("records name what is there")
+    fn large(&self, overflow: OverflowRef) -> &Arc<[u8]> {
+        let stored = self.large.as_ref().and_then(|it| it.0[usize::from(overflow.index)].as_ref());
+        stored.expect("records name what is there")
     }
 
     /// Lets go of what the slot keeps outside the heap.
-    fn forget_large(&mut self, slot: usize) {
-        if let (Some(elsewhere), Some(large)) =
-            (self.node(slot).record.elsewhere(), &mut self.large)
+    fn free_large(&mut self, slot: usize) {
+        if let (Some(overflow), Some(large)) = (self.node(slot).record.overflow(), &mut self.large)
         {
-            large.0[usize::from(elsewhere.index)] = None;
+            large.0[usize::from(overflow.index)] = None;
         }
     }
 
     fn record_mut(&mut self, slot: usize) -> &mut [u8] {
         let len = self.record(slot).map_or(0, <[u8]>::len);
-        let place = usize::from(self.places[slot]);
-        &mut self.heap[place..place + len]
+        let offset = usize::from(self.offsets[slot]);
+        &mut self.heap[offset..offset + len]
     }
 
     /// Puts a record where the slot's last one was; those behind it move.
     fn put(&mut self, slot: usize, record: &[u8]) {
         let old = self.record(slot).map_or(0, <[u8]>::len);
-        let place = usize::from(self.places[slot]);
-        let (end, behind) = (self.heap.len(), place + old);
+        let offset = usize::from(self.offsets[slot]);
+        let (end, tail) = (self.heap.len(), offset + old);
         if record.len() > old {
-            self.make_room(record.len() - old);
+            self.reserve(record.len() - old);
             self.heap.resize(end + record.len() - old, 0);
         }
-        self.heap.copy_within(behind..end, place + record.len());
+        self.heap.copy_within(tail..end, offset + record.len());
         self.heap.truncate(end - old + record.len());
-        self.heap[place..place + record.len()].copy_from_slice(record);
+        self.heap[offset..offset + record.len()].copy_from_slice(record);
         if record.len() != old {
-            for other in &mut self.places {
-                if *other != FREE && usize::from(*other) > place {
-                    *other = short(usize::from(*other) - old + record.len());
+            for other in &mut self.offsets {
+                if *other != FREE && usize::from(*other) > offset {
+                    *other = to_offset(usize::from(*other) - old + record.len());
                 }
             }
         }
     }
 
     /// Sees that the heap takes so much more without growing.
-    fn make_room(&mut self, bytes: usize) {
+    fn reserve(&mut self, bytes: usize) {
         let len = self.heap.len();
         if len + bytes > self.heap.capacity() {
             self.heap.reserve_exact(size_class(len + bytes) - len);
@@ -301,7 +300,7 @@ impl Chunk {
 }
 
 impl Large {
-    fn keep(&mut self, bytes: Arc<[u8]>) -> u8 {
+    fn insert(&mut self, bytes: Arc<[u8]>) -> u8 {
         let index = self.0.iter().position(Option::is_none).unwrap_or_else(|| {
             self.0.push(None);
             self.0.len() - 1
@@ -314,16 +313,19 @@ impl Large {
 /// Appends a node's record to `out`; what is too long for one goes to `large`.
 fn pack(content: &Content<'_>, links: Links, large: &mut Option<Box<Large>>, out: &mut Vec<u8>) {
     let Content { name, data, stat, acl, digest_prefix } = content;
-    let (name, head) = (name.as_bytes(), Head { links, acl: *acl, digest_prefix: *digest_prefix });
+    let (name, head) =
+        (name.as_bytes(), Header { links, acl: *acl, digest_prefix: *digest_prefix });
     if record::is_small(name, *data) {
         return record::put_small(&head, name, *data, stat, out);
     }
-    let elsewhere = Elsewhere {
-        index: large.get_or_insert_default().keep([name, data.unwrap_or_default()].concat().into()),
+    let overflow = OverflowRef {
+        index: large
+            .get_or_insert_default()
+            .insert([name, data.unwrap_or_default()].concat().into()),
         name_len: u32::try_from(name.len()).expect("names are shorter than a frame"),
         has_data: data.is_some(),
     };
-    record::put_large(&head, elsewhere, stat, out);
+    record::put_large(&head, overflow, stat, out);
 }
 
 /// What the allocator sets aside for so many bytes anyway: it has four sizes from one power of two to the next (decision 0005). A heap
@@ -333,8 +335,8 @@ fn size_class(bytes: usize) -> usize {
 }
 
 /// A place in a heap: all records together take less than 64 KiB.
-fn short(place: usize) -> u16 {
-    u16::try_from(place).expect("a heap of at most 64 KiB")
+fn to_offset(offset: usize) -> u16 {
+    u16::try_from(offset).expect("a heap of at most 64 KiB")
 }
 
 const _: () = assert!(CHUNK * record::RECORD_MAX < FREE as usize);
@@ -348,9 +350,9 @@ mod tests {
 
     use super::*;
 
-    type Told = (String, Option<Vec<u8>>, StatPersisted);
+    type Observed = (String, Option<Vec<u8>>, StatPersisted);
 
-    fn told(chunk: &Chunk, index: usize) -> Told {
+    fn observed(chunk: &Chunk, index: usize) -> Observed {
         let node = chunk.node(index);
         (node.name().into(), node.data().map(<[u8]>::to_vec), node.stat())
     }
@@ -375,28 +377,28 @@ mod tests {
         }
     }
 
-    fn check(chunk: &Chunk, model: &[Option<Told>]) {
+    fn check(chunk: &Chunk, model: &[Option<Observed>]) {
         for (index, expected) in model.iter().enumerate() {
             let Some(expected) = expected else { continue };
-            assert_eq!(&told(chunk, index), expected, "slot {index}");
+            assert_eq!(&observed(chunk, index), expected, "slot {index}");
         }
         let records = (0..CHUNK).filter_map(|index| chunk.record(index));
         let named: usize = records.map(<[u8]>::len).sum();
         assert_eq!(chunk.heap.len(), named);
-        let large = |told: &&Told| {
-            let (name, data, _) = *told;
+        let large = |observed: &&Observed| {
+            let (name, data, _) = *observed;
             !record::is_small(name.as_bytes(), data.as_deref())
         };
-        let kept = chunk.large.iter().flat_map(|large| &large.0).flatten().count();
-        assert_eq!(kept, model.iter().flatten().filter(large).count());
+        let stored = chunk.large.iter().flat_map(|large| &large.0).flatten().count();
+        assert_eq!(stored, model.iter().flatten().filter(large).count());
     }
 
     /// Random changes against a list of what was written.
     #[test]
-    fn a_chunk_is_a_list_of_nodes() {
+    fn chunk_matches_a_list_model() {
         let mut random = Prng::new(3);
         let mut chunk = Chunk::new();
-        let mut model: Vec<Option<Told>> = vec![None; CHUNK];
+        let mut model: Vec<Option<Observed>> = vec![None; CHUNK];
         for _ in 0..20_000 {
             let index = usize::try_from(random.below(CHUNK as u64)).unwrap();
             let (new_data, new_stat) = (data(&mut random), stat(&mut random));
@@ -431,9 +433,9 @@ mod tests {
     }
 
     #[test]
-    fn relocation_keeps_the_nodes_and_frees_the_room_of_deleted_ones() {
-        let mut chunk = Chunk::roomy();
-        let mut model: Vec<Option<Told>> = vec![None; CHUNK];
+    fn relocation_keeps_nodes_and_frees_deleted_space() {
+        let mut chunk = Chunk::with_max_capacity();
+        let mut model: Vec<Option<Observed>> = vec![None; CHUNK];
         for slot in 0..CHUNK {
             let (data, stat) = (vec![1; if slot == 5 { 2000 } else { 100 }], Default::default());
             let content =
@@ -450,8 +452,8 @@ mod tests {
 
     /// What a change needs least: the same size again.
     #[test]
-    fn a_node_written_again_and_again_takes_no_more_room() {
-        let mut chunk = Chunk::roomy();
+    fn repeated_writes_do_not_grow_the_heap() {
+        let mut chunk = Chunk::with_max_capacity();
         let stat = StatPersisted::default();
         for index in 0..CHUNK {
             let content = Content {
@@ -473,7 +475,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "live nodes")]
-    fn a_free_slot_is_no_node() {
+    fn reading_a_free_slot_panics() {
         let _ = Chunk::new().node(0);
     }
 }

@@ -13,7 +13,7 @@ pub(crate) const VERSION: i32 = 2;
 pub(crate) const LOGGED_LEN: usize = 12;
 
 /// Nodes below `/zookeeper` differ between servers and do not count.
-pub(crate) fn counts(path: &str) -> bool {
+pub(crate) fn is_included(path: &str) -> bool {
     !path.starts_with("/zookeeper/")
 }
 
@@ -30,7 +30,7 @@ impl NodeDigest {
     /// Of the node at `path`.
     #[must_use]
     pub fn of(path: &str, data: Option<&[u8]>, stat: &StatPersisted) -> NodeDigest {
-        if !counts(path) {
+        if !is_included(path) {
             return NodeDigest::default();
         }
         let prefix = prefix(path, data);

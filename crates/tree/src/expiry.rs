@@ -20,8 +20,8 @@ impl ExpiryQueue {
         ExpiryQueue { tick_ms: tick_ms.max(1), buckets: BTreeMap::new() }
     }
 
-    fn deadline(&self, heard_ms: i64, timeout_ms: i32) -> i64 {
-        ((heard_ms + i64::from(timeout_ms)) / self.tick_ms + 1) * self.tick_ms
+    fn deadline(&self, last_seen_ms: i64, timeout_ms: i32) -> i64 {
+        ((last_seen_ms + i64::from(timeout_ms)) / self.tick_ms + 1) * self.tick_ms
     }
 
     fn remove(&mut self, session: SessionId, deadline: i64) {
@@ -92,12 +92,12 @@ impl SessionTracker {
     }
 
     /// Notes when the session was heard, which its connection knew until it ended.
-    pub fn touch(&mut self, session: SessionId, heard_ms: i64) {
+    pub fn touch(&mut self, session: SessionId, last_seen_ms: i64) {
         let Some(tracked) = self.sessions.get(&session).filter(|tracked| !tracked.closing) else {
             return;
         };
-        if self.queue.deadline(heard_ms, tracked.timeout_ms) > tracked.deadline {
-            self.track(session, tracked.timeout_ms, heard_ms);
+        if self.queue.deadline(last_seen_ms, tracked.timeout_ms) > tracked.deadline {
+            self.track(session, tracked.timeout_ms, last_seen_ms);
         }
     }
 
@@ -127,7 +127,7 @@ impl SessionTracker {
     pub fn expire(
         &mut self,
         now_ms: i64,
-        mut heard_ms: impl FnMut(SessionId) -> Option<i64>,
+        mut last_seen_ms: impl FnMut(SessionId) -> Option<i64>,
     ) -> Vec<SessionId> {
         let mut expired = Vec::new();
         while let Some(due) = self.next_deadline().filter(|due| *due <= now_ms) {
@@ -135,8 +135,9 @@ impl SessionTracker {
                 let Some(tracked) = self.sessions.get_mut(&session) else {
                     continue;
                 };
-                let heard = heard_ms(session).map(|at| self.queue.deadline(at, tracked.timeout_ms));
-                match heard {
+                let new_deadline =
+                    last_seen_ms(session).map(|at| self.queue.deadline(at, tracked.timeout_ms));
+                match new_deadline {
                     Some(later) if later > due => {
                         tracked.deadline = later;
                         self.queue.buckets.entry(later).or_default().insert(session);
@@ -174,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_connection_heard_keeps_its_session() {
+    fn connection_activity_extends_the_session() {
         let mut tracker = SessionTracker::new(1000, 0);
         tracker.track(S, 5000, 0);
         assert_eq!(tracker.expire(6000, |_| Some(3000)), []);
@@ -185,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_lost_connection_heard_counts() {
+    fn touch_extends_the_session() {
         let mut tracker = SessionTracker::new(1000, 0);
         tracker.track(S, 5000, 2000);
         tracker.touch(S, 1000);

@@ -37,11 +37,11 @@ impl Entry {
 pub(crate) struct Index(Vec<Shard>);
 
 /// Nodes that an index is to be made of. Many are sorted faster shard by shard, each in the processor's cache, than put in one by one.
-pub(crate) struct Pile(Vec<Vec<Entry>>);
+pub(crate) struct IndexBuilder(Vec<Vec<Entry>>);
 
-impl Pile {
-    pub(crate) fn new() -> Pile {
-        Pile((0..SHARDS).map(|_| Vec::new()).collect())
+impl IndexBuilder {
+    pub(crate) fn new() -> IndexBuilder {
+        IndexBuilder((0..SHARDS).map(|_| Vec::new()).collect())
     }
 
     pub(crate) fn add(&mut self, hash: u32, id: NodeId) {
@@ -49,20 +49,20 @@ impl Pile {
     }
 
     /// The index of all of them, or a node that `is_twin` of another with the same hash.
-    pub(crate) fn into_index(
+    pub(crate) fn build(
         self,
-        is_twin: impl Fn(NodeId, NodeId) -> bool,
+        is_duplicate: impl Fn(NodeId, NodeId) -> bool,
     ) -> Result<Index, NodeId> {
-        let twin = |alike: &[Entry]| {
-            let ids = || alike.iter().map(|entry| entry.id);
-            ids().find(|id| ids().any(|other| other < *id && is_twin(other, *id)))
+        let duplicate = |same_hash: &[Entry]| {
+            let ids = || same_hash.iter().map(|entry| entry.id);
+            ids().find(|id| ids().any(|other| other < *id && is_duplicate(other, *id)))
         };
         let shard = |mut entries: Vec<Entry>| {
             entries.sort_unstable_by_key(|entry| entry.hash);
-            let mut alike = entries.chunk_by(|one, other| one.hash == other.hash);
-            match alike.find_map(twin) {
-                Some(twin) => Err(twin),
-                None => Ok(Shard::of_sorted(entries.len() + entries.len() / 2, entries.iter())),
+            let mut same_hash = entries.chunk_by(|one, other| one.hash == other.hash);
+            match same_hash.find_map(duplicate) {
+                Some(duplicate) => Err(duplicate),
+                None => Ok(Shard::from_sorted(entries.len() + entries.len() / 2, entries.iter())),
             }
         };
         self.0.into_iter().map(shard).collect::<Result<_, _>>().map(Index)
@@ -75,17 +75,17 @@ impl Index {
     }
 
     /// The first node with this hash that `is` the right one.
-    pub(crate) fn find(&self, hash: u32, is: impl FnMut(NodeId) -> bool) -> Option<NodeId> {
+    pub(crate) fn find(&self, hash: u32, is_match: impl FnMut(NodeId) -> bool) -> Option<NodeId> {
         let shard = &self.0[shard(hash)];
-        let found = shard.position(hash, is)?;
+        let found = shard.position(hash, is_match)?;
         Some(shard.entries[found].id)
     }
 
     /// Something of the two cache lines in which a search for this hash begins, without a decision that depends on it.
-    pub(crate) fn touch(&self, hash: u32) -> u32 {
+    pub(crate) fn prefetch(&self, hash: u32) -> u32 {
         let shard = &self.0[shard(hash)];
         let home = shard.home(hash);
-        let at = |place| shard.entries.get(place).map_or(0, |entry: &Entry| entry.hash);
+        let at = |slot| shard.entries.get(slot).map_or(0, |entry: &Entry| entry.hash);
         at(home) ^ at(home + USUAL_RUN)
     }
 
@@ -108,76 +108,76 @@ struct Shard {
     /// One for each place that hashes name, and some for entries that found none before the end.
     entries: Vec<Entry>,
     /// How many places hashes name.
-    places: usize,
-    taken: usize,
+    buckets: usize,
+    len: usize,
 }
 
 impl Shard {
     /// The place that a hash names: what follows the shard's number in it, spread over all places in order.
     fn home(&self, hash: u32) -> usize {
-        ((hash & 0x00ff_ffff) as usize * self.places) >> 24
+        ((hash & 0x00ff_ffff) as usize * self.buckets) >> 24
     }
 
-    fn position(&self, hash: u32, mut is: impl FnMut(NodeId) -> bool) -> Option<usize> {
+    fn position(&self, hash: u32, mut is_match: impl FnMut(NodeId) -> bool) -> Option<usize> {
         let home = self.home(hash);
         let run =
             self.entries.get(home..)?.iter().take_while(|at| !at.is_free() && at.hash <= hash);
-        let found = run.enumerate().find(|(_, at)| at.hash == hash && is(at.id));
+        let found = run.enumerate().find(|(_, at)| at.hash == hash && is_match(at.id));
         found.map(|(steps, _)| home + steps)
     }
 
     fn insert(&mut self, entry: Entry) {
         // At most four fifths are taken: beyond that, searches become long.
-        if (self.taken + 1) * 5 > self.places * 4 {
+        if (self.len + 1) * 5 > self.buckets * 4 {
             let taken = self.entries.iter().filter(|entry| !entry.is_free());
-            *self = Shard::of_sorted((self.places + self.places / 2).max(4), taken);
+            *self = Shard::from_sorted((self.buckets + self.buckets / 2).max(4), taken);
         }
-        self.taken += 1;
+        self.len += 1;
         let home = self.home(entry.hash);
-        let behind = |at: &Entry| at.is_free() || at.hash > entry.hash;
-        let place = home + steps(&self.entries[home..], behind);
-        let free = place + steps(&self.entries[place..], Entry::is_free);
+        let is_after = |at: &Entry| at.is_free() || at.hash > entry.hash;
+        let slot = home + steps(&self.entries[home..], is_after);
+        let free = slot + steps(&self.entries[slot..], Entry::is_free);
         if free == self.entries.len() {
             self.entries.reserve_exact(1);
             self.entries.push(Entry::FREE);
         }
-        self.entries.copy_within(place..free, place + 1);
-        self.entries[place] = entry;
+        self.entries.copy_within(slot..free, slot + 1);
+        self.entries[slot] = entry;
     }
 
-    fn of_sorted<'e>(places: usize, entries: impl Iterator<Item = &'e Entry>) -> Shard {
-        let mut shard = Shard { entries: Vec::new(), places, taken: 0 };
+    fn from_sorted<'e>(places: usize, entries: impl Iterator<Item = &'e Entry>) -> Shard {
+        let mut shard = Shard { entries: Vec::new(), buckets: places, len: 0 };
         // Some that hashes do not name: a run of entries rarely ends later.
         shard.entries.reserve_exact(places + places / 32 + places.min(4));
         shard.entries.resize(places, Entry::FREE);
         let mut next = 0;
         for entry in entries {
-            let place = shard.home(entry.hash).max(next);
-            match shard.entries.get_mut(place) {
+            let slot = shard.home(entry.hash).max(next);
+            match shard.entries.get_mut(slot) {
                 Some(free) => *free = *entry,
                 None => shard.entries.push(*entry),
             }
-            next = place + 1;
-            shard.taken += 1;
+            next = slot + 1;
+            shard.len += 1;
         }
         shard
     }
 
     fn remove(&mut self, hash: u32, id: NodeId) {
-        let place = self.position(hash, |at| at == id).expect("every live node is in the index");
+        let slot = self.position(hash, |at| at == id).expect("every live node is in the index");
         // Those behind it move up to it, as far as they are not where they belong.
-        let rest = self.entries[place + 1..].iter().zip(place + 1..);
-        let moved = rest.take_while(|(at, place)| !at.is_free() && self.home(at.hash) < *place);
-        let end = place + 1 + moved.count();
-        self.entries.copy_within(place + 1..end, place);
+        let rest = self.entries[slot + 1..].iter().zip(slot + 1..);
+        let moved = rest.take_while(|(at, slot)| !at.is_free() && self.home(at.hash) < *slot);
+        let end = slot + 1 + moved.count();
+        self.entries.copy_within(slot + 1..end, slot);
         self.entries[end - 1] = Entry::FREE;
-        self.taken -= 1;
+        self.len -= 1;
     }
 }
 
 /// How many entries there are before the first that `is` the one.
-fn steps(entries: &[Entry], is: impl Fn(&Entry) -> bool) -> usize {
-    entries.iter().position(is).unwrap_or(entries.len())
+fn steps(entries: &[Entry], is_match: impl Fn(&Entry) -> bool) -> usize {
+    entries.iter().position(is_match).unwrap_or(entries.len())
 }
 
 #[cfg(test)]
@@ -191,11 +191,11 @@ mod tests {
     fn check(index: &Index) {
         for shard in &index.0 {
             let taken = || shard.entries.iter().enumerate().filter(|(_, entry)| !entry.is_free());
-            assert_eq!(taken().count(), shard.taken);
+            assert_eq!(taken().count(), shard.len);
             assert!(taken().is_sorted_by_key(|(_, entry)| entry.hash));
-            for (place, entry) in taken() {
+            for (slot, entry) in taken() {
                 let run =
-                    shard.entries.get(shard.home(entry.hash)..place).expect("not before its home");
+                    shard.entries.get(shard.home(entry.hash)..slot).expect("not before its home");
                 assert!(run.iter().all(|before| !before.is_free()));
             }
         }

@@ -8,11 +8,11 @@ use wire::{Acl, StatPersisted};
 
 use crate::acl_table::AclId;
 use crate::digest::NodeDigest;
-use crate::index::Pile;
+use crate::index::IndexBuilder;
 use crate::options::Options;
 use crate::quota;
 use crate::store::NodeId;
-use crate::tree::{Newcomer, Tree};
+use crate::tree::{NewNode, Tree};
 
 /// What makes loaded nodes no tree.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -26,7 +26,7 @@ pub enum LoadError {
     },
     /// A node that is there twice.
     #[error("node {path} is there twice")]
-    Twice {
+    Duplicate {
         /// The node.
         path: String,
     },
@@ -34,19 +34,19 @@ pub enum LoadError {
 
 /// The ACL of a node that nobody may touch but the super user.
 #[must_use]
-pub fn closed_acl() -> [Acl<'static>; 1] {
+pub fn deny_all_acl() -> [Acl<'static>; 1] {
     [Acl::world(0)]
 }
 
 /// The last node that was loaded, and those above it. Snapshots are written depth first, so the next one's parent is among them.
 #[derive(Default)]
-struct Lineage {
+struct AncestorStack {
     path: String,
     /// From the top down, each with the length of its path.
     nodes: Vec<(usize, NodeId)>,
 }
 
-impl Lineage {
+impl AncestorStack {
     /// Goes up to the node at `path`, or forgets all if that is none of them.
     fn climb_to(&mut self, path: &str) -> Option<NodeId> {
         while self.nodes.pop_if(|(len, _)| *len > path.len()).is_some() {}
@@ -69,12 +69,12 @@ impl Lineage {
 /// Builds a tree from a snapshot.
 pub struct Loader {
     tree: Tree,
-    lineage: Lineage,
+    ancestors: AncestorStack,
     /// All nodes so far, as long as none had to be found by its path.
-    pile: Option<Pile>,
+    index_builder: Option<IndexBuilder>,
     /// Lists by the snapshot's number: each is used once by this.
     acls: HashMap<i64, AclId, FixedState>,
-    closed: Vec<String>,
+    missing_acls: Vec<String>,
 }
 
 impl Loader {
@@ -83,11 +83,11 @@ impl Loader {
     pub fn new(options: Options) -> Loader {
         let hasher = FixedState::with_seed(options.hash_seed);
         Loader {
-            tree: Tree::bare(options),
-            lineage: Lineage::default(),
-            pile: Some(Pile::new()),
+            tree: Tree::root_only(options),
+            ancestors: AncestorStack::default(),
+            index_builder: Some(IndexBuilder::new()),
             acls: HashMap::with_hasher(hasher),
-            closed: Vec::new(),
+            missing_acls: Vec::new(),
         }
     }
 
@@ -125,7 +125,7 @@ impl Loader {
             let acl = self.acl_of(path, acl_id);
             let tree = &mut self.tree;
             tree.store.set_acl(NodeId::ROOT, acl);
-            tree.redata(NodeId::ROOT, "", data, |root| *root = stat);
+            tree.update_data(NodeId::ROOT, "", data, |root| *root = stat);
             return Ok(());
         }
         let no_parent = || LoadError::NoParent { path: path.into() };
@@ -136,22 +136,22 @@ impl Loader {
             true => NodeDigest::default(),
             false => digest,
         };
-        let newcomer = Newcomer { path, name, data, acl, stat, digest };
-        let id = self.tree.place_unindexed(parent, &newcomer);
+        let new_node = NewNode { path, name, data, acl, stat, digest };
+        let id = self.tree.insert_unindexed(parent, &new_node);
         let store = &mut self.tree.store;
-        match &mut self.pile {
-            Some(pile) => store.pile(id, path, pile),
-            None => match store.spot(path) {
-                spot if spot.node.is_none() => store.index(id, spot),
-                _ => return Err(LoadError::Twice { path: path.into() }),
+        match &mut self.index_builder {
+            Some(index_builder) => store.add_to_builder(id, path, index_builder),
+            None => match store.lookup(path) {
+                lookup if lookup.node.is_none() => store.index(id, lookup),
+                _ => return Err(LoadError::Duplicate { path: path.into() }),
             },
         }
-        self.lineage.descend_to(path, id);
+        self.ancestors.descend_to(path, id);
         Ok(())
     }
 
     fn find_parent(&mut self, path: &str) -> Result<Option<NodeId>, LoadError> {
-        match self.lineage.climb_to(path) {
+        match self.ancestors.climb_to(path) {
             Some(parent) => Ok(Some(parent)),
             None if path == "/" => Ok(Some(NodeId::ROOT)),
             None => self.index().map(|()| self.tree.store.find_parent(path)),
@@ -159,8 +159,8 @@ impl Loader {
     }
 
     fn index(&mut self) -> Result<(), LoadError> {
-        let Some(pile) = self.pile.take() else { return Ok(()) };
-        self.tree.store.index_pile(pile).map_err(|path| LoadError::Twice { path })
+        let Some(index_builder) = self.index_builder.take() else { return Ok(()) };
+        self.tree.store.build_index(index_builder).map_err(|path| LoadError::Duplicate { path })
     }
 
     /// Takes a use of the list with a snapshot's number.
@@ -168,19 +168,19 @@ impl Loader {
         let acls = &mut self.tree.acls;
         match (number, self.acls.get(&number)) {
             (_, Some(id)) if is_planted(Mutant::AclUsesUncounted) => *id,
-            (_, Some(id)) => acls.acquire_again(*id),
+            (_, Some(id)) => acls.add_ref(*id),
             (-1, None) => AclId::OPEN,
             (_, None) => {
-                self.closed.push(path.into());
-                acls.acquire(Some(&closed_acl()))
+                self.missing_acls.push(path.into());
+                acls.acquire(Some(&deny_all_acl()))
             }
         }
     }
 
     /// Nodes so far whose number has no ACL.
     #[must_use]
-    pub fn closed(&self) -> &[String] {
-        &self.closed
+    pub fn missing_acls(&self) -> &[String] {
+        &self.missing_acls
     }
 
     /// The tree, as of the transaction `last_zxid`; quotas are counted anew.
@@ -191,10 +191,10 @@ impl Loader {
         self.index()?;
         self.tree.last_zxid = last_zxid;
         self.acls.drain().for_each(|(_, list)| self.tree.acls.release(list));
-        for (subject, name) in self.quota_nodes() {
+        for (quota_path, name) in self.quota_nodes() {
             match name {
-                quota::LIMITS => self.tree.limited.insert(&subject),
-                _ => self.tree.recount(&subject),
+                quota::LIMITS => self.tree.limited.insert(&quota_path),
+                _ => self.tree.recount_quota(&quota_path),
             }
         }
         Ok(self.tree)
@@ -207,16 +207,16 @@ impl Loader {
             return Vec::new();
         };
         let mut found = Vec::new();
-        let mut at = store.after(top, top);
+        let mut at = store.next_preorder(top, top);
         while let Some(id) = at {
             let name = [quota::LIMITS, quota::STATS]
                 .into_iter()
                 .find(|name| store.node(id).name() == *name);
             let parent = store.path(store.node(id).links().parent);
-            if let (Some(name), Some(subject)) = (name, quota::subject(&parent)) {
-                found.push((subject.into(), name));
+            if let (Some(name), Some(quota_path)) = (name, quota::limited_path(&parent)) {
+                found.push((quota_path.into(), name));
             }
-            at = store.after(id, top);
+            at = store.next_preorder(id, top);
         }
         found
     }
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn any_order_will_do_in_which_parents_come_first() {
+    fn loads_any_order_with_parents_first() {
         let depth_first = ["/a", "/a/x", "/a/x/1", "/a/y", "/ab", "/ab/x", "/b", "/b/x", "/b/x/1"];
         let breadth_first =
             ["/a", "/ab", "/b", "/a/x", "/b/x", "/a/y", "/ab/x", "/a/x/1", "/b/x/1"];
@@ -249,10 +249,10 @@ mod tests {
     }
 
     #[test]
-    fn orphans_and_twins_are_no_tree() {
+    fn rejects_orphans_and_duplicates() {
         let refused = |paths: &[&str]| load(paths).err();
         assert_eq!(refused(&["/a", "/b/x"]), Some(LoadError::NoParent { path: "/b/x".into() }));
-        let twice = Some(LoadError::Twice { path: "/a/x".into() });
+        let twice = Some(LoadError::Duplicate { path: "/a/x".into() });
         assert_eq!(refused(&["/a", "/a/x", "/a/x"]), twice);
         assert_eq!(refused(&["/a", "/a/x", "/b", "/a/x", "/a/x/1"]), twice);
     }

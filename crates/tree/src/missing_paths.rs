@@ -7,7 +7,7 @@ use foldhash::quality::FixedState;
 use hashbrown::HashTable;
 use roaring::RoaringBitmap;
 
-use crate::watch_table::Subject;
+use crate::watch_table::WatchTarget;
 
 /// Watched paths that have no node.
 pub(crate) struct MissingPaths {
@@ -42,19 +42,19 @@ impl MissingPaths {
     }
 
     /// What those take that are among these subjects.
-    pub(crate) fn bytes_of(&self, subjects: &RoaringBitmap) -> usize {
-        let numbers = subjects.range(MISSING..).map(|subject| (subject & !MISSING) as usize);
+    pub(crate) fn bytes_of(&self, targets: &RoaringBitmap) -> usize {
+        let numbers = targets.range(MISSING..).map(|target| (target & !MISSING) as usize);
         let paths = numbers.filter_map(|number| self.paths[number].as_deref());
         paths.map(|path| ENTRY_BYTES + path.len()).sum()
     }
 
-    pub(crate) fn find(&self, path: &str) -> Option<Subject> {
-        let is_it = |number: &u32| self.paths[*number as usize].as_deref() == Some(path);
-        let found = self.by_path.find(self.hasher.hash_one(path), is_it);
-        found.map(|number| Subject(number | MISSING))
+    pub(crate) fn find(&self, path: &str) -> Option<WatchTarget> {
+        let is_match = |number: &u32| self.paths[*number as usize].as_deref() == Some(path);
+        let found = self.by_path.find(self.hasher.hash_one(path), is_match);
+        found.map(|number| WatchTarget(number | MISSING))
     }
 
-    pub(crate) fn find_or_add(&mut self, path: &str) -> Subject {
+    pub(crate) fn find_or_add(&mut self, path: &str) -> WatchTarget {
         if let Some(known) = self.find(path) {
             return known;
         }
@@ -68,11 +68,11 @@ impl MissingPaths {
         let rehash =
             |number: &u32| hasher.hash_one(paths[*number as usize].as_deref().unwrap_or(""));
         by_path.insert_unique(hasher.hash_one(path), number, rehash);
-        Subject(number | MISSING)
+        WatchTarget(number | MISSING)
     }
 
-    pub(crate) fn remove(&mut self, subject: Subject) {
-        let number = subject.0 & !MISSING;
+    pub(crate) fn remove(&mut self, target: WatchTarget) {
+        let number = target.0 & !MISSING;
         if let Some(path) = self.paths[number as usize].take() {
             let hash = self.hasher.hash_one(&*path);
             if let Ok(entry) = self.by_path.find_entry(hash, |other| *other == number) {
@@ -83,8 +83,8 @@ impl MissingPaths {
         }
     }
 
-    pub(crate) fn path(&self, subject: Subject) -> String {
-        let path = self.paths[(subject.0 & !MISSING) as usize].as_deref();
+    pub(crate) fn path(&self, target: WatchTarget) -> String {
+        let path = self.paths[(target.0 & !MISSING) as usize].as_deref();
         path.unwrap_or_default().into()
     }
 

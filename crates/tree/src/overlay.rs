@@ -15,7 +15,7 @@ use crate::tree::{NodeRef, Tree, length};
 
 /// A node as it will be once every pending transaction is applied.
 #[derive(Clone, Debug)]
-pub(crate) struct Pending {
+pub(crate) struct PendingNode {
     /// The last transaction that changes it.
     pub(crate) zxid: Zxid,
     /// Whether it will be there.
@@ -26,13 +26,13 @@ pub(crate) struct Pending {
     pub(crate) digest_prefix: u32,
     pub(crate) data_len: i64,
     /// What it adds to the digest as of the last change that was noted; 0 if it does not count.
-    pub(crate) counted: u64,
+    pub(crate) digest_contribution: u64,
 }
 
-impl Pending {
-    fn of(node: NodeRef<'_>, counts: bool) -> Pending {
+impl PendingNode {
+    fn of(node: NodeRef<'_>, in_digest: bool) -> PendingNode {
         let (prefix, stat) = (node.digest_prefix(), node.stat_persisted());
-        Pending {
+        PendingNode {
             zxid: Zxid::ZERO,
             exists: true,
             stat,
@@ -40,7 +40,7 @@ impl Pending {
             acl: node.acl().clone(),
             digest_prefix: prefix,
             data_len: node.data().map_or(0, length),
-            counted: if counts { digest::contribution(prefix, &stat) } else { 0 },
+            digest_contribution: if in_digest { digest::contribution(prefix, &stat) } else { 0 },
         }
     }
 }
@@ -51,7 +51,7 @@ type Path = Arc<str>;
 ///
 /// It can be dropped whole and begun anew from the tree, which is what a change of leader does.
 pub struct Overlay {
-    nodes: HashMap<Path, Pending, FixedState>,
+    nodes: HashMap<Path, PendingNode, FixedState>,
     /// Every change in order, so that entries can go once the tree has caught up with them.
     changes: VecDeque<(Zxid, Path)>,
     /// The ephemeral ones among `nodes` that will exist.
@@ -69,7 +69,7 @@ pub struct Overlay {
 #[derive(Default)]
 struct Undo {
     /// Newest last.
-    replaced: Vec<(Path, Option<Pending>)>,
+    replaced: Vec<(Path, Option<PendingNode>)>,
     changes_before: usize,
     digest: u64,
 }
@@ -114,7 +114,7 @@ impl Overlay {
     }
 
     /// Forgets what the tree now holds: all changes up to `applied`.
-    pub fn caught_up(&mut self, applied: Zxid) {
+    pub fn prune_applied(&mut self, applied: Zxid) {
         while self.changes.front().is_some_and(|(zxid, _)| *zxid <= applied) {
             let Some((zxid, path)) = self.changes.pop_front() else {
                 return;
@@ -122,13 +122,13 @@ impl Overlay {
             let Entry::Occupied(entry) = self.nodes.entry(path) else { continue };
             if entry.get().zxid == zxid {
                 let (path, node) = entry.remove_entry();
-                self.disown(&path, &node);
+                self.untrack_ephemeral(&path, &node);
             }
         }
     }
 
     /// A node that is forgotten or replaced belongs to nobody as far as `created` knows.
-    fn disown(&mut self, path: &Path, node: &Pending) {
+    fn untrack_ephemeral(&mut self, path: &Path, node: &PendingNode) {
         if node.stat.ephemeral_owner == 0 {
             return;
         }
@@ -141,7 +141,7 @@ impl Overlay {
         }
     }
 
-    fn own(&mut self, tree: &Tree, path: &Path, node: &Pending) {
+    fn track_ephemeral(&mut self, tree: &Tree, path: &Path, node: &PendingNode) {
         let owner = Owner::read(node.stat.ephemeral_owner, tree.options.types);
         if let (Owner::Session(session), true) = (owner, node.exists) {
             self.created.entry(session).or_default().insert(path.clone());
@@ -149,25 +149,26 @@ impl Overlay {
     }
 
     /// The node at `path` as it will be.
-    pub(crate) fn node(&self, tree: &Tree, path: &str) -> Result<Pending, ErrorCode> {
+    pub(crate) fn node(&self, tree: &Tree, path: &str) -> Result<PendingNode, ErrorCode> {
         let path = if path == "/" { "" } else { path };
         match self.nodes.get(path) {
             Some(node) if node.exists => Ok(node.clone()),
             Some(_) => Err(ErrorCode::NoNode),
             None => {
-                let settled = tree.node(path).ok_or(ErrorCode::NoNode)?;
-                Ok(Pending::of(settled, tree.digests(path)))
+                let applied_state = tree.node(path).ok_or(ErrorCode::NoNode)?;
+                Ok(PendingNode::of(applied_state, tree.is_in_digest(path)))
             }
         }
     }
 
     /// Notes that the transaction `zxid` leaves the node at `path` so. The digest follows.
-    pub(crate) fn change(&mut self, tree: &Tree, path: &str, zxid: Zxid, node: Pending) {
+    pub(crate) fn change(&mut self, tree: &Tree, path: &str, zxid: Zxid, node: PendingNode) {
         let path = if path == "/" { "" } else { path };
-        let counts = node.exists && tree.digests(path);
-        let come = if counts { digest::contribution(node.digest_prefix, &node.stat) } else { 0 };
-        self.digest = self.digest.wrapping_sub(node.counted).wrapping_add(come);
-        let node = Pending { zxid, counted: come, ..node };
+        let in_digest = node.exists && tree.is_in_digest(path);
+        let added =
+            if in_digest { digest::contribution(node.digest_prefix, &node.stat) } else { 0 };
+        self.digest = self.digest.wrapping_sub(node.digest_contribution).wrapping_add(added);
+        let node = PendingNode { zxid, digest_contribution: added, ..node };
         let is_owned = node.stat.ephemeral_owner != 0;
         let (path, replaced) = match self.nodes.entry_ref(path) {
             EntryRef::Occupied(mut entry) => {
@@ -177,10 +178,10 @@ impl Overlay {
         };
         self.changes.push_back((zxid, path.clone()));
         if let Some(before) = &replaced {
-            self.disown(&path, before);
+            self.untrack_ephemeral(&path, before);
         }
         if is_owned && let Some(node) = self.nodes.get(&path).cloned() {
-            self.own(tree, &path, &node);
+            self.track_ephemeral(tree, &path, &node);
         }
         self.undo.replaced.push((path, replaced));
     }
@@ -193,18 +194,18 @@ impl Overlay {
     }
 
     /// The request ends: what it has changed stays.
-    pub(crate) fn keep(&mut self) {
+    pub(crate) fn clear_undo(&mut self) {
         self.undo.replaced.clear();
     }
 
     /// Takes back what was changed since [`Overlay::begin`].
-    pub(crate) fn take_back(&mut self, tree: &Tree) {
+    pub(crate) fn rollback(&mut self, tree: &Tree) {
         while let Some((path, replaced)) = self.undo.replaced.pop() {
             if let Some(node) = self.nodes.remove(&path) {
-                self.disown(&path, &node);
+                self.untrack_ephemeral(&path, &node);
             }
             if let Some(node) = replaced {
-                self.own(tree, &path, &node);
+                self.track_ephemeral(tree, &path, &node);
                 self.nodes.insert(path, node);
             }
         }
@@ -216,13 +217,13 @@ impl Overlay {
     pub(crate) fn ephemerals(&self, tree: &Tree, session: SessionId) -> BTreeSet<Path> {
         let created = self.created.get(&session).into_iter().flatten().cloned();
         // Of what is pending, `created` knows: a name may be another's by then.
-        let settled = tree.ephemerals(session).map(Path::from);
+        let applied_state = tree.ephemerals(session).map(Path::from);
         let created = created.filter(|_| !is_planted(Mutant::FreshEphemeralsStay));
-        settled.filter(|path| !self.nodes.contains_key(path)).chain(created).collect()
+        applied_state.filter(|path| !self.nodes.contains_key(path)).chain(created).collect()
     }
 
     /// A list to keep: the open one, which nearly every node has, is shared.
-    pub(crate) fn keep_acl(&self, acl: &[Acl<'_>]) -> AclList {
+    pub(crate) fn to_acl_list(&self, acl: &[Acl<'_>]) -> AclList {
         if *acl == *self.open_acl {
             return self.open_acl.clone();
         }

@@ -21,18 +21,18 @@ pub struct ExtendedTypes {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Owner {
     /// Nobody: it stays until deleted.
-    Nobody,
+    Persistent,
     /// A session.
     Session(SessionId),
     /// Its children: a container.
-    Children,
+    Container,
     /// Changes within its time to live, in milliseconds.
     Ttl(i64),
 }
 
 /// Whether what a server takes for a session is the time to live of a znode, because it was not told that there is such a thing.
 #[must_use]
-pub fn marks_ttl(owner: SessionId) -> bool {
+pub fn is_ttl_owner(owner: SessionId) -> bool {
     let types = ExtendedTypes { enabled: true, emulate_353: false };
     matches!(Owner::read(owner.0, types), Owner::Ttl(_))
 }
@@ -43,13 +43,13 @@ impl Owner {
     #[must_use]
     pub fn read(raw: i64, types: ExtendedTypes) -> Owner {
         match raw {
-            0 => Owner::Nobody,
-            CONTAINER => Owner::Children,
+            0 => Owner::Persistent,
+            CONTAINER => Owner::Container,
             _ if !types.enabled => Owner::Session(SessionId(raw)),
             _ if types.emulate_353 && raw < 0 => Owner::Ttl(raw & TTL_MS_MAX),
             _ if raw & EXTENDED_MASK != EXTENDED_MASK => Owner::Session(SessionId(raw)),
             _ if raw & TYPE_MASK == 0 => Owner::Ttl(raw & TTL_MS_MAX),
-            _ => Owner::Nobody,
+            _ => Owner::Persistent,
         }
     }
 
@@ -57,19 +57,19 @@ impl Owner {
     #[must_use]
     pub fn write(self) -> i64 {
         match self {
-            Owner::Nobody => 0,
+            Owner::Persistent => 0,
             Owner::Session(session) => session.0,
-            Owner::Children => CONTAINER,
+            Owner::Container => CONTAINER,
             Owner::Ttl(ttl_ms) => EXTENDED_MASK | ttl_ms,
         }
     }
 
     /// What clients see as `ephemeralOwner`.
     #[must_use]
-    pub fn shown(self) -> i64 {
+    pub fn client_visible(self) -> i64 {
         match self {
             Owner::Session(session) => session.0,
-            Owner::Nobody | Owner::Children | Owner::Ttl(_) => 0,
+            Owner::Persistent | Owner::Container | Owner::Ttl(_) => 0,
         }
     }
 }
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn owners_are_read_as_the_options_say() {
+    fn owners_are_decoded_according_to_the_options() {
         let off = ExtendedTypes::default();
         let on = ExtendedTypes { enabled: true, emulate_353: false };
         let old = ExtendedTypes { enabled: true, emulate_353: true };
@@ -89,10 +89,10 @@ mod tests {
         assert_eq!(Owner::read(ttl, off), Owner::Session(SessionId(ttl)));
         assert_eq!(Owner::read(i64::MIN + 1000, old), Owner::Ttl(1000));
         assert_eq!(Owner::read(i64::MIN + 1000, on), Owner::Session(SessionId(i64::MIN + 1000)));
-        assert_eq!(Owner::read(ttl | 1 << 40, on), Owner::Nobody);
+        assert_eq!(Owner::read(ttl | 1 << 40, on), Owner::Persistent);
         for types in [off, on, old] {
-            assert_eq!(Owner::read(0, types), Owner::Nobody);
-            assert_eq!(Owner::read(i64::MIN, types), Owner::Children);
+            assert_eq!(Owner::read(0, types), Owner::Persistent);
+            assert_eq!(Owner::read(i64::MIN, types), Owner::Container);
             assert_eq!(Owner::read(0x100, types), Owner::Session(SessionId(0x100)));
         }
     }

@@ -6,11 +6,11 @@ const PAGE: usize = 4096;
 
 /// A list that grows without moving more than a page of what it holds: clients wait meanwhile, and the chunks of twenty million nodes
 /// are 80 MB.
-pub(crate) struct Paged<T>(Vec<Vec<T>>);
+pub(crate) struct PagedVec<T>(Vec<Vec<T>>);
 
-impl<T> Paged<T> {
-    pub(crate) fn new() -> Paged<T> {
-        Paged(Vec::new())
+impl<T> PagedVec<T> {
+    pub(crate) fn new() -> PagedVec<T> {
+        PagedVec(Vec::new())
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -25,17 +25,17 @@ impl<T> Paged<T> {
     }
 }
 
-impl<T> Index<usize> for Paged<T> {
+impl<T> Index<usize> for PagedVec<T> {
     type Output = T;
 
-    fn index(&self, place: usize) -> &T {
-        &self.0[place / PAGE][place % PAGE]
+    fn index(&self, position: usize) -> &T {
+        &self.0[position / PAGE][position % PAGE]
     }
 }
 
-impl<T> IndexMut<usize> for Paged<T> {
-    fn index_mut(&mut self, place: usize) -> &mut T {
-        &mut self.0[place / PAGE][place % PAGE]
+impl<T> IndexMut<usize> for PagedVec<T> {
+    fn index_mut(&mut self, position: usize) -> &mut T {
+        &mut self.0[position / PAGE][position % PAGE]
     }
 }
 
@@ -44,13 +44,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_one_list_across_its_pages() {
-        let mut list = Paged::new();
-        for place in 0..=2 * PAGE {
-            assert_eq!(list.len(), place);
+    fn indexing_spans_pages() {
+        let mut list = PagedVec::new();
+        for position in 0..=2 * PAGE {
+            assert_eq!(list.len(), position);
             list.push(0);
-            list[place] = place;
+            list[position] = position;
         }
-        assert!((0..=2 * PAGE).all(|place| list[place] == place));
+        assert!((0..=2 * PAGE).all(|position| list[position] == position));
     }
 }

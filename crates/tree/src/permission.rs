@@ -16,11 +16,11 @@ const NAMES_BYTES_MAX: usize = 1 << 20;
 
 /// What a request has found out about long lists, so that one with thousands of parts compares them once.
 #[derive(Debug, Default)]
-pub struct Verdicts(RefCell<BTreeMap<(usize, i32), (AclList, bool)>>);
+pub struct AclCache(RefCell<BTreeMap<(usize, i32), (AclList, bool)>>);
 
-impl Verdicts {
+impl AclCache {
     /// Comparisons that are repeated rather than remembered.
-    const FEW: usize = 256;
+    const UNCACHED_MAX: usize = 256;
 
     /// As [`permits`], for the same schemes and identities each time.
     #[must_use]
@@ -28,17 +28,17 @@ impl Verdicts {
         &self,
         schemes: &Authenticator,
         acl: &AclList,
-        wanted: i32,
+        required: i32,
         identities: &[Id<'_>],
     ) -> bool {
-        if acl.len() * identities.len() <= Verdicts::FEW {
-            return permits(schemes, acl, wanted, identities);
+        if acl.len() * identities.len() <= AclCache::UNCACHED_MAX {
+            return permits(schemes, acl, required, identities);
         }
         // The list is kept with the verdict: no other can have its address meanwhile.
-        let key = (AclList::as_ptr(acl).addr(), wanted);
+        let key = (AclList::as_ptr(acl).addr(), required);
         let mut known = self.0.borrow_mut();
-        let judge = || (acl.clone(), permits(schemes, acl, wanted, identities));
-        known.entry(key).or_insert_with(judge).1
+        let evaluate = || (acl.clone(), permits(schemes, acl, required, identities));
+        known.entry(key).or_insert_with(evaluate).1
     }
 }
 
@@ -48,14 +48,15 @@ impl Verdicts {
 pub fn permits(
     schemes: &Authenticator,
     acl: &[Acl<'_>],
-    wanted: i32,
+    required: i32,
     identities: &[Id<'_>],
 ) -> bool {
     let grants = |entry: &Acl<'_>| {
         let (scheme, name) = (entry.id.scheme(), entry.id.name());
-        let held = |id: &Id<'_>| id.scheme() == scheme && schemes.matches(scheme, id.name(), name);
-        entry.perms & wanted != 0
-            && ((scheme == "world" && name == "anyone") || identities.iter().any(held))
+        let matches_id =
+            |id: &Id<'_>| id.scheme() == scheme && schemes.matches(scheme, id.name(), name);
+        entry.perms & required != 0
+            && ((scheme == "world" && name == "anyone") || identities.iter().any(matches_id))
     };
     // Most are open to all: then the identities need not be looked at, which for thousands of watchers
     // at once means waiting for memory each time.
@@ -69,16 +70,16 @@ pub fn permits(
 /// [`ErrorCode::InvalidAcl`] when the list is empty or too long, or an entry names nobody.
 pub(crate) fn effective_acl<'a>(
     schemes: &Authenticator,
-    asked: Option<&[Acl<'a>]>,
+    requested: Option<&[Acl<'a>]>,
     identities: &[Id<'static>],
 ) -> Result<Vec<Acl<'a>>, ErrorCode> {
-    let asked = asked.unwrap_or_default();
+    let requested = requested.unwrap_or_default();
     let (mut effective, mut names_bytes): (Vec<Acl<'a>>, usize) = (Vec::new(), 0);
-    if asked.len() > ENTRIES_MAX {
+    if requested.len() > ENTRIES_MAX {
         return Err(ErrorCode::InvalidAcl);
     }
-    for (index, entry) in asked.iter().enumerate() {
-        if asked[..index].contains(entry) {
+    for (index, entry) in requested.iter().enumerate() {
+        if requested[..index].contains(entry) {
             continue;
         }
         if entry.id.scheme() == "auth" {
@@ -91,7 +92,7 @@ pub(crate) fn effective_acl<'a>(
                 return Err(ErrorCode::InvalidAcl);
             }
         } else {
-            demand_known(schemes, &entry.id)?;
+            validate_id(schemes, &entry.id)?;
             effective.push(entry.clone());
         }
     }
@@ -100,12 +101,12 @@ pub(crate) fn effective_acl<'a>(
 
 /// Whether an entry may name this identity. Java trips over a missing name where a scheme looks at
 /// it, and calls the request undecodable.
-fn demand_known(schemes: &Authenticator, id: &Id<'_>) -> Result<(), ErrorCode> {
+fn validate_id(schemes: &Authenticator, id: &Id<'_>) -> Result<(), ErrorCode> {
     let scheme = id.scheme();
     match id.id.as_deref() {
-        None if scheme == "world" || schemes.offers(scheme) => Err(ErrorCode::MarshallingError),
+        None if scheme == "world" || schemes.supports(scheme) => Err(ErrorCode::MarshallingError),
         Some("anyone") if scheme == "world" => Ok(()),
-        Some(name) if schemes.accepts(scheme, name) => Ok(()),
+        Some(name) if schemes.is_valid_id(scheme, name) => Ok(()),
         Some(_) | None => Err(ErrorCode::InvalidAcl),
     }
 }
@@ -131,21 +132,21 @@ mod tests {
     use crate::auth::DigestScheme;
 
     #[test]
-    fn a_list_has_an_end() {
+    fn acl_size_is_limited() {
         let schemes = Authenticator { digest: Some(DigestScheme::default()) };
         let entries = |scheme: &'static str, name: &'static str, count: i32| -> Vec<Acl<'static>> {
             (0..count).map(|perms| Acl { perms, id: Id::new(scheme, name) }).collect()
         };
         let own = vec![Id::new("digest", "a:x"), Id::new("digest", "b:x")];
-        let length = |asked: &[Acl<'static>]| {
-            effective_acl(&schemes, Some(asked), &own).map(|effective| effective.len())
+        let length = |requested: &[Acl<'static>]| {
+            effective_acl(&schemes, Some(requested), &own).map(|effective| effective.len())
         };
         assert_eq!(length(&entries("world", "anyone", 1000)), Ok(1000));
         assert_eq!(length(&entries("world", "anyone", 1001)), Err(ErrorCode::InvalidAcl));
         assert_eq!(length(&entries("auth", "", 500)), Ok(1000));
         assert_eq!(length(&entries("auth", "", 501)), Err(ErrorCode::InvalidAcl));
         let long = [Id::new("digest", "x".repeat(60_000))];
-        let asked = entries("auth", "", 18);
-        assert_eq!(effective_acl(&schemes, Some(&asked), &long), Err(ErrorCode::InvalidAcl));
+        let requested = entries("auth", "", 18);
+        assert_eq!(effective_acl(&schemes, Some(&requested), &long), Err(ErrorCode::InvalidAcl));
     }
 }

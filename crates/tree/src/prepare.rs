@@ -12,11 +12,11 @@ use wire::{
 use crate::acl_table::AclList;
 use crate::auth::Authenticator;
 use crate::digest;
-use crate::overlay::{Overlay, Pending};
+use crate::overlay::{Overlay, PendingNode};
 use crate::owner::{Owner, TTL_MS_MAX};
-use crate::permission::{Verdicts, effective_acl};
+use crate::permission::{AclCache, effective_acl};
 use crate::quota;
-use crate::store::WARM_MAX;
+use crate::store::PREFETCH_MAX;
 use crate::tree::{PROTECTED, Tree, length};
 
 /// What decides whether a request may become a transaction.
@@ -40,7 +40,7 @@ pub struct Rules {
 
 /// Who asks, and the place in the order that the answer takes.
 #[derive(Clone, Copy, Debug)]
-pub struct Origin<'r> {
+pub struct TxnContext<'r> {
     /// The session; 0 for the server itself.
     pub session: SessionId,
     /// The request's xid; 0 for the server itself.
@@ -53,7 +53,7 @@ pub struct Origin<'r> {
     pub identities: &'r [Id<'static>],
 }
 
-impl Origin<'_> {
+impl TxnContext<'_> {
     fn header(&self, op: OpCode) -> TxnHeader {
         TxnHeader {
             session: self.session,
@@ -69,11 +69,11 @@ impl Origin<'_> {
 const RECOUNTS_MAX: usize = 16;
 
 /// One preparation: everything that is only read meanwhile.
-struct Preparation<'p> {
+struct Preparer<'p> {
     tree: &'p Tree,
     rules: &'p Rules,
-    origin: &'p Origin<'p>,
-    verdicts: Verdicts,
+    context: &'p TxnContext<'p>,
+    acl_cache: AclCache,
 }
 
 impl Overlay {
@@ -85,18 +85,18 @@ impl Overlay {
         &mut self,
         tree: &Tree,
         rules: &Rules,
-        origin: &Origin<'_>,
+        context: &TxnContext<'_>,
         request: &WriteRequest<'_>,
         out: &mut Vec<u8>,
     ) {
         let start = out.len();
-        origin.header(request.op()).write(out);
-        let preparation = Preparation { tree, rules, origin, verdicts: Verdicts::default() };
+        context.header(request.op()).write(out);
+        let preparer = Preparer { tree, rules, context, acl_cache: AclCache::default() };
         self.begin();
         let prepared = if let WriteRequest::Multi(parts) = request {
-            self.multi(&preparation, parts, out)
+            self.multi(&preparer, parts, out)
         } else {
-            preparation.single(self, request).map(|txn| txn.write(out))
+            preparer.single(self, request).map(|txn| txn.write(out))
         };
         let entry_bytes = out.len() - start + digest::LOGGED_LEN;
         let too_long = rules.entry_bytes_max > 0 && entry_bytes > rules.entry_bytes_max;
@@ -104,22 +104,22 @@ impl Overlay {
             // What a session leaves cannot be refused; unlisted, every reader finds it by itself.
             Ok(()) if too_long && matches!(request, WriteRequest::CloseSession) => {
                 out.truncate(start);
-                origin.header(OpCode::CloseSession).write(out);
+                context.header(OpCode::CloseSession).write(out);
             }
             Ok(()) if !too_long => self.write_digest(tree, out),
             refused => {
                 let code = refused.err().unwrap_or(ErrorCode::BadArguments);
-                self.take_back(tree);
+                self.rollback(tree);
                 out.truncate(start);
-                Self::prepare_error(origin, code, out);
+                Self::prepare_error(context, code, out);
             }
         }
-        self.keep();
+        self.clear_undo();
     }
 
     /// Appends the entry of a request that has failed already.
-    pub fn prepare_error(origin: &Origin<'_>, code: ErrorCode, out: &mut Vec<u8>) {
-        origin.header(OpCode::Error).write(out);
+    pub fn prepare_error(context: &TxnContext<'_>, code: ErrorCode, out: &mut Vec<u8>) {
+        context.header(OpCode::Error).write(out);
         Txn::Error(code.code()).write(out);
     }
 
@@ -127,11 +127,11 @@ impl Overlay {
     pub fn prepare_session(
         &mut self,
         tree: &Tree,
-        origin: &Origin<'_>,
+        context: &TxnContext<'_>,
         timeout_ms: i32,
         out: &mut Vec<u8>,
     ) {
-        origin.header(OpCode::CreateSession).write(out);
+        context.header(OpCode::CreateSession).write(out);
         Txn::CreateSession(timeout_ms).write(out);
         self.write_digest(tree, out);
     }
@@ -149,23 +149,23 @@ impl Overlay {
     /// When a part turns out to be undecodable, and with it the whole.
     fn multi(
         &mut self,
-        preparation: &Preparation<'_>,
+        preparer: &Preparer<'_>,
         parts: &[WriteRequest<'_>],
         out: &mut Vec<u8>,
     ) -> Result<(), ErrorCode> {
-        let recounted = parts.iter().filter(|part| quota::is_recounted(part));
+        let recounted = parts.iter().filter(|part| quota::triggers_recount(part));
         if recounted.count() > RECOUNTS_MAX {
             return Err(ErrorCode::BadArguments);
         }
         let (mut has_failed, begin) = (false, out.len());
         // A count that does not fit cannot have been decoded from a frame.
         i32::try_from(parts.len()).unwrap_or(i32::MAX).write(out);
-        for (place, part) in parts.iter().enumerate() {
-            if place % WARM_MAX == 0 {
-                let next = parts[place..].iter().take(WARM_MAX);
-                preparation.tree.warm(next.filter_map(|part| part.path().map(str::as_bytes)));
+        for (index, part) in parts.iter().enumerate() {
+            if index % PREFETCH_MAX == 0 {
+                let next = parts[index..].iter().take(PREFETCH_MAX);
+                preparer.tree.prefetch(next.filter_map(|part| part.path().map(str::as_bytes)));
             }
-            let prepared = match preparation.single_unless(has_failed, self, part) {
+            let prepared = match preparer.single_unless_failed(has_failed, self, part) {
                 Err(ErrorCode::MarshallingError) => return Err(ErrorCode::MarshallingError),
                 prepared => prepared,
             };
@@ -177,21 +177,21 @@ impl Overlay {
             let start = wire::begin_frame(out);
             txn.write(out);
             wire::end_frame(out, start);
-            let bytes_max = preparation.rules.entry_bytes_max;
+            let bytes_max = preparer.rules.entry_bytes_max;
             if bytes_max > 0 && out.len() - begin > bytes_max {
                 return Err(ErrorCode::BadArguments);
             }
         }
         if has_failed {
-            self.take_back(preparation.tree);
+            self.rollback(preparer.tree);
         }
         Ok(())
     }
 }
 
-impl Preparation<'_> {
+impl Preparer<'_> {
     /// A part of a multi; what stands behind the part that failed is not even looked at.
-    fn single_unless<'a>(
+    fn single_unless_failed<'a>(
         &self,
         has_failed: bool,
         overlay: &mut Overlay,
@@ -225,13 +225,13 @@ impl Preparation<'_> {
         overlay: &mut Overlay,
         create: &CreateRequest<'a>,
     ) -> Result<Txn<'a>, ErrorCode> {
-        let zxid = self.origin.zxid;
+        let zxid = self.context.zxid;
         let mode = self.create_mode(create)?;
         let parent_path = parent_of(&create.path)?;
         let acl =
-            effective_acl(&self.rules.schemes, create.acl.as_deref(), self.origin.identities)?;
+            effective_acl(&self.rules.schemes, create.acl.as_deref(), self.context.identities)?;
         let mut parent = overlay.node(self.tree, parent_path)?;
-        self.demand(Perms::CREATE, &parent.acl)?;
+        self.check_permission(Perms::CREATE, &parent.acl)?;
         let path = match mode.is_sequential() {
             true => Text::Owned(format!("{}{:010}", create.path, parent.stat.cversion)),
             false => create.path.clone(),
@@ -244,22 +244,22 @@ impl Preparation<'_> {
             return Err(ErrorCode::NoChildrenForEphemerals);
         }
         let data_len = create.data.map_or(0, length);
-        self.demand_quota(overlay, &path, data_len, 1)?;
+        self.check_quota(overlay, &path, data_len, 1)?;
 
         parent.stat.cversion = parent.stat.cversion.wrapping_add(1);
         parent.stat.pzxid = zxid;
         parent.children += 1;
         let parent_cversion = parent.stat.cversion;
         let owner = self.owner_for(create, mode);
-        let node = Pending {
+        let node = PendingNode {
             zxid,
             exists: true,
             stat: self.new_stat(owner),
             children: 0,
-            acl: overlay.keep_acl(&acl),
+            acl: overlay.to_acl_list(&acl),
             digest_prefix: self.digest_prefix(&path, create.data),
             data_len,
-            counted: 0,
+            digest_contribution: 0,
         };
         overlay.change(self.tree, parent_path, zxid, parent);
         overlay.change(self.tree, &path, zxid, node);
@@ -267,7 +267,7 @@ impl Preparation<'_> {
         let (data, acl) = (create.data, Some(acl));
         let ephemeral = matches!(owner, Owner::Session(_));
         Ok(match (create.op, owner) {
-            (_, Owner::Children) => {
+            (_, Owner::Container) => {
                 Txn::CreateContainer(CreateContainerTxn { path, data, acl, parent_cversion })
             }
             (_, Owner::Ttl(ttl_ms)) => {
@@ -299,18 +299,18 @@ impl Preparation<'_> {
     /// The operation, not the mode, makes a container or TTL node.
     fn owner_for(&self, create: &CreateRequest<'_>, mode: CreateMode) -> Owner {
         if create.op == OpCode::CreateContainer {
-            Owner::Children
+            Owner::Container
         } else if create.op == OpCode::CreateTtl {
             Owner::Ttl(create.ttl_ms)
         } else if mode.is_ephemeral() {
-            Owner::Session(self.origin.session)
+            Owner::Session(self.context.session)
         } else {
-            Owner::Nobody
+            Owner::Persistent
         }
     }
 
     fn new_stat(&self, owner: Owner) -> StatPersisted {
-        let (zxid, time) = (self.origin.zxid, self.origin.wall_ms);
+        let (zxid, time) = (self.context.zxid, self.context.wall_ms);
         StatPersisted {
             czxid: zxid,
             mzxid: zxid,
@@ -329,7 +329,7 @@ impl Preparation<'_> {
     ) -> Result<Txn<'a>, ErrorCode> {
         let parent_path = deletable_parent_of(&delete.path)?;
         let parent = overlay.node(self.tree, parent_path)?;
-        self.demand(Perms::DELETE, &parent.acl)?;
+        self.check_permission(Perms::DELETE, &parent.acl)?;
         let node = overlay.node(self.tree, &delete.path)?;
         next_version(node.stat.version, delete.version)?;
         if node.children > 0 {
@@ -343,9 +343,9 @@ impl Preparation<'_> {
     fn reap<'a>(&self, overlay: &mut Overlay, path: &Text<'a>) -> Result<Txn<'a>, ErrorCode> {
         let parent_path = deletable_parent_of(path)?;
         let parent = overlay.node(self.tree, parent_path)?;
-        if self.origin.session != SessionId::NONE {
+        if self.context.session != SessionId::NONE {
             // A client can send this request too, and needs the permission of a delete (C-049).
-            self.demand(Perms::DELETE, &parent.acl)?;
+            self.check_permission(Perms::DELETE, &parent.acl)?;
         }
         let node = overlay.node(self.tree, path)?;
         if node.children > 0 {
@@ -358,9 +358,9 @@ impl Preparation<'_> {
         Ok(Txn::DeleteContainer(DeleteTxn { path: path.clone() }))
     }
 
-    fn remove(&self, overlay: &mut Overlay, path: &str, parent_path: &str, node: Pending) {
-        let zxid = self.origin.zxid;
-        overlay.change(self.tree, path, zxid, Pending { exists: false, ..node });
+    fn remove(&self, overlay: &mut Overlay, path: &str, parent_path: &str, node: PendingNode) {
+        let zxid = self.context.zxid;
+        overlay.change(self.tree, path, zxid, PendingNode { exists: false, ..node });
         if let Ok(mut parent) = overlay.node(self.tree, parent_path) {
             parent.children -= 1;
             parent.stat.pzxid = zxid;
@@ -375,16 +375,16 @@ impl Preparation<'_> {
     ) -> Result<Txn<'a>, ErrorCode> {
         validate(&set.path)?;
         let mut node = overlay.node(self.tree, &set.path)?;
-        self.demand(Perms::WRITE, &node.acl)?;
+        self.check_permission(Perms::WRITE, &node.acl)?;
         let data_len = set.data.map_or(0, length);
-        self.demand_quota(overlay, &set.path, data_len - node.data_len, 0)?;
+        self.check_quota(overlay, &set.path, data_len - node.data_len, 0)?;
         let version = next_version(node.stat.version, set.version)?;
         node.stat.version = version;
-        node.stat.mzxid = self.origin.zxid;
-        node.stat.mtime = self.origin.wall_ms;
+        node.stat.mzxid = self.context.zxid;
+        node.stat.mtime = self.context.wall_ms;
         node.data_len = data_len;
         node.digest_prefix = self.digest_prefix(&set.path, set.data);
-        overlay.change(self.tree, &set.path, self.origin.zxid, node);
+        overlay.change(self.tree, &set.path, self.context.zxid, node);
         Ok(Txn::SetData(SetDataTxn { path: set.path.clone(), data: set.data, version }))
     }
 
@@ -394,14 +394,14 @@ impl Preparation<'_> {
         set: &SetAclRequest<'a>,
     ) -> Result<Txn<'a>, ErrorCode> {
         validate(&set.path)?;
-        let acl = effective_acl(&self.rules.schemes, set.acl.as_deref(), self.origin.identities)?;
+        let acl = effective_acl(&self.rules.schemes, set.acl.as_deref(), self.context.identities)?;
         let mut node = overlay.node(self.tree, &set.path)?;
-        self.demand(Perms::ADMIN, &node.acl)?;
+        self.check_permission(Perms::ADMIN, &node.acl)?;
         let version = next_version(node.stat.aversion, set.version)?;
         node.stat.aversion = version;
         // What is prepared behind it is judged by the new list at once (C-027).
-        node.acl = overlay.keep_acl(&acl);
-        overlay.change(self.tree, &set.path, self.origin.zxid, node);
+        node.acl = overlay.to_acl_list(&acl);
+        overlay.change(self.tree, &set.path, self.context.zxid, node);
         Ok(Txn::SetAcl(SetAclTxn { path: set.path.clone(), acl: Some(acl), version }))
     }
 
@@ -412,14 +412,14 @@ impl Preparation<'_> {
     ) -> Result<Txn<'a>, ErrorCode> {
         validate(&check.path)?;
         let node = overlay.node(self.tree, &check.path)?;
-        self.demand(Perms::READ, &node.acl)?;
+        self.check_permission(Perms::READ, &node.acl)?;
         let version = next_version(node.stat.version, check.version)?;
         Ok(Txn::Check(CheckTxn { path: check.path.clone(), version }))
     }
 
     /// The parents lose their children here and now (C-019).
     fn close_session(&self, overlay: &mut Overlay) -> Txn<'static> {
-        let paths = overlay.ephemerals(self.tree, self.origin.session);
+        let paths = overlay.ephemerals(self.tree, self.context.session);
         for path in &paths {
             if let (Ok(parent), Ok(node)) = (parent_of(path), overlay.node(self.tree, path)) {
                 self.remove(overlay, path, parent, node);
@@ -430,23 +430,23 @@ impl Preparation<'_> {
         Txn::CloseSession((!without).then(|| CloseSessionTxn { paths: listed() }))
     }
 
-    fn owner_of(&self, node: &Pending) -> Owner {
+    fn owner_of(&self, node: &PendingNode) -> Owner {
         Owner::read(node.stat.ephemeral_owner, self.tree.options().types)
     }
 
     fn digest_prefix(&self, path: &str, data: Option<&[u8]>) -> u32 {
-        if self.tree.digests(path) { digest::prefix(path, data) } else { 0 }
+        if self.tree.is_in_digest(path) { digest::prefix(path, data) } else { 0 }
     }
 
-    fn demand(&self, perms: i32, acl: &AclList) -> Result<(), ErrorCode> {
-        let (schemes, identities) = (&self.rules.schemes, self.origin.identities);
+    fn check_permission(&self, perms: i32, acl: &AclList) -> Result<(), ErrorCode> {
+        let (schemes, identities) = (&self.rules.schemes, self.context.identities);
         let permitted =
-            self.rules.skip_acl || self.verdicts.permits(schemes, acl, perms, identities);
+            self.rules.skip_acl || self.acl_cache.permits(schemes, acl, perms, identities);
         permitted.then_some(()).ok_or(ErrorCode::NoAuth)
     }
 
     /// Hard limits go by what has been applied, as in Java; soft ones are the operator's to watch.
-    fn demand_quota(
+    fn check_quota(
         &self,
         overlay: &mut Overlay,
         path: &str,
@@ -465,12 +465,12 @@ impl Preparation<'_> {
         let (Some(limits), Some(used)) = read else {
             return Ok(());
         };
-        let then = used.plus(count, bytes);
-        let exceeds = |limit: Option<(i64, bool)>, then: i64, more: i64| {
-            more != 0 && matches!(limit, Some((limit, true)) if then > limit)
+        let projected = used.plus(count, bytes);
+        let exceeds = |limit: Option<(i64, bool)>, projected: i64, more: i64| {
+            more != 0 && matches!(limit, Some((limit, true)) if projected > limit)
         };
-        let exceeded = exceeds(limits.count_limit(), then.count, count)
-            || exceeds(limits.bytes_limit(), then.bytes, bytes);
+        let exceeded = exceeds(limits.count_limit(), projected.count, count)
+            || exceeds(limits.bytes_limit(), projected.bytes, bytes);
         if !exceeded {
             return Ok(());
         }

@@ -28,17 +28,17 @@ pub struct Limits {
 }
 
 /// Whether a request has all below a path counted.
-pub(crate) fn is_recounted(request: &WriteRequest<'_>) -> bool {
+pub(crate) fn triggers_recount(request: &WriteRequest<'_>) -> bool {
     let WriteRequest::Create(create) = request else { return false };
     create
         .path
         .rsplit_once('/')
-        .is_some_and(|(parent, name)| name == STATS && subject(parent).is_some())
+        .is_some_and(|(parent, name)| name == STATS && limited_path(parent).is_some())
 }
 
 impl Limits {
     /// A count of nodes and bytes.
-    pub(crate) fn counted(count: i64, bytes: i64) -> Limits {
+    pub(crate) fn usage(count: i64, bytes: i64) -> Limits {
         Limits { count, bytes, count_hard: -1, bytes_hard: -1 }
     }
 
@@ -54,7 +54,7 @@ impl Limits {
     /// A stray `=` stands before the hard limits: older servers write and expect it
     /// (`StatsTrack`, C-018).
     pub(crate) fn parse(data: &[u8]) -> Limits {
-        let mut limits = Limits::counted(-1, -1);
+        let mut limits = Limits::usage(-1, -1);
         let text = core::str::from_utf8(data).unwrap_or_default();
         for pair in text.split([',', ';']) {
             let mut parts = pair.split('=');
@@ -75,16 +75,16 @@ impl Limits {
 
     /// The limit of nodes in force, and whether it is hard. A hard one replaces the soft one.
     pub(crate) fn count_limit(&self) -> Option<(i64, bool)> {
-        in_force(self.count, self.count_hard)
+        effective_limit(self.count, self.count_hard)
     }
 
     /// The limit of bytes in force, and whether it is hard.
     pub(crate) fn bytes_limit(&self) -> Option<(i64, bool)> {
-        in_force(self.bytes, self.bytes_hard)
+        effective_limit(self.bytes, self.bytes_hard)
     }
 }
 
-fn in_force(soft: i64, hard: i64) -> Option<(i64, bool)> {
+fn effective_limit(soft: i64, hard: i64) -> Option<(i64, bool)> {
     match (soft, hard) {
         (_, 0..) => Some((hard, true)),
         (0.., _) => Some((soft, false)),
@@ -154,7 +154,7 @@ impl LimitedPaths {
 }
 
 /// The path whose limits or stats a node under [`ROOT`] holds; `parent` is that node's parent.
-pub(crate) fn subject(parent: &str) -> Option<&str> {
+pub(crate) fn limited_path(parent: &str) -> Option<&str> {
     parent.strip_prefix(ROOT)
 }
 
@@ -174,12 +174,12 @@ mod tests {
     use alloc::string::ToString;
 
     #[test]
-    fn the_text_is_that_of_java() {
+    fn text_format_matches_java() {
         let text = "count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=2";
         let limits = Limits::parse(text.as_bytes());
         assert_eq!((limits.count, limits.count_hard, limits.bytes_hard), (-1, 2, -1));
         assert_eq!(limits.to_string(), text);
-        assert_eq!(Limits::counted(3, 5).to_string(), "count=3,bytes=5");
+        assert_eq!(Limits::usage(3, 5).to_string(), "count=3,bytes=5");
         assert_eq!(limits.count_limit(), Some((2, true)));
         assert_eq!(Limits::parse(b"count=4").count_limit(), Some((4, false)));
         assert_eq!(Limits::parse(b"nonsense").bytes_limit(), None);

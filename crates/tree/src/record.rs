@@ -50,7 +50,7 @@ impl Links {
 
 /// What stands in front of every record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Head {
+pub(crate) struct Header {
     pub(crate) links: Links,
     pub(crate) acl: AclId,
     /// CRC-32 of path and data, what the digest keeps of them.
@@ -76,10 +76,10 @@ const CHANGED: u8 = 1 << 2;
 /// `pzxid` is not that of the creation.
 const PARENT: u8 = 1 << 3;
 /// One of the three counts is not zero.
-const COUNTED: u8 = 1 << 4;
+const VERSIONED: u8 = 1 << 4;
 /// Somebody owns it.
 const OWNED: u8 = 1 << 5;
-const STAT: u8 = CHANGED | PARENT | COUNTED | OWNED;
+const STAT: u8 = CHANGED | PARENT | VERSIONED | OWNED;
 
 /// The longest name and data that lie in a record, in bytes.
 pub(crate) const NAME_MAX: usize = 255;
@@ -94,13 +94,13 @@ pub(crate) fn is_small(name: &[u8], data: Option<&[u8]>) -> bool {
 
 /// How long the record of such a node is, in bytes.
 pub(crate) fn len(name: &[u8], data: Option<&[u8]>, stat: &StatPersisted) -> usize {
-    let held = SMALL_HEAD + name.len() + data.map_or(0, <[u8]>::len);
-    stat_len(stat_flags(stat)) + if is_small(name, data) { held } else { LARGE_HEAD }
+    let inline = SMALL_HEAD + name.len() + data.map_or(0, <[u8]>::len);
+    stat_len(stat_flags(stat)) + if is_small(name, data) { inline } else { LARGE_HEAD }
 }
 
 /// Appends a record that holds name and data.
 pub(crate) fn put_small(
-    head: &Head,
+    header: &Header,
     name: &[u8],
     data: Option<&[u8]>,
     stat: &StatPersisted,
@@ -108,7 +108,7 @@ pub(crate) fn put_small(
 ) {
     let name_len = u8::try_from(name.len()).expect("a small name");
     let flags = stat_flags(stat) | has_data(data.is_some());
-    put_head(len(name, data, stat), head, [flags, name_len], out);
+    put_header(len(name, data, stat), header, [flags, name_len], out);
     out.extend_from_slice(name);
     put_stat(stat, out);
     out.extend_from_slice(data.unwrap_or_default());
@@ -116,7 +116,7 @@ pub(crate) fn put_small(
 
 /// Where a large node's name and data are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Elsewhere {
+pub(crate) struct OverflowRef {
     pub(crate) index: u8,
     pub(crate) name_len: u32,
     pub(crate) has_data: bool,
@@ -124,22 +124,22 @@ pub(crate) struct Elsewhere {
 
 /// Appends a record whose name and data are kept elsewhere.
 pub(crate) fn put_large(
-    head: &Head,
-    elsewhere: Elsewhere,
+    header: &Header,
+    overflow: OverflowRef,
     stat: &StatPersisted,
     out: &mut Vec<u8>,
 ) {
-    let flags = stat_flags(stat) | LARGE | has_data(elsewhere.has_data);
-    put_head(LARGE_HEAD + stat_len(flags), head, [flags, elsewhere.index], out);
-    out.extend_from_slice(&elsewhere.name_len.to_le_bytes());
+    let flags = stat_flags(stat) | LARGE | has_data(overflow.has_data);
+    put_header(LARGE_HEAD + stat_len(flags), header, [flags, overflow.index], out);
+    out.extend_from_slice(&overflow.name_len.to_le_bytes());
     put_stat(stat, out);
 }
 
-fn put_head(len: usize, head: &Head, flags_and_byte: [u8; 2], out: &mut Vec<u8>) {
+fn put_header(len: usize, header: &Header, flags_and_byte: [u8; 2], out: &mut Vec<u8>) {
     out.extend_from_slice(&u16::try_from(len).expect("a record is short").to_le_bytes());
-    out.extend_from_slice(&head.links.pack());
-    out.extend_from_slice(&head.acl.0.to_le_bytes());
-    out.extend_from_slice(&head.digest_prefix.to_le_bytes());
+    out.extend_from_slice(&header.links.pack());
+    out.extend_from_slice(&header.acl.0.to_le_bytes());
+    out.extend_from_slice(&header.digest_prefix.to_le_bytes());
     out.extend_from_slice(&flags_and_byte);
 }
 
@@ -182,8 +182,8 @@ pub(crate) fn overwrite_stat(record: &mut [u8], stat: &StatPersisted) -> bool {
 pub(crate) fn overwrite(record: &mut [u8], data: Option<&[u8]>, stat: &StatPersisted) -> bool {
     let new = data.unwrap_or_default();
     let old = Record(record);
-    let held = if old.elsewhere().is_none() { old.data() } else { return false };
-    let same = held.map(<[u8]>::len) == data.map(<[u8]>::len);
+    let inline = if old.overflow().is_none() { old.data() } else { return false };
+    let same = inline.map(<[u8]>::len) == data.map(<[u8]>::len);
     if !same || !overwrite_stat(record, stat) {
         return false;
     }
@@ -197,8 +197,8 @@ pub(crate) fn overwrite(record: &mut [u8], data: Option<&[u8]>, stat: &StatPersi
 pub(crate) struct Record<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Record<'a> {
-    pub(crate) fn head(self) -> Head {
-        Head { links: self.links(), acl: self.acl(), digest_prefix: self.digest_prefix() }
+    pub(crate) fn header(self) -> Header {
+        Header { links: self.links(), acl: self.acl(), digest_prefix: self.digest_prefix() }
     }
 
     pub(crate) fn links(self) -> Links {
@@ -227,8 +227,8 @@ impl<'a> Record<'a> {
     }
 
     /// Where name and data are; none if they are here.
-    pub(crate) fn elsewhere(self) -> Option<Elsewhere> {
-        (self.flags() & LARGE != 0).then(|| Elsewhere {
+    pub(crate) fn overflow(self) -> Option<OverflowRef> {
+        (self.flags() & LARGE != 0).then(|| OverflowRef {
             index: self.0[BYTE_AT],
             name_len: self.int(SMALL_HEAD),
             has_data: self.has_data(),
@@ -256,7 +256,7 @@ impl<'a> Record<'a> {
         let (czxid, ctime) = (long(0, 0), long(0, 0));
         let (mzxid, mtime) = (long(CHANGED, czxid), long(CHANGED, ctime));
         let (pzxid, ephemeral_owner) = (long(PARENT, czxid), long(OWNED, 0));
-        let mut count = || match flags & COUNTED == COUNTED {
+        let mut count = || match flags & VERSIONED == VERSIONED {
             true => i32::from_le_bytes(take(&mut rest)),
             false => 0,
         };
@@ -298,7 +298,7 @@ fn stat_flags(stat: &StatPersisted) -> u8 {
     let parts = [
         (CHANGED, stat.mzxid != stat.czxid || stat.mtime != stat.ctime),
         (PARENT, stat.pzxid != stat.czxid),
-        (COUNTED, (stat.version, stat.cversion, stat.aversion) != (0, 0, 0)),
+        (VERSIONED, (stat.version, stat.cversion, stat.aversion) != (0, 0, 0)),
         (OWNED, stat.ephemeral_owner != 0),
     ];
     parts.iter().fold(0, |flags, (flag, present)| if *present { flags | flag } else { flags })
@@ -319,7 +319,7 @@ fn pack(stat: &StatPersisted, mut put: impl FnMut(&[u8])) {
     if flags & OWNED != 0 {
         put(&stat.ephemeral_owner.to_le_bytes());
     }
-    if flags & COUNTED != 0 {
+    if flags & VERSIONED != 0 {
         for count in [stat.version, stat.cversion, stat.aversion] {
             put(&count.to_le_bytes());
         }
@@ -331,7 +331,7 @@ fn put_stat(stat: &StatPersisted, out: &mut Vec<u8>) {
 }
 
 fn stat_len(flags: u8) -> usize {
-    let parts = [(CHANGED, 16), (PARENT, 8), (OWNED, 8), (COUNTED, 12)];
+    let parts = [(CHANGED, 16), (PARENT, 8), (OWNED, 8), (VERSIONED, 12)];
     let present = parts.iter().filter(|(flag, _)| flags & flag != 0);
     16 + present.map(|(_, length)| length).sum::<usize>()
 }
@@ -350,7 +350,7 @@ fn array<const N: usize>(bytes: &[u8]) -> [u8; N] {
 mod tests {
     use super::*;
 
-    const HEAD: Head = Head {
+    const HEAD: Header = Header {
         links: Links {
             parent: NodeId(1),
             first_child: NodeId(2),
@@ -363,16 +363,16 @@ mod tests {
     };
 
     #[test]
-    fn a_head_is_changed_in_place() {
+    fn header_is_overwritten_in_place() {
         let mut bytes = Vec::new();
-        put_small(&HEAD, b"name", Some(b"data"), &stat(COUNTED), &mut bytes);
-        assert_eq!(Record(&bytes).head(), HEAD);
+        put_small(&HEAD, b"name", Some(b"data"), &stat(VERSIONED), &mut bytes);
+        assert_eq!(Record(&bytes).header(), HEAD);
         overwrite_links(&mut bytes, &Links::NONE);
         overwrite_acl(&mut bytes, AclId::OPEN);
         overwrite_digest_prefix(&mut bytes, 7);
         let record = Record(&bytes);
-        let head = Head { links: Links::NONE, acl: AclId::OPEN, digest_prefix: 7 };
-        assert_eq!((record.head(), record.stat()), (head, stat(COUNTED)));
+        let header = Header { links: Links::NONE, acl: AclId::OPEN, digest_prefix: 7 };
+        assert_eq!((record.header(), record.stat()), (header, stat(VERSIONED)));
         assert_eq!((record.name(), record.data()), (&b"name"[..], Some(&b"data"[..])));
         bytes.extend_from_slice(b"next");
         assert_eq!(record_at(&bytes).len(), bytes.len() - 4);
@@ -394,7 +394,7 @@ mod tests {
         if parts & PARENT != 0 {
             stat.pzxid = Zxid(9);
         }
-        if parts & COUNTED != 0 {
+        if parts & VERSIONED != 0 {
             (stat.version, stat.cversion, stat.aversion) = (i32::MIN, 3, -1);
         }
         if parts & OWNED != 0 {
@@ -408,14 +408,14 @@ mod tests {
     }
 
     #[test]
-    fn what_was_put_is_there() {
+    fn small_record_round_trips() {
         for stat in all_stats() {
             for data in [None, Some(&b""[..]), Some(&[9; DATA_MAX])] {
                 for name in [&b""[..], b"n", &[b'n'; NAME_MAX]] {
                     let mut bytes = Vec::new();
                     put_small(&HEAD, name, data, &stat, &mut bytes);
                     let record = Record(&bytes);
-                    assert_eq!(record.elsewhere(), None);
+                    assert_eq!(record.overflow(), None);
                     assert_eq!((record.name(), record.data(), record.stat()), (name, data, stat));
                     assert!(bytes.len() <= RECORD_MAX);
                 }
@@ -424,21 +424,21 @@ mod tests {
     }
 
     #[test]
-    fn a_large_record_names_the_place() {
+    fn large_record_round_trips() {
         for stat in all_stats() {
             for has_data in [false, true] {
-                let elsewhere = Elsewhere { index: 31, name_len: u32::MAX, has_data };
+                let overflow = OverflowRef { index: 31, name_len: u32::MAX, has_data };
                 let mut bytes = Vec::new();
-                put_large(&HEAD, elsewhere, &stat, &mut bytes);
+                put_large(&HEAD, overflow, &stat, &mut bytes);
                 let record = Record(&bytes);
-                assert_eq!((record.elsewhere(), record.stat()), (Some(elsewhere), stat));
+                assert_eq!((record.overflow(), record.stat()), (Some(overflow), stat));
             }
         }
     }
 
     #[test]
-    fn data_is_overwritten_only_by_some_of_its_length() {
-        let (plain, counted) = (stat(0), stat(COUNTED));
+    fn data_is_overwritten_only_with_the_same_length() {
+        let (plain, counted) = (stat(0), stat(VERSIONED));
         let cases = [
             (Some(&b"new."[..]), plain, true),
             (Some(b"longer"), plain, false),
@@ -456,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stat_is_overwritten_only_by_one_of_its_size() {
+    fn stat_is_overwritten_only_with_the_same_layout() {
         for before in all_stats() {
             for after in all_stats() {
                 let mut bytes = Vec::new();

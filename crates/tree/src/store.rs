@@ -19,16 +19,16 @@ use core::hash::BuildHasher;
 use core::hint::black_box;
 
 use crate::acl_table::AclId;
+use crate::child_list_cache::ChildListCache;
 use crate::chunk::{CACHE_LINE, CHUNK, Chunk, Content, Node};
-use crate::index::{Index, Pile};
-use crate::kept::{Kept, ViewId};
-use crate::listings::Listings;
-use crate::paged::Paged;
+use crate::index::{Index, IndexBuilder};
+use crate::paged::PagedVec;
+use crate::pre_images::{PreImages, ViewId};
 use crate::record::{Links, Record};
-use crate::watch_table::Subject;
+use crate::watch_table::WatchTarget;
 
 /// See [`Tree::WARM_MAX`](crate::Tree::WARM_MAX).
-pub(crate) const WARM_MAX: usize = 32;
+pub(crate) const PREFETCH_MAX: usize = 32;
 
 /// Names a node's slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -43,14 +43,14 @@ impl NodeId {
     const MAX: u32 = (1 << 31) - 1;
 
     /// The node as something to be watched.
-    pub(crate) fn subject(self) -> Subject {
+    pub(crate) fn watch_target(self) -> WatchTarget {
         debug_assert!(self.0 <= Self::MAX, "fewer than 2^31 nodes");
-        Subject(self.0)
+        WatchTarget(self.0)
     }
 
     /// The node that is watched; none if the subject is a path without one.
-    pub(crate) fn of(subject: Subject) -> Option<NodeId> {
-        (subject.0 <= Self::MAX).then_some(NodeId(subject.0))
+    pub(crate) fn from_watch_target(watch_target: WatchTarget) -> Option<NodeId> {
+        (watch_target.0 <= Self::MAX).then_some(NodeId(watch_target.0))
     }
 
     fn chunk(self) -> usize {
@@ -64,14 +64,14 @@ impl NodeId {
 
 /// A path as the index knows it, and the node there, if there is one.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Spot {
+pub(crate) struct PathLookup {
     hash: u32,
     pub(crate) node: Option<NodeId>,
 }
 
 /// All nodes, found by path.
 pub(crate) struct Store {
-    chunks: Paged<Chunk>,
+    chunks: PagedVec<Chunk>,
     free: Vec<NodeId>,
     index: Index,
     hasher: FixedState,
@@ -79,9 +79,9 @@ pub(crate) struct Store {
     /// What [`Store::find_parent`] found last.
     parent: (String, NodeId),
     /// What `children` tells of large directories.
-    pub(crate) listings: Listings,
+    pub(crate) child_lists: ChildListCache,
     /// What views need of what has changed; mostly there are none.
-    kept: Vec<Kept>,
+    pre_images: Vec<PreImages>,
     next_view: ViewId,
 }
 
@@ -89,17 +89,17 @@ impl Store {
     /// A store that holds nothing but `root`.
     pub(crate) fn new(hash_seed: u64, root: &Content<'_>) -> Store {
         let mut store = Store {
-            chunks: Paged::new(),
+            chunks: PagedVec::new(),
             free: Vec::new(),
             index: Index::new(),
             hasher: FixedState::with_seed(hash_seed),
             len: 0,
             parent: (String::new(), NodeId::ROOT),
-            listings: Listings::default(),
-            kept: Vec::new(),
+            child_lists: ChildListCache::default(),
+            pre_images: Vec::new(),
             next_view: ViewId(0),
         };
-        store.place(root, Links::NONE);
+        store.allocate(root, Links::NONE);
         store
     }
 
@@ -123,23 +123,23 @@ impl Store {
         let view = self.next_view;
         self.next_view = ViewId(view.0 + 1);
         let seed = self.hasher.hash_one(view.0);
-        self.kept.push(Kept::new(view, self.chunks.len() * CHUNK, seed));
+        self.pre_images.push(PreImages::new(view, self.chunks.len() * CHUNK, seed));
         view
     }
 
     /// What is kept for a view that goes on; none once it has ended.
-    pub(crate) fn kept(&self, view: ViewId) -> Option<&Kept> {
-        self.kept.iter().find(|kept| kept.view == view)
+    pub(crate) fn pre_images(&self, view: ViewId) -> Option<&PreImages> {
+        self.pre_images.iter().find(|pre_images| pre_images.view == view)
     }
 
     /// Nothing is kept for the view any more; what was is the caller's to drop.
-    pub(crate) fn end_view(&mut self, view: ViewId) -> Option<Kept> {
-        let place = self.kept.iter().position(|kept| kept.view == view)?;
-        Some(self.kept.swap_remove(place))
+    pub(crate) fn end_view(&mut self, view: ViewId) -> Option<PreImages> {
+        let place = self.pre_images.iter().position(|pre_images| pre_images.view == view)?;
+        Some(self.pre_images.swap_remove(place))
     }
 
     /// The node that follows in a walk below `top` that visits parents before children.
-    pub(crate) fn after(&self, id: NodeId, top: NodeId) -> Option<NodeId> {
+    pub(crate) fn next_preorder(&self, id: NodeId, top: NodeId) -> Option<NodeId> {
         let mut at = id;
         let child = self.node(at).links().first_child;
         if child != NodeId::NONE {
@@ -182,7 +182,7 @@ impl Store {
     fn chunk_mut(&mut self, id: NodeId) -> &mut Chunk {
         let chunk = &mut self.chunks[id.chunk()];
         if !is_planted(Mutant::SnapshotShowsLater) {
-            self.kept.iter_mut().for_each(|kept| kept.keep(id, chunk, id.slot()));
+            self.pre_images.iter_mut().for_each(|pre_images| pre_images.save(id, chunk, id.slot()));
         }
         chunk
     }
@@ -193,22 +193,22 @@ impl Store {
     ///
     /// Each step is a short loop of its own in which nothing is decided by what is fetched: the processor runs ahead by a few hundred
     /// instructions at most, and not past a wrong guess.
-    pub(crate) fn warm(&self, paths: &[&[u8]]) {
-        let mut hashes = [0; WARM_MAX];
-        let hashes = filled(&mut hashes, paths.iter().map(|path| self.hash_bytes(path)));
-        black_box(hashes.iter().fold(0, |all, hash| all ^ self.index.touch(*hash)));
-        let (mut ids, mut records) = ([NodeId::ROOT; WARM_MAX], [&[][..]; WARM_MAX]);
+    pub(crate) fn prefetch(&self, paths: &[&[u8]]) {
+        let mut hashes = [0; PREFETCH_MAX];
+        let hashes = fill_from(&mut hashes, paths.iter().map(|path| self.hash_bytes(path)));
+        black_box(hashes.iter().fold(0, |all, hash| all ^ self.index.prefetch(*hash)));
+        let (mut ids, mut records) = ([NodeId::ROOT; PREFETCH_MAX], [&[][..]; PREFETCH_MAX]);
         let found = hashes.iter().filter_map(|hash| self.index.find(*hash, |_| true));
-        let mut level = filled(&mut ids, found);
+        let mut level = fill_from(&mut ids, found);
         // A path is compared name by name up to the root. Of those above only the first line or two count, and the highest are near.
         for lines in [4, 2, 2] {
             let places = level.iter().map(|id| self.chunks[id.chunk()].heap_from(id.slot()));
-            let records = filled(&mut records, places);
+            let records = fill_from(&mut records, places);
             for at in (0..lines).map(|line| line * CACHE_LINE) {
                 black_box(records.iter().fold(0, |all, bytes| all ^ bytes.get(at).unwrap_or(&0)));
             }
             let parents = records.iter().map(|bytes| Record(bytes).links().parent);
-            level = filled(&mut ids, parents.filter(|id| *id != NodeId::ROOT));
+            level = fill_from(&mut ids, parents.filter(|id| *id != NodeId::ROOT));
             if level.iter().all(|id| *id == level[0]) {
                 return;
             }
@@ -227,7 +227,7 @@ impl Store {
 
     /// The node at `path`; both `/` and the empty path name the root.
     pub(crate) fn find(&self, path: &str) -> Option<NodeId> {
-        self.spot(path).node
+        self.lookup(path).node
     }
 
     /// The same for a node that gets or loses a child: mostly it is the one that did so last.
@@ -240,12 +240,12 @@ impl Store {
     }
 
     /// Where `path` is, or would be.
-    pub(crate) fn spot(&self, path: &str) -> Spot {
+    pub(crate) fn lookup(&self, path: &str) -> PathLookup {
         if matches!(path, "" | "/") {
-            return Spot { hash: 0, node: Some(NodeId::ROOT) };
+            return PathLookup { hash: 0, node: Some(NodeId::ROOT) };
         }
         let hash = self.hash(path);
-        Spot { hash, node: self.index.find(hash, |id| self.is_at(id, path)) }
+        PathLookup { hash, node: self.index.find(hash, |id| self.is_at(id, path)) }
     }
 
     /// Whether the names from the node up to the root spell `path`.
@@ -279,9 +279,9 @@ impl Store {
 
     /// Places a node below `parent`. It has to be [indexed](Store::index) or [piled](Store::pile) next.
     pub(crate) fn insert(&mut self, parent: NodeId, content: &Content<'_>) -> NodeId {
-        self.listings.forget(parent);
+        self.child_lists.invalidate(parent);
         let sibling = self.node(parent).links().first_child;
-        let id = self.place(content, Links { parent, next: sibling, ..Links::NONE });
+        let id = self.allocate(content, Links { parent, next: sibling, ..Links::NONE });
         if sibling != NodeId::NONE {
             self.relink(sibling, |links| links.prev = id);
         }
@@ -293,32 +293,32 @@ impl Store {
     }
 
     /// The node is found at a spot that was free.
-    pub(crate) fn index(&mut self, id: NodeId, spot: Spot) {
-        debug_assert_eq!(spot.node, None, "the spot is free");
-        self.index.insert(spot.hash, id);
+    pub(crate) fn index(&mut self, id: NodeId, lookup: PathLookup) {
+        debug_assert_eq!(lookup.node, None, "the spot is free");
+        self.index.insert(lookup.hash, id);
     }
 
     /// The node will be found at `path` once the pile is [taken in](Store::index_pile).
-    pub(crate) fn pile(&self, id: NodeId, path: &str, pile: &mut Pile) {
+    pub(crate) fn add_to_builder(&self, id: NodeId, path: &str, pile: &mut IndexBuilder) {
         pile.add(self.hash(path), id);
     }
 
     /// Indexes a pile that has all nodes; the error is a path that two of them have.
-    pub(crate) fn index_pile(&mut self, pile: Pile) -> Result<(), String> {
+    pub(crate) fn build_index(&mut self, pile: IndexBuilder) -> Result<(), String> {
         let name = |id| (self.node(id).links().parent, self.node(id).name_bytes());
-        let index = pile.into_index(|one, other| name(one) == name(other));
-        self.index = index.map_err(|twin| self.path(twin))?;
+        let index = pile.build(|one, other| name(one) == name(other));
+        self.index = index.map_err(|duplicate| self.path(duplicate))?;
         Ok(())
     }
 
-    fn place(&mut self, content: &Content<'_>, links: Links) -> NodeId {
+    fn allocate(&mut self, content: &Content<'_>, links: Links) -> NodeId {
         self.len += 1;
         let id = self.free.pop().unwrap_or_else(|| {
             let fresh = u32::try_from(self.len - 1).ok().filter(|fresh| *fresh <= NodeId::MAX);
             NodeId(fresh.expect("fewer than 2^31 nodes"))
         });
         if id.chunk() == self.chunks.len() {
-            self.chunks.push(Chunk::roomy());
+            self.chunks.push(Chunk::with_max_capacity());
         }
         self.chunk_mut(id).insert(id.slot(), content, links);
         id
@@ -332,13 +332,13 @@ impl Store {
         }
         let links = self.node(id).links();
         // The node itself had no children, and so no list.
-        self.listings.forget(links.parent);
+        self.child_lists.invalidate(links.parent);
         self.chunk_mut(id).remove(id.slot());
         if links.prev != NodeId::NONE {
             self.relink(links.prev, |before| before.next = links.next);
         }
         if links.next != NodeId::NONE {
-            self.relink(links.next, |behind| behind.prev = links.prev);
+            self.relink(links.next, |following| following.prev = links.prev);
         }
         self.relink(links.parent, |above| {
             above.children -= 1;
@@ -362,9 +362,9 @@ impl Store {
 }
 
 /// The front of `room`, with as many of the items as it takes.
-pub(crate) fn filled<T>(room: &mut [T], items: impl Iterator<Item = T>) -> &[T] {
-    let len = room.iter_mut().zip(items).map(|(place, item)| *place = item).count();
-    &room[..len]
+pub(crate) fn fill_from<T>(buffer: &mut [T], items: impl Iterator<Item = T>) -> &[T] {
+    let len = buffer.iter_mut().zip(items).map(|(place, item)| *place = item).count();
+    &buffer[..len]
 }
 
 #[cfg(test)]
@@ -379,9 +379,9 @@ mod tests {
     }
 
     fn add(store: &mut Store, parent: NodeId, path: &str) -> NodeId {
-        let spot = store.spot(path);
+        let lookup = store.lookup(path);
         let id = store.insert(parent, &node(path.rsplit('/').next().expect("a name")));
-        store.index(id, spot);
+        store.index(id, lookup);
         id
     }
 
@@ -431,7 +431,7 @@ mod tests {
     use std::vec;
 
     #[test]
-    fn a_parent_that_is_gone_is_not_taken_for_who_has_its_slot() {
+    fn cached_parent_is_invalidated_on_removal() {
         let mut store = Store::new(5, &node(""));
         let a = add(&mut store, NodeId::ROOT, "/a");
         assert_eq!(store.find_parent("/a"), Some(a));
@@ -441,7 +441,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_is_found_only_whole() {
+    fn only_exact_paths_are_found() {
         let mut store = Store::new(5, &node(""));
         let a = add(&mut store, NodeId::ROOT, "/ab");
         add(&mut store, a, "/ab/c");

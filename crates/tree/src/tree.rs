@@ -13,7 +13,7 @@ use crate::digest::{self, NodeDigest};
 use crate::options::Options;
 use crate::owner::Owner;
 use crate::quota::{self, LimitedPaths};
-use crate::store::{NodeId, Spot, Store, WARM_MAX, filled};
+use crate::store::{NodeId, PREFETCH_MAX, PathLookup, Store, fill_from};
 
 /// The nodes that are always there and cannot be deleted.
 pub(crate) const PROTECTED: [&str; 4] = ["/", "/zookeeper", quota::ROOT, CONFIG];
@@ -27,7 +27,7 @@ const DIGEST_LOG_LEN: usize = 1024;
 
 /// A node to be placed.
 #[derive(Clone, Copy)]
-pub(crate) struct Newcomer<'a> {
+pub(crate) struct NewNode<'a> {
     pub(crate) path: &'a str,
     /// The last part of it.
     pub(crate) name: &'a str,
@@ -63,18 +63,18 @@ impl Tree {
     /// The tree of a server that has never run.
     #[must_use]
     pub fn new(options: Options) -> Tree {
-        let mut tree = Tree::bare(options);
+        let mut tree = Tree::root_only(options);
         let open = StatPersisted::default();
         let read_only = tree.acls.acquire(Some(&[Acl::world(Perms::READ)]));
-        let zookeeper = tree.place_empty(NodeId::ROOT, "/zookeeper", AclId::OPEN, open);
-        tree.place_empty(zookeeper, quota::ROOT, AclId::OPEN, open);
+        let zookeeper = tree.insert_empty(NodeId::ROOT, "/zookeeper", AclId::OPEN, open);
+        tree.insert_empty(zookeeper, quota::ROOT, AclId::OPEN, open);
         let config = StatPersisted { aversion: -1, ..open };
-        tree.place_empty(zookeeper, CONFIG, read_only, config);
+        tree.insert_empty(zookeeper, CONFIG, read_only, config);
         tree
     }
 
     /// A tree with nothing but its root.
-    pub(crate) fn bare(options: Options) -> Tree {
+    pub(crate) fn root_only(options: Options) -> Tree {
         let hasher = || FixedState::with_seed(options.hash_seed);
         let stat = StatPersisted::default();
         let prefix = digest::prefix("", Some(b""));
@@ -120,7 +120,7 @@ impl Tree {
     }
 
     /// Notes that the tree is now the result of the transaction `zxid`.
-    pub(crate) fn reached(&mut self, zxid: Zxid) {
+    pub(crate) fn advance_zxid(&mut self, zxid: Zxid) {
         self.last_zxid = self.last_zxid.max(zxid);
     }
 
@@ -181,16 +181,16 @@ impl Tree {
 
     /// How many lookups are prepared together: more than the processor waits for at once, and few
     /// enough for all that was fetched to be near still when its turn comes.
-    pub const WARM_MAX: usize = WARM_MAX;
+    pub const PREFETCH_MAX: usize = PREFETCH_MAX;
 
     /// Prepares the lookups of the first [`Tree::WARM_MAX`] of these paths, which are to come at once.
     /// They need not be there, nor be paths.
-    pub fn warm<'p>(&self, paths: impl Iterator<Item = &'p [u8]>) {
-        let mut batch = [&[][..]; WARM_MAX];
-        let batch = filled(&mut batch, paths);
+    pub fn prefetch<'p>(&self, paths: impl Iterator<Item = &'p [u8]>) {
+        let mut batch = [&[][..]; PREFETCH_MAX];
+        let batch = fill_from(&mut batch, paths);
         // One alone gains nothing.
         if batch.len() > 1 {
-            self.store.warm(batch);
+            self.store.prefetch(batch);
         }
     }
 
@@ -209,7 +209,7 @@ impl Tree {
         let read = |path: &str| Some(quota::Limits::parse(self.node(path)?.data()?));
         self.limited.iter().filter_map(move |path| {
             let limits = read(&quota::limits_path(path))?;
-            let used = read(&quota::stats_path(path)).unwrap_or(quota::Limits::counted(0, 0));
+            let used = read(&quota::stats_path(path)).unwrap_or(quota::Limits::usage(0, 0));
             Some((path, limits, used))
         })
     }
@@ -235,10 +235,10 @@ impl Tree {
         let idle_ms = wall_ms.saturating_sub(stat.mtime);
         node.links().children == 0
             && match Owner::read(stat.ephemeral_owner, self.options.types) {
-                Owner::Children if stat.cversion > 0 => true,
-                Owner::Children => never_used_ms > 0 && idle_ms > never_used_ms,
+                Owner::Container if stat.cversion > 0 => true,
+                Owner::Container => never_used_ms > 0 && idle_ms > never_used_ms,
                 Owner::Ttl(ttl_ms) => idle_ms > ttl_ms,
-                Owner::Nobody | Owner::Session(_) => false,
+                Owner::Persistent | Owner::Session(_) => false,
             }
     }
 
@@ -246,41 +246,46 @@ impl Tree {
         NodeRef { tree: self, id }
     }
 
-    fn place_empty(
+    fn insert_empty(
         &mut self,
         parent: NodeId,
         path: &str,
         acl: AclId,
         stat: StatPersisted,
     ) -> NodeId {
-        let spot = self.store.spot(path);
+        let lookup = self.store.lookup(path);
         let (name, data) = (path.rsplit_once('/').map_or(path, |(_, name)| name), Some(&b""[..]));
         let digest = self.digest_of(path, data, &stat);
-        self.place(parent, spot, &Newcomer { path, name, data, acl, stat, digest })
+        self.insert_node(parent, lookup, &NewNode { path, name, data, acl, stat, digest })
     }
 
     /// Adds a node below `parent`, without touching the parent's stat.
-    pub(crate) fn place(&mut self, parent: NodeId, spot: Spot, newcomer: &Newcomer<'_>) -> NodeId {
-        let id = self.place_unindexed(parent, newcomer);
-        self.store.index(id, spot);
+    pub(crate) fn insert_node(
+        &mut self,
+        parent: NodeId,
+        lookup: PathLookup,
+        new_node: &NewNode<'_>,
+    ) -> NodeId {
+        let id = self.insert_unindexed(parent, new_node);
+        self.store.index(id, lookup);
         id
     }
 
     /// The same, and it is not found by its path yet.
-    pub(crate) fn place_unindexed(&mut self, parent: NodeId, newcomer: &Newcomer<'_>) -> NodeId {
-        let Newcomer { path, name, data, acl, stat, digest } = *newcomer;
+    pub(crate) fn insert_unindexed(&mut self, parent: NodeId, new_node: &NewNode<'_>) -> NodeId {
+        let NewNode { path, name, data, acl, stat, digest } = *new_node;
         self.digest = self.digest.wrapping_add(digest.contribution);
         let content = Content { name, data, stat, acl, digest_prefix: digest.prefix };
         let id = self.store.insert(parent, &content);
         self.path_bytes += path.len();
         self.data_bytes += data.map_or(0, <[u8]>::len);
         match Owner::read(stat.ephemeral_owner, self.options.types) {
-            Owner::Nobody => {}
+            Owner::Persistent => {}
             Owner::Session(session) => {
                 let new = || HashSet::with_hasher(FixedState::with_seed(self.options.hash_seed));
                 self.ephemerals.entry(session).or_insert_with(new).insert(id);
             }
-            Owner::Children | Owner::Ttl(_) => {
+            Owner::Container | Owner::Ttl(_) => {
                 self.reapable.insert(id);
             }
         }
@@ -289,28 +294,28 @@ impl Tree {
 
     /// Takes the childless node out, without touching its parent's stat. Returns the length of its
     /// data in bytes.
-    pub(crate) fn displace(&mut self, id: NodeId, path: &str) -> usize {
+    pub(crate) fn remove_node(&mut self, id: NodeId, path: &str) -> usize {
         let node = self.store.node(id);
         let (stat, data_len, acl) = (node.stat(), node.data_len(), node.acl());
-        if self.digests(path) {
-            let gone = digest::contribution(node.digest_prefix(), &stat);
-            self.digest = self.digest.wrapping_sub(gone);
+        if self.is_in_digest(path) {
+            let removed = digest::contribution(node.digest_prefix(), &stat);
+            self.digest = self.digest.wrapping_sub(removed);
         }
         self.store.remove(id, path);
         self.acls.release(acl);
         self.path_bytes -= path.len();
         self.data_bytes -= data_len;
         match Owner::read(stat.ephemeral_owner, self.options.types) {
-            Owner::Nobody => {}
-            Owner::Session(session) => self.forget_ephemeral(session, id),
-            Owner::Children | Owner::Ttl(_) => {
+            Owner::Persistent => {}
+            Owner::Session(session) => self.remove_ephemeral(session, id),
+            Owner::Container | Owner::Ttl(_) => {
                 self.reapable.remove(&id);
             }
         }
         data_len
     }
 
-    fn forget_ephemeral(&mut self, session: SessionId, id: NodeId) {
+    fn remove_ephemeral(&mut self, session: SessionId, id: NodeId) {
         if let Some(ids) = self.ephemerals.get_mut(&session) {
             ids.remove(&id);
             if ids.is_empty() {
@@ -320,18 +325,23 @@ impl Tree {
     }
 
     /// Changes a node's stat, and the digest with it.
-    pub(crate) fn restat(&mut self, id: NodeId, path: &str, f: impl FnOnce(&mut StatPersisted)) {
+    pub(crate) fn update_stat(
+        &mut self,
+        id: NodeId,
+        path: &str,
+        f: impl FnOnce(&mut StatPersisted),
+    ) {
         let node = self.store.node(id);
         let (before, prefix) = (node.stat(), node.digest_prefix());
         let mut after = before;
         f(&mut after);
         self.store.set_stat(id, &after);
-        self.recontribute(path, (prefix, &before), (prefix, &after));
+        self.update_digest(path, (prefix, &before), (prefix, &after));
     }
 
     /// Replaces a node's data and changes its stat, and the digest with them. Returns the length
     /// that its data had, in bytes.
-    pub(crate) fn redata(
+    pub(crate) fn update_data(
         &mut self,
         id: NodeId,
         path: &str,
@@ -342,24 +352,24 @@ impl Tree {
         let (before, old_prefix, old_len) = (node.stat(), node.digest_prefix(), node.data_len());
         let mut after = before;
         f(&mut after);
-        let prefix = if self.digests(path) { digest::prefix(path, data) } else { 0 };
+        let prefix = if self.is_in_digest(path) { digest::prefix(path, data) } else { 0 };
         self.store.set(id, data, &after, prefix);
         self.data_bytes = self.data_bytes - old_len + data.map_or(0, <[u8]>::len);
-        self.recontribute(path, (old_prefix, &before), (prefix, &after));
+        self.update_digest(path, (old_prefix, &before), (prefix, &after));
         old_len
     }
 
     /// Takes out of the digest what a node added to it, and adds what it adds now.
-    fn recontribute(
+    fn update_digest(
         &mut self,
         path: &str,
         before: (u32, &StatPersisted),
         after: (u32, &StatPersisted),
     ) {
-        if self.digests(path) {
-            let gone = digest::contribution(before.0, before.1);
-            let come = digest::contribution(after.0, after.1);
-            self.digest = self.digest.wrapping_sub(gone).wrapping_add(come);
+        if self.is_in_digest(path) {
+            let removed = digest::contribution(before.0, before.1);
+            let added = digest::contribution(after.0, after.1);
+            self.digest = self.digest.wrapping_sub(removed).wrapping_add(added);
         }
     }
 
@@ -377,18 +387,18 @@ impl Tree {
     }
 
     /// Whether the node at `path` counts in the digest.
-    pub(crate) fn digests(&self, path: &str) -> bool {
-        !self.options.digest_disabled && digest::counts(path)
+    pub(crate) fn is_in_digest(&self, path: &str) -> bool {
+        !self.options.digest_disabled && digest::is_included(path)
     }
 
     /// Recounts what lies at and below `path` into its stats node, if there is one.
-    pub(crate) fn recount(&mut self, path: &str) {
+    pub(crate) fn recount_quota(&mut self, path: &str) {
         let Some(stats) = self.store.find(&quota::stats_path(path)) else {
             return;
         };
         let used = self.store.find(path).map_or((0, 0), |top| self.usage(top));
-        let text = quota::Limits::counted(used.0, used.1).to_string();
-        self.redata(stats, &quota::stats_path(path), Some(text.as_bytes()), |_| {});
+        let text = quota::Limits::usage(used.0, used.1).to_string();
+        self.update_data(stats, &quota::stats_path(path), Some(text.as_bytes()), |_| {});
     }
 
     /// Number of nodes and bytes of data at and below a node.
@@ -398,7 +408,7 @@ impl Tree {
         while let Some(id) = at {
             count += 1;
             bytes += self.store.node(id).data().map_or(0, length);
-            at = self.store.after(id, top);
+            at = self.store.next_preorder(id, top);
         }
         (count, bytes)
     }
@@ -445,7 +455,7 @@ impl<'t> NodeRef<'t> {
         let owner = Owner::read(stat.ephemeral_owner, self.tree.options.types);
         let length = i32::try_from(node.data_len()).unwrap_or(i32::MAX);
         let children = i32::try_from(node.links().children).unwrap_or(i32::MAX);
-        stat.shown(owner.shown(), length, children)
+        stat.shown(owner.client_visible(), length, children)
     }
 
     /// Its stat as it is stored.
@@ -469,13 +479,13 @@ impl<'t> NodeRef<'t> {
     pub fn write_children(&self, out: &mut Vec<u8>) -> usize {
         const LENGTH_BYTES: usize = size_of::<i32>();
         let (store, begin) = (&self.tree.store, out.len());
-        if let Some(encoded) = store.listings.find(self.id) {
+        if let Some(encoded) = store.child_lists.find(self.id) {
             out.extend_from_slice(encoded);
         } else {
             self.child_count().write(out);
             // There may be millions: a string is written as the buffer that it is.
             store.children(self.id).for_each(|child| Some(child.name_bytes()).write(out));
-            store.listings.keep(self.id, &out[begin..]);
+            store.child_lists.insert(self.id, &out[begin..]);
         }
         out.len() - begin - LENGTH_BYTES * (1 + self.node().links().children as usize)
     }

@@ -6,7 +6,7 @@ use wire::{Acl, StatPersisted};
 
 use crate::acl_table::AclList;
 use crate::chunk::Node;
-use crate::kept::{Kept, ViewId};
+use crate::pre_images::{PreImages, ViewId};
 use crate::record::Links;
 use crate::store::NodeId;
 use crate::tree::Tree;
@@ -61,8 +61,8 @@ pub struct NodeView<'a> {
 
 /// What was kept for a view. Drop it where nobody waits: it may be as large as the tree.
 #[must_use]
-pub struct Remains {
-    _kept: Option<Kept>,
+pub struct ReleasedView {
+    _pre_images: Option<PreImages>,
 }
 
 impl Tree {
@@ -82,8 +82,8 @@ impl Tree {
     }
 
     /// Ends a view: nothing is kept for it any more.
-    pub fn end_view(&mut self, view: &View) -> Remains {
-        Remains { _kept: self.store.end_view(view.id) }
+    pub fn end_view(&mut self, view: &View) -> ReleasedView {
+        ReleasedView { _pre_images: self.store.end_view(view.id) }
     }
 }
 
@@ -129,12 +129,12 @@ impl View {
     ///
     /// # Panics
     /// When the view has been ended.
-    pub fn show(&mut self, tree: &Tree, mut visit: impl FnMut(NodeView<'_>) -> bool) -> bool {
-        let kept = tree.store.kept(self.id).expect("a view is shown while it goes on");
+    pub fn visit(&mut self, tree: &Tree, mut visit: impl FnMut(NodeView<'_>) -> bool) -> bool {
+        let pre_images = tree.store.pre_images(self.id).expect("a view is shown while it goes on");
         let walk = &mut self.walk;
         while walk.at != NodeId::NONE {
             let id = walk.at;
-            let node = kept.node(id).unwrap_or_else(|| tree.store.node(id));
+            let node = pre_images.node(id).unwrap_or_else(|| tree.store.node(id));
             let path_len = walk.enter(id, node);
             let wants_more = visit(NodeView {
                 path: &walk.path,
@@ -143,7 +143,7 @@ impl View {
                 stat: node.stat(),
             });
             walk.leave(node.links(), path_len);
-            kept.pass(id);
+            pre_images.mark_visited(id);
             if !wants_more {
                 break;
             }

@@ -16,7 +16,7 @@ use roaring::RoaringBitmap;
 
 /// What is watched: a node, or a path without one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Subject(pub(crate) u32);
+pub(crate) struct WatchTarget(pub(crate) u32);
 
 /// A connection that watches, by a small number that is used again when it has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -132,7 +132,7 @@ impl Group {
     }
 
     /// The pair, if there is but one.
-    fn only(&self) -> Option<Pair> {
+    fn single_pair(&self) -> Option<Pair> {
         let is_long = match self {
             Group::Few(pairs) => pairs.len() > 1,
             // One watcher has at most one place in each.
@@ -157,7 +157,7 @@ impl Group {
 
 #[derive(Clone, Copy, Debug)]
 struct Entry {
-    subject: Subject,
+    target: WatchTarget,
     /// A pair, or the number of a group.
     watchers: u32,
 }
@@ -175,7 +175,7 @@ pub(crate) struct Table {
     /// By parts of the hash, so that growing never moves all entries at once, nor leaves a hole as
     /// large as half of them.
     shards: Vec<HashTable<Entry>>,
-    subjects: usize,
+    targets: usize,
     groups: Vec<Option<Group>>,
     free_groups: Vec<u32>,
     hasher: FixedState,
@@ -187,7 +187,7 @@ impl Table {
     pub(crate) fn new(hash_seed: u64) -> Table {
         Table {
             shards: (0..SHARDS).map(|_| HashTable::new()).collect(),
-            subjects: 0,
+            targets: 0,
             groups: Vec::new(),
             free_groups: Vec::new(),
             hasher: FixedState::with_seed(hash_seed),
@@ -198,11 +198,11 @@ impl Table {
 
     /// Number of watched subjects.
     pub(crate) fn len(&self) -> usize {
-        self.subjects
+        self.targets
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.subjects == 0
+        self.targets == 0
     }
 
     /// Number of pairs.
@@ -215,22 +215,22 @@ impl Table {
         self.recursive > 0
     }
 
-    pub(crate) fn subjects(&self) -> impl Iterator<Item = Subject> + '_ {
-        self.shards.iter().flatten().map(|entry| entry.subject)
+    pub(crate) fn targets(&self) -> impl Iterator<Item = WatchTarget> + '_ {
+        self.shards.iter().flatten().map(|entry| entry.target)
     }
 
     /// Whether anybody watches the subject.
-    pub(crate) fn watches(&self, subject: Subject) -> bool {
-        self.entry(subject).is_some()
+    pub(crate) fn is_watched(&self, target: WatchTarget) -> bool {
+        self.entry(target).is_some()
     }
 
-    fn hash(&self, subject: Subject) -> u64 {
-        self.hasher.hash_one(subject)
+    fn hash(&self, target: WatchTarget) -> u64 {
+        self.hasher.hash_one(target)
     }
 
-    fn entry(&self, subject: Subject) -> Option<&Entry> {
-        let hash = self.hash(subject);
-        self.shards[shard(hash)].find(hash, |entry| entry.subject == subject)
+    fn entry(&self, target: WatchTarget) -> Option<&Entry> {
+        let hash = self.hash(target);
+        self.shards[shard(hash)].find(hash, |entry| entry.target == target)
     }
 
     fn group(&self, watchers: u32) -> &Group {
@@ -239,8 +239,8 @@ impl Table {
     }
 
     /// How the watcher watches the subject.
-    pub(crate) fn kinds(&self, subject: Subject, watcher: Watcher) -> WatchKinds {
-        match self.entry(subject).map(|entry| entry.watchers) {
+    pub(crate) fn kinds(&self, target: WatchTarget, watcher: Watcher) -> WatchKinds {
+        match self.entry(target).map(|entry| entry.watchers) {
             None => WatchKinds::NONE,
             Some(group) if group & IS_GROUP != 0 => self.group(group).kinds(watcher),
             Some(pair) if Pair(pair).watcher() == watcher => Pair(pair).kinds(),
@@ -249,8 +249,8 @@ impl Table {
     }
 
     /// Those who watch the subject, sorted, each with its kinds.
-    pub(crate) fn watchers(&self, subject: Subject) -> Vec<(Watcher, WatchKinds)> {
-        let pairs = match self.entry(subject).map(|entry| entry.watchers) {
+    pub(crate) fn watchers(&self, target: WatchTarget) -> Vec<(Watcher, WatchKinds)> {
+        let pairs = match self.entry(target).map(|entry| entry.watchers) {
             None => return Vec::new(),
             Some(group) if group & IS_GROUP != 0 => self.group(group).pairs(),
             Some(pair) => alloc::vec![Pair(pair)],
@@ -259,9 +259,9 @@ impl Table {
     }
 
     /// Adds kinds; whether the watcher watches the subject only now.
-    pub(crate) fn add(&mut self, subject: Subject, watcher: Watcher, kinds: WatchKinds) -> bool {
-        let held = self.kinds(subject, watcher);
-        self.set(subject, watcher, held, held.with(kinds));
+    pub(crate) fn add(&mut self, target: WatchTarget, watcher: Watcher, kinds: WatchKinds) -> bool {
+        let held = self.kinds(target, watcher);
+        self.set(target, watcher, held, held.with(kinds));
         held == WatchKinds::NONE
     }
 
@@ -269,58 +269,64 @@ impl Table {
     /// no more.
     pub(crate) fn remove(
         &mut self,
-        subject: Subject,
+        target: WatchTarget,
         watcher: Watcher,
         kinds: WatchKinds,
     ) -> (bool, bool) {
-        let held = self.kinds(subject, watcher);
+        let held = self.kinds(target, watcher);
         if !held.has_any(kinds) {
             return (false, false);
         }
         let rest = held.without(kinds);
-        self.set(subject, watcher, held, rest);
+        self.set(target, watcher, held, rest);
         (true, rest == WatchKinds::NONE)
     }
 
-    fn set(&mut self, subject: Subject, watcher: Watcher, old: WatchKinds, new: WatchKinds) {
+    fn set(&mut self, target: WatchTarget, watcher: Watcher, old: WatchKinds, new: WatchKinds) {
         let counts = |kinds: WatchKinds| {
             (
                 usize::from(kinds != WatchKinds::NONE),
                 usize::from(kinds.has_any(WatchKinds::RECURSIVE)),
             )
         };
-        let (gone, come) = (counts(old), counts(new));
-        self.count = self.count + come.0 - gone.0;
-        self.recursive = self.recursive + come.1 - gone.1;
-        let found = self.entry(subject);
+        let (removed, added) = (counts(old), counts(new));
+        self.count = self.count + added.0 - removed.0;
+        self.recursive = self.recursive + added.1 - removed.1;
+        let found = self.entry(target);
         let watchers = match found.map(|entry| entry.watchers) {
             None => Pair::new(watcher, new).0,
             Some(group) if group & IS_GROUP != 0 => {
-                return self.set_in_group(subject, group, watcher, new);
+                return self.set_in_group(target, group, watcher, new);
             }
             Some(pair) if Pair(pair).watcher() != watcher => {
                 let mut group = Group::Few(alloc::vec![Pair(pair)]);
                 group.set(watcher, new);
-                self.keep(group)
+                self.store_group(group)
             }
             Some(_) => Pair::new(watcher, new).0,
         };
-        self.put(subject, watchers);
+        self.put(target, watchers);
     }
 
-    fn set_in_group(&mut self, subject: Subject, number: u32, watcher: Watcher, kinds: WatchKinds) {
+    fn set_in_group(
+        &mut self,
+        target: WatchTarget,
+        number: u32,
+        watcher: Watcher,
+        kinds: WatchKinds,
+    ) {
         let group = self.groups[(number & !IS_GROUP) as usize].as_mut();
         let group = group.expect("entries name groups that are there");
         group.set(watcher, kinds);
-        if let Some(pair) = group.only() {
+        if let Some(pair) = group.single_pair() {
             self.groups[(number & !IS_GROUP) as usize] = None;
             self.free_groups.push(number & !IS_GROUP);
-            self.put(subject, pair.0);
+            self.put(target, pair.0);
         }
     }
 
     /// Gives a group a number, as entries hold it.
-    fn keep(&mut self, group: Group) -> u32 {
+    fn store_group(&mut self, group: Group) -> u32 {
         let number = self.free_groups.pop().unwrap_or_else(|| {
             self.groups.push(None);
             u32::try_from(self.groups.len() - 1).expect("fewer than 2^31 watched subjects")
@@ -330,23 +336,23 @@ impl Table {
     }
 
     /// Makes the entry hold a group, or a pair: one without kinds removes it.
-    fn put(&mut self, subject: Subject, watchers: u32) {
-        let hash = self.hash(subject);
+    fn put(&mut self, target: WatchTarget, watchers: u32) {
+        let hash = self.hash(target);
         let entries = &mut self.shards[shard(hash)];
-        let found = entries.find_entry(hash, |entry| entry.subject == subject);
+        let found = entries.find_entry(hash, |entry| entry.target == target);
         let is_gone = watchers & IS_GROUP == 0 && Pair(watchers).kinds() == WatchKinds::NONE;
         match found {
             Ok(entry) if is_gone => {
                 entry.remove();
-                self.subjects -= 1;
+                self.targets -= 1;
             }
             Ok(mut entry) => entry.get_mut().watchers = watchers,
             Err(_) if is_gone => {}
             Err(_) => {
                 let hasher = &self.hasher;
-                let rehash = |entry: &Entry| hasher.hash_one(entry.subject);
-                entries.insert_unique(hash, Entry { subject, watchers }, rehash);
-                self.subjects += 1;
+                let rehash = |entry: &Entry| hasher.hash_one(entry.target);
+                entries.insert_unique(hash, Entry { target, watchers }, rehash);
+                self.targets += 1;
             }
         }
     }
@@ -357,14 +363,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_is_left_of_many_who_watched_in_several_ways() {
+    fn table_is_empty_after_removing_all_watchers() {
         let many = u32::try_from(2 * FEW_MAX).unwrap();
         let mut table = Table::new(1);
         let both = WatchKinds::STANDARD.with(WatchKinds::PERSISTENT);
-        (0..many).for_each(|watcher| assert!(table.add(Subject(1), Watcher(watcher), both)));
+        (0..many).for_each(|watcher| assert!(table.add(WatchTarget(1), Watcher(watcher), both)));
         for watcher in 0..many {
-            assert_eq!(table.remove(Subject(1), Watcher(watcher), WatchKinds::ALL), (true, true));
+            assert_eq!(
+                table.remove(WatchTarget(1), Watcher(watcher), WatchKinds::ALL),
+                (true, true)
+            );
         }
-        assert!(table.is_empty() && table.count() == 0 && !table.watches(Subject(1)));
+        assert!(table.is_empty() && table.count() == 0 && !table.is_watched(WatchTarget(1)));
     }
 }

@@ -22,7 +22,7 @@ use crate::apply::{Change, ChangeKind};
 use crate::missing_paths::MissingPaths;
 use crate::store::{NodeId, Store};
 use crate::tree::Tree;
-use crate::watch_table::{Subject, Table, WatchKinds, Watcher};
+use crate::watch_table::{Table, WatchKinds, WatchTarget, Watcher};
 
 /// Names a client's connection on this server. Never used twice while the server runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -40,7 +40,7 @@ pub struct WatchSummary {
 }
 
 /// A connection that watches, and what.
-struct Holder {
+struct ConnWatches {
     conn: ConnId,
     data: RoaringBitmap,
     child: RoaringBitmap,
@@ -51,16 +51,16 @@ struct Holder {
 /// The fewest insertions between two compactions.
 const COMPACTION_INTERVAL_MIN: u64 = 32;
 
-impl Holder {
-    fn new(conn: ConnId) -> Holder {
+impl ConnWatches {
+    fn new(conn: ConnId) -> ConnWatches {
         let (data, child) = (RoaringBitmap::new(), RoaringBitmap::new());
-        Holder { conn, data, child, until_compaction: COMPACTION_INTERVAL_MIN }
+        ConnWatches { conn, data, child, until_compaction: COMPACTION_INTERVAL_MIN }
     }
 
     /// Znodes that were created in a row have consecutive ids, which compact into runs. Compacting
     /// and counting both visit every run, so they happen only after as many insertions.
-    fn insert(&mut self, which: Which, subject: Subject) {
-        self.set(which).insert(subject.0);
+    fn insert(&mut self, table_kind: TableKind, target: WatchTarget) {
+        self.set(table_kind).insert(target.0);
         self.until_compaction -= 1;
         if self.until_compaction == 0 {
             self.data.optimize();
@@ -70,22 +70,22 @@ impl Holder {
         }
     }
 
-    fn set(&mut self, which: Which) -> &mut RoaringBitmap {
-        match which {
-            Which::Data => &mut self.data,
-            Which::Child => &mut self.child,
+    fn set(&mut self, table_kind: TableKind) -> &mut RoaringBitmap {
+        match table_kind {
+            TableKind::Data => &mut self.data,
+            TableKind::Child => &mut self.child,
         }
     }
 }
 
 /// One of the two tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Which {
+enum TableKind {
     Data,
     Child,
 }
 
-const BOTH: [Which; 2] = [Which::Data, Which::Child];
+const BOTH_TABLES: [TableKind; 2] = [TableKind::Data, TableKind::Child];
 
 /// Who is told of what: two tables, for data and for children.
 pub struct Watches {
@@ -93,7 +93,7 @@ pub struct Watches {
     child: Table,
     missing: MissingPaths,
     numbers: HashMap<ConnId, u32, FixedState>,
-    holders: Vec<Option<Holder>>,
+    holders: Vec<Option<ConnWatches>>,
     free_holders: Vec<u32>,
 }
 
@@ -113,24 +113,24 @@ impl Watches {
 
     /// A one-shot watch of data, or of a missing node's creation.
     pub fn watch_data(&mut self, tree: &Tree, conn: ConnId, path: &str) {
-        self.add(tree, conn, path, &[(Which::Data, WatchKinds::STANDARD)]);
+        self.add(tree, conn, path, &[(TableKind::Data, WatchKinds::STANDARD)]);
     }
 
     /// A one-shot watch of children.
     pub fn watch_children(&mut self, tree: &Tree, conn: ConnId, path: &str) {
-        self.add(tree, conn, path, &[(Which::Child, WatchKinds::STANDARD)]);
+        self.add(tree, conn, path, &[(TableKind::Child, WatchKinds::STANDARD)]);
     }
 
     /// A persistent watch.
-    pub fn watch_always(&mut self, tree: &Tree, conn: ConnId, path: &str, mode: AddWatchMode) {
+    pub fn watch_persistent(&mut self, tree: &Tree, conn: ConnId, path: &str, mode: AddWatchMode) {
         let persistent = WatchKinds::PERSISTENT;
         match mode {
             AddWatchMode::Persistent => {
-                let both = [(Which::Data, persistent), (Which::Child, persistent)];
+                let both = [(TableKind::Data, persistent), (TableKind::Child, persistent)];
                 self.add(tree, conn, path, &both);
             }
             AddWatchMode::PersistentRecursive => {
-                self.add(tree, conn, path, &[(Which::Data, WatchKinds::RECURSIVE)]);
+                self.add(tree, conn, path, &[(TableKind::Data, WatchKinds::RECURSIVE)]);
             }
         }
     }
@@ -138,24 +138,24 @@ impl Watches {
     /// Whether the connection has such a watch on `path`.
     #[must_use]
     pub fn contains(&self, tree: &Tree, conn: ConnId, path: &str, kind: WatchedKind) -> bool {
-        let watched = self.subject(tree, path).zip(self.number(conn));
-        watched.is_some_and(|(subject, watcher)| {
-            let (in_data, in_child) = meant(kind);
-            self.data.kinds(subject, watcher).has_any(in_data)
-                || self.child.kinds(subject, watcher).has_any(in_child)
+        let watched = self.target(tree, path).zip(self.number(conn));
+        watched.is_some_and(|(target, watcher)| {
+            let (in_data, in_child) = kinds_by_table(kind);
+            self.data.kinds(target, watcher).has_any(in_data)
+                || self.child.kinds(target, watcher).has_any(in_child)
         })
     }
 
     /// Removes such watches; whether there were any.
     pub fn remove(&mut self, tree: &Tree, conn: ConnId, path: &str, kind: WatchedKind) -> bool {
-        let Some((subject, watcher)) = self.subject(tree, path).zip(self.number(conn)) else {
+        let Some((target, watcher)) = self.target(tree, path).zip(self.number(conn)) else {
             return false;
         };
-        let (in_data, in_child) = meant(kind);
-        let child = self.take(Which::Child, subject, watcher, in_child);
-        let data = self.take(Which::Data, subject, watcher, in_data);
-        self.forget_if_unwatched(subject);
-        self.forget_if_idle(watcher);
+        let (in_data, in_child) = kinds_by_table(kind);
+        let child = self.remove_kinds(TableKind::Child, target, watcher, in_child);
+        let data = self.remove_kinds(TableKind::Data, target, watcher, in_data);
+        self.release_if_unwatched(target);
+        self.release_if_idle(watcher);
         data || child
     }
 
@@ -163,10 +163,12 @@ impl Watches {
     pub fn remove_conn(&mut self, conn: ConnId) {
         let Some(watcher) = self.number(conn) else { return };
         let Some(holder) = self.holders[watcher.0 as usize].take() else { return };
-        for (which, subjects) in [(Which::Data, holder.data), (Which::Child, holder.child)] {
-            for subject in subjects.iter().map(Subject) {
-                self.table(which).remove(subject, watcher, WatchKinds::ALL);
-                self.forget_if_unwatched(subject);
+        for (table_kind, targets) in
+            [(TableKind::Data, holder.data), (TableKind::Child, holder.child)]
+        {
+            for target in targets.iter().map(WatchTarget) {
+                self.table(table_kind).remove(target, watcher, WatchKinds::ALL);
+                self.release_if_unwatched(target);
             }
         }
         self.numbers.remove(&conn);
@@ -178,53 +180,56 @@ impl Watches {
     pub fn fire<'c>(
         &mut self,
         change: &Change<'c>,
-        mut tell: impl FnMut(&[ConnId], EventType, &'c str, &'c [Acl<'static>]),
+        mut notify: impl FnMut(&[ConnId], EventType, &'c str, &'c [Acl<'static>]),
     ) {
         let path = change.path;
-        let (event, subject) = match change.kind {
+        let (event, target) = match change.kind {
             ChangeKind::Created => (EventType::NodeCreated, self.missing.find(path)),
-            ChangeKind::Deleted => (EventType::NodeDeleted, Some(change.node.subject())),
-            ChangeKind::DataChanged => (EventType::NodeDataChanged, Some(change.node.subject())),
+            ChangeKind::Deleted => (EventType::NodeDeleted, Some(change.node.watch_target())),
+            ChangeKind::DataChanged => {
+                (EventType::NodeDataChanged, Some(change.node.watch_target()))
+            }
         };
-        let mut told = self.trigger(Which::Data, subject, Some(change));
+        let mut notified = self.trigger(TableKind::Data, target, Some(change));
         if change.kind == ChangeKind::Deleted {
             // Whoever watches both data and children is told of the deletion once.
-            let mut rest = self.trigger(Which::Child, subject, None);
-            rest.retain(|conn| told.binary_search(conn).is_err());
-            told.append(&mut rest);
+            let mut rest = self.trigger(TableKind::Child, target, None);
+            rest.retain(|conn| notified.binary_search(conn).is_err());
+            notified.append(&mut rest);
         }
-        tell(&told, event, path, change.acl);
-        self.follow(change, subject);
+        notify(&notified, event, path, change.acl);
+        self.retarget(change, target);
         if change.kind != ChangeKind::DataChanged {
             let changed = EventType::NodeChildrenChanged;
             let parent = wire::path::split(path).map_or("/", |(parent, _)| parent);
-            let mut watchers = self.trigger(Which::Child, Some(change.parent.subject()), None);
+            let mut watchers =
+                self.trigger(TableKind::Child, Some(change.parent.watch_target()), None);
             if is_planted(Mutant::DeepWatchToldOfChildren) {
-                let all = self.table(Which::Data).watchers(change.parent.subject());
+                let all = self.table(TableKind::Data).watchers(change.parent.watch_target());
                 let deep = all.iter().filter(|(_, kinds)| kinds.has_any(WatchKinds::RECURSIVE));
                 watchers.extend(deep.filter_map(|(watcher, _)| self.conn(*watcher)));
             }
-            tell(&watchers, changed, parent, change.parent_acl);
+            notify(&watchers, changed, parent, change.parent_acl);
         }
     }
 
     /// What is left on a node that is gone is on its path, and the other way round.
-    fn follow(&mut self, change: &Change<'_>, subject: Option<Subject>) {
-        let Some(old) = subject.filter(|_| change.kind != ChangeKind::DataChanged) else { return };
-        if self.data.watches(old) || self.child.watches(old) {
+    fn retarget(&mut self, change: &Change<'_>, target: Option<WatchTarget>) {
+        let Some(old) = target.filter(|_| change.kind != ChangeKind::DataChanged) else { return };
+        if self.data.is_watched(old) || self.child.is_watched(old) {
             let new = match change.kind {
                 ChangeKind::Deleted => self.missing.find_or_add(change.path),
-                ChangeKind::Created | ChangeKind::DataChanged => change.node.subject(),
+                ChangeKind::Created | ChangeKind::DataChanged => change.node.watch_target(),
             };
-            BOTH.iter().for_each(|which| self.shift(*which, old, new));
+            BOTH_TABLES.iter().for_each(|table_kind| self.move_watches(*table_kind, old, new));
         }
-        self.forget_if_unwatched(old);
+        self.release_if_unwatched(old);
     }
 
-    fn shift(&mut self, which: Which, old: Subject, new: Subject) {
-        for (watcher, kinds) in self.table(which).watchers(old) {
-            self.take(which, old, watcher, WatchKinds::ALL);
-            self.give(which, new, watcher, kinds);
+    fn move_watches(&mut self, table_kind: TableKind, old: WatchTarget, new: WatchTarget) {
+        for (watcher, kinds) in self.table(table_kind).watchers(old) {
+            self.remove_kinds(table_kind, old, watcher, WatchKinds::ALL);
+            self.add_kinds(table_kind, new, watcher, kinds);
         }
     }
 
@@ -232,26 +237,27 @@ impl Watches {
     /// For a change that recursive watches see, also those above.
     fn trigger(
         &mut self,
-        which: Which,
-        subject: Option<Subject>,
-        seen_above: Option<&Change<'_>>,
+        table_kind: TableKind,
+        target: Option<WatchTarget>,
+        recursive_change: Option<&Change<'_>>,
     ) -> Vec<ConnId> {
-        let mut told = subject.map_or(Vec::new(), |subject| self.table(which).watchers(subject));
-        for (subject, (watcher, kinds)) in subject.iter().cycle().zip(&told) {
+        let mut notified =
+            target.map_or(Vec::new(), |target| self.table(table_kind).watchers(target));
+        for (target, (watcher, kinds)) in target.iter().cycle().zip(&notified) {
             if kinds.has_any(WatchKinds::STANDARD) {
-                self.take(which, *subject, *watcher, WatchKinds::STANDARD);
+                self.remove_kinds(table_kind, *target, *watcher, WatchKinds::STANDARD);
             }
         }
-        if let Some(change) = seen_above.filter(|_| self.table(which).has_recursive()) {
-            for above in from_here_up(change.store, change.parent) {
-                let watchers = self.table(which).watchers(above.subject());
+        if let Some(change) = recursive_change.filter(|_| self.table(table_kind).has_recursive()) {
+            for above in self_and_ancestors(change.store, change.parent) {
+                let watchers = self.table(table_kind).watchers(above.watch_target());
                 let recursive = |(_, kinds): &(_, WatchKinds)| kinds.has_any(WatchKinds::RECURSIVE);
-                told.extend(watchers.into_iter().filter(recursive));
+                notified.extend(watchers.into_iter().filter(recursive));
             }
         }
         let mut conns: Vec<ConnId> =
-            told.iter().filter_map(|(watcher, _)| self.conn(*watcher)).collect();
-        told.iter().for_each(|(watcher, _)| self.forget_if_idle(*watcher));
+            notified.iter().filter_map(|(watcher, _)| self.conn(*watcher)).collect();
+        notified.iter().for_each(|(watcher, _)| self.release_if_idle(*watcher));
         conns.sort_unstable();
         conns.dedup();
         conns
@@ -272,7 +278,7 @@ impl Watches {
     /// Who has to go, if watched paths without a node take more than `bytes_max`: those who watch most of them, until a quarter of that
     /// is free. Such paths need no permission, and nothing else bounds them.
     #[must_use]
-    pub fn hoarders(&self, bytes_max: usize) -> Vec<ConnId> {
+    pub fn largest_watchers(&self, bytes_max: usize) -> Vec<ConnId> {
         let mut left = self.missing.bytes();
         if left <= bytes_max {
             return Vec::new();
@@ -307,7 +313,7 @@ impl Watches {
     ) -> impl Iterator<Item = (ConnId, Vec<String>)> + 'w {
         let holders = self.holders.iter().flatten().filter(|holder| !holder.data.is_empty());
         holders.map(|holder| {
-            let paths = holder.data.iter().map(|subject| self.path(tree, Subject(subject)));
+            let paths = holder.data.iter().map(|target| self.path(tree, WatchTarget(target)));
             (holder.conn, paths.collect())
         })
     }
@@ -317,21 +323,21 @@ impl Watches {
         &'w self,
         tree: &'w Tree,
     ) -> impl Iterator<Item = (String, Vec<ConnId>)> + 'w {
-        self.data.subjects().map(|subject| {
-            let watchers = self.data.watchers(subject);
+        self.data.targets().map(|target| {
+            let watchers = self.data.watchers(target);
             let conns = watchers.iter().filter_map(|(watcher, _)| self.conn(*watcher));
-            (self.path(tree, subject), conns.collect())
+            (self.path(tree, target), conns.collect())
         })
     }
 
-    fn add(&mut self, tree: &Tree, conn: ConnId, path: &str, kinds: &[(Which, WatchKinds)]) {
-        let subject = match self.subject(tree, path) {
-            Some(subject) => subject,
+    fn add(&mut self, tree: &Tree, conn: ConnId, path: &str, kinds: &[(TableKind, WatchKinds)]) {
+        let target = match self.target(tree, path) {
+            Some(target) => target,
             None => self.missing.find_or_add(path),
         };
         let watcher = self.number_or_new(conn);
-        for (which, kinds) in kinds {
-            self.give(*which, subject, watcher, *kinds);
+        for (table_kind, kinds) in kinds {
+            self.add_kinds(*table_kind, target, watcher, *kinds);
         }
     }
 
@@ -339,43 +345,49 @@ impl Watches {
     ///
     /// The empty path finds the root as a node, but no change is ever told of it: a watch there waits
     /// in vain, as in Java.
-    fn subject(&self, tree: &Tree, path: &str) -> Option<Subject> {
-        let node = tree.store.find(path).filter(|_| !path.is_empty()).map(NodeId::subject);
+    fn target(&self, tree: &Tree, path: &str) -> Option<WatchTarget> {
+        let node = tree.store.find(path).filter(|_| !path.is_empty()).map(NodeId::watch_target);
         node.or_else(|| self.missing.find(path))
     }
 
-    fn path(&self, tree: &Tree, subject: Subject) -> String {
-        match NodeId::of(subject) {
+    fn path(&self, tree: &Tree, target: WatchTarget) -> String {
+        match NodeId::from_watch_target(target) {
             Some(node) => tree.store.path(node),
-            None => self.missing.path(subject),
+            None => self.missing.path(target),
         }
     }
 
-    fn table(&mut self, which: Which) -> &mut Table {
-        match which {
-            Which::Data => &mut self.data,
-            Which::Child => &mut self.child,
+    fn table(&mut self, table_kind: TableKind) -> &mut Table {
+        match table_kind {
+            TableKind::Data => &mut self.data,
+            TableKind::Child => &mut self.child,
         }
     }
 
-    fn give(&mut self, which: Which, subject: Subject, watcher: Watcher, kinds: WatchKinds) {
-        let is_new = self.table(which).add(subject, watcher, kinds);
+    fn add_kinds(
+        &mut self,
+        table_kind: TableKind,
+        target: WatchTarget,
+        watcher: Watcher,
+        kinds: WatchKinds,
+    ) {
+        let is_new = self.table(table_kind).add(target, watcher, kinds);
         if let Some(holder) = self.holders[watcher.0 as usize].as_mut().filter(|_| is_new) {
-            holder.insert(which, subject);
+            holder.insert(table_kind, target);
         }
     }
 
     /// Removes kinds; whether any of them was there.
-    fn take(
+    fn remove_kinds(
         &mut self,
-        which: Which,
-        subject: Subject,
+        table_kind: TableKind,
+        target: WatchTarget,
         watcher: Watcher,
         kinds: WatchKinds,
     ) -> bool {
-        let (any, is_gone) = self.table(which).remove(subject, watcher, kinds);
+        let (any, is_gone) = self.table(table_kind).remove(target, watcher, kinds);
         if let Some(holder) = self.holders[watcher.0 as usize].as_mut().filter(|_| is_gone) {
-            holder.set(which).remove(subject.0);
+            holder.set(table_kind).remove(target.0);
         }
         any
     }
@@ -392,7 +404,7 @@ impl Watches {
             self.holders.push(None);
             u32::try_from(self.holders.len() - 1).expect("fewer than 2^28 connections")
         });
-        self.holders[number as usize] = Some(Holder::new(conn));
+        self.holders[number as usize] = Some(ConnWatches::new(conn));
         self.numbers.insert(conn, number);
         Watcher(number)
     }
@@ -402,7 +414,7 @@ impl Watches {
     }
 
     /// A connection that watches nothing any more has no number.
-    fn forget_if_idle(&mut self, watcher: Watcher) {
+    fn release_if_idle(&mut self, watcher: Watcher) {
         let holder = &mut self.holders[watcher.0 as usize];
         let idle = holder.take_if(|holder| holder.data.is_empty() && holder.child.is_empty());
         if let Some(idle) = idle {
@@ -412,25 +424,25 @@ impl Watches {
     }
 
     /// A missing path that nobody watches any more has no number.
-    fn forget_if_unwatched(&mut self, subject: Subject) {
-        if NodeId::of(subject).is_none()
-            && !self.data.watches(subject)
-            && !self.child.watches(subject)
+    fn release_if_unwatched(&mut self, target: WatchTarget) {
+        if NodeId::from_watch_target(target).is_none()
+            && !self.data.is_watched(target)
+            && !self.child.is_watched(target)
         {
-            self.missing.remove(subject);
+            self.missing.remove(target);
         }
     }
 }
 
 /// A node and those above it, up to the root.
-fn from_here_up(store: &Store, node: NodeId) -> impl Iterator<Item = NodeId> + '_ {
+fn self_and_ancestors(store: &Store, node: NodeId) -> impl Iterator<Item = NodeId> + '_ {
     core::iter::successors(Some(node), |node| {
         Some(store.node(*node).links().parent).filter(|parent| *parent != NodeId::NONE)
     })
 }
 
 /// What `kind` means in the data table and in the child table.
-fn meant(kind: WatchedKind) -> (WatchKinds, WatchKinds) {
+fn kinds_by_table(kind: WatchedKind) -> (WatchKinds, WatchKinds) {
     let none = WatchKinds::NONE;
     match kind {
         WatchedKind::Children => (none, WatchKinds::STANDARD),

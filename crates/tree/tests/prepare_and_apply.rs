@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use base::{Prng, SessionId, Zxid};
 use tree::{
-    Authenticator, DigestScheme, ExtendedTypes, NodeView, Options, Origin, Outcome, Overlay,
-    Replayed, Rules, Tree, View,
+    Authenticator, DigestScheme, ExtendedTypes, NodeView, Options, Outcome, Overlay, Replayed,
+    Rules, Tree, TxnContext, View,
 };
 use wire::{
     Acl, CheckVersionRequest, CreateRequest, DeleteRequest, ErrorCode, Limits, LogEntry, OpCode,
@@ -39,7 +39,7 @@ impl Server {
     fn prepare(&mut self, session: i64, request: &WriteRequest<'_>) {
         self.zxid = self.zxid.next();
         let session = SessionId(session);
-        let origin = Origin {
+        let context = TxnContext {
             session,
             cxid: 7,
             zxid: self.zxid,
@@ -47,7 +47,7 @@ impl Server {
             identities: &[],
         };
         let mut entry = vec![];
-        self.overlay.prepare(&self.tree, &self.rules, &origin, request, &mut entry);
+        self.overlay.prepare(&self.tree, &self.rules, &context, request, &mut entry);
         self.log.push(entry);
     }
 
@@ -63,7 +63,7 @@ impl Server {
             let refused = matches!(entry.txn, Txn::Error(_));
             let failed = matches!(outcome, Outcome::Failed(_));
             assert_eq!(refused, failed, "only what was refused fails: {entry:?} {outcome:?}");
-            self.overlay.caught_up(entry.header.zxid);
+            self.overlay.prune_applied(entry.header.zxid);
             last = owned(outcome);
         }
         assert_eq!(self.overlay.pending_changes(), 0);
@@ -122,7 +122,7 @@ fn failed(code: ErrorCode) -> Outcome<'static> {
 }
 
 #[test]
-fn a_fresh_tree_is_that_of_java() {
+fn new_tree_matches_java() {
     let tree = Tree::new(Options::default());
     assert_eq!((tree.digest(), tree.node_count(), tree.data_size()), (1_371_985_504, 5, 44));
     assert_eq!(tree.node("/zookeeper/config").unwrap().stat().aversion, -1);
@@ -130,9 +130,9 @@ fn a_fresh_tree_is_that_of_java() {
 
 /// Each server knows them by itself: no digest depends on what it has written down, or when.
 #[test]
-fn the_list_of_members_is_no_part_of_the_digest() {
+fn config_node_is_not_in_the_digest() {
     let mut tree = Tree::new(Options::default());
-    tree.show_members("server.1=a:2888:3888:participant\nversion=0", 1_700_000_000_000);
+    tree.set_config_node("server.1=a:2888:3888:participant\nversion=0", 1_700_000_000_000);
     let node = tree.node("/zookeeper/config").unwrap();
     assert!(node.data().is_some_and(|list| list.starts_with(b"server.1=a")));
     assert_eq!((node.stat().version, node.stat().mtime), (-1, 1_700_000_000_000));
@@ -140,7 +140,7 @@ fn the_list_of_members_is_no_part_of_the_digest() {
 }
 
 #[test]
-fn names_are_numbered_by_creations_alone() {
+fn sequence_numbers_count_only_creations() {
     let mut server = Server::new();
     server.run(1, &create("/q", 0));
     for number in 0..3 {
@@ -170,7 +170,7 @@ fn a_failed_multi_changes_nothing() {
 
 /// Behind a fuzzy snapshot the log has to catch up before digests mean anything.
 #[test]
-fn a_digest_that_does_not_fit_is_not_logged() {
+fn mismatched_digest_is_not_logged() {
     let mut server = Server::new();
     let paths: Vec<String> = (0..256).map(|n| format!("/n{n:03}")).collect();
     for path in &paths {
@@ -198,7 +198,7 @@ fn a_digest_that_does_not_fit_is_not_logged() {
 }
 
 #[test]
-fn a_session_takes_its_nodes_along_even_those_still_pending() {
+fn close_session_deletes_pending_ephemerals_too() {
     let mut server = Server::new();
     server.run(1, &create("/e1", 1));
     server.prepare(1, &create("/e2", 1));
@@ -213,7 +213,7 @@ fn a_session_takes_its_nodes_along_even_those_still_pending() {
 }
 
 #[test]
-fn checks_come_in_the_order_of_zookeeper() {
+fn check_order_matches_zookeeper() {
     let mut server = Server::new();
     server.run(1, &create("/e", 1));
     for (path, flags, code) in [
@@ -263,7 +263,7 @@ fn random_request(random: &mut Prng, paths: &[String], depth: u32) -> WriteReque
 }
 
 #[test]
-fn what_is_prepared_far_ahead_is_what_is_applied() {
+fn pipelined_prepare_matches_apply() {
     let paths: Vec<String> = ["/a", "/b"]
         .iter()
         .flat_map(|top| {
@@ -284,18 +284,18 @@ fn what_is_prepared_far_ahead_is_what_is_applied() {
     }
 }
 
-type Shown = (Option<Vec<u8>>, i64, StatPersisted);
+type VisitedNode = (Option<Vec<u8>>, i64, StatPersisted);
 
-fn shown(node: NodeView<'_>) -> Shown {
+fn visited(node: NodeView<'_>) -> VisitedNode {
     (node.data.map(<[u8]>::to_vec), node.acl_id, node.stat)
 }
 
 /// All nodes of a tree as they are now, by path.
-fn state(tree: &mut Tree) -> BTreeMap<String, Shown> {
+fn state(tree: &mut Tree) -> BTreeMap<String, VisitedNode> {
     let mut view = tree.view();
     let mut nodes = BTreeMap::new();
-    let has_more = view.show(tree, |node| {
-        assert_eq!(nodes.insert(node.path.to_string(), shown(node)), None);
+    let has_more = view.visit(tree, |node| {
+        assert_eq!(nodes.insert(node.path.to_string(), visited(node)), None);
         true
     });
     assert!(!has_more);
@@ -305,24 +305,24 @@ fn state(tree: &mut Tree) -> BTreeMap<String, Shown> {
 }
 
 /// A view that is shown a few nodes at a time, and what it must show.
-struct Watched {
+struct ViewChecker {
     view: View,
-    expected: BTreeMap<String, Shown>,
-    shown: BTreeMap<String, Shown>,
+    expected: BTreeMap<String, VisitedNode>,
+    visited: BTreeMap<String, VisitedNode>,
 }
 
-impl Watched {
-    fn new(tree: &mut Tree) -> Watched {
-        Watched { view: tree.view(), expected: state(tree), shown: BTreeMap::new() }
+impl ViewChecker {
+    fn new(tree: &mut Tree) -> ViewChecker {
+        ViewChecker { view: tree.view(), expected: state(tree), visited: BTreeMap::new() }
     }
 
     /// Shows up to `count` more; whether that was all.
-    fn show(&mut self, tree: &Tree, count: u64) -> bool {
+    fn visit(&mut self, tree: &Tree, count: u64) -> bool {
         let mut left = count;
-        !self.view.show(tree, |node| {
+        !self.view.visit(tree, |node| {
             let parent = node.path.rsplit_once('/').map(|(parent, _)| parent);
-            assert!(parent.is_none_or(|parent| self.shown.contains_key(parent)), "{}", node.path);
-            assert_eq!(self.shown.insert(node.path.to_string(), shown(node)), None);
+            assert!(parent.is_none_or(|parent| self.visited.contains_key(parent)), "{}", node.path);
+            assert_eq!(self.visited.insert(node.path.to_string(), visited(node)), None);
             left = left.saturating_sub(1);
             left > 0
         })
@@ -332,7 +332,7 @@ impl Watched {
 /// Random requests while several views are shown bit by bit: each shows the state at its time,
 /// each node once, parents first.
 #[test]
-fn a_view_shows_the_tree_as_it_was() {
+fn view_is_isolated_from_later_writes() {
     let paths: Vec<String> = ["/a", "/b", "/c", "/d"]
         .iter()
         .flat_map(|top| [(*top).to_string(), format!("{top}/c"), format!("{top}/c/d")])
@@ -346,7 +346,7 @@ fn a_view_shows_the_tree_as_it_was() {
         let mut views = vec![];
         for _ in 0..80 {
             if views.len() < 3 && random.one_in(4) {
-                views.push(Watched::new(&mut server.tree));
+                views.push(ViewChecker::new(&mut server.tree));
             }
             for _ in 0..random.below(8) {
                 let request = random_request(&mut random, &paths, 0);
@@ -355,11 +355,11 @@ fn a_view_shows_the_tree_as_it_was() {
                 server.prepare(1, &random_change(&mut random, &large));
             }
             server.apply();
-            views.retain_mut(|watched: &mut Watched| {
-                let is_done = watched.show(&server.tree, 1 + random.below(12));
+            views.retain_mut(|checker: &mut ViewChecker| {
+                let is_done = checker.visit(&server.tree, 1 + random.below(12));
                 if is_done {
-                    assert_eq!(watched.shown, watched.expected, "seed {seed}");
-                    drop(server.tree.end_view(&watched.view));
+                    assert_eq!(checker.visited, checker.expected, "seed {seed}");
+                    drop(server.tree.end_view(&checker.view));
                 }
                 !is_done
             });
@@ -381,7 +381,7 @@ fn random_change<'p>(random: &mut Prng, path: &'p str) -> WriteRequest<'p> {
 }
 
 #[test]
-fn what_a_view_shows_makes_the_same_tree() {
+fn view_loads_into_an_equal_tree() {
     let mut server = Server::new();
     for number in 0..500 {
         server.run(1, &create(&format!("/n{number}"), 0));
@@ -389,7 +389,7 @@ fn what_a_view_shows_makes_the_same_tree() {
     let mut loader = tree::Loader::new(*server.tree.options());
     let mut view = server.tree.view();
     view.acls().for_each(|(id, list)| loader.acl(id, list));
-    view.show(&server.tree, |node| {
+    view.visit(&server.tree, |node| {
         let digest = tree::NodeDigest::of(node.path, node.data, &node.stat);
         loader.node(node.path, node.data, node.acl_id, node.stat, digest).unwrap();
         true

@@ -113,7 +113,7 @@ impl ElectionNotification {
             return Err(DecodeError::Unknown { what: "state of a server", value: state });
         }
         let (leader, zxid, round) = (ServerId(input.read()?), input.read::<Zxid>()?, input.read()?);
-        let mut said = ElectionNotification {
+        let mut notification = ElectionNotification {
             state,
             leader,
             zxid,
@@ -122,16 +122,16 @@ impl ElectionNotification {
             config: None,
         };
         if !input.rest().is_empty() {
-            said.peer_epoch = input.read()?;
+            notification.peer_epoch = input.read()?;
         }
         if !input.rest().is_empty() {
             let version: i32 = input.read()?;
             if version >= Self::VERSION {
                 let config = input.buffer()?.ok_or(DecodeError::UnreasonableLength(-1))?;
-                said.config = Some(text(config).into_owned());
+                notification.config = Some(text(config).into_owned());
             }
         }
-        Ok(said)
+        Ok(notification)
     }
 }
 
@@ -141,7 +141,7 @@ mod tests {
     use alloc::vec;
 
     #[test]
-    fn a_greeting_is_as_javas() {
+    fn greeting_matches_java_encoding() {
         let greeting =
             ElectionGreeting { server: ServerId(1), addresses: vec!["127.0.0.1:3888".into()] };
         let mut bytes = Vec::new();
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn several_addresses_and_none_are_understood() {
+    fn greetings_with_several_or_no_addresses_are_decoded() {
         let addresses = vec!["a:3888".into(), "[::1]:3889".into()];
         let greeting = ElectionGreeting { server: ServerId(5), addresses };
         let mut bytes = Vec::new();
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_are_told_from_servers() {
+    fn invalid_greetings_are_rejected() {
         let with_length = |length: i32| {
             let mut bytes = ONE_ADDRESS.to_be_bytes().to_vec();
             bytes.extend(1i64.to_be_bytes());
@@ -182,8 +182,8 @@ mod tests {
     }
 
     #[test]
-    fn notifications_of_any_age_are_understood() {
-        let said = ElectionNotification {
+    fn all_notification_versions_are_decoded() {
+        let notification = ElectionNotification {
             state: 2,
             leader: ServerId(3),
             zxid: Zxid(0x5_0000_0007),
@@ -192,10 +192,10 @@ mod tests {
             config: Some("version=0".into()),
         };
         let mut bytes = Vec::new();
-        said.write(&mut bytes);
+        notification.write(&mut bytes);
         assert_eq!(bytes.len(), 44 + 9);
-        assert_eq!(ElectionNotification::read(&bytes), Ok(said.clone()));
-        let without_config = ElectionNotification { config: None, ..said };
+        assert_eq!(ElectionNotification::read(&bytes), Ok(notification.clone()));
+        let without_config = ElectionNotification { config: None, ..notification };
         assert_eq!(ElectionNotification::read(&bytes[..36]), Ok(without_config.clone()));
         let oldest = ElectionNotification { peer_epoch: 5, ..without_config };
         assert_eq!(ElectionNotification::read(&bytes[..28]), Ok(oldest));

@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_are_cut_as_they_become_whole() {
+    fn frames_are_returned_once_complete() {
         let bytes = [0, 0, 0, 1, 7, 0, 0, 0, 0, 0, 0, 0, 9, 1];
         let mut frames = Frames::new(&bytes, Limits::default());
         assert_eq!(frames.next_frame(), Ok(Some(&[7][..])));
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_beyond_the_limit_ends_the_connection() {
+    fn a_length_above_the_limit_is_an_error() {
         for bytes in [[0, 0x10, 0, 0], [0xff, 0xff, 0xff, 0xff]] {
             assert!(Frames::new(&bytes, Limits::default()).next_frame().is_err());
         }

@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn lengths_are_claims_that_are_checked_first() {
+    fn lengths_are_validated_before_use() {
         assert_eq!(
             read::<Buffer>(&[0x7f, 0, 0, 0]),
             Err(DecodeError::UnreasonableLength(0x7f00_0000))
@@ -367,14 +367,14 @@ mod tests {
 
     /// Java's writer makes two surrogates of such a character, and no reader knows them again (C-038).
     #[test]
-    fn supplementary_characters_come_back() {
+    fn supplementary_characters_round_trip() {
         assert_eq!(read::<Text>(&bytes(&Text::from("a😀"))), Ok(Text::from("a😀")));
         let written = [0, 0, 0, 7, b'a', 0xed, 0xa0, 0xbd, 0xed, 0xb8, 0x80];
         assert_eq!(read::<Text>(&written), Ok(Text::from("a\u{fffd}\u{fffd}")));
     }
 
     #[test]
-    fn a_surrogate_cut_short_is_one_replacement() {
+    fn a_truncated_surrogate_becomes_one_replacement_character() {
         let read_text = |text: &[u8]| {
             let mut bytes = u32::try_from(text.len()).unwrap().to_be_bytes().to_vec();
             bytes.extend_from_slice(text);

@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn the_mode_decides_what_is_created() {
+    fn create_mode_selects_the_opcode() {
         use OpCode::{Create, Create2, CreateContainer, CreateTtl};
         assert_eq!(open(Create, 3), Ok(Create));
         assert_eq!(open(Create2, 0), Ok(Create2));
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_missed_in_the_order_of_java() {
+    fn errors_are_reported_in_the_same_order_as_java() {
         let bad_mode = |value| Err(DecodeError::Unknown { what: "create mode", value });
         for op in [OpCode::Create, OpCode::Create2, OpCode::CreateContainer] {
             assert_eq!(within(op, 7, None), bad_mode(7), "{op:?}");

@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn passwords_are_those_of_java() {
+    fn passwords_match_java() {
         let hex = |id: i64| {
             session_password(SessionId(id)).iter().fold(0u128, |sum, b| sum << 8 | u128::from(*b))
         };

@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn paths_come_apart() {
+    fn paths_are_split_into_components() {
         assert_eq!(split("/"), None);
         assert_eq!(split("/a"), Some(("/", "a")));
         assert_eq!(split("/a/b"), Some(("/a", "b")));

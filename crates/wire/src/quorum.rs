@@ -205,7 +205,7 @@ mod tests {
     use alloc::vec;
 
     #[test]
-    fn packets_are_cut_where_they_end() {
+    fn packets_are_split_at_their_boundaries() {
         let packets = [
             QuorumPacket { kind: 11, zxid: Zxid(5 << 32), data: Some(b"info"), identities: None },
             QuorumPacket { kind: 12, zxid: Zxid(-1), data: None, identities: None },
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_learner_of_any_age_is_understood() {
+    fn all_learner_info_versions_are_decoded() {
         let info = LearnerInfo { server: ServerId(3), protocol: 0x10000, config_version: 9 };
         let mut bytes = Vec::new();
         info.write(&mut bytes);

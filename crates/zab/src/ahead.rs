@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 
 use base::{ServerId, Zxid};
 
-use crate::packet::Question;
+use crate::packet::PingSeq;
 use crate::vote::Vote;
 
 /// True if a server with this `currentEpoch` and last zxid is ahead of an established leader.
@@ -36,7 +36,7 @@ pub(crate) struct AheadLearners {
 /// A rejection that waits until a quorum has answered a ping.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Rejection {
-    pub(crate) question: Question,
+    pub(crate) ping_seq: PingSeq,
     /// Where the leader's history ended when the learner was found to be ahead.
     pub(crate) end: Zxid,
     /// True if the learner still waits for LEADERINFO.
@@ -63,7 +63,7 @@ impl AheadLearners {
     }
 
     /// Removes the rejections that are due, now that a quorum has answered this ping.
-    pub(crate) fn take_confirmed(&mut self, confirmed: Question) -> Vec<(ServerId, Rejection)> {
-        self.held.extract_if(.., |_, rejection| rejection.question <= confirmed).collect()
+    pub(crate) fn take_confirmed(&mut self, confirmed: PingSeq) -> Vec<(ServerId, Rejection)> {
+        self.held.extract_if(.., |_, rejection| rejection.ping_seq <= confirmed).collect()
     }
 }

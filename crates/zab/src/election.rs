@@ -15,12 +15,12 @@ use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use base::{Mutant, ServerId, Zxid, is_planted};
 
-use crate::ensemble::Ensemble;
+use crate::config::QuorumConfig;
 use crate::vote::{Notification, State, Vote};
 
 /// How patient a search is, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Patience {
+pub struct ElectionTimeouts {
     /// How long a quorum waits for a better candidate, unless all have voted who can.
     pub settle_ms: i64,
     /// How long to wait for others before they are told again, at first: twice as long each time.
@@ -29,9 +29,9 @@ pub struct Patience {
     pub resend_ms_max: i64,
 }
 
-impl Default for Patience {
-    fn default() -> Patience {
-        Patience { settle_ms: 200, resend_ms_min: 200, resend_ms_max: 10_000 }
+impl Default for ElectionTimeouts {
+    fn default() -> ElectionTimeouts {
+        ElectionTimeouts { settle_ms: 200, resend_ms_min: 200, resend_ms_max: 10_000 }
     }
 }
 
@@ -43,7 +43,7 @@ pub enum Effect {
     /// The search is over: this is whom to follow, or to be.
     Elected(ServerId),
     /// Nothing will come of that: so many look for another leader that this one gets no quorum, or it does so itself.
-    Dissolved,
+    Abandoned,
 }
 
 /// A server's part in elections. It begins with [`Election::look`], and goes on answering those who look when its own search is
@@ -51,8 +51,8 @@ pub enum Effect {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Election {
     me: ServerId,
-    ensemble: Ensemble,
-    patience: Patience,
+    ensemble: QuorumConfig,
+    timeouts: ElectionTimeouts,
     /// The number of the election, which all who vote in it share.
     round: i64,
     stage: Stage,
@@ -73,9 +73,9 @@ enum Stage {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Found {
     /// What others are told who look.
-    said: Notification,
+    notification: Notification,
     /// Voters who have begun another search since, as long as that leader does not lead yet: nobody else can tell them of it.
-    strays: Option<BTreeSet<ServerId>>,
+    defectors: Option<BTreeSet<ServerId>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -85,26 +85,26 @@ struct Search {
     /// For the best candidate of the round.
     vote: Vote,
     /// What voters said last in this round.
-    heard: BTreeMap<ServerId, Notification>,
+    received: BTreeMap<ServerId, Notification>,
     /// What those said last who have a leader, whatever their round.
-    settled: BTreeMap<ServerId, Notification>,
+    out_of_election: BTreeMap<ServerId, Notification>,
     /// When it is decided unless somebody better comes.
-    decides_ms: Option<i64>,
-    resends_ms: i64,
+    decide_at_ms: Option<i64>,
+    resend_at_ms: i64,
     /// How long the next wait is.
     wait_ms: i64,
 }
 
 impl Search {
-    fn new(own: Vote, now_ms: i64, patience: &Patience) -> Search {
+    fn new(own: Vote, now_ms: i64, timeouts: &ElectionTimeouts) -> Search {
         Search {
             own,
             vote: own,
-            heard: BTreeMap::new(),
-            settled: BTreeMap::new(),
-            decides_ms: None,
-            resends_ms: now_ms + patience.resend_ms_min,
-            wait_ms: patience.resend_ms_min,
+            received: BTreeMap::new(),
+            out_of_election: BTreeMap::new(),
+            decide_at_ms: None,
+            resend_at_ms: now_ms + timeouts.resend_ms_min,
+            wait_ms: timeouts.resend_ms_min,
         }
     }
 }
@@ -112,43 +112,45 @@ impl Search {
 impl Election {
     /// Takes no part yet.
     #[must_use]
-    pub fn new(me: ServerId, ensemble: Ensemble, patience: Patience) -> Election {
+    pub fn new(me: ServerId, ensemble: QuorumConfig, timeouts: ElectionTimeouts) -> Election {
         let (lost, effects) = (BTreeSet::new(), VecDeque::new());
-        Election { me, ensemble, patience, round: 0, stage: Stage::Idle, lost, effects }
+        Election { me, ensemble, timeouts, round: 0, stage: Stage::Idle, lost, effects }
     }
 
     /// Begins to look for a leader. `own` is the vote for this server itself; [`Vote::NONE`] if it has none.
-    pub fn look(&mut self, now_ms: i64, own: Vote) {
+    pub fn start(&mut self, now_ms: i64, own: Vote) {
         // Somebody may have claimed the last one: whoever votes in it still agrees.
         self.round = self.round.saturating_add(1);
-        let mut search = Search::new(own, now_ms, &self.patience);
+        let mut search = Search::new(own, now_ms, &self.timeouts);
         self.propose(&mut search, own);
-        self.consider(now_ms, search);
+        self.try_decide(now_ms, search);
     }
 
     /// A server has said something.
-    pub fn receive(&mut self, now_ms: i64, from: ServerId, said: Notification) {
-        match said.state == State::Looking && has_no_database(said.vote) {
+    pub fn receive(&mut self, now_ms: i64, from: ServerId, notification: Notification) {
+        match notification.state == State::Looking && has_no_database(notification.vote) {
             true => self.mark_lost(from),
             false => drop(self.lost.remove(&from)),
         }
-        let Some(search) = self.take_search() else { return self.hear_later(from, said) };
+        let Some(search) = self.take_search() else {
+            return self.receive_after_decision(from, notification);
+        };
         let quorum = &self.ensemble.quorum;
         // Two who have no vote, or one and a voter, could answer each other for ever.
-        let is_behind = quorum.is_voter(self.me) && self.is_news(search.vote, said);
-        if said.state == State::Looking && (is_behind || !quorum.is_voter(from)) {
+        let is_behind = quorum.is_voter(self.me) && self.needs_our_vote(search.vote, notification);
+        if notification.state == State::Looking && (is_behind || !quorum.is_voter(from)) {
             let mine = self.looking(search.vote);
             self.effects.push_back(Effect::Notify(from, mine));
         }
-        self.weigh(now_ms, search, from, said);
+        self.receive_while_looking(now_ms, search, from, notification);
     }
 
     /// A server cannot be reached: nobody need wait for what it would say.
-    pub fn lose(&mut self, now_ms: i64, server: ServerId) {
+    pub fn handle_unreachable(&mut self, now_ms: i64, server: ServerId) {
         self.mark_lost(server);
         match self.take_search() {
-            Some(search) => self.consider(now_ms, search),
-            None => self.see_who_comes(),
+            Some(search) => self.try_decide(now_ms, search),
+            None => self.check_viability(),
         }
     }
 
@@ -160,10 +162,10 @@ impl Election {
     }
 
     /// The leader that was found leads, in this epoch: that is what others are told from now on.
-    pub fn established(&mut self, epoch: i64) {
+    pub fn handle_established(&mut self, epoch: i64) {
         if let Stage::Found(found) = &mut self.stage {
-            found.said.vote.epoch = epoch;
-            found.strays = None;
+            found.notification.vote.epoch = epoch;
+            found.defectors = None;
         }
     }
 
@@ -177,9 +179,9 @@ impl Election {
     #[must_use]
     pub fn poll_timeout(&self) -> Option<i64> {
         match &self.stage {
-            Stage::Looking(search) => {
-                Some(search.decides_ms.map_or(search.resends_ms, |ms| ms.min(search.resends_ms)))
-            }
+            Stage::Looking(search) => Some(
+                search.decide_at_ms.map_or(search.resend_at_ms, |ms| ms.min(search.resend_at_ms)),
+            ),
             Stage::Idle | Stage::Found(_) => None,
         }
     }
@@ -187,15 +189,15 @@ impl Election {
     /// Time has come for something.
     pub fn tick(&mut self, now_ms: i64) {
         let Stage::Looking(search) = &mut self.stage else { return };
-        if search.decides_ms.is_some_and(|due_ms| due_ms <= now_ms) {
+        if search.decide_at_ms.is_some_and(|due_ms| due_ms <= now_ms) {
             let search = search.clone();
             return self.decide(&search, search.vote, self.round);
         }
-        if search.resends_ms <= now_ms {
-            search.wait_ms = (search.wait_ms * 2).min(self.patience.resend_ms_max);
-            search.resends_ms = now_ms + search.wait_ms;
+        if search.resend_at_ms <= now_ms {
+            search.wait_ms = (search.wait_ms * 2).min(self.timeouts.resend_ms_max);
+            search.resend_at_ms = now_ms + search.wait_ms;
             let vote = search.vote;
-            self.tell_all(vote);
+            self.broadcast(vote);
         }
     }
 
@@ -214,96 +216,114 @@ impl Election {
 
     /// Whether who says so has not heard of our vote. One of this round may have come while it still followed the last leader; Java's
     /// servers leave it at that until they say theirs again, 200 ms later.
-    fn is_news(&self, mine: Vote, said: Notification) -> bool {
-        let could_agree = !has_no_database(mine) && !has_no_database(said.vote);
-        said.round < self.round
-            || said.round == self.round && could_agree && self.is_better(mine, said.vote)
+    fn needs_our_vote(&self, mine: Vote, notification: Notification) -> bool {
+        let could_agree = !has_no_database(mine) && !has_no_database(notification.vote);
+        notification.round < self.round
+            || notification.round == self.round
+                && could_agree
+                && self.is_better(mine, notification.vote)
     }
 
     /// Takes in what a server says when the search is over here.
-    fn hear_later(&mut self, from: ServerId, said: Notification) {
+    fn receive_after_decision(&mut self, from: ServerId, notification: Notification) {
         let Stage::Found(found) = &mut self.stage else { return };
-        let searches = said.state == State::Looking;
-        if searches {
-            self.effects.push_back(Effect::Notify(from, found.said));
+        let is_looking = notification.state == State::Looking;
+        if is_looking {
+            self.effects.push_back(Effect::Notify(from, found.notification));
         }
-        let Some(strays) = &mut found.strays else { return };
-        match searches && said.round != found.said.round {
-            true if self.ensemble.quorum.is_voter(from) => drop(strays.insert(from)),
+        let Some(defectors) = &mut found.defectors else { return };
+        match is_looking && notification.round != found.notification.round {
+            true if self.ensemble.quorum.is_voter(from) => drop(defectors.insert(from)),
             true => {}
-            false => drop(strays.remove(&from)),
+            false => drop(defectors.remove(&from)),
         }
-        self.see_who_comes();
+        self.check_viability();
     }
 
     /// A server follows this one, whatever it has said before.
-    pub fn followed(&mut self, by: ServerId) {
-        if let Stage::Found(Found { strays: Some(strays), .. }) = &mut self.stage {
-            strays.remove(&by);
+    pub fn record_follower(&mut self, by: ServerId) {
+        if let Stage::Found(Found { defectors: Some(defectors), .. }) = &mut self.stage {
+            defectors.remove(&by);
         }
     }
 
     /// Nobody need wait for a leader who looks for another, nor be one for whom no quorum has time.
-    fn see_who_comes(&mut self) {
-        let Stage::Found(Found { said, strays: Some(strays) }) = &self.stage else { return };
-        let comes = |server| !strays.contains(&server) && !self.lost.contains(&server);
-        let is_vain = match said.vote.leader == self.me {
-            true => !strays.is_empty() && !self.ensemble.quorum.is_met(comes),
-            false => strays.contains(&said.vote.leader),
+    fn check_viability(&mut self) {
+        let Stage::Found(Found { notification, defectors: Some(defectors) }) = &self.stage else {
+            return;
         };
-        if is_vain {
-            self.effects.push_back(Effect::Dissolved);
+        let supports = |server| !defectors.contains(&server) && !self.lost.contains(&server);
+        let is_futile = match notification.vote.leader == self.me {
+            true => !defectors.is_empty() && !self.ensemble.quorum.is_met(supports),
+            false => defectors.contains(&notification.vote.leader),
+        };
+        if is_futile {
+            self.effects.push_back(Effect::Abandoned);
         }
     }
 
     /// Takes in what a server says while a leader is looked for.
-    fn weigh(&mut self, now_ms: i64, mut search: Search, from: ServerId, said: Notification) {
+    fn receive_while_looking(
+        &mut self,
+        now_ms: i64,
+        mut search: Search,
+        from: ServerId,
+        notification: Notification,
+    ) {
         let quorum = &self.ensemble.quorum;
-        let counts = quorum.is_voter(from) && quorum.is_voter(said.vote.leader);
+        let counts = quorum.is_voter(from) && quorum.is_voter(notification.vote.leader);
         // When all but decided, only somebody better opens another round.
-        let is_late = search.decides_ms.is_some()
-            && said.round != self.round
-            && !self.is_better(said.vote, search.vote);
-        match said.state {
+        let is_late = search.decide_at_ms.is_some()
+            && notification.round != self.round
+            && !self.is_better(notification.vote, search.vote);
+        match notification.state {
             _ if !counts || is_late => {}
-            State::Looking => self.compare(&mut search, from, said),
+            State::Looking => self.handle_looking_vote(&mut search, from, notification),
             State::Following | State::Leading if is_planted(Mutant::LeadersUnheard) => {}
             State::Following | State::Leading => {
-                if self.joins(&mut search, from, said) {
-                    return self.decide(&search, said.vote, said.round);
+                if self.should_join(&mut search, from, notification) {
+                    return self.decide(&search, notification.vote, notification.round);
                 }
             }
             State::Observing => {}
         }
-        self.consider(now_ms, search);
+        self.try_decide(now_ms, search);
     }
 
     /// Somebody votes; ours changes if its candidate is better.
-    fn compare(&mut self, search: &mut Search, from: ServerId, said: Notification) {
-        if has_no_database(search.own) || has_no_database(said.vote) || said.round < self.round {
+    fn handle_looking_vote(
+        &mut self,
+        search: &mut Search,
+        from: ServerId,
+        notification: Notification,
+    ) {
+        if has_no_database(search.own)
+            || has_no_database(notification.vote)
+            || notification.round < self.round
+        {
             return;
         }
-        if said.round > self.round {
-            self.round = said.round;
-            search.heard.clear();
-            let is_better = self.is_better(said.vote, search.own);
-            self.propose(search, if is_better { said.vote } else { search.own });
-        } else if self.is_better(said.vote, search.vote) {
-            self.propose(search, said.vote);
+        if notification.round > self.round {
+            self.round = notification.round;
+            search.received.clear();
+            let is_better = self.is_better(notification.vote, search.own);
+            self.propose(search, if is_better { notification.vote } else { search.own });
+        } else if self.is_better(notification.vote, search.vote) {
+            self.propose(search, notification.vote);
         }
-        search.heard.insert(from, said);
+        search.received.insert(from, notification);
     }
 
     /// Somebody has a leader. Whether that is ours: a quorum follows it, with us if it is of this round, and it says itself that it
     /// leads.
-    fn joins(&self, search: &mut Search, from: ServerId, said: Notification) -> bool {
-        let Notification { vote, round, .. } = said;
+    fn should_join(&self, search: &mut Search, from: ServerId, notification: Notification) -> bool {
+        let Notification { vote, round, .. } = notification;
         let leads = |votes: &BTreeMap<ServerId, Notification>| match vote.leader == self.me {
             true => round == self.round,
             false => votes.get(&vote.leader).is_some_and(|leader| leader.state == State::Leading),
         };
         if round == self.round {
-            search.heard.insert(from, said);
+            search.received.insert(from, notification);
             let follows = |other: &Notification| match other.state {
                 State::Looking => (other.vote, other.round) == (vote, round),
                 State::Following | State::Leading | State::Observing => {
@@ -311,18 +331,18 @@ impl Election {
                 }
             };
             let votes = !has_no_database(search.own);
-            let comes = |server| {
-                server == self.me && votes || search.heard.get(&server).is_some_and(follows)
+            let supports = |server| {
+                server == self.me && votes || search.received.get(&server).is_some_and(follows)
             };
-            if self.ensemble.quorum.is_met(comes) && leads(&search.heard) {
+            if self.ensemble.quorum.is_met(supports) && leads(&search.received) {
                 return true;
             }
         }
-        search.settled.insert(from, said);
+        search.out_of_election.insert(from, notification);
         let follows = |other: &Notification| {
             (other.vote.leader, other.vote.epoch) == (vote.leader, vote.epoch)
         };
-        self.is_quorum(&search.settled, follows) && leads(&search.settled)
+        self.is_quorum(&search.out_of_election, follows) && leads(&search.out_of_election)
     }
 
     fn is_quorum(
@@ -349,33 +369,33 @@ impl Election {
     /// Votes, and tells everybody.
     fn propose(&mut self, search: &mut Search, vote: Vote) {
         search.vote = vote;
-        search.decides_ms = None;
+        search.decide_at_ms = None;
         if self.ensemble.quorum.is_voter(self.me) && !has_no_database(search.own) {
-            search.heard.insert(self.me, self.looking(vote));
+            search.received.insert(self.me, self.looking(vote));
         }
-        self.tell_all(vote);
+        self.broadcast(vote);
     }
 
-    fn tell_all(&mut self, vote: Vote) {
+    fn broadcast(&mut self, vote: Vote) {
         let mine = self.looking(vote);
         let others = self.ensemble.quorum.voters().filter(|voter| *voter != self.me);
         self.effects.extend(others.map(|voter| Effect::Notify(voter, mine)));
     }
 
     /// Decides if a quorum votes as we do, and nobody is left who could bring a better candidate; else goes on.
-    fn consider(&mut self, now_ms: i64, mut search: Search) {
+    fn try_decide(&mut self, now_ms: i64, mut search: Search) {
         let mine = (search.vote, self.round);
-        let agrees = |said: &Notification| (said.vote, said.round) == mine;
-        if self.is_quorum(&search.heard, agrees) {
-            let has_said = |voter| search.heard.get(&voter).is_some_and(agrees);
+        let agrees = |notification: &Notification| (notification.vote, notification.round) == mine;
+        if self.is_quorum(&search.received, agrees) {
+            let has_agreed = |voter| search.received.get(&voter).is_some_and(agrees);
             let mut voters = self.ensemble.quorum.voters();
-            if voters.all(|voter| has_said(voter) || self.lost.contains(&voter)) {
+            if voters.all(|voter| has_agreed(voter) || self.lost.contains(&voter)) {
                 drop(voters);
                 return self.decide(&search, search.vote, self.round);
             }
-            search.decides_ms.get_or_insert(now_ms + self.patience.settle_ms);
+            search.decide_at_ms.get_or_insert(now_ms + self.timeouts.settle_ms);
         } else {
-            search.decides_ms = None;
+            search.decide_at_ms = None;
         }
         self.stage = Stage::Looking(search);
     }
@@ -389,11 +409,13 @@ impl Election {
         };
         self.round = round;
         let found = Notification { state, vote, round };
-        let knows = |voter| search.heard.get(&voter).is_some_and(|said| said.vote == vote);
+        let knows = |voter| {
+            search.received.get(&voter).is_some_and(|notification| notification.vote == vote)
+        };
         let others = self.ensemble.quorum.voters().filter(|voter| *voter != self.me);
         let unaware = others.filter(|voter| !knows(*voter));
         self.effects.extend(unaware.map(|voter| Effect::Notify(voter, found)));
-        self.stage = Stage::Found(Found { said: found, strays: Some(BTreeSet::new()) });
+        self.stage = Stage::Found(Found { notification: found, defectors: Some(BTreeSet::new()) });
         self.effects.push_back(Effect::Elected(vote.leader));
     }
 }

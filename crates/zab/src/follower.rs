@@ -6,26 +6,26 @@
 use base::{Mutant, Zxid, is_planted};
 
 use crate::history::History;
+use crate::link::{LeaderLink, LeaderLostReason, PendingAcks, commit_upto, log_proposal};
 use crate::packet::Packet;
-use crate::peer::Orders;
-use crate::tie::{Departure, Owed, Tie, deliver, log};
+use crate::peer::Context;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Follower {
-    pub(crate) tie: Tie,
-    owed: Owed,
+    pub(crate) link: LeaderLink,
+    pending_acks: PendingAcks,
 }
 
 impl Follower {
     /// It begins with acknowledging what was proposed while it joined.
     pub(crate) fn new<P: Clone>(
-        tie: Tie,
-        owed: Owed,
+        link: LeaderLink,
+        pending_acks: PendingAcks,
         history: &History<P>,
-        orders: &mut Orders<'_, P>,
+        ctx: &mut Context<'_, P>,
     ) -> Follower {
-        let mut follower = Follower { tie, owed };
-        follower.persisted(history, orders);
+        let mut follower = Follower { link, pending_acks };
+        follower.handle_persisted(history, ctx);
         follower
     }
 
@@ -33,47 +33,51 @@ impl Follower {
         &mut self,
         packet: Packet<P>,
         history: &mut History<P>,
-        orders: &mut Orders<'_, P>,
-    ) -> Result<(), Departure> {
-        self.tie.due_ms = orders.now_ms + orders.timing.sync_ms;
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), LeaderLostReason> {
+        self.link.due_ms = ctx.now_ms + ctx.timing.sync_ms;
         match packet {
             Packet::Proposal(zxid, txn) => {
-                self.owe(zxid, orders);
-                log(zxid, txn, history, orders)
+                self.queue_ack(zxid, ctx);
+                log_proposal(zxid, txn, history, ctx)
             }
-            Packet::Commit(zxid) => deliver(zxid, history, orders),
+            Packet::Commit(zxid) => commit_upto(zxid, history, ctx),
             // The leader's list of members has it as an observer, while the lists are changed one by one.
             Packet::Inform(zxid, txn) => {
-                log(zxid, txn, history, orders)?;
-                deliver(zxid, history, orders)
+                log_proposal(zxid, txn, history, ctx)?;
+                commit_upto(zxid, history, ctx)
             }
-            Packet::Ping(question) => {
-                orders.send(self.tie.leader, Packet::Pong(question));
+            Packet::Ping(ping_seq) => {
+                ctx.send(self.link.leader, Packet::Pong(ping_seq));
                 Ok(())
             }
-            Packet::Info { .. }
-            | Packet::Promise { .. }
+            Packet::LearnerInfo { .. }
+            | Packet::AckEpoch { .. }
             | Packet::Ack(_)
             | Packet::Pong(_)
-            | Packet::NewEpoch(_)
+            | Packet::LeaderInfo(_)
             | Packet::Diff(_)
             | Packet::Trunc(_)
             | Packet::Snap(_)
             | Packet::NewLeader(_)
             | Packet::Rejected(_)
-            | Packet::UpToDate => Err(Departure::Nonsense),
+            | Packet::UpToDate => Err(LeaderLostReason::ProtocolViolation),
         }
     }
 
-    fn owe<P>(&mut self, proposal: Zxid, orders: &mut Orders<'_, P>) {
-        self.owed.add(proposal);
+    fn queue_ack<P>(&mut self, proposal: Zxid, ctx: &mut Context<'_, P>) {
+        self.pending_acks.add(proposal);
         if is_planted(Mutant::AckedBeforeLogged) {
-            orders.send(self.tie.leader, Packet::Ack(proposal));
+            ctx.send(self.link.leader, Packet::Ack(proposal));
         }
     }
 
     /// More of the log is durable.
-    pub(crate) fn persisted<P: Clone>(&mut self, history: &History<P>, orders: &mut Orders<'_, P>) {
-        self.owed.settle(history.persisted(), self.tie.leader, orders);
+    pub(crate) fn handle_persisted<P: Clone>(
+        &mut self,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        self.pending_acks.send_upto(history.persisted(), self.link.leader, ctx);
     }
 }

@@ -14,23 +14,23 @@ pub struct History<P> {
     /// The transaction before the first one that is kept.
     base: Zxid,
     /// The first base that it had. What is behind that has passed through here, and so the log on disk was given all of it.
-    origin: Zxid,
-    kept: VecDeque<(Zxid, P)>,
+    initial_base: Zxid,
+    entries: VecDeque<(Zxid, P)>,
     committed: Zxid,
     /// What the state was made of: all that is committed, and after a start all that was logged.
     applied: Zxid,
     /// What of the log is durable.
     persisted: Zxid,
     generation: u64,
-    limits: Kept,
+    retention: Retention,
     /// Bytes of what is kept, up to the last transaction that was weighed.
     bytes: usize,
-    weighed: Zxid,
+    sized_upto: Zxid,
 }
 
 /// How much of a log is kept for others. What the state does not hold yet is kept in any case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Kept {
+pub struct Retention {
     /// So many transactions at most.
     pub count: usize,
     /// So many bytes of them.
@@ -39,18 +39,18 @@ pub struct Kept {
 
 /// How a learner's log becomes the leader's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Plan {
+pub enum SyncMode {
     /// It is the begin of the leader's: what follows this is missing.
-    Continue(Zxid),
+    Diff(Zxid),
     /// It went another way behind this, or nobody knows yet whether it did: that is cut off first.
-    CutTo(Zxid),
+    Trunc(Zxid),
     /// It needs everything.
-    Copy,
+    Snap,
 }
 
 /// Names a point of the log: everything up to `zxid`, as long as the log is of this generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Ticket {
+pub struct LogPosition {
     /// Differs for each log that a server has had: it gets another when its log is cut or replaced.
     pub generation: u64,
     /// The last transaction.
@@ -65,29 +65,29 @@ impl<P: Clone> History<P> {
         base: Zxid,
         kept: impl IntoIterator<Item = (Zxid, P)>,
         committed: Zxid,
-        limits: Kept,
+        retention: Retention,
     ) -> History<P> {
         let kept: VecDeque<(Zxid, P)> = kept.into_iter().collect();
         let last = kept.back().map_or(base, |(zxid, _)| *zxid);
         History {
             base,
-            origin: base,
-            kept,
+            initial_base: base,
+            entries: kept,
             committed,
             applied: last,
             persisted: last,
             generation: 0,
-            limits,
+            retention,
             bytes: 0,
-            weighed: base,
+            sized_upto: base,
         }
     }
 
     /// Of a server that has no database, or has lost it: until a leader has given it one it has no say.
     #[must_use]
-    pub fn lost(limits: Kept) -> History<P> {
+    pub fn lost(retention: Retention) -> History<P> {
         let last = if is_planted(Mutant::DamagedServerVotes) { Zxid::ZERO } else { Zxid::NONE };
-        History::recovered(last, [], Zxid::ZERO, limits)
+        History::recovered(last, [], Zxid::ZERO, retention)
     }
 
     /// Whether there is no database.
@@ -98,27 +98,27 @@ impl<P: Clone> History<P> {
 
     /// The log behind a state that has come from a leader, which takes the place of this one.
     #[must_use]
-    pub fn behind_state(&self, state: Ticket) -> History<P> {
-        let Ticket { generation, zxid } = state;
+    pub fn after_snapshot(&self, snapshot: LogPosition) -> History<P> {
+        let LogPosition { generation, zxid } = snapshot;
         History {
             base: zxid,
-            origin: zxid,
-            kept: VecDeque::new(),
+            initial_base: zxid,
+            entries: VecDeque::new(),
             // The leader may have had to decide on the last of it still.
             committed: self.committed.min(zxid),
             applied: zxid,
             persisted: zxid,
             generation,
-            limits: self.limits,
+            retention: self.retention,
             bytes: 0,
-            weighed: zxid,
+            sized_upto: zxid,
         }
     }
 
     /// Names a point of this log.
     #[must_use]
-    pub fn ticket(&self, zxid: Zxid) -> Ticket {
-        Ticket { generation: self.generation, zxid }
+    pub fn position(&self, zxid: Zxid) -> LogPosition {
+        LogPosition { generation: self.generation, zxid }
     }
 
     /// What of the log is durable.
@@ -129,10 +129,10 @@ impl<P: Clone> History<P> {
 
     /// Everything up to the ticket is durable. What is reported of another log says nothing of this one
     /// (ZOOKEEPER-4712); whether it was of this one.
-    pub fn persist(&mut self, ticket: Ticket) -> bool {
-        let is_mine = ticket.generation == self.generation;
+    pub fn persist(&mut self, position: LogPosition) -> bool {
+        let is_mine = position.generation == self.generation;
         if is_mine {
-            self.persisted = self.persisted.max(ticket.zxid);
+            self.persisted = self.persisted.max(position.zxid);
         }
         is_mine
     }
@@ -144,14 +144,14 @@ impl<P: Clone> History<P> {
     }
 
     /// The state is discarded. If it is needed again, it is rebuilt from the whole log.
-    pub(crate) fn discard_state(&mut self) {
+    pub(crate) fn discard_tree(&mut self) {
         self.applied = self.last();
     }
 
     /// The last transaction.
     #[must_use]
     pub fn last(&self) -> Zxid {
-        self.kept.back().map_or(self.base, |(zxid, _)| *zxid)
+        self.entries.back().map_or(self.base, |(zxid, _)| *zxid)
     }
 
     /// The transaction before the first that is kept: the log cannot be cut before it.
@@ -178,16 +178,16 @@ impl<P: Clone> History<P> {
     /// When it does not continue the history.
     pub fn push(&mut self, zxid: Zxid, txn: P) {
         assert!(self.continues_with(zxid), "{zxid} cannot follow {}", self.last());
-        self.kept.push_back((zxid, txn));
+        self.entries.push_back((zxid, txn));
     }
 
     /// The state holds everything up to `zxid`: of that, no more is kept than others may need.
-    pub fn let_go(&mut self, zxid: Zxid, size: impl Fn(&P) -> usize) {
-        let fresh = self.after(self.weighed).take_while(|(kept, _)| *kept <= zxid);
+    pub fn compact(&mut self, zxid: Zxid, size: impl Fn(&P) -> usize) {
+        let fresh = self.after(self.sized_upto).take_while(|(kept, _)| *kept <= zxid);
         self.bytes += fresh.map(|(_, txn)| size(txn)).sum::<usize>();
-        self.weighed = self.weighed.max(zxid);
-        while (self.kept.len() > self.limits.count || self.bytes > self.limits.bytes)
-            && let Some((first, txn)) = self.kept.pop_front_if(|(first, _)| *first <= zxid)
+        self.sized_upto = self.sized_upto.max(zxid);
+        while (self.entries.len() > self.retention.count || self.bytes > self.retention.bytes)
+            && let Some((first, txn)) = self.entries.pop_front_if(|(first, _)| *first <= zxid)
         {
             self.bytes -= size(&txn);
             self.base = first;
@@ -206,60 +206,60 @@ impl<P: Clone> History<P> {
 
     /// Whether the transaction is there.
     #[must_use]
-    pub fn holds(&self, zxid: Zxid) -> bool {
-        zxid <= self.base || self.common(zxid) == Some(zxid)
+    pub fn contains(&self, zxid: Zxid) -> bool {
+        zxid <= self.base || self.last_common(zxid) == Some(zxid)
     }
 
     /// How many of those that are kept are not behind `zxid`.
-    fn kept_upto(&self, zxid: Zxid) -> usize {
+    fn count_upto(&self, zxid: Zxid) -> usize {
         // It is asked for each transaction, and mostly of the last epoch, whose zxids count places.
-        let behind = usize::try_from(self.last().0.saturating_sub(zxid.0)).unwrap_or(0);
-        let guess = self.kept.len().saturating_sub(behind);
-        if zxid >= self.last() || guess > 0 && self.kept[guess - 1].0 == zxid {
+        let offset = usize::try_from(self.last().0.saturating_sub(zxid.0)).unwrap_or(0);
+        let guess = self.entries.len().saturating_sub(offset);
+        if zxid >= self.last() || guess > 0 && self.entries[guess - 1].0 == zxid {
             return guess;
         }
-        self.kept.partition_point(|(kept, _)| *kept <= zxid)
+        self.entries.partition_point(|(kept, _)| *kept <= zxid)
     }
 
     /// What is kept behind `zxid`.
     pub fn after(&self, zxid: Zxid) -> impl Iterator<Item = &(Zxid, P)> {
-        self.kept.range(self.kept_upto(zxid)..)
+        self.entries.range(self.count_upto(zxid)..)
     }
 
     /// The log is cut behind `zxid`, and another from then on.
     ///
     /// # Panics
     /// When that takes away what is decided.
-    pub fn cut(&mut self, zxid: Zxid, generation: u64) {
+    pub fn truncate(&mut self, zxid: Zxid, generation: u64) {
         self.generation = generation;
         assert!(zxid >= self.committed, "{zxid} is before {}, which is committed", self.committed);
-        self.kept.truncate(self.kept_upto(zxid));
+        self.entries.truncate(self.count_upto(zxid));
         self.base = self.base.min(zxid);
         self.applied = self.applied.min(zxid);
         self.persisted = self.persisted.min(zxid);
         // It is weighed anew as soon as it is applied.
-        (self.bytes, self.weighed) = (0, self.base);
+        (self.bytes, self.sized_upto) = (0, self.base);
     }
 
     /// How a log that ends with `last` becomes this one, of which everything up to `decided` is or will be committed: that is never before
     /// what is [kept](History::let_go). Two logs that hold the same transaction are equal up to it.
     #[must_use]
-    pub fn plan(&self, last: Zxid, decided: Zxid) -> Plan {
+    pub fn sync_mode(&self, last: Zxid, commit_point: Zxid) -> SyncMode {
         if last.counter() == 0 && last >= self.base {
             // An epoch that began, and of which nothing came.
-            return Plan::Continue(last);
+            return SyncMode::Diff(last);
         }
-        let common = match self.common(last) {
+        let common = match self.last_common(last) {
             Some(common) if !(is_planted(Mutant::PartByLength) && last < self.last()) => common,
-            None if !is_planted(Mutant::DifferenceFromAfar) => return Plan::Copy,
+            None if !is_planted(Mutant::DifferenceFromAfar) => return SyncMode::Snap,
             Some(_) | None => last,
         };
         // What is not decided yet is proposed again, to be acknowledged.
-        match common.min(decided) {
-            same if same == last => Plan::Continue(last),
+        match common.min(commit_point) {
+            same if same == last => SyncMode::Diff(last),
             // Java's learners cut behind a transaction that they have, and not across the begin of an epoch.
-            to if to.counter() > 0 && to.epoch() == last.epoch() => Plan::CutTo(to),
-            _ => Plan::Copy,
+            to if to.counter() > 0 && to.epoch() == last.epoch() => SyncMode::Trunc(to),
+            _ => SyncMode::Snap,
         }
     }
 
@@ -269,17 +269,17 @@ impl<P: Clone> History<P> {
     /// those ends count that this server has seen. Before the first epoch each server has counted for itself.
     #[must_use]
     pub fn may_have_logged(&self, last: Zxid) -> bool {
-        let hides_no_hole = last >= self.origin || last.epoch() == self.applied.epoch();
+        let hides_no_hole = last >= self.initial_base || last.epoch() == self.applied.epoch();
         last < self.base && last.epoch().0 > 0 && hides_no_hole
     }
 
     /// The last transaction that a log which ends with `last` has in common with this one, as far as this is known.
-    fn common(&self, last: Zxid) -> Option<Zxid> {
+    fn last_common(&self, last: Zxid) -> Option<Zxid> {
         if last < self.base {
             return None;
         }
-        let behind = self.kept_upto(last);
-        Some(behind.checked_sub(1).map_or(self.base, |place| self.kept[place].0))
+        let offset = self.count_upto(last);
+        Some(offset.checked_sub(1).map_or(self.base, |index| self.entries[index].0))
     }
 }
 
@@ -294,13 +294,13 @@ mod tests {
     enum Step {
         Propose,
         /// And commit everything.
-        Decide,
+        Commit,
         /// Another leads, who lacks so many of the last that are not committed.
         Lead(usize),
     }
 
     const STEPS: [Step; 5] =
-        [Step::Propose, Step::Decide, Step::Lead(0), Step::Lead(1), Step::Lead(usize::MAX)];
+        [Step::Propose, Step::Commit, Step::Lead(0), Step::Lead(1), Step::Lead(usize::MAX)];
 
     /// As long as every case comes in several ways.
     const LENGTH: u32 = 7;
@@ -318,7 +318,7 @@ mod tests {
                 let is_first = i64::from(last.epoch().0) < epoch;
                 log.push(if is_first { Zxid(epoch << 32 | 1) } else { last.next() });
             }
-            if let Step::Decide = step {
+            if let Step::Commit = step {
                 committed = log.len();
             }
             logs.push(log.clone());
@@ -327,47 +327,48 @@ mod tests {
     }
 
     #[test]
-    fn the_log_on_disk_is_trusted_across_those_ends_of_epochs_that_were_seen() {
+    fn disk_log_is_trusted_only_across_observed_epoch_boundaries() {
         let at = |epoch: i64, counter: i64| Zxid(epoch << 32 | counter);
-        let mut history = History::recovered(at(2, 5), [], Zxid::ZERO, Kept { count: 0, bytes: 0 });
+        let mut history =
+            History::recovered(at(2, 5), [], Zxid::ZERO, Retention { count: 0, bytes: 0 });
         assert!(history.may_have_logged(at(2, 1)) && !history.may_have_logged(at(1, 9)));
         [at(2, 6), at(3, 1)].into_iter().for_each(|zxid| history.push(zxid, ()));
         history.commit(at(3, 1));
-        history.let_go(at(3, 1), |()| 1);
+        history.compact(at(3, 1), |()| 1);
         assert!(history.may_have_logged(at(2, 5)) && !history.may_have_logged(at(2, 4)));
     }
 
     /// Whatever has happened, and whenever a learner has seen the last of it: the plan makes its log the leader's.
     #[test]
-    fn every_log_becomes_the_leaders() {
-        let mut plans = [0; 3];
+    fn sync_makes_every_learner_log_equal_to_the_leaders() {
+        let mut modes = [0; 3];
         for number in 0..STEPS.len().pow(LENGTH) {
             let steps =
-                (0..LENGTH).map(|place| STEPS[number / STEPS.len().pow(place) % STEPS.len()]);
+                (0..LENGTH).map(|index| STEPS[number / STEPS.len().pow(index) % STEPS.len()]);
             let (logs, committed) = logs(steps);
             let leader = &logs[logs.len() - 1];
             let mut history =
-                History::recovered(Zxid::ZERO, [], Zxid::ZERO, Kept { count: 3, bytes: 100 });
+                History::recovered(Zxid::ZERO, [], Zxid::ZERO, Retention { count: 3, bytes: 100 });
             for zxid in leader {
                 history.push(*zxid, *zxid);
             }
             // What is not decided no state holds yet.
-            history.let_go(committed, |_| 1);
-            for (learner, decided) in
+            history.compact(committed, |_| 1);
+            for (learner, commit_point) in
                 logs.iter().flat_map(|log| [(log, history.last()), (log, committed)])
             {
                 let last = learner.last().copied().unwrap_or(Zxid::ZERO);
-                let (mut log, from) = match history.plan(last, decided) {
-                    Plan::Continue(after) => {
-                        plans[0] += 1;
+                let (mut log, from) = match history.sync_mode(last, commit_point) {
+                    SyncMode::Diff(after) => {
+                        modes[0] += 1;
                         (learner.clone(), after)
                     }
-                    Plan::CutTo(to) => {
-                        plans[1] += 1;
+                    SyncMode::Trunc(to) => {
+                        modes[1] += 1;
                         (learner.iter().copied().filter(|zxid| *zxid <= to).collect(), to)
                     }
-                    Plan::Copy => {
-                        plans[2] += 1;
+                    SyncMode::Snap => {
+                        modes[2] += 1;
                         continue;
                     }
                 };
@@ -375,6 +376,6 @@ mod tests {
                 assert_eq!(&log, leader, "history {number}: from {learner:?}");
             }
         }
-        assert!(plans.iter().all(|count| *count > 10_000), "{plans:?}");
+        assert!(modes.iter().all(|count| *count > 10_000), "{modes:?}");
     }
 }

@@ -17,9 +17,9 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use base::{Mutant, ServerId, Zxid, is_planted};
 
 use crate::ahead::{AheadLearners, Rejection, is_ahead};
-use crate::history::{History, Plan};
-use crate::packet::{Packet, Question};
-use crate::peer::{Effect, Ending, Epochs, Offence, Orders, Timing};
+use crate::history::{History, SyncMode};
+use crate::packet::{Packet, PingSeq};
+use crate::peer::{Context, Effect, ElectionCause, Epochs, PeerFault, Timing};
 use crate::vote::Vote;
 
 /// Epochs are the upper half of a signed number.
@@ -36,38 +36,38 @@ const HAND_OVER_MS: i64 = 50;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Phase {
     /// Waits for a quorum that wants to learn.
-    Gathering,
+    AwaitingLearners,
     /// Makes its own promise durable.
-    Promising,
+    SavingAcceptedEpoch,
     /// Waits for the promises of a quorum.
-    Promised,
+    AwaitingEpochAcks,
     /// Makes durable that it takes part in the epoch.
-    Adopting,
+    SavingCurrentEpoch,
     /// Waits until a quorum holds its history.
-    Synchronising,
+    Synchronizing,
     Leading,
 }
 
 /// What a leader knows of one who learns from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Learner {
+struct LearnerProgress {
     /// The epoch that it had promised to keep to.
     accepted: i64,
     /// What it held when it promised to keep to the new one.
     last: Option<Zxid>,
     /// Whether it has counted for itself what it holds, as a server does that runs alone.
-    was_alone: bool,
+    was_standalone: bool,
     /// The decided history that it was sent up to there; it is sent what follows.
-    fed: Option<Zxid>,
+    sent_upto: Option<Zxid>,
     /// What it holds durably, if it holds the history.
     acked: Option<Zxid>,
     /// What it holds of what it was sent behind that, as it says before it says so of the history (Java's before 3.9.3).
-    early: Zxid,
+    early_ack: Zxid,
     /// What it has not acknowledged yet, and since when this is so.
-    owes: Debt,
+    oldest_unacked: Unacked,
     /// The last question that it answered.
-    answered: Question,
-    heard_ms: i64,
+    acked_ping: PingSeq,
+    last_seen_ms: i64,
 }
 
 /// A leader, as it comes to be.
@@ -77,80 +77,80 @@ pub(crate) struct Leader {
     phase: Phase,
     /// The epoch to lead; until it is known the one promised last.
     epoch: i64,
-    learners: BTreeMap<ServerId, Learner>,
+    learners: BTreeMap<ServerId, LearnerProgress>,
     ahead: AheadLearners,
     /// Who has promised to keep to the epoch. A link that is lost takes no promise back.
-    promised: BTreeSet<ServerId>,
+    epoch_acks: BTreeSet<ServerId>,
     /// Who has this server's history of the time before the first epoch, if there is any.
     joined: BTreeSet<ServerId>,
     /// The epoch in which this server took part before.
-    came_from: i64,
+    previous_epoch: i64,
     /// The end of the history with which the epoch begins.
     initial: Zxid,
     /// The last question that all were asked, and the last that a quorum answered.
-    asked: Question,
-    confirmed: Question,
+    last_ping: PingSeq,
+    confirmed: PingSeq,
     /// What its own log owes.
-    owes: Debt,
+    oldest_unacked: Unacked,
     /// Why it hands over, if it does.
-    handing_over: Option<Ending>,
+    handing_over: Option<ElectionCause>,
     /// When the present phase has taken too long; while it leads, the hand-over.
-    ends_ms: i64,
+    phase_deadline_ms: i64,
     /// When it has something to do next.
     due_ms: i64,
 }
 
 /// A transaction that a server should have made durable, and since when, in milliseconds.
-type Debt = Option<(Zxid, i64)>;
+type Unacked = Option<(Zxid, i64)>;
 
 /// What a server owes that holds this much of the log, and owed that before.
-fn owed(before: Debt, held: Zxid, last: Zxid, now_ms: i64) -> Debt {
+fn first_unacked(before: Unacked, held: Zxid, last: Zxid, now_ms: i64) -> Unacked {
     match before {
         _ if held >= last => None,
-        Some((owed, since_ms)) if held < owed => Some((owed, since_ms)),
+        Some((first_unacked, since_ms)) if held < first_unacked => Some((first_unacked, since_ms)),
         _ => Some((last, now_ms)),
     }
 }
 
-fn is_overdue<P>(debt: Debt, orders: &Orders<'_, P>) -> bool {
-    debt.is_some_and(|(_, since_ms)| orders.now_ms - since_ms > orders.timing.sync_ms)
+fn is_overdue<P>(unacked: Unacked, ctx: &Context<'_, P>) -> bool {
+    unacked.is_some_and(|(_, since_ms)| ctx.now_ms - since_ms > ctx.timing.sync_ms)
 }
 
 /// Why a server does not lead, or not any more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Abdication {
+pub enum StepDownReason {
     /// No quorum came in time, or one is not heard of any more.
-    Alone,
+    QuorumLost,
     /// Somebody holds more than this server does.
-    Behind(ServerId),
+    LogBehind(ServerId),
     /// A voter has accepted a newer epoch without taking part in it. It can follow no older one,
     /// so a new epoch is needed. (Java's leaders stay, and leave that voter out.)
-    Outdated(ServerId),
+    HigherEpoch(ServerId),
     /// The epoch has no zxids left.
-    Exhausted,
+    ZxidRollover,
     /// It has no database.
-    Empty,
+    NoDatabase,
     /// Its disk does nothing, and the others can do without it, or have not begun to follow.
-    DiskStands,
+    DiskStalled,
 }
 
 impl Leader {
     pub(crate) fn new(me: ServerId, epochs: Epochs, initial: Zxid, due_ms: i64) -> Leader {
         Leader {
             me,
-            phase: Phase::Gathering,
+            phase: Phase::AwaitingLearners,
             epoch: epochs.accepted,
             learners: BTreeMap::new(),
             ahead: AheadLearners::default(),
-            promised: BTreeSet::from([me]),
+            epoch_acks: BTreeSet::from([me]),
             joined: BTreeSet::new(),
-            came_from: epochs.current,
+            previous_epoch: epochs.current,
             initial,
-            asked: 0,
+            last_ping: 0,
             confirmed: 0,
-            owes: None,
+            oldest_unacked: None,
             handing_over: None,
-            ends_ms: due_ms,
+            phase_deadline_ms: due_ms,
             due_ms,
         }
     }
@@ -169,23 +169,23 @@ impl Leader {
     }
 
     pub(crate) fn due_ms(&self) -> i64 {
-        self.handing_over.map_or(self.due_ms, |_| self.due_ms.min(self.ends_ms))
+        self.handing_over.map_or(self.due_ms, |_| self.due_ms.min(self.phase_deadline_ms))
     }
 
     /// The begin of the epoch: what acknowledges the history.
-    fn begin(&self) -> Zxid {
+    fn epoch_start(&self) -> Zxid {
         Zxid(self.epoch << 32)
     }
 
-    fn enter(&mut self, phase: Phase, orders: &Orders<'_, impl Sized>) {
+    fn enter(&mut self, phase: Phase, ctx: &Context<'_, impl Sized>) {
         self.phase = phase;
-        self.ends_ms = orders.now_ms + orders.timing.init_ms;
-        self.due_ms = self.ends_ms;
+        self.phase_deadline_ms = ctx.now_ms + ctx.timing.init_ms;
+        self.due_ms = self.phase_deadline_ms;
     }
 
     /// Looks around every half tick from now on.
-    fn stay_awake(&mut self, orders: &Orders<'_, impl Sized>) {
-        self.due_ms = orders.now_ms + orders.timing.tick_ms / 2;
+    fn schedule_tick(&mut self, ctx: &Context<'_, impl Sized>) {
+        self.due_ms = ctx.now_ms + ctx.timing.tick_ms / 2;
     }
 
     // --- what learners say
@@ -195,18 +195,20 @@ impl Leader {
         from: ServerId,
         packet: Packet<P>,
         history: &mut History<P>,
-        orders: &mut Orders<'_, P>,
-    ) -> Result<(), Abdication> {
-        self.hear_of(from, orders.now_ms);
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), StepDownReason> {
+        self.record_activity(from, ctx.now_ms);
         match packet {
-            Packet::Info { accepted } => self.greet(from, accepted, history, orders)?,
-            Packet::Promise { current, last } => {
-                self.note_promise(from, current, last, history, orders)?;
+            Packet::LearnerInfo { accepted } => {
+                self.handle_learner_info(from, accepted, history, ctx)?
             }
-            Packet::Ack(zxid) => self.note_ack(from, zxid, history, orders),
-            Packet::Pong(question) => self.note_answer(from, question, orders),
+            Packet::AckEpoch { current, last } => {
+                self.handle_ack_epoch(from, current, last, history, ctx)?;
+            }
+            Packet::Ack(zxid) => self.handle_ack(from, zxid, history, ctx),
+            Packet::Pong(ping_seq) => self.handle_pong(from, ping_seq, ctx),
             // Only a leader says so.
-            Packet::NewEpoch(_)
+            Packet::LeaderInfo(_)
             | Packet::Diff(_)
             | Packet::Trunc(_)
             | Packet::Snap(_)
@@ -216,86 +218,89 @@ impl Leader {
             | Packet::NewLeader(_)
             | Packet::UpToDate
             | Packet::Rejected(_)
-            | Packet::Ping(_) => self.drop_learner(from, Offence::OutOfTurn, orders),
+            | Packet::Ping(_) => self.drop_learner(from, PeerFault::UnexpectedPacket, ctx),
         }
         Ok(())
     }
 
     /// The learner is there.
-    pub(crate) fn hear_of(&mut self, server: ServerId, now_ms: i64) {
+    pub(crate) fn record_activity(&mut self, server: ServerId, now_ms: i64) {
         if let Some(learner) = self.learners.get_mut(&server) {
-            learner.heard_ms = now_ms;
+            learner.last_seen_ms = now_ms;
         }
     }
 
     /// The learner takes more of the state that it was sent. An epoch has more time for that, if it can come about then.
-    pub(crate) fn state_moves<P>(&mut self, server: ServerId, orders: &mut Orders<'_, P>) {
-        self.hear_of(server, orders.now_ms);
-        let heard_since_ms = orders.now_ms - orders.timing.init_ms;
-        let comes = |server| match self.learners.get(&server) {
-            Some(learner) => learner.acked.is_some() || learner.heard_ms >= heard_since_ms,
+    pub(crate) fn handle_sync_progress<P>(&mut self, server: ServerId, ctx: &mut Context<'_, P>) {
+        self.record_activity(server, ctx.now_ms);
+        let seen_since_ms = ctx.now_ms - ctx.timing.init_ms;
+        let is_progressing = |server| match self.learners.get(&server) {
+            Some(learner) => learner.acked.is_some() || learner.last_seen_ms >= seen_since_ms,
             None => server == self.me,
         };
-        if self.phase == Phase::Synchronising && orders.ensemble.quorum.is_met(comes) {
-            self.ends_ms = orders.now_ms + orders.timing.init_ms;
+        if self.phase == Phase::Synchronizing && ctx.ensemble.quorum.is_met(is_progressing) {
+            self.phase_deadline_ms = ctx.now_ms + ctx.timing.init_ms;
         }
     }
 
-    fn greet<P: Clone>(
+    fn handle_learner_info<P: Clone>(
         &mut self,
         from: ServerId,
         accepted: i64,
         history: &History<P>,
-        orders: &mut Orders<'_, P>,
-    ) -> Result<(), Abdication> {
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), StepDownReason> {
         if from == self.me {
-            self.drop_learner(from, Offence::Stranger, orders);
+            self.drop_learner(from, PeerFault::DuplicateId, ctx);
             return Ok(());
         }
         if !(0..(self.epoch + EPOCHS_AHEAD_MAX).min(EPOCH_MAX)).contains(&accepted) {
-            self.drop_learner(from, Offence::UnlikelyEpoch, orders);
+            self.drop_learner(from, PeerFault::ImplausibleEpoch, ctx);
             return Ok(());
         }
         self.ahead.release(from);
         let vote = self.ahead.take_vote(from);
-        if self.is_leading() && accepted > self.epoch && orders.ensemble.quorum.is_voter(from) {
+        if self.is_leading() && accepted > self.epoch && ctx.ensemble.quorum.is_voter(from) {
             let end = self.end(history);
             match vote {
                 Some(_) if is_planted(Mutant::AheadMemberDeposes) => {
-                    return Err(Abdication::Outdated(from));
+                    return Err(StepDownReason::HigherEpoch(from));
                 }
                 Some(vote) if is_ahead(vote.epoch, vote.zxid, end) => {
-                    self.reject(from, end, true, orders);
+                    self.reject(from, end, true, ctx);
                 }
-                Some(_) => return Err(Abdication::Outdated(from)),
+                Some(_) => return Err(StepDownReason::HigherEpoch(from)),
                 // The voter will look for a leader again, and send its vote.
                 None => {
-                    orders.hang_up(from, None);
-                    self.lose(from);
+                    ctx.disconnect(from, None);
+                    self.remove_learner(from);
                 }
             }
             return Ok(());
         }
-        let learner = Learner {
+        let learner = LearnerProgress {
             accepted,
             last: None,
-            was_alone: false,
-            fed: None,
+            was_standalone: false,
+            sent_upto: None,
             acked: None,
-            early: Zxid::ZERO,
-            owes: None,
-            answered: 0,
-            heard_ms: orders.now_ms,
+            early_ack: Zxid::ZERO,
+            oldest_unacked: None,
+            acked_ping: 0,
+            last_seen_ms: ctx.now_ms,
         };
         self.learners.insert(from, learner);
         match self.phase {
-            Phase::Gathering => self.choose_epoch(orders),
-            _ if accepted > self.epoch && orders.ensemble.quorum.is_voter(from) => {
-                return Err(Abdication::Outdated(from));
+            Phase::AwaitingLearners => self.choose_epoch(ctx),
+            _ if accepted > self.epoch && ctx.ensemble.quorum.is_voter(from) => {
+                return Err(StepDownReason::HigherEpoch(from));
             }
-            Phase::Promising => {}
-            Phase::Promised | Phase::Adopting | Phase::Synchronising | Phase::Leading => {
-                orders.send(from, Packet::NewEpoch(self.epoch));
+            Phase::SavingAcceptedEpoch => {}
+            Phase::AwaitingEpochAcks
+            | Phase::SavingCurrentEpoch
+            | Phase::Synchronizing
+            | Phase::Leading => {
+                ctx.send(from, Packet::LeaderInfo(self.epoch));
             }
         }
         Ok(())
@@ -303,7 +308,7 @@ impl Leader {
 
     /// The last zxid, or the start of the epoch if that has no transaction yet.
     fn end<P: Clone>(&self, history: &History<P>) -> Zxid {
-        history.last().max(self.begin())
+        history.last().max(self.epoch_start())
     }
 
     /// Records the vote of a looking voter, or forgets it if the voter is unreachable.
@@ -320,197 +325,207 @@ impl Leader {
         learner: ServerId,
         end: Zxid,
         awaits_epoch: bool,
-        orders: &mut Orders<'_, P>,
+        ctx: &mut Context<'_, P>,
     ) {
-        self.lose(learner);
-        self.ahead.hold(learner, Rejection { question: self.asked + 1, end, awaits_epoch });
-        self.ask(orders);
+        self.remove_learner(learner);
+        self.ahead.hold(learner, Rejection { ping_seq: self.last_ping + 1, end, awaits_epoch });
+        self.confirm_leadership(ctx);
     }
 
     /// Greater than any that somebody has promised to keep to, once a quorum is there.
-    pub(crate) fn choose_epoch<P>(&mut self, orders: &mut Orders<'_, P>) {
-        let is_there = |server| server == self.me || self.learners.contains_key(&server);
-        if self.phase == Phase::Gathering && orders.ensemble.quorum.is_met(is_there) {
+    pub(crate) fn choose_epoch<P>(&mut self, ctx: &mut Context<'_, P>) {
+        let is_present = |server| server == self.me || self.learners.contains_key(&server);
+        if self.phase == Phase::AwaitingLearners && ctx.ensemble.quorum.is_met(is_present) {
             let promised = self.learners.values().map(|learner| learner.accepted);
             let next = i64::from(!is_planted(Mutant::EpochUsedAgain));
             self.epoch = promised.fold(self.epoch, i64::max) + next;
             if is_planted(Mutant::OldEpochJoined) {
                 self.epoch = i64::from(self.initial.epoch().0) + 1;
             }
-            self.enter(Phase::Promising, orders);
-            orders.save_accepted(self.epoch);
+            self.enter(Phase::SavingAcceptedEpoch, ctx);
+            ctx.save_accepted_epoch(self.epoch);
         }
     }
 
     /// Its own promise is durable: others may be asked for theirs.
-    pub(crate) fn accepted_saved<P>(&mut self, epoch: i64, orders: &mut Orders<'_, P>) {
-        if self.phase == Phase::Promising && epoch == self.epoch {
-            self.enter(Phase::Promised, orders);
+    pub(crate) fn handle_accepted_epoch_saved<P>(&mut self, epoch: i64, ctx: &mut Context<'_, P>) {
+        if self.phase == Phase::SavingAcceptedEpoch && epoch == self.epoch {
+            self.enter(Phase::AwaitingEpochAcks, ctx);
             for server in self.learners.keys() {
-                orders.send(*server, Packet::NewEpoch(epoch));
+                ctx.send(*server, Packet::LeaderInfo(epoch));
             }
-            self.count_promises(orders);
+            self.check_epoch_quorum(ctx);
         }
     }
 
-    fn note_promise<P: Clone>(
+    fn handle_ack_epoch<P: Clone>(
         &mut self,
         from: ServerId,
         current: Option<i64>,
         last: Zxid,
         history: &History<P>,
-        orders: &mut Orders<'_, P>,
-    ) -> Result<(), Abdication> {
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), StepDownReason> {
         let end = self.end(history);
         if self.is_leading() && last > end && self.learners.contains_key(&from) {
-            self.reject(from, end, false, orders);
+            self.reject(from, end, false, ctx);
             return Ok(());
         }
         let Some(learner) = self.learners.get_mut(&from) else { return Ok(()) };
         learner.last = Some(last);
         if last.epoch().0 == 0 && last > Zxid::ZERO {
             // Another epoch may have had another history: whoever led it saves its number before anybody follows.
-            if current.is_some_and(|epoch| epoch > 0 && epoch == self.came_from) {
+            if current.is_some_and(|epoch| epoch > 0 && epoch == self.previous_epoch) {
                 self.joined.insert(from);
             }
-            learner.was_alone = !self.joined.contains(&from);
+            learner.was_standalone = !self.joined.contains(&from);
         }
-        let quorum = &orders.ensemble.quorum;
-        if self.phase <= Phase::Promised && quorum.is_voter(from) {
-            let mine = (orders.epochs.current, self.initial);
+        let quorum = &ctx.ensemble.quorum;
+        if self.phase <= Phase::AwaitingEpochAcks && quorum.is_voter(from) {
+            let mine = (ctx.epochs.current, self.initial);
             match current {
                 // Whoever has no database has lost what it knew.
                 _ if last == Zxid::NONE => {}
                 // It could lead, and would do it better.
                 Some(epoch) if (epoch, last) > mine && quorum.may_lead(from) => {
-                    return Err(Abdication::Behind(from));
+                    return Err(StepDownReason::LogBehind(from));
                 }
-                Some(_) => drop(self.promised.insert(from)),
+                Some(_) => drop(self.epoch_acks.insert(from)),
                 // It has promised the same to somebody else, perhaps: only another epoch helps.
-                None if !self.promised.contains(&from) => return Err(Abdication::Outdated(from)),
+                None if !self.epoch_acks.contains(&from) => {
+                    return Err(StepDownReason::HigherEpoch(from));
+                }
                 None => {}
             }
         }
         match self.phase {
-            Phase::Gathering | Phase::Promising => {
-                self.drop_learner(from, Offence::OutOfTurn, orders)
+            Phase::AwaitingLearners | Phase::SavingAcceptedEpoch => {
+                self.drop_learner(from, PeerFault::UnexpectedPacket, ctx)
             }
-            Phase::Promised => self.count_promises(orders),
-            Phase::Adopting => {}
-            Phase::Synchronising | Phase::Leading => self.feed(from, history, orders),
+            Phase::AwaitingEpochAcks => self.check_epoch_quorum(ctx),
+            Phase::SavingCurrentEpoch => {}
+            Phase::Synchronizing | Phase::Leading => self.sync_learner(from, history, ctx),
         }
         Ok(())
     }
 
-    fn count_promises<P>(&mut self, orders: &mut Orders<'_, P>) {
-        if orders.ensemble.quorum.is_met(|server| self.promised.contains(&server)) {
-            self.enter(Phase::Adopting, orders);
-            orders.adopt(self.epoch);
+    fn check_epoch_quorum<P>(&mut self, ctx: &mut Context<'_, P>) {
+        if ctx.ensemble.quorum.is_met(|server| self.epoch_acks.contains(&server)) {
+            self.enter(Phase::SavingCurrentEpoch, ctx);
+            ctx.save_current_epoch(self.epoch);
         }
     }
 
     /// It takes part in the epoch, durably: its history is what others get.
-    pub(crate) fn current_saved<P: Clone>(
+    pub(crate) fn handle_current_epoch_saved<P: Clone>(
         &mut self,
         epoch: i64,
         history: &mut History<P>,
-        orders: &mut Orders<'_, P>,
+        ctx: &mut Context<'_, P>,
     ) {
-        if self.phase == Phase::Adopting && epoch == self.epoch {
-            self.enter(Phase::Synchronising, orders);
-            self.stay_awake(orders);
+        if self.phase == Phase::SavingCurrentEpoch && epoch == self.epoch {
+            self.enter(Phase::Synchronizing, ctx);
+            self.schedule_tick(ctx);
             let servers: alloc::vec::Vec<ServerId> = self.learners.keys().copied().collect();
-            servers.into_iter().for_each(|server| self.feed(server, history, orders));
-            self.count_histories(history, orders);
+            servers.into_iter().for_each(|server| self.sync_learner(server, history, ctx));
+            self.try_establish(history, ctx);
         }
     }
 
     /// Sends what the learner lacks; from then on it gets all that follows.
-    fn feed<P: Clone>(
+    fn sync_learner<P: Clone>(
         &mut self,
         server: ServerId,
         history: &History<P>,
-        orders: &mut Orders<'_, P>,
+        ctx: &mut Context<'_, P>,
     ) {
         let Some(learner) = self.learners.get_mut(&server) else { return };
-        let Some(last) = learner.last.filter(|_| learner.fed.is_none()) else { return };
+        let Some(last) = learner.last.filter(|_| learner.sent_upto.is_none()) else { return };
         // Before the epoch is established its whole history is to be committed with it.
-        let decided = if self.phase == Phase::Leading { history.committed() } else { self.initial };
-        learner.fed = Some(decided);
+        let to_commit =
+            if self.phase == Phase::Leading { history.committed() } else { self.initial };
+        learner.sent_upto = Some(to_commit);
         // Equal numbers say nothing where both have counted for themselves.
-        let plan = if learner.was_alone { Plan::Copy } else { history.plan(last, decided) };
-        let from = match plan {
-            Plan::Continue(from) => {
-                orders.send(server, Packet::Diff(decided));
+        let mode = if learner.was_standalone {
+            SyncMode::Snap
+        } else {
+            history.sync_mode(last, to_commit)
+        };
+        let from = match mode {
+            SyncMode::Diff(from) => {
+                ctx.send(server, Packet::Diff(to_commit));
                 from
             }
-            Plan::CutTo(to) => {
-                orders.send(
+            SyncMode::Trunc(to) => {
+                ctx.send(
                     server,
                     match is_planted(Mutant::TailNotTakenBack) {
-                        true => Packet::Diff(decided),
+                        true => Packet::Diff(to_commit),
                         false => Packet::Trunc(to),
                     },
                 );
                 to
             }
-            Plan::Copy => {
+            SyncMode::Snap => {
                 let at = history.applied();
                 let since = history.may_have_logged(last).then_some(last);
-                orders.effects.push_back(Effect::SendState { to: server, at, since });
+                ctx.effects.push_back(Effect::SendSnapshot { to: server, at, since });
                 if is_planted(Mutant::StateGetsNoRest) { history.last() } else { at }
             }
         };
-        let votes = orders.ensemble.quorum.is_voter(server);
+        let votes = ctx.ensemble.quorum.is_voter(server);
         let hole = usize::from(is_planted(Mutant::HoleInDifference));
         for (zxid, txn) in history.after(from).skip(hole) {
-            if *zxid <= decided {
-                orders.send(server, Packet::Proposal(*zxid, txn.clone()));
-                orders.send(server, Packet::Commit(*zxid));
+            if *zxid <= to_commit {
+                ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
+                ctx.send(server, Packet::Commit(*zxid));
             } else if votes {
-                orders.send(server, Packet::Proposal(*zxid, txn.clone()));
+                ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
             }
         }
-        orders.send(server, Packet::NewLeader(self.epoch));
+        ctx.send(server, Packet::NewLeader(self.epoch));
     }
 
-    fn note_ack<P: Clone>(
+    fn handle_ack<P: Clone>(
         &mut self,
         from: ServerId,
         zxid: Zxid,
         history: &mut History<P>,
-        orders: &mut Orders<'_, P>,
+        ctx: &mut Context<'_, P>,
     ) {
-        let (begin, is_leading) = (self.begin(), self.is_leading());
-        let Some(learner) = self.learners.get_mut(&from).filter(|learner| learner.fed.is_some())
+        let (begin, is_leading) = (self.epoch_start(), self.is_leading());
+        let Some(learner) =
+            self.learners.get_mut(&from).filter(|learner| learner.sent_upto.is_some())
         else {
-            return self.drop_learner(from, Offence::OutOfTurn, orders);
+            return self.drop_learner(from, PeerFault::UnexpectedPacket, ctx);
         };
         let is_first = learner.acked.is_none();
         if is_first && zxid != begin {
-            learner.early = learner.early.max(zxid);
+            learner.early_ack = learner.early_ack.max(zxid);
             return;
         }
         if self.initial.epoch().0 == 0 && self.initial > Zxid::ZERO {
             self.joined.insert(from);
         }
         // The first is for all that it was sent as decided: that is acknowledged by nothing else.
-        learner.acked = learner.acked.max(Some(zxid.max(learner.early))).max(learner.fed);
+        learner.acked = learner.acked.max(Some(zxid.max(learner.early_ack))).max(learner.sent_upto);
         if is_first && (is_leading || is_planted(Mutant::EpochNotAwaited)) {
-            orders.send(from, Packet::UpToDate);
-            self.catch_up_on_commits(from, history.committed(), orders);
+            ctx.send(from, Packet::UpToDate);
+            self.catch_up_on_commits(from, history.committed(), ctx);
         }
-        self.count(history, orders);
+        self.advance_commit(history, ctx);
     }
 
     /// Java's followers before 3.9.3 end themselves when they hear of a commit between NEWLEADER and UPTODATE (ZOOKEEPER-4394): until then
     /// it is kept from them.
-    fn catch_up_on_commits<P>(&self, voter: ServerId, committed: Zxid, orders: &mut Orders<'_, P>) {
-        let fed = self.learners.get(&voter).and_then(|learner| learner.fed);
-        let Some(fed) = fed.filter(|_| orders.ensemble.quorum.is_voter(voter)) else { return };
-        let mut next = fed.max(self.begin()).next();
+    fn catch_up_on_commits<P>(&self, voter: ServerId, committed: Zxid, ctx: &mut Context<'_, P>) {
+        let sent_upto = self.learners.get(&voter).and_then(|learner| learner.sent_upto);
+        let Some(sent_upto) = sent_upto.filter(|_| ctx.ensemble.quorum.is_voter(voter)) else {
+            return;
+        };
+        let mut next = sent_upto.max(self.epoch_start()).next();
         while next <= committed {
-            orders.send(voter, Packet::Commit(next));
+            ctx.send(voter, Packet::Commit(next));
             next = next.next();
         }
     }
@@ -518,39 +533,46 @@ impl Leader {
     // --- what is decided
 
     /// More of the log is durable somewhere: more may be decided.
-    pub(crate) fn count<P: Clone>(&mut self, history: &mut History<P>, orders: &mut Orders<'_, P>) {
+    pub(crate) fn advance_commit<P: Clone>(
+        &mut self,
+        history: &mut History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
         match self.phase {
-            Phase::Synchronising => self.count_histories(history, orders),
-            Phase::Leading => self.count_acks(history, orders),
-            Phase::Gathering | Phase::Promising | Phase::Promised | Phase::Adopting => {}
+            Phase::Synchronizing => self.try_establish(history, ctx),
+            Phase::Leading => self.commit_acked(history, ctx),
+            Phase::AwaitingLearners
+            | Phase::SavingAcceptedEpoch
+            | Phase::AwaitingEpochAcks
+            | Phase::SavingCurrentEpoch => {}
         }
     }
 
     /// The epoch is established once a quorum holds its history: all of that is committed.
-    fn count_histories<P: Clone>(&mut self, history: &mut History<P>, orders: &mut Orders<'_, P>) {
+    fn try_establish<P: Clone>(&mut self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
         let holds = |server| match self.learners.get(&server) {
             Some(learner) => learner.acked.is_some(),
             None => server == self.me && history.persisted() >= self.initial,
         };
-        if !orders.ensemble.quorum.is_met(holds) {
+        if !ctx.ensemble.quorum.is_met(holds) {
             return;
         }
         self.phase = Phase::Leading;
-        self.stay_awake(orders);
+        self.schedule_tick(ctx);
         history.commit(self.initial);
-        orders.effects.push_back(Effect::Commit(self.initial));
-        orders.effects.push_back(Effect::Established(self.epoch));
+        ctx.effects.push_back(Effect::Commit(self.initial));
+        ctx.effects.push_back(Effect::Established(self.epoch));
         for (server, learner) in &mut self.learners {
             if learner.acked.is_some() {
                 // Nobody was asked whether it is there while others came as far.
-                learner.heard_ms = orders.now_ms;
-                orders.send(*server, Packet::UpToDate);
+                learner.last_seen_ms = ctx.now_ms;
+                ctx.send(*server, Packet::UpToDate);
             }
         }
     }
 
     /// Commits what a quorum holds, one by one: each tells of itself alone.
-    fn count_acks<P: Clone>(&mut self, history: &mut History<P>, orders: &mut Orders<'_, P>) {
+    fn commit_acked<P: Clone>(&mut self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
         let holds = |server, zxid| match self.learners.get(&server) {
             Some(learner) => {
                 learner.acked >= Some(zxid)
@@ -563,24 +585,24 @@ impl Leader {
             }
         };
         let is_met = |zxid| {
-            orders.ensemble.quorum.is_met(|server| holds(server, zxid))
+            ctx.ensemble.quorum.is_met(|server| holds(server, zxid))
                 || is_planted(Mutant::LeaderCommitsAlone) && history.persisted() >= zxid
         };
-        let decided: alloc::vec::Vec<(Zxid, P)> = history
+        let to_commit: alloc::vec::Vec<(Zxid, P)> = history
             .after(history.committed())
             .take_while(|(zxid, _)| is_met(*zxid))
             .cloned()
             .collect();
-        for (zxid, txn) in decided {
+        for (zxid, txn) in to_commit {
             history.commit(zxid);
-            for (server, learner) in self.learners.iter().filter(|(_, it)| it.fed.is_some()) {
-                match orders.ensemble.quorum.is_voter(*server) {
-                    true if learner.acked.is_some() => orders.send(*server, Packet::Commit(zxid)),
+            for (server, learner) in self.learners.iter().filter(|(_, it)| it.sent_upto.is_some()) {
+                match ctx.ensemble.quorum.is_voter(*server) {
+                    true if learner.acked.is_some() => ctx.send(*server, Packet::Commit(zxid)),
                     true => {}
-                    false => orders.send(*server, Packet::Inform(zxid, txn.clone())),
+                    false => ctx.send(*server, Packet::Inform(zxid, txn.clone())),
                 }
             }
-            orders.effects.push_back(Effect::Commit(zxid));
+            ctx.effects.push_back(Effect::Commit(zxid));
         }
     }
 
@@ -589,95 +611,98 @@ impl Leader {
         &mut self,
         txn: P,
         history: &mut History<P>,
-        orders: &mut Orders<'_, P>,
+        ctx: &mut Context<'_, P>,
     ) -> Option<Zxid> {
         let last = self.end(history);
         let mut zxid = last.next();
-        if last.counter() >= orders.timing.epoch_txns_max {
+        if last.counter() >= ctx.timing.epoch_txns_max {
             match is_planted(Mutant::CounterRunsOver) {
                 true => zxid = Zxid((self.epoch + 1) << 32 | 1),
-                false => {
-                    self.hand_over(Ending::Led(Abdication::Exhausted), orders.now_ms, orders.timing)
-                }
+                false => self.hand_over(
+                    ElectionCause::SteppedDown(StepDownReason::ZxidRollover),
+                    ctx.now_ms,
+                    ctx.timing,
+                ),
             }
         }
         if self.handing_over.is_some() {
             return None;
         }
         history.push(zxid, txn.clone());
-        orders.effects.push_back(Effect::Append(history.ticket(zxid), txn.clone()));
-        for (server, _) in self.learners.iter().filter(|(_, learner)| learner.fed.is_some()) {
-            if orders.ensemble.quorum.is_voter(*server) {
-                orders.send(*server, Packet::Proposal(zxid, txn.clone()));
+        ctx.effects.push_back(Effect::Append(history.position(zxid), txn.clone()));
+        for (server, _) in self.learners.iter().filter(|(_, learner)| learner.sent_upto.is_some()) {
+            if ctx.ensemble.quorum.is_voter(*server) {
+                ctx.send(*server, Packet::Proposal(zxid, txn.clone()));
             }
         }
         Some(zxid)
     }
 
     /// Begins to hand over, unless it does so already.
-    pub(crate) fn hand_over(&mut self, why: Ending, now_ms: i64, timing: &Timing) {
+    pub(crate) fn hand_over(&mut self, reason: ElectionCause, now_ms: i64, timing: &Timing) {
         if self.handing_over.is_none() {
-            self.handing_over = Some(why);
-            self.ends_ms = now_ms + HAND_OVER_MS.min(timing.tick_ms);
+            self.handing_over = Some(reason);
+            self.phase_deadline_ms = now_ms + HAND_OVER_MS.min(timing.tick_ms);
         }
     }
 
     /// Why it goes, once nothing is undecided any more, or that has taken too long.
-    pub(crate) fn has_handed_over<P: Clone>(
+    pub(crate) fn finished_hand_over<P: Clone>(
         &self,
         history: &History<P>,
         now_ms: i64,
-    ) -> Option<Ending> {
+    ) -> Option<ElectionCause> {
         self.handing_over
-            .filter(|_| history.committed() >= history.last() || now_ms >= self.ends_ms)
+            .filter(|_| history.committed() >= history.last() || now_ms >= self.phase_deadline_ms)
     }
 
     // --- whether it still leads
 
     /// Asks all who follow whether they still do; the question's number.
-    pub(crate) fn ask<P>(&mut self, orders: &mut Orders<'_, P>) -> Question {
-        self.asked += 1;
-        self.repeat_question(orders);
+    pub(crate) fn confirm_leadership<P>(&mut self, ctx: &mut Context<'_, P>) -> PingSeq {
+        self.last_ping += 1;
+        self.send_pings(ctx);
         // Alone it is a quorum already, perhaps.
-        self.count_answers(orders);
-        self.asked
+        self.check_ping_quorum(ctx);
+        self.last_ping
     }
 
-    fn repeat_question<P>(&self, orders: &mut Orders<'_, P>) {
-        for (server, _) in self.learners.iter().filter(|(_, learner)| learner.fed.is_some()) {
-            orders.send(*server, Packet::Ping(self.asked));
+    fn send_pings<P>(&self, ctx: &mut Context<'_, P>) {
+        for (server, _) in self.learners.iter().filter(|(_, learner)| learner.sent_upto.is_some()) {
+            ctx.send(*server, Packet::Ping(self.last_ping));
         }
     }
 
-    fn note_answer<P>(&mut self, from: ServerId, question: Question, orders: &mut Orders<'_, P>) {
+    fn handle_pong<P>(&mut self, from: ServerId, ping_seq: PingSeq, ctx: &mut Context<'_, P>) {
         if let Some(learner) = self.learners.get_mut(&from) {
             // Nobody answers what was not asked.
-            learner.answered = learner.answered.max(question.min(self.asked));
-            self.count_answers(orders);
+            learner.acked_ping = learner.acked_ping.max(ping_seq.min(self.last_ping));
+            self.check_ping_quorum(ctx);
         }
     }
 
     /// Who followed when it answered a question did so when that was asked.
-    fn count_answers<P>(&mut self, orders: &mut Orders<'_, P>) {
+    fn check_ping_quorum<P>(&mut self, ctx: &mut Context<'_, P>) {
         let answered = |server| match self.learners.get(&server) {
-            Some(learner) => learner.answered,
-            None if server == self.me => self.asked,
+            Some(learner) => learner.acked_ping,
+            None if server == self.me => self.last_ping,
             None => 0,
         };
-        let is_met = |question: &Question| {
-            orders.ensemble.quorum.is_met(|server| answered(server) >= *question)
+        let is_met = |ping_seq: &PingSeq| {
+            ctx.ensemble.quorum.is_met(|server| answered(server) >= *ping_seq)
                 || is_planted(Mutant::SyncUnconfirmed)
         };
-        let questions = self.learners.values().map(|learner| learner.answered).chain([self.asked]);
-        let confirmed = questions.filter(is_met).max().unwrap_or(0);
+        let ping_seqs =
+            self.learners.values().map(|learner| learner.acked_ping).chain([self.last_ping]);
+        let confirmed = ping_seqs.filter(is_met).max().unwrap_or(0);
         if confirmed > self.confirmed {
             self.confirmed = confirmed;
-            orders.effects.push_back(Effect::Confirmed(confirmed));
+            ctx.effects.push_back(Effect::Confirmed(confirmed));
             for (learner, rejection) in self.ahead.take_confirmed(confirmed) {
-                orders.send(learner, Packet::Rejected(rejection.end));
+                ctx.send(learner, Packet::Rejected(rejection.end));
                 if rejection.awaits_epoch {
                     // A Java server sees only this, logs that the epoch is too old, and leaves.
-                    orders.send(learner, Packet::NewEpoch(self.epoch));
+                    ctx.send(learner, Packet::LeaderInfo(self.epoch));
                 }
             }
         }
@@ -685,72 +710,81 @@ impl Leader {
 
     // --- time and loss
 
-    pub(crate) fn lose(&mut self, server: ServerId) {
+    pub(crate) fn remove_learner(&mut self, server: ServerId) {
         self.learners.remove(&server);
         self.ahead.release(server);
     }
 
-    fn drop_learner<P>(&mut self, server: ServerId, why: Offence, orders: &mut Orders<'_, P>) {
-        orders.hang_up(server, Some(why));
-        self.lose(server);
+    fn drop_learner<P>(&mut self, server: ServerId, reason: PeerFault, ctx: &mut Context<'_, P>) {
+        ctx.disconnect(server, Some(reason));
+        self.remove_learner(server);
     }
 
     /// Time has come: while it leads, to see who is still there; before that it has taken too long.
     pub(crate) fn tick<P: Clone>(
         &mut self,
         history: &History<P>,
-        orders: &mut Orders<'_, P>,
-    ) -> Result<(), Abdication> {
-        if orders.now_ms < self.due_ms {
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), StepDownReason> {
+        if ctx.now_ms < self.due_ms {
             return Ok(());
         }
-        let heard_since_ms = orders.now_ms - orders.timing.sync_ms;
-        let is_there = |server| match self.learners.get(&server) {
-            Some(learner) => learner.acked.is_some() && learner.heard_ms >= heard_since_ms,
+        let seen_since_ms = ctx.now_ms - ctx.timing.sync_ms;
+        let is_present = |server| match self.learners.get(&server) {
+            Some(learner) => learner.acked.is_some() && learner.last_seen_ms >= seen_since_ms,
             None => server == self.me,
         };
         let stays = self.is_leading() && is_planted(Mutant::LeaderStaysAlone);
         match self.phase {
-            Phase::Synchronising if orders.now_ms < self.ends_ms => {
+            Phase::Synchronizing if ctx.now_ms < self.phase_deadline_ms => {
                 // Who has the history already has to hear that it goes on.
-                self.stay_awake(orders);
-                self.repeat_question(orders);
+                self.schedule_tick(ctx);
+                self.send_pings(ctx);
                 return Ok(());
             }
             // Nobody else is waited for.
-            Phase::Promising | Phase::Adopting => return Err(Abdication::DiskStands),
-            Phase::Gathering | Phase::Promised | Phase::Synchronising | Phase::Leading => {}
+            Phase::SavingAcceptedEpoch | Phase::SavingCurrentEpoch => {
+                return Err(StepDownReason::DiskStalled);
+            }
+            Phase::AwaitingLearners
+            | Phase::AwaitingEpochAcks
+            | Phase::Synchronizing
+            | Phase::Leading => {}
         }
-        if !self.is_leading() || !orders.ensemble.quorum.is_met(is_there) && !stays {
-            return Err(Abdication::Alone);
+        if !self.is_leading() || !ctx.ensemble.quorum.is_met(is_present) && !stays {
+            return Err(StepDownReason::QuorumLost);
         }
-        self.owes = owed(self.owes, history.persisted(), history.last(), orders.now_ms);
-        let can_do_without = || orders.ensemble.quorum.is_met(|it| it != self.me && is_there(it));
-        if is_overdue(self.owes, orders) && can_do_without() {
-            return Err(Abdication::DiskStands);
+        self.oldest_unacked =
+            first_unacked(self.oldest_unacked, history.persisted(), history.last(), ctx.now_ms);
+        let has_quorum_without_me =
+            || ctx.ensemble.quorum.is_met(|it| it != self.me && is_present(it));
+        if is_overdue(self.oldest_unacked, ctx) && has_quorum_without_me() {
+            return Err(StepDownReason::DiskStalled);
         }
-        self.stay_awake(orders);
-        self.drop_the_stuck(history.last(), orders);
-        self.repeat_question(orders);
+        self.schedule_tick(ctx);
+        self.drop_unresponsive(history.last(), ctx);
+        self.send_pings(ctx);
         Ok(())
     }
 
     /// Hangs up on whoever is silent for too long, and on voters who are there and acknowledge nothing: a new connection may
     /// help, and they know that they lag.
-    fn drop_the_stuck<P>(&mut self, last: Zxid, orders: &mut Orders<'_, P>) {
-        let (now_ms, timing) = (orders.now_ms, orders.timing);
+    fn drop_unresponsive<P>(&mut self, last: Zxid, ctx: &mut Context<'_, P>) {
+        let (now_ms, timing) = (ctx.now_ms, ctx.timing);
         let mut stuck = alloc::vec::Vec::new();
         for (server, learner) in &mut self.learners {
-            let patience_ms = if learner.acked.is_some() { timing.sync_ms } else { timing.init_ms };
-            learner.owes = learner.acked.and_then(|acked| owed(learner.owes, acked, last, now_ms));
+            let timeout_ms = if learner.acked.is_some() { timing.sync_ms } else { timing.init_ms };
+            learner.oldest_unacked = learner
+                .acked
+                .and_then(|acked| first_unacked(learner.oldest_unacked, acked, last, now_ms));
             let is_stuck =
-                is_overdue(learner.owes, orders) && orders.ensemble.quorum.is_voter(*server);
-            if now_ms - learner.heard_ms > patience_ms {
-                stuck.push((*server, Offence::Silence));
+                is_overdue(learner.oldest_unacked, ctx) && ctx.ensemble.quorum.is_voter(*server);
+            if now_ms - learner.last_seen_ms > timeout_ms {
+                stuck.push((*server, PeerFault::Timeout));
             } else if is_stuck {
-                stuck.push((*server, Offence::Stuck));
+                stuck.push((*server, PeerFault::NotAcking));
             }
         }
-        stuck.into_iter().for_each(|(server, why)| self.drop_learner(server, why, orders));
+        stuck.into_iter().for_each(|(server, reason)| self.drop_learner(server, reason, ctx));
     }
 }

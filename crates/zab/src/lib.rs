@@ -15,12 +15,13 @@ extern crate alloc;
 extern crate std;
 
 mod ahead;
+mod config;
 mod election;
-mod ensemble;
 mod follower;
 mod history;
 mod leader;
 mod learner;
+mod link;
 mod observer;
 mod packet;
 mod peer;
@@ -28,15 +29,14 @@ mod quorum;
 mod role;
 #[cfg(test)]
 mod tests;
-mod tie;
 mod vote;
 
-pub use election::Patience;
-pub use ensemble::Ensemble;
-pub use history::{History, Kept, Ticket};
-pub use leader::Abdication;
-pub use packet::{Packet, Question};
-pub use peer::{Effect, Ending, Epochs, Input, Offence, Peer, Timing};
-pub use quorum::{Member, Quorum};
-pub use tie::Departure;
+pub use config::QuorumConfig;
+pub use election::ElectionTimeouts;
+pub use history::{History, LogPosition, Retention};
+pub use leader::StepDownReason;
+pub use link::LeaderLostReason;
+pub use packet::{Packet, PingSeq};
+pub use peer::{Effect, ElectionCause, Epochs, Input, Peer, PeerFault, Timing};
+pub use quorum::{Quorum, WeightedVoter};
 pub use vote::{Notification, State, Vote};

@@ -1,13 +1,13 @@
 //! A server without a vote that holds the history of an established epoch. It is told what is decided, and nobody waits for its disk.
 
 use crate::history::History;
+use crate::link::{LeaderLink, LeaderLostReason, commit_upto, log_proposal};
 use crate::packet::Packet;
-use crate::peer::Orders;
-use crate::tie::{Departure, Tie, deliver, log};
+use crate::peer::Context;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Observer {
-    pub(crate) tie: Tie,
+    pub(crate) link: LeaderLink,
 }
 
 impl Observer {
@@ -15,31 +15,31 @@ impl Observer {
         &mut self,
         packet: Packet<P>,
         history: &mut History<P>,
-        orders: &mut Orders<'_, P>,
-    ) -> Result<(), Departure> {
-        self.tie.due_ms = orders.now_ms + orders.timing.sync_ms;
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), LeaderLostReason> {
+        self.link.due_ms = ctx.now_ms + ctx.timing.sync_ms;
         match packet {
             Packet::Inform(zxid, txn) => {
-                log(zxid, txn, history, orders)?;
-                deliver(zxid, history, orders)
+                log_proposal(zxid, txn, history, ctx)?;
+                commit_upto(zxid, history, ctx)
             }
-            Packet::Ping(question) => {
-                orders.send(self.tie.leader, Packet::Pong(question));
+            Packet::Ping(ping_seq) => {
+                ctx.send(self.link.leader, Packet::Pong(ping_seq));
                 Ok(())
             }
             // For those who vote: Java's observers pass them over, too.
             Packet::Proposal(..) | Packet::Commit(_) => Ok(()),
-            Packet::Info { .. }
-            | Packet::Promise { .. }
+            Packet::LearnerInfo { .. }
+            | Packet::AckEpoch { .. }
             | Packet::Ack(_)
             | Packet::Pong(_)
-            | Packet::NewEpoch(_)
+            | Packet::LeaderInfo(_)
             | Packet::Diff(_)
             | Packet::Trunc(_)
             | Packet::Snap(_)
             | Packet::NewLeader(_)
             | Packet::Rejected(_)
-            | Packet::UpToDate => Err(Departure::Nonsense),
+            | Packet::UpToDate => Err(LeaderLostReason::ProtocolViolation),
         }
     }
 }

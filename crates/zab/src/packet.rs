@@ -3,7 +3,7 @@ use core::iter;
 use base::Zxid;
 
 /// The number of a question that a leader asks all who follow. One may be asked again.
-pub type Question = i64;
+pub type PingSeq = i64;
 
 /// What a leader and those who learn from it say to each other. Between two servers nothing overtakes anything.
 ///
@@ -12,12 +12,12 @@ pub type Question = i64;
 pub enum Packet<P> {
     // From a learner to its leader.
     /// It wants to learn, and has promised to follow no epoch before this one (FOLLOWERINFO, OBSERVERINFO).
-    Info {
+    LearnerInfo {
         /// Its `acceptedEpoch`.
         accepted: i64,
     },
     /// It promises to follow no older epoch than the new one, and says what it holds (ACKEPOCH).
-    Promise {
+    AckEpoch {
         /// Its `currentEpoch`; none if it had given this promise before: then it counts for nothing.
         current: Option<i64>,
         /// The last transaction in its log.
@@ -26,11 +26,11 @@ pub enum Packet<P> {
     /// It holds everything up to this durably. The begin of an epoch stands for the history that it began with (ACK).
     Ack(Zxid),
     /// It is there, and follows (the answer to a PING).
-    Pong(Question),
+    Pong(PingSeq),
 
     // From a leader to a learner.
     /// The epoch that is to begin (LEADERINFO).
-    NewEpoch(i64),
+    LeaderInfo(i64),
     /// What follows continues the learner's log (DIFF).
     Diff(Zxid),
     /// The learner's log is to be cut behind this; what follows continues it (TRUNC).
@@ -48,7 +48,7 @@ pub enum Packet<P> {
     /// A quorum has it: the learner may serve (UPTODATE).
     UpToDate,
     /// Is anybody there, and follows? (PING)
-    Ping(Question),
+    Ping(PingSeq),
     /// The learner seems to be ahead of the leader, whose history ends at this zxid of its epoch.
     /// Sent only after a quorum has confirmed the leader, so the leader is not merely stale. An
     /// extension of the protocol: the shell drops it on links to servers that do not know it.
@@ -57,7 +57,7 @@ pub enum Packet<P> {
 
 impl<P> Packet<P> {
     /// What a learner is told that lacks these transactions, one behind the other up to `at`. They are decided.
-    pub fn difference(
+    pub fn diff_packets(
         missing: impl IntoIterator<Item = (Zxid, P)>,
         at: Zxid,
     ) -> impl Iterator<Item = Packet<P>> {

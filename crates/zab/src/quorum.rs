@@ -6,7 +6,7 @@ use base::{Mutant, ServerId, is_planted};
 
 /// A voter of a hierarchical quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Member {
+pub struct WeightedVoter {
     /// Its group's number.
     pub group: i64,
     /// What its vote counts. One of weight 0 cannot lead.
@@ -22,7 +22,7 @@ pub enum Quorum {
     /// More than half of the voters.
     Majority(BTreeSet<ServerId>),
     /// More than half of the groups, each by more than half of its weight. Groups without any weight do not count.
-    Hierarchical(BTreeMap<ServerId, Member>),
+    Hierarchical(BTreeMap<ServerId, WeightedVoter>),
 }
 
 impl Quorum {
@@ -57,7 +57,7 @@ impl Quorum {
             Quorum::Hierarchical(members) => {
                 // Of each group: the weight that agrees, and all of it.
                 let mut groups: BTreeMap<i64, (u64, u64)> = BTreeMap::new();
-                for (server, Member { group, weight }) in members {
+                for (server, WeightedVoter { group, weight }) in members {
                     let (agreeing, all) = groups.entry(*group).or_default();
                     *all += u64::from(*weight);
                     *agreeing += if agrees(*server) { u64::from(*weight) } else { 0 };
@@ -99,27 +99,27 @@ mod tests {
     }
 
     fn is_met_by(quorum: &Quorum, set: u32) -> bool {
-        let place = |server| quorum.voters().position(|voter| voter == server).unwrap();
-        quorum.is_met(|server| set & 1 << place(server) != 0)
+        let index = |server| quorum.voters().position(|voter| voter == server).unwrap();
+        quorum.is_met(|server| set & 1 << index(server) != 0)
     }
 
     /// What the reference says, word by word and without a thought for speed.
-    fn dumb(members: &[(i64, Member)], set: u32) -> bool {
+    fn reference_is_met(members: &[(i64, WeightedVoter)], set: u32) -> bool {
         let numbers: BTreeSet<i64> = members.iter().map(|(_, member)| member.group).collect();
         let weight = |group: i64, is_in: &dyn Fn(usize) -> bool| -> u32 {
             let of_group = members.iter().enumerate().filter(|(_, (_, m))| m.group == group);
-            of_group.filter(|(place, _)| is_in(*place)).map(|(_, (_, m))| m.weight).sum()
+            of_group.filter(|(index, _)| is_in(*index)).map(|(_, (_, m))| m.weight).sum()
         };
         let counting: Vec<i64> =
             numbers.into_iter().filter(|group| weight(*group, &|_| true) > 0).collect();
         let won = counting.iter().filter(|group| {
-            2 * weight(**group, &|place| set & 1 << place != 0) > weight(**group, &|_| true)
+            2 * weight(**group, &|index| set & 1 << index != 0) > weight(**group, &|_| true)
         });
         2 * won.count() > counting.len()
     }
 
     #[test]
-    fn more_than_half_decide() {
+    fn majority_needs_more_than_half() {
         for (servers, enough) in [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (7, 4)] {
             let quorum = majority(servers);
             for set in sets(&quorum) {
@@ -134,13 +134,14 @@ mod tests {
     }
 
     #[test]
-    fn any_two_quorums_share_a_server_and_weights_count_as_written() {
+    fn hierarchical_quorums_intersect_and_match_the_reference() {
         let mut prng = Prng::new(1);
         for _ in 0..300 {
-            let members: Vec<(i64, Member)> = (1..=1 + i64::try_from(prng.below(6)).unwrap())
+            let members: Vec<(i64, WeightedVoter)> = (1..=1 + i64::try_from(prng.below(6))
+                .unwrap())
                 .map(|server| {
                     let group = i64::try_from(prng.below(3)).unwrap();
-                    (server, Member { group, weight: u32::try_from(prng.below(4)).unwrap() })
+                    (server, WeightedVoter { group, weight: u32::try_from(prng.below(4)).unwrap() })
                 })
                 .collect();
             let quorum = Quorum::Hierarchical(
@@ -149,7 +150,7 @@ mod tests {
             let met: Vec<u32> =
                 sets(&quorum).into_iter().filter(|set| is_met_by(&quorum, *set)).collect();
             let expected: Vec<u32> =
-                sets(&quorum).into_iter().filter(|set| dumb(&members, *set)).collect();
+                sets(&quorum).into_iter().filter(|set| reference_is_met(&members, *set)).collect();
             assert_eq!(met, expected, "{members:?}");
             assert!(met.iter().all(|one| met.iter().all(|other| one & other != 0)), "{members:?}");
         }

@@ -6,18 +6,18 @@ use crate::follower::Follower;
 use crate::history::History;
 use crate::leader::Leader;
 use crate::learner::Learner;
+use crate::link::{LeaderLink, LeaderLostReason};
 use crate::observer::Observer;
 use crate::packet::Packet;
-use crate::peer::{Ending, Orders};
-use crate::tie::{Departure, Tie};
+use crate::peer::{Context, ElectionCause};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Role {
     Looking,
     /// It has tried in vain to lead or to learn, and tries again then.
-    Resting(ServerId, i64),
+    Backoff(ServerId, i64),
     /// The link to the leader is being opened.
-    Connecting(Tie),
+    Connecting(LeaderLink),
     /// It gets the leader's history, to follow or to observe.
     Learning(Learner),
     Following(Follower),
@@ -28,24 +28,24 @@ pub(crate) enum Role {
 
 impl Role {
     /// What it has of a leader that is another server.
-    pub(crate) fn tie(&self) -> Option<&Tie> {
+    pub(crate) fn link(&self) -> Option<&LeaderLink> {
         match self {
-            Role::Connecting(tie)
-            | Role::Learning(Learner { tie, .. })
-            | Role::Following(Follower { tie, .. })
-            | Role::Observing(Observer { tie }) => Some(tie),
-            Role::Looking | Role::Resting(..) | Role::Leading(_) => None,
+            Role::Connecting(link)
+            | Role::Learning(Learner { link, .. })
+            | Role::Following(Follower { link, .. })
+            | Role::Observing(Observer { link }) => Some(link),
+            Role::Looking | Role::Backoff(..) | Role::Leading(_) => None,
         }
     }
 
     /// Whether this server is the other end of that.
-    pub(crate) fn is_tied_to(&self, server: ServerId) -> bool {
-        self.tie().is_some_and(|tie| tie.leader == server)
+    pub(crate) fn is_linked_to(&self, server: ServerId) -> bool {
+        self.link().is_some_and(|link| link.leader == server)
     }
 
     /// The same, once it serves.
-    pub(crate) fn served_tie(&self) -> Option<&Tie> {
-        self.tie().filter(|_| matches!(self, Role::Following(_) | Role::Observing(_)))
+    pub(crate) fn serving_link(&self) -> Option<&LeaderLink> {
+        self.link().filter(|_| matches!(self, Role::Following(_) | Role::Observing(_)))
     }
 
     /// The leader that it is, once its epoch is established.
@@ -62,19 +62,19 @@ impl Role {
 
     /// The epoch in which it serves.
     pub(crate) fn epoch(&self) -> Option<i64> {
-        self.leader().map(Leader::epoch).or_else(|| self.served_tie().map(|tie| tie.epoch))
+        self.leader().map(Leader::epoch).or_else(|| self.serving_link().map(|link| link.epoch))
     }
 
     /// When time alone has something to say to it, in milliseconds.
     pub(crate) fn due_ms(&self) -> Option<i64> {
         match self {
-            Role::Resting(_, due_ms) => Some(*due_ms),
+            Role::Backoff(_, due_ms) => Some(*due_ms),
             Role::Leading(leader) => Some(leader.due_ms()),
             Role::Looking
             | Role::Connecting(_)
             | Role::Learning(_)
             | Role::Following(_)
-            | Role::Observing(_) => self.tie().map(|tie| tie.due_ms),
+            | Role::Observing(_) => self.link().map(|link| link.due_ms),
         }
     }
 
@@ -83,90 +83,102 @@ impl Role {
         from: ServerId,
         packet: Packet<P>,
         history: &mut History<P>,
-        orders: &mut Orders<'_, P>,
-    ) -> Result<(), Ending> {
-        let is_leader = self.is_tied_to(from) && !matches!(self, Role::Connecting(_));
-        let learned = match self {
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), ElectionCause> {
+        let is_leader = self.is_linked_to(from) && !matches!(self, Role::Connecting(_));
+        let result = match self {
             Role::Leading(leader) => {
-                return leader.receive(from, packet, history, orders).map_err(Ending::Led);
+                return leader
+                    .receive(from, packet, history, ctx)
+                    .map_err(ElectionCause::SteppedDown);
             }
             // It follows this server in turn: they have heard of different elections.
-            _ if is_leader && matches!(packet, Packet::Info { .. }) => Err(Departure::Lost),
+            _ if is_leader && matches!(packet, Packet::LearnerInfo { .. }) => {
+                Err(LeaderLostReason::Disconnected)
+            }
             Role::Learning(learner) if is_leader => learner
-                .receive(packet, history, orders)
+                .receive(packet, history, ctx)
                 .map(|next| next.into_iter().for_each(|next| *self = next)),
-            Role::Following(follower) if is_leader => follower.receive(packet, history, orders),
-            Role::Observing(observer) if is_leader => observer.receive(packet, history, orders),
+            Role::Following(follower) if is_leader => follower.receive(packet, history, ctx),
+            Role::Observing(observer) if is_leader => observer.receive(packet, history, ctx),
             // Whoever wants to learn here has heard of an election that is over.
             Role::Looking
-            | Role::Resting(..)
+            | Role::Backoff(..)
             | Role::Connecting(_)
             | Role::Learning(_)
             | Role::Following(_)
             | Role::Observing(_) => {
-                orders.hang_up(from, None);
+                ctx.disconnect(from, None);
                 Ok(())
             }
         };
-        learned.map_err(Ending::Learned)
+        result.map_err(ElectionCause::LeaderLost)
     }
 
-    pub(crate) fn disconnected(&mut self, server: ServerId) -> Result<(), Ending> {
+    pub(crate) fn handle_disconnected(&mut self, server: ServerId) -> Result<(), ElectionCause> {
         if let Role::Leading(leader) = self {
-            leader.lose(server);
+            leader.remove_learner(server);
         }
-        if self.is_tied_to(server) { Err(Ending::Learned(Departure::Lost)) } else { Ok(()) }
+        if self.is_linked_to(server) {
+            Err(ElectionCause::LeaderLost(LeaderLostReason::Disconnected))
+        } else {
+            Ok(())
+        }
     }
 
     /// More of the log is durable.
-    pub(crate) fn persisted<P: Clone>(
+    pub(crate) fn handle_persisted<P: Clone>(
         &mut self,
         history: &mut History<P>,
-        orders: &mut Orders<'_, P>,
+        ctx: &mut Context<'_, P>,
     ) {
         match self {
-            Role::Leading(leader) => leader.count(history, orders),
-            Role::Learning(learner) => learner.persisted(history, orders),
-            Role::Following(follower) => follower.persisted(history, orders),
-            Role::Looking | Role::Resting(..) | Role::Connecting(_) | Role::Observing(_) => {}
+            Role::Leading(leader) => leader.advance_commit(history, ctx),
+            Role::Learning(learner) => learner.handle_persisted(history, ctx),
+            Role::Following(follower) => follower.handle_persisted(history, ctx),
+            Role::Looking | Role::Backoff(..) | Role::Connecting(_) | Role::Observing(_) => {}
         }
     }
 
-    pub(crate) fn accepted_saved<P: Clone>(
+    pub(crate) fn handle_accepted_epoch_saved<P: Clone>(
         &mut self,
         epoch: i64,
         history: &History<P>,
-        orders: &mut Orders<'_, P>,
+        ctx: &mut Context<'_, P>,
     ) {
         if let Role::Leading(leader) = self {
-            leader.accepted_saved(epoch, orders);
+            leader.handle_accepted_epoch_saved(epoch, ctx);
         } else if let Role::Learning(learner) = self {
-            learner.accepted_saved(epoch, history, orders);
+            learner.handle_accepted_epoch_saved(epoch, history, ctx);
         }
     }
 
-    pub(crate) fn current_saved<P: Clone>(
+    pub(crate) fn handle_current_epoch_saved<P: Clone>(
         &mut self,
         epoch: i64,
         history: &mut History<P>,
-        orders: &mut Orders<'_, P>,
+        ctx: &mut Context<'_, P>,
     ) {
         if let Role::Leading(leader) = self {
-            leader.current_saved(epoch, history, orders);
+            leader.handle_current_epoch_saved(epoch, history, ctx);
         } else if let Role::Learning(learner) = self {
-            learner.current_saved(epoch, orders);
+            learner.handle_current_epoch_saved(epoch, ctx);
         }
     }
 
     pub(crate) fn tick<P: Clone>(
         &mut self,
         history: &History<P>,
-        orders: &mut Orders<'_, P>,
-    ) -> Result<(), Ending> {
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), ElectionCause> {
         if let Role::Leading(leader) = self {
-            return leader.tick(history, orders).map_err(Ending::Led);
+            return leader.tick(history, ctx).map_err(ElectionCause::SteppedDown);
         }
-        let is_silent = self.tie().is_some_and(|tie| tie.due_ms <= orders.now_ms);
-        if is_silent { Err(Ending::Learned(Departure::Silence)) } else { Ok(()) }
+        let has_timed_out = self.link().is_some_and(|link| link.due_ms <= ctx.now_ms);
+        if has_timed_out {
+            Err(ElectionCause::LeaderLost(LeaderLostReason::Timeout))
+        } else {
+            Ok(())
+        }
     }
 }

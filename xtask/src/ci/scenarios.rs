@@ -3,7 +3,7 @@
 
 use anyhow::{Result, bail, ensure};
 
-use self::Place::{Script, Suite, Unit};
+use self::Location::{Script, Suite, Unit};
 use super::job::Job;
 use super::nextest::{Run, TESTS_FAILED};
 use super::report::TestResult;
@@ -12,7 +12,7 @@ use crate::workspace::BIN;
 
 /// Where a scenario is.
 #[derive(Clone, Copy)]
-enum Place {
+enum Location {
     /// Among the tests within a crate.
     Unit,
     /// In `crates/node/tests/scripts`.
@@ -22,11 +22,11 @@ enum Place {
 }
 
 /// Each `base::Mutant` that has an issue's number, and its scenario by the begin of its name.
-const SCENARIOS: &[(&str, Place, &str)] = &[
+const SCENARIOS: &[(&str, Location, &str)] = &[
     ("TailNotTakenBack", Unit, "fault_01_"),
     ("PartByLength", Unit, "fault_02_"),
     ("UndecidedShown", Unit, "fault_03_"),
-    ("CutTreeStays", Suite("brain"), "whatever_was_acknowledged_is_on_every_server"),
+    ("CutTreeStays", Suite("brain"), "acknowledged_writes_reach_every_server"),
     ("StateGetsNoRest", Unit, "fault_05_06_"),
     ("HistoryOutlivesState", Unit, "fault_05_06_"),
     ("SnapshotNotSynced", Unit, "fault_07_"),
@@ -35,7 +35,7 @@ const SCENARIOS: &[(&str, Place, &str)] = &[
     ("ProposalsAckedFirst", Unit, "fault_10_"),
     ("EpochNotAwaited", Unit, "fault_10_"),
     ("HoleInDifference", Unit, "fault_11_"),
-    ("OldNumberRefused", Unit, "every_row_of_the_table_leads_where_it_says"),
+    ("OldNumberRefused", Unit, "every_case_has_its_documented_verdict"),
     ("EpochUsedAgain", Unit, "fault_14_"),
     ("LeadersUnheard", Unit, "fault_14_"),
     ("DifferenceFromAfar", Unit, "fault_15_"),
@@ -43,28 +43,30 @@ const SCENARIOS: &[(&str, Place, &str)] = &[
     ("GreatestIdWins", Unit, "fault_17_"),
     ("LeaderStaysAlone", Unit, "fault_20_"),
     ("CounterRunsOver", Unit, "fault_22_"),
-    ("EndingSessionMoves", Suite("ensemble"), "fault_23_2355_a_session_that_has_ended"),
+    ("EndingSessionMoves", Suite("ensemble"), "fault_23_2355_no_server_accepts_a_closed_session"),
     ("SyncAsksNobody", Suite("ensemble"), "a_sync_waits_for_the_leader"),
     ("SyncUnconfirmed", Suite("ensemble"), "a_sync_waits_until_a_majority"),
-    ("SnapshotShowsLater", Suite("prepare_and_apply"), "a_view_shows_the_tree_as_it_was"),
+    ("SnapshotShowsLater", Suite("prepare_and_apply"), "view_is_isolated_from_later_writes"),
     ("FreshEphemeralsStay", Script, "closing_a_session_takes_ephemerals_still_under_way"),
     ("ClosingSessionCreates", Script, "nothing_is_taken_from_a_session_that_is_closing"),
     ("MissedDeletionUntold", Suite("known_faults"), "fault_26_1412_"),
     ("DeepWatchToldOfChildren", Suite("known_faults"), "fault_26_4475_"),
     ("ReadsOvertakeWrites", Script, "a_read_sees_the_write_before_it_and_not_the_one_behind_it"),
     ("AclUsesUncounted", Suite("known_faults"), "fault_28_3306_"),
-    ("FailedSyncTriedAgain", Unit, "what_a_failed_sync_has_lost_is_not_built_on"),
-    ("LogGoesOnAfterError", Unit, "a_failed_log_takes_nothing_more"),
-    ("CutLogStays", Unit, "a_truncation_stopped_anywhere_leaves_no_hole"),
-    ("LostEndOverlooked", Unit, "nothing_durable_is_cut_off"),
+    ("FailedSyncTriedAgain", Unit, "recovery_rewrites_the_tail_after_a_failed_fsync"),
+    ("LogGoesOnAfterError", Unit, "failed_log_rejects_further_writes"),
+    ("CutLogStays", Unit, "interrupted_truncation_leaves_no_gap"),
+    ("LostEndOverlooked", Unit, "durable_entries_are_never_truncated"),
     ("WallClock", Suite("known_faults"), "fault_35_"),
 ];
 
 /// Runs each scenario with its mutant. `--test` selects by the mutant's name.
 pub(super) fn run(job: &mut Job) -> Result<()> {
     let wanted = job.options.test.clone().unwrap_or_default();
-    for &(mutant, place, name) in SCENARIOS.iter().filter(|(mutant, ..)| mutant.contains(&wanted)) {
-        let has_passed = notices(job, mutant, place, name)?;
+    for &(mutant, location, name) in
+        SCENARIOS.iter().filter(|(mutant, ..)| mutant.contains(&wanted))
+    {
+        let has_passed = fails_with_mutant(job, mutant, location, name)?;
         if !has_passed {
             job.print(&format!("{name} passes although {mutant} is enabled"));
         }
@@ -76,8 +78,8 @@ pub(super) fn run(job: &mut Job) -> Result<()> {
 }
 
 /// True if the scenario fails with the mutant.
-fn notices(job: &mut Job, mutant: &str, place: Place, name: &str) -> Result<bool> {
-    let programs = match place {
+fn fails_with_mutant(job: &mut Job, mutant: &str, location: Location, name: &str) -> Result<bool> {
+    let programs = match location {
         Unit => "kind(lib)".to_owned(),
         Script => "binary(=scripts)".to_owned(),
         Suite(suite) => format!("binary(={suite})"),

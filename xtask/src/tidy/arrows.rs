@@ -10,7 +10,7 @@ use crate::cargo::packages;
 use crate::workspace::root;
 
 /// A crate and what it may depend on. Tests are free: a dependency of tests alone is no arrow.
-const ARROWS: &[(&str, &[&str])] = &[
+const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("base", &[]),
     ("wire", &["base"]),
     ("tree", &["wire", "base"]),
@@ -42,17 +42,17 @@ struct Crate {
 }
 
 pub(super) fn check() -> Result<Vec<String>> {
-    Ok(crates()?.iter().flat_map(complaints).collect())
+    Ok(crates()?.iter().flat_map(problems).collect())
 }
 
-fn complaints(subject: &Crate) -> Vec<String> {
+fn problems(subject: &Crate) -> Vec<String> {
     let name = &subject.name;
-    let Some((_, allowed)) = ARROWS.iter().find(|(from, _)| from == name) else {
+    let Some((_, allowed)) = ALLOWED_DEPENDENCIES.iter().find(|(from, _)| from == name) else {
         return vec![format!(
             "crates/{name} has no row in the table of arrows (xtask/src/tidy/arrows.rs)"
         )];
     };
-    let known = |used: &str| ARROWS.iter().any(|&(from, _)| from == used);
+    let known = |used: &str| ALLOWED_DEPENDENCIES.iter().any(|&(from, _)| from == used);
     let stray = subject.uses.iter().filter(|used| known(used) && !allowed.contains(&used.as_str()));
     let confined = CONFINED.iter().filter(|(library, users)| {
         subject.uses.iter().any(|used| used == library) && !users.contains(&name.as_str())
@@ -95,14 +95,11 @@ mod tests {
     use super::*;
 
     fn check(name: &str, uses: &[&str]) -> Vec<String> {
-        complaints(&Crate {
-            name: name.into(),
-            uses: uses.iter().map(|&used| used.into()).collect(),
-        })
+        problems(&Crate { name: name.into(), uses: uses.iter().map(|&used| used.into()).collect() })
     }
 
     #[test]
-    fn arrows_point_one_way() {
+    fn forbidden_dependencies_are_reported() {
         assert!(check("server", &["node", "wire", "tokio", "bytes"]).is_empty());
         assert_eq!(check("zab", &["wire"]), ["crates/zab must not depend on crates/wire"]);
         assert_eq!(check("node", &["base", "tokio"]).len(), 1);
@@ -112,8 +109,8 @@ mod tests {
     #[test]
     fn the_table_has_no_cycle() {
         let mut placed: Vec<&str> = Vec::new();
-        while placed.len() < ARROWS.len() {
-            let next = ARROWS.iter().find(|(name, uses)| {
+        while placed.len() < ALLOWED_DEPENDENCIES.len() {
+            let next = ALLOWED_DEPENDENCIES.iter().find(|(name, uses)| {
                 !placed.contains(name) && uses.iter().all(|used| placed.contains(used))
             });
             placed.push(next.expect("a cycle").0);

@@ -28,26 +28,25 @@ pub(super) fn check() -> Result<Vec<String>> {
             }
         }
     }
-    Ok(complaints(&ledger, &cited))
+    Ok(problems(&ledger, &cited))
 }
 
-fn complaints(ledger: &str, cited: &BTreeMap<String, String>) -> Vec<String> {
-    let mut complaints = Vec::new();
+fn problems(ledger: &str, cited: &BTreeMap<String, String>) -> Vec<String> {
+    let mut problems = Vec::new();
     let mut entries = BTreeSet::new();
     for row in ledger.lines().filter_map(|line| line.strip_prefix("| C-")) {
         let id = format!("C-{}", row.split_whitespace().next().unwrap_or_default());
         if !entries.insert(id.clone()) {
-            complaints.push(format!("{LEDGER} has {id} twice"));
+            problems.push(format!("{LEDGER} has {id} twice"));
         }
     }
     let unknown = cited.iter().filter(|(id, _)| !entries.contains(*id));
-    complaints.extend(
+    problems.extend(
         unknown.map(|(id, file)| format!("{file} cites {id}, which {LEDGER} does not have")),
     );
     let idle = entries.iter().filter(|id| !cited.contains_key(*id));
-    complaints
-        .extend(idle.map(|id| format!("{LEDGER} has {id}, which neither code nor test cites")));
-    complaints
+    problems.extend(idle.map(|id| format!("{LEDGER} has {id}, which neither code nor test cites")));
+    problems
 }
 
 /// Every id in a text, standing by itself: `C-` and a number, perhaps with a letter.
@@ -71,7 +70,7 @@ mod tests {
 
     fn check(code: &str) -> Vec<String> {
         let cited = ids(code).into_iter().map(|id| (id, "x.rs".to_owned())).collect();
-        complaints(LEDGER, &cited)
+        problems(LEDGER, &cited)
     }
 
     #[test]

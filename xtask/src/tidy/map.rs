@@ -17,10 +17,10 @@ pub(super) fn check() -> Result<Vec<String>> {
     let Ok(map) = text(Path::new(MAP)) else {
         return Ok(vec![format!("{MAP} is missing")]);
     };
-    Ok(complaints(&map, &crates()?))
+    Ok(problems(&map, &crates()?))
 }
 
-fn complaints(map: &str, crates: &[String]) -> Vec<String> {
+fn problems(map: &str, crates: &[String]) -> Vec<String> {
     let named = named(map);
     let exist: BTreeSet<&str> = crates.iter().map(String::as_str).collect();
     let missing =
@@ -50,9 +50,9 @@ mod tests {
     fn the_map_names_what_exists() {
         let crates = ["base", "wire"].map(String::from);
         assert!(
-            complaints("`crates/base` then `crates/wire/src`: under crates/", &crates).is_empty()
+            problems("`crates/base` then `crates/wire/src`: under crates/", &crates).is_empty()
         );
-        assert_eq!(complaints("`crates/base`, `crates/zab`", &crates).len(), 2);
-        assert_eq!(complaints(&"crates/base crates/wire\n".repeat(251), &crates).len(), 1);
+        assert_eq!(problems("`crates/base`, `crates/zab`", &crates).len(), 2);
+        assert_eq!(problems(&"crates/base crates/wire\n".repeat(251), &crates).len(), 1);
     }
 }

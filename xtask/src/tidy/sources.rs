@@ -13,13 +13,13 @@ const LINES_MAX: usize = 1000;
 const PURE: &[&str] = &["base", "wire", "tree", "node", "zab", "session"];
 
 pub(super) fn check() -> Result<Vec<String>> {
-    let mut complaints = impure()?;
+    let mut problems = impure()?;
     for folder in SOURCES {
         for file in files(folder, &["rs"])? {
-            complaints.extend(of_file(&file, &text(&file)?));
+            problems.extend(of_file(&file, &text(&file)?));
         }
     }
-    Ok(complaints)
+    Ok(problems)
 }
 
 fn of_file(file: &Path, source: &str) -> Vec<String> {
@@ -34,14 +34,14 @@ fn of_file(file: &Path, source: &str) -> Vec<String> {
 
 /// The pure crates that have the standard library.
 fn impure() -> Result<Vec<String>> {
-    let mut complaints = Vec::new();
+    let mut problems = Vec::new();
     for name in crates()?.iter().filter(|name| PURE.contains(&name.as_str())) {
         let root = Path::new("crates").join(name).join("src/lib.rs");
         if !text(&root)?.lines().any(|line| line == "#![no_std]") {
-            complaints.push(format!("{} is not #![no_std]", root.display()));
+            problems.push(format!("{} is not #![no_std]", root.display()));
         }
     }
-    Ok(complaints)
+    Ok(problems)
 }
 
 #[cfg(test)]

@@ -2,10 +2,10 @@ use std::io::{self, Write};
 
 use mio::net::TcpStream;
 
-use super::answer::{Answers, Effect, Watched};
 use super::log::Log;
+use super::responder::{Effect, Responder, WatchSlot};
 use crate::error::BenchError;
-use crate::input::Input;
+use crate::read_buffer::ReadBuffer;
 
 /// A crowd of idle sessions needs no more, and the buffer of a busy one grows.
 const FIRST_READ_BYTES: usize = 1024;
@@ -13,25 +13,25 @@ const FIRST_READ_BYTES: usize = 1024;
 /// A connection of the null server.
 pub(super) struct Client {
     socket: TcpStream,
-    input: Input,
+    input: ReadBuffer,
     output: Vec<u8>,
-    granted: bool,
+    has_session: bool,
     /// closeSession was answered: the connection ends when that is sent.
     closing: bool,
     broken: bool,
-    watched: Watched,
+    watched: WatchSlot,
 }
 
 impl Client {
     pub(super) fn new(socket: TcpStream) -> Self {
         Self {
             socket,
-            input: Input::new(FIRST_READ_BYTES),
+            input: ReadBuffer::new(FIRST_READ_BYTES),
             output: Vec::new(),
-            granted: false,
+            has_session: false,
             closing: false,
             broken: false,
-            watched: Watched::default(),
+            watched: WatchSlot::default(),
         }
     }
 
@@ -41,37 +41,37 @@ impl Client {
     }
 
     /// Answers the next whole request, if there is one.
-    pub(super) fn answer_next(
+    pub(super) fn handle_next(
         &mut self,
-        answers: &mut Answers,
+        responder: &mut Responder,
         log: &mut Log,
     ) -> Result<Option<Effect>, BenchError> {
-        let done = self.try_answer_next(answers, log);
+        let done = self.try_handle_next(responder, log);
         self.broken |= done.is_err();
         done
     }
 
-    fn try_answer_next(
+    fn try_handle_next(
         &mut self,
-        answers: &mut Answers,
+        responder: &mut Responder,
         log: &mut Log,
     ) -> Result<Option<Effect>, BenchError> {
         if self.closing {
             return Ok(None);
         }
         let Some(request) = self.input.next_frame()? else { return Ok(None) };
-        if !self.granted {
-            self.granted = true;
-            answers.grant(request, &mut self.output)?;
+        if !self.has_session {
+            self.has_session = true;
+            responder.handle_handshake(request, &mut self.output)?;
             log.append(request);
             return Ok(Some(Effect::Write));
         }
-        let answered = answers.answer(request, &mut self.output, &mut self.watched)?;
-        self.closing = answered.closes;
-        if !matches!(answered.effect, Effect::Read) {
+        let outcome = responder.handle_request(request, &mut self.output, &mut self.watched)?;
+        self.closing = outcome.closes;
+        if !matches!(outcome.effect, Effect::Read) {
             log.append(request);
         }
-        Ok(Some(answered.effect))
+        Ok(Some(outcome.effect))
     }
 
     pub(super) fn send(&mut self) -> io::Result<()> {

@@ -9,108 +9,110 @@ use rookeeper_client::Delete;
 use serde_json::json;
 
 use super::Command;
-use crate::answer::Answer;
-use crate::complaint::{Complaint, see_path};
 use crate::connection::explain_oversized_reply;
+use crate::error::{ShellError, check_path};
 use crate::export_file;
-use crate::held::{Held, put, take};
+use crate::node_copy::{NodeCopy, read_subtree, write_subtree};
+use crate::output::CommandOutput;
 use crate::shell::Shell;
-use tools::options::{Given, flag, value};
-use tools::{complain, mention, say};
+use tools::options::{ParsedArgs, flag, value};
+use tools::{eprint_if_terminal, eprint_line, print_line};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("cp", "[-f] source target", 2, copy)
-        .with(&[flag("f", "Overwrite znodes that exist")])
+        .with_options(&[flag("f", "Overwrite znodes that exist")])
         .extension(),
     Command::new("diff", "[-server host:port] left right", 2, diff)
-        .with(&[value("server", "The servers that have the right subtree").or("server")])
+        .with_options(&[
+            value("server", "The servers that have the right subtree").with_long("server")
+        ])
         .extension(),
-    Command::new("export", "path [file]", 1, export).at_most(2).extension(),
+    Command::new("export", "path [file]", 1, export).max_words(2).extension(),
     Command::new("import", "[-f] file path", 2, import)
-        .with(&[flag("f", "Overwrite znodes that exist")])
+        .with_options(&[flag("f", "Overwrite znodes that exist")])
         .extension(),
     Command::new("mv", "source target", 2, rename).extension(),
 ];
 
-fn copy(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    copied(shell, given).map(drop)
+fn copy(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+    copied(shell, args).map(drop)
 }
 
 /// What is copied, parents first and each as of its version; and how many were left out.
-fn copied(shell: &Shell, given: &Given) -> Result<(Vec<(String, i32)>, usize), Complaint> {
+fn copied(shell: &Shell, args: &ParsedArgs) -> Result<(Vec<(String, i32)>, usize), ShellError> {
     let client = shell.client()?;
-    let (source, target) = (see_path(given.word(1))?, see_path(given.word(2))?);
+    let (source, target) = (check_path(args.word(1))?, check_path(args.word(2))?);
     let root = source.trim_end_matches('/');
     let inside = target.strip_prefix(root);
     if inside.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) {
-        return Err(Complaint::new(format!("{target} is {source}, or below it")));
+        return Err(ShellError::new(format!("{target} is {source}, or below it")));
     }
-    let (taken, left_out) = shell.wait(take(&client, source))??;
+    let (nodes, skipped) = shell.wait(read_subtree(&client, source))??;
     let versions =
-        taken.iter().map(|(below, held)| (format!("{root}{below}"), held.version)).collect();
-    let (count, root_differs) = write(shell, target, taken, given.has("f"))?;
-    complain(&format!("{count} znodes are copied to {target}"));
-    if left_out > 0 {
-        complain(&format!("{left_out} are not: they are ephemeral, or may not be read"));
+        nodes.iter().map(|(below, node)| (format!("{root}{below}"), node.version)).collect();
+    let (count, root_differs) = write(shell, target, nodes, args.has("f"))?;
+    eprint_line(&format!("{count} znodes are copied to {target}"));
+    if skipped > 0 {
+        eprint_line(&format!("{skipped} are not: they are ephemeral, or may not be read"));
     }
-    Ok((versions, left_out + usize::from(root_differs)))
+    Ok((versions, skipped + usize::from(root_differs)))
 }
 
 /// Writes znodes at `target`. Returns their number, and whether `/` was left different.
 fn write(
     shell: &Shell,
     target: &str,
-    znodes: BTreeMap<String, Held>,
-    overwrites: bool,
-) -> Result<(usize, bool), Complaint> {
-    let written = shell.wait(put(&shell.client()?, target, znodes, overwrites))??;
+    znodes: BTreeMap<String, NodeCopy>,
+    overwrite: bool,
+) -> Result<(usize, bool), ShellError> {
+    let written = shell.wait(write_subtree(&shell.client()?, target, znodes, overwrite))??;
     if written.root_differs {
-        shell.tolerate(
+        shell.soft_fail_stderr(
             "/ keeps its own data and ACL, which differ; cp -f and import -f replace them",
         )?;
     }
     Ok((written.count, written.root_differs))
 }
 
-fn rename(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn rename(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let source = given.word(1);
-    let (copied, left_out) = copied(shell, given)?;
-    if left_out > 0 {
-        return Err(Complaint::new(format!("{source} stays where it is")));
+    let source = args.word(1);
+    let (copied, skipped) = copied(shell, args)?;
+    if skipped > 0 {
+        return Err(ShellError::new(format!("{source} stays where it is")));
     }
-    mention(&format!("{} znodes are deleted, from {source} down", copied.len()));
+    eprint_if_terminal(&format!("{} znodes are deleted, from {source} down", copied.len()));
     // What has come or changed since then is not at the target, and stays.
     for copied in copied.rchunks(1000) {
         let deletes = copied.iter().rev().fold(client.multi(), |multi, (path, version)| {
             multi.delete(Delete::new(path).version(*version))
         });
         shell.wait(deletes.into_future())?.map_err(|error| {
-            Complaint::new(format!("{source} stays, as far as it is not deleted yet: {error}"))
+            ShellError::new(format!("{source} stays, as far as it is not deleted yet: {error}"))
         })?;
     }
     Ok(())
 }
 
-fn diff(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn diff(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let (left, left_out) = shell.wait(take(&client, given.word(1)))??;
-    let (right, right_out) = match given.value("server") {
-        None => shell.wait(take(&client, given.word(2)))??,
+    let (left, skipped) = shell.wait(read_subtree(&client, args.word(1)))??;
+    let (right, right_skipped) = match args.value("server") {
+        None => shell.wait(read_subtree(&client, args.word(2)))??,
         Some(servers) => {
-            let beside = shell.connect_beside(servers)?;
-            let taken = shell.wait(take(&beside, given.word(2)));
-            if let Some(explanation) = explain_oversized_reply(&beside) {
-                complain(&explanation);
+            let other_client = shell.connect_secondary(servers)?;
+            let nodes = shell.wait(read_subtree(&other_client, args.word(2)));
+            if let Some(explanation) = explain_oversized_reply(&other_client) {
+                eprint_line(&explanation);
             }
-            shell.wait(beside.close())?;
-            taken??
+            shell.wait(other_client.close())?;
+            nodes??
         }
     };
-    if left_out + right_out > 0 {
-        let (one, other) = (given.word(1), given.word(2));
-        complain(&format!(
-            "not compared: {left_out} below {one}, and {right_out} below {other}, are ephemeral or may not be read"
+    if skipped + right_skipped > 0 {
+        let (one, other) = (args.word(1), args.word(2));
+        eprint_line(&format!(
+            "not compared: {skipped} below {one}, and {right_skipped} below {other}, are ephemeral or may not be read"
         ));
     }
     let all: BTreeMap<&String, ()> =
@@ -127,38 +129,38 @@ fn diff(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
         let shown = if path.is_empty() { "." } else { path };
         Some((format!("{mark} {shown}"), json!({ "path": path, "is": how })))
     });
-    let answer = Answer::rows(differing);
-    let differs = !answer.lines.is_empty();
-    shell.answer(answer);
-    if differs { Err(Complaint::new("they differ")) } else { Ok(()) }
+    let output = CommandOutput::rows(differing);
+    let differs = !output.lines.is_empty();
+    shell.print_output(output);
+    if differs { Err(ShellError::new("they differ")) } else { Ok(()) }
 }
 
-fn export(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn export(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let (taken, left_out) = shell.wait(take(&client, given.word(1)))??;
-    let text = export_file::format(&taken)?;
-    match given.words.get(2).filter(|file| *file != "-") {
-        None => say(&text),
+    let (nodes, skipped) = shell.wait(read_subtree(&client, args.word(1)))??;
+    let text = export_file::format(&nodes)?;
+    match args.words.get(2).filter(|file| *file != "-") {
+        None => print_line(&text),
         Some(file) => {
             // What is not for everybody may be in it.
             let opened =
                 OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(file);
             let written = opened.and_then(|mut file| writeln!(file, "{text}"));
-            written.map_err(|error| Complaint::new(format!("{file}: {error}")))?;
-            complain(&format!("{} znodes are in {file}", taken.len()));
+            written.map_err(|error| ShellError::new(format!("{file}: {error}")))?;
+            eprint_line(&format!("{} znodes are in {file}", nodes.len()));
         }
     }
-    if left_out > 0 {
-        complain(&format!("{left_out} are not: they are ephemeral, or may not be read"));
+    if skipped > 0 {
+        eprint_line(&format!("{skipped} are not: they are ephemeral, or may not be read"));
     }
     Ok(())
 }
 
-fn import(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    let (file, target) = (given.word(1), see_path(given.word(2))?);
+fn import(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+    let (file, target) = (args.word(1), check_path(args.word(2))?);
     let znodes = export_file::parse(&shell.read_file(file)?)
-        .map_err(|reason| Complaint::new(format!("{file}: {reason}; nothing was imported")))?;
-    let (count, _) = write(shell, target, znodes, given.has("f"))?;
-    complain(&format!("{count} znodes are written below {target}"));
+        .map_err(|reason| ShellError::new(format!("{file}: {reason}; nothing was imported")))?;
+    let (count, _) = write(shell, target, znodes, args.has("f"))?;
+    eprint_line(&format!("{count} znodes are written below {target}"));
     Ok(())
 }

@@ -5,18 +5,18 @@ use std::fs;
 use serde_json::json;
 
 use super::Command;
-use crate::answer::Answer;
-use crate::complaint::{About, Complaint};
+use crate::error::{PathContext, ShellError};
+use crate::output::CommandOutput;
 use crate::shell::Shell;
-use tools::options::{Given, flag, value};
+use tools::options::{ParsedArgs, flag, value};
 
 pub(super) const COMMANDS: &[Command] = &[
-    Command::new("config", "[-c] [-w] [-s]", 0, config).with(&[
+    Command::new("config", "[-c] [-w] [-s]", 0, config).with_options(&[
         flag("s", "Also print the stat"),
         flag("w", "Watch for the next change"),
         flag("c", "Print only the version and the connect string"),
     ]),
-    Command::new("reconfig", RECONFIG, 0, reconfig).with(&[
+    Command::new("reconfig", RECONFIG, 0, reconfig).with_options(&[
         flag("s", "Also print the stat"),
         value("v", "required current config version"),
         value("file", "path of config file to parse for membership"),
@@ -31,24 +31,24 @@ const RECONFIG: &str = "[-s] [-v version] [[-file path] | [-members serverID=hos
 
 const PATH: &str = "/zookeeper/config";
 
-fn config(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn config(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let node = if given.has("w") {
-        let (node, watch) = shell.wait(client.config_and_watch())?.about(PATH)?;
-        shell.keep(PATH, "DataWatchRemoved", watch);
+    let node = if args.has("w") {
+        let (node, watch) = shell.wait(client.config_and_watch())?.for_path(PATH)?;
+        shell.retain_watch(PATH, "DataWatchRemoved", watch);
         node
     } else {
-        shell.wait(client.config())?.about(PATH)?
+        shell.wait(client.config())?.for_path(PATH)?
     };
     let text = String::from_utf8_lossy(&node.data);
-    let shown = if given.has("c") { clients_view(&text) } else { text.into_owned() };
+    let shown = if args.has("c") { client_config(&text) } else { text.into_owned() };
     let value = json!({ "config": shown });
-    shell.answer(Answer::new(shown, value).with_stat(&node.stat, given.has("s")));
+    shell.print_output(CommandOutput::new(shown, value).with_stat(&node.stat, args.has("s")));
     Ok(())
 }
 
 /// The version, and where clients find each server.
-fn clients_view(text: &str) -> String {
+fn client_config(text: &str) -> String {
     let version = text.lines().find_map(|line| line.strip_prefix("version=")).unwrap_or_default();
     let address = |line: &str| {
         let (_, rest) = line.strip_prefix("server.")?.split_once('=')?;
@@ -65,33 +65,31 @@ fn clients_view(text: &str) -> String {
     format!("{version} {}", addresses.join(","))
 }
 
-fn reconfig(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn reconfig(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let complain = |text: &str| Err(Complaint::new(text));
-    let is_whole = given.has("file") || given.has("members");
-    let is_part = given.has("add") || given.has("remove");
-    if !is_whole && !is_part {
-        return complain(&format!("reconfig {RECONFIG}"));
+    let fail = |text: &str| Err(ShellError::new(text));
+    let is_bulk = args.has("file") || args.has("members");
+    let is_incremental = args.has("add") || args.has("remove");
+    if !is_bulk && !is_incremental {
+        return fail(&format!("reconfig {RECONFIG}"));
     }
-    let version = match given.value("v").map(|version| i64::from_str_radix(version, 16)) {
+    let version = match args.value("v").map(|version| i64::from_str_radix(version, 16)) {
         None => -1,
         Some(Ok(version)) => version,
-        Some(Err(_)) => return complain("-v must be followed by a long (configuration version)"),
+        Some(Err(_)) => return fail("-v must be followed by a long (configuration version)"),
     };
-    if is_whole && is_part {
-        return complain(
+    if is_bulk && is_incremental {
+        return fail(
             "Can't use -file or -members together with -add or -remove (mixing incremental and non-incremental modes is not allowed)",
         );
     }
-    if given.has("file") && given.has("members") {
-        return complain(
-            "Can't use -file and -members together (conflicting non-incremental modes)",
-        );
+    if args.has("file") && args.has("members") {
+        return fail("Can't use -file and -members together (conflicting non-incremental modes)");
     }
-    let lower = |option| given.value(option).map(str::to_lowercase);
+    let lower = |option| args.value(option).map(str::to_lowercase);
     let (joining, leaving) = (lower("add"), lower("remove"));
-    let members = match given.value("file") {
-        Some(file) => Some(members_of(file)?),
+    let members = match args.value("file") {
+        Some(file) => Some(read_members_file(file)?),
         None => lower("members"),
     };
     let mut change = client.reconfigure().version(version);
@@ -104,18 +102,20 @@ fn reconfig(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     if let Some(members) = &members {
         change = change.members(members);
     }
-    let node = shell.wait(change.into_future())?.about("")?;
+    let node = shell.wait(change.into_future())?.for_path("")?;
     let text = String::from_utf8_lossy(&node.data);
-    let answer =
-        Answer::new(format!("Committed new configuration:\n{text}"), json!({ "config": text }));
-    shell.answer(answer.with_stat(&node.stat, given.has("s")));
+    let output = CommandOutput::new(
+        format!("Committed new configuration:\n{text}"),
+        json!({ "config": text }),
+    );
+    shell.print_output(output.with_stat(&node.stat, args.has("s")));
     Ok(())
 }
 
 /// The lines of a file that name servers.
-fn members_of(file: &str) -> Result<String, Complaint> {
+fn read_members_file(file: &str) -> Result<String, ShellError> {
     let text = fs::read_to_string(file)
-        .map_err(|error| Complaint::new(format!("Error processing {file}{error}")))?;
+        .map_err(|error| ShellError::new(format!("Error processing {file}{error}")))?;
     let lines = text.lines().map(str::trim).filter(|line| line.starts_with("server."));
     Ok(lines.collect::<Vec<_>>().join("\n"))
 }
@@ -125,10 +125,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clients_are_told_where_servers_are() {
+    fn client_config_lists_version_and_addresses() {
         let config =
             "server.1=a:2888:3888:participant;0.0.0.0:2181\nserver.2=b:1:2;c:7\nversion=1f";
-        assert_eq!(clients_view(config), "1f a:2181,c:7");
-        assert_eq!(clients_view(""), " ");
+        assert_eq!(client_config(config), "1f a:2181,c:7");
+        assert_eq!(client_config(""), " ");
     }
 }

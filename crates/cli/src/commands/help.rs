@@ -1,10 +1,10 @@
 //! The `help` command, and the hints for an unknown command.
 
-use tools::options::Given;
-use tools::say;
+use tools::options::ParsedArgs;
+use tools::print_line;
 
 use super::{Command, all, find, names};
-use crate::complaint::Complaint;
+use crate::error::ShellError;
 use crate::shell::Shell;
 
 /// How similar a command's name must be to a mistyped one, as Jaro similarity.
@@ -59,13 +59,15 @@ const TOPICS: &[(&str, &str, &str)] = &[
     ("whoami", "Print the identities of this session.", "whoami"),
 ];
 
-pub(super) fn help(_: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    let Some(name) = given.words.get(1) else {
-        all().for_each(|command| say(&format!("{:22}{}", command.name, topic(command).0)));
-        say("\n`help COMMAND` explains its options. A line that starts with # is a comment.");
+pub(super) fn help(_: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+    let Some(name) = args.words.get(1) else {
+        all().for_each(|command| print_line(&format!("{:22}{}", command.name, topic(command).0)));
+        print_line(
+            "\n`help COMMAND` explains its options. A line that starts with # is a comment.",
+        );
         return Ok(());
     };
-    let unknown = || Complaint::new(format!("Command not found {name}{}", hint(name)));
+    let unknown = || ShellError::new(format!("Command not found {name}{}", hint(name)));
     describe(find(name).ok_or_else(unknown)?);
     Ok(())
 }
@@ -74,12 +76,15 @@ pub(super) fn help(_: &mut Shell, given: &Given) -> Result<(), Complaint> {
 pub(super) fn describe(command: &Command) {
     let (summary, example) = topic(command);
     let usage = command.usage();
-    say(&format!("{summary}\n\nUsage: {}", usage.lines().next().unwrap_or_default().trim_end()));
+    print_line(&format!(
+        "{summary}\n\nUsage: {}",
+        usage.lines().next().unwrap_or_default().trim_end()
+    ));
     for option in command.options.all {
         let name = format!("-{}{}", option.name, if option.takes_value { " <arg>" } else { "" });
-        say(&format!("  {name:16}{}", option.what));
+        print_line(&format!("  {name:16}{}", option.description));
     }
-    say(&format!("\nExample: {example}"));
+    print_line(&format!("\nExample: {example}"));
 }
 
 /// Returns a line of advice for an unknown command, with a leading newline, or an empty string.
@@ -123,11 +128,11 @@ mod tests {
     fn every_command_has_a_valid_example_and_explains_its_options() {
         assert!(names().eq(TOPICS.iter().map(|(name, ..)| *name)));
         for command in all() {
-            let given = command.options.read(&words::split(topic(command).1)).unwrap();
-            assert_eq!(given.word(0), command.name);
+            let args = command.options.parse(&words::split(topic(command).1)).unwrap();
+            assert_eq!(args.word(0), command.name);
             let range = command.words_min..=command.words_max;
-            assert!(range.contains(&(given.words.len() - 1)), "{}", command.name);
-            assert!(command.options.all.iter().all(|option| !option.what.is_empty()));
+            assert!(range.contains(&(args.words.len() - 1)), "{}", command.name);
+            assert!(command.options.all.iter().all(|option| !option.description.is_empty()));
         }
     }
 

@@ -10,13 +10,13 @@ mod subtree;
 mod watching;
 mod writing;
 
-use crate::complaint::Complaint;
+use crate::error::ShellError;
 use crate::shell::Shell;
-use tools::complain;
-use tools::options::{Choice, Given, Options};
+use tools::eprint_line;
+use tools::options::{OptionSpec, Options, ParsedArgs};
 
 /// What carries a command out.
-type Run = fn(&mut Shell, &Given) -> Result<(), Complaint>;
+type Handler = fn(&mut Shell, &ParsedArgs) -> Result<(), ShellError>;
 
 /// A command.
 pub(crate) struct Command {
@@ -30,13 +30,18 @@ pub(crate) struct Command {
     words_max: usize,
     /// Whether it can do without a session.
     is_offline: bool,
-    run: Run,
+    run: Handler,
     /// True if Apache's shell lacks this command.
     is_extension: bool,
 }
 
 impl Command {
-    const fn new(name: &'static str, usage: &'static str, words_min: usize, run: Run) -> Command {
+    const fn new(
+        name: &'static str,
+        usage: &'static str,
+        words_min: usize,
+        run: Handler,
+    ) -> Command {
         let (options, words_max) = (Options::NONE, words_min);
         Command {
             name,
@@ -50,17 +55,17 @@ impl Command {
         }
     }
 
-    const fn at_most(mut self, words_max: usize) -> Command {
+    const fn max_words(mut self, words_max: usize) -> Command {
         self.words_max = words_max;
         self
     }
 
-    const fn with(mut self, all: &'static [Choice]) -> Command {
+    const fn with_options(mut self, all: &'static [OptionSpec]) -> Command {
         self.options = Options::any(all);
         self
     }
 
-    const fn with_one_of(mut self, all: &'static [Choice]) -> Command {
+    const fn with_one_of(mut self, all: &'static [OptionSpec]) -> Command {
         self.options = Options::one(all);
         self
     }
@@ -107,7 +112,7 @@ fn find(name: &str) -> Option<&'static Command> {
 }
 
 /// True for `help ...` and `COMMAND --help`, which need no server.
-pub(crate) fn asks_for_help(words: &[String]) -> bool {
+pub(crate) fn is_help_request(words: &[String]) -> bool {
     match words {
         [name, ..] if name == "help" => true,
         [_, option] => option == "--help",
@@ -116,7 +121,7 @@ pub(crate) fn asks_for_help(words: &[String]) -> bool {
 }
 
 /// Whether ZooKeeper's shell lacks the command: then no script expects more of it than its answer.
-pub(crate) fn is_ours(name: &str) -> bool {
+pub(crate) fn is_extension(name: &str) -> bool {
     all().any(|command| command.name == name && command.is_extension)
 }
 
@@ -131,42 +136,42 @@ pub(crate) fn options(name: &str) -> Vec<String> {
 }
 
 /// Carries out what stands in a line.
-pub(crate) fn carry_out(shell: &mut Shell, words: &[String]) -> Result<(), Complaint> {
+pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> Result<(), ShellError> {
     let name = words.first().map_or("", String::as_str);
     let Some(command) = find(name) else {
-        complain("ZooKeeper -server host:port -client-configuration properties-file cmd args");
-        all().for_each(|command| complain(&format!("\t{}", command.usage())));
+        eprint_line("ZooKeeper -server host:port -client-configuration properties-file cmd args");
+        all().for_each(|command| eprint_line(&format!("\t{}", command.usage())));
         let text = format!("Command not found: Command not found {name}{}", help::hint(name));
-        return Err(Complaint::new(text).with_exit_code(Complaint::UNKNOWN));
+        return Err(ShellError::new(text).with_exit_code(ShellError::COMMAND_NOT_FOUND));
     };
     if words.get(1).is_some_and(|option| option == "--help") {
         help::describe(command);
         return Ok(());
     }
     if !command.is_offline
-        && let Err(complaint) = shell.client()
+        && let Err(error) = shell.client()
     {
         // ZooKeeper's shell takes that for an answer. A script must not.
-        return shell.forgive(complaint);
+        return shell.soft_fail_stdout(error);
     }
-    let exit_code = if command.is_extension { Complaint::USAGE } else { 1 };
-    let given = command.options.read(words);
-    let given = given.map_err(|text| Complaint::new(text).with_exit_code(exit_code))?;
-    if given.words.len() <= command.words_min {
-        return Err(Complaint::new(command.usage()));
+    let exit_code = if command.is_extension { ShellError::USAGE } else { 1 };
+    let args = command.options.parse(words);
+    let args = args.map_err(|text| ShellError::new(text).with_exit_code(exit_code))?;
+    if args.words.len() <= command.words_min {
+        return Err(ShellError::new(command.usage()));
     }
     // `-file` takes the place of the data word.
-    let words_max = command.words_max.saturating_sub(given.has("file").into());
-    if let Some(extra @ [_, ..]) = given.words.get(words_max + 1..) {
+    let words_max = command.words_max.saturating_sub(args.has("file").into());
+    if let Some(extra @ [_, ..]) = args.words.get(words_max + 1..) {
         let extra = extra.join(" ");
-        complain(&format!(
+        eprint_line(&format!(
             "warning: {name} ignores the extra words `{extra}`; quote a value that contains spaces"
         ));
     }
-    (command.run)(shell, &given)
+    (command.run)(shell, &args)
 }
 
 /// Reads a number that an option has, and says what Java says of one that is none.
-fn number<T: std::str::FromStr>(text: &str) -> Result<T, Complaint> {
-    text.parse().map_err(|_| Complaint::new(format!("For input string: \"{text}\"")))
+fn parse_number<T: std::str::FromStr>(text: &str) -> Result<T, ShellError> {
+    text.parse().map_err(|_| ShellError::new(format!("For input string: \"{text}\"")))
 }

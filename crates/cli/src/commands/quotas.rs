@@ -4,12 +4,12 @@ use rookeeper_client::{Client, CreateError, ErrorCode};
 use serde_json::json;
 
 use super::Command;
-use crate::answer::Answer;
-use crate::complaint::{About, Complaint, see_path};
-use crate::quota::{self, LIMITS, STATS, Track};
+use crate::error::{PathContext, ShellError, check_path};
+use crate::output::CommandOutput;
+use crate::quota::{self, LIMITS, QuotaValues, STATS};
 use crate::shell::Shell;
-use tools::complain;
-use tools::options::{Given, flag, value};
+use tools::eprint_line;
+use tools::options::{ParsedArgs, flag, value};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("delquota", "[-n|-b|-N|-B] path", 1, delete).with_one_of(&[
@@ -29,50 +29,61 @@ pub(super) const COMMANDS: &[Command] = &[
         .required(),
 ];
 
-const LIMIT_OPTIONS: [(&str, &str); 4] =
-    [("n", Track::COUNT), ("b", Track::BYTES), ("N", Track::COUNT_HARD), ("B", Track::BYTES_HARD)];
+const LIMIT_OPTIONS: [(&str, &str); 4] = [
+    ("n", QuotaValues::COUNT),
+    ("b", QuotaValues::BYTES),
+    ("N", QuotaValues::COUNT_HARD),
+    ("B", QuotaValues::BYTES_HARD),
+];
 
 /// Quotas lie beside what they are for, and a session that takes a part of the tree for the whole does not see them (C-035).
 ///
 /// # Errors
 /// When this is one.
-fn see_that_all_is_seen(shell: &Shell) -> Result<(), Complaint> {
+fn reject_chroot(shell: &Shell) -> Result<(), ShellError> {
     match shell.servers().find('/').map(|begin| &shell.servers()[begin..]) {
         None | Some("/") => Ok(()),
-        Some(part) => Err(Complaint::new(format!(
+        Some(part) => Err(ShellError::new(format!(
             "quotas are kept outside of {part}: connect without it, and name the whole path"
         ))),
     }
 }
 
 /// The limit that an option is about.
-fn limit(given: &Given) -> Option<&'static str> {
-    LIMIT_OPTIONS.iter().find(|(option, _)| given.has(option)).map(|(_, limit)| *limit)
+fn limit(args: &ParsedArgs) -> Option<&'static str> {
+    LIMIT_OPTIONS.iter().find(|(option, _)| args.has(option)).map(|(_, limit)| *limit)
 }
 
-fn set(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    see_that_all_is_seen(shell)?;
+fn set(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+    reject_chroot(shell)?;
     let client = shell.client()?;
-    let path = given.word(1);
+    let path = args.word(1);
     if path.starts_with(quota::ROOT) {
-        return shell.tolerate(format!("cannot set a quota under the path: {}", quota::ROOT));
+        return shell
+            .soft_fail_stderr(format!("cannot set a quota under the path: {}", quota::ROOT));
     }
     let (Some(limit), Some((option, _))) =
-        (limit(given), LIMIT_OPTIONS.iter().find(|(option, _)| given.has(option)))
+        (limit(args), LIMIT_OPTIONS.iter().find(|(option, _)| args.has(option)))
     else {
         return Ok(());
     };
-    let counts = matches!(limit, Track::COUNT | Track::COUNT_HARD);
-    let most = if counts { i64::from(i32::MAX) } else { i64::MAX };
+    let counts = matches!(limit, QuotaValues::COUNT | QuotaValues::COUNT_HARD);
+    let max = if counts { i64::from(i32::MAX) } else { i64::MAX };
     let wanted =
-        given.value(option).and_then(|text| text.parse().ok()).filter(|wanted| *wanted <= most);
+        args.value(option).and_then(|text| text.parse().ok()).filter(|wanted| *wanted <= max);
     match wanted {
-        None => shell.tolerate("NumberFormatException happens when parsing the option value")?,
-        Some(..=0) if counts => shell.tolerate("the num quota must be greater than zero")?,
-        Some(..0) => shell.tolerate("the bytes quota must be greater than or equal to zero")?,
+        None => {
+            shell.soft_fail_stderr("NumberFormatException happens when parsing the option value")?
+        }
+        Some(..=0) if counts => {
+            shell.soft_fail_stderr("the num quota must be greater than zero")?
+        }
+        Some(..0) => {
+            shell.soft_fail_stderr("the bytes quota must be greater than or equal to zero")?
+        }
         Some(wanted) => {
-            let warnings = shell.wait(set_limit(&client, see_path(path)?, limit, wanted))??;
-            warnings.iter().for_each(|line| shell.remark(line));
+            let warnings = shell.wait(set_limit(&client, check_path(path)?, limit, wanted))??;
+            warnings.iter().for_each(|line| shell.print_notice(line));
         }
     }
     Ok(())
@@ -84,35 +95,38 @@ async fn set_limit(
     path: &str,
     limit: &str,
     wanted: i64,
-) -> Result<Vec<String>, Complaint> {
-    if client.exists(path).await.about(path)?.is_none() {
-        return Err(Complaint::new(format!("{path} does not exist.")));
+) -> Result<Vec<String>, ShellError> {
+    if client.exists(path).await.for_path(path)?.is_none() {
+        return Err(ShellError::new(format!("{path} does not exist.")));
     }
-    let place = quota::place(path);
+    let quota_path = quota::quota_path_of(path);
     // The root's would end with a slash.
-    see_path(&place)?;
-    see_that_no_other_counts(client, path).await?;
-    for (end, _) in place.match_indices('/').skip(1).chain([(place.len(), "")]) {
-        create_if_absent(client, &place[..end], None).await?;
+    check_path(&quota_path)?;
+    check_no_nested_quota(client, path).await?;
+    for (end, _) in quota_path.match_indices('/').skip(1).chain([(quota_path.len(), "")]) {
+        create_if_absent(client, &quota_path[..end], None).await?;
     }
-    let (limits, stats) = (format!("{place}/{LIMITS}"), format!("{place}/{STATS}"));
-    let mut track = Track::default();
-    let is_new = client.exists(&limits).await.about(&limits)?.is_none();
+    let (limits, stats) = (format!("{quota_path}/{LIMITS}"), format!("{quota_path}/{STATS}"));
+    let mut quota_values = QuotaValues::default();
+    let is_new = client.exists(&limits).await.for_path(&limits)?.is_none();
     if is_new {
-        Track::ALL.iter().for_each(|key| track.set(key, -1));
-        track.set(limit, wanted);
-        create_if_absent(client, &limits, Some(&track.to_string())).await?;
-        let mut none = Track::default();
-        none.set(Track::COUNT, 0);
-        none.set(Track::BYTES, 0);
-        create_if_absent(client, &stats, Some(&none.to_string())).await?;
+        QuotaValues::ALL.iter().for_each(|key| quota_values.set(key, -1));
+        quota_values.set(limit, wanted);
+        create_if_absent(client, &limits, Some(&quota_values.to_string())).await?;
+        let mut zero_usage = QuotaValues::default();
+        zero_usage.set(QuotaValues::COUNT, 0);
+        zero_usage.set(QuotaValues::BYTES, 0);
+        create_if_absent(client, &stats, Some(&zero_usage.to_string())).await?;
     } else {
-        track = Track::parse(&client.get(&limits).await.about(&limits)?.data);
-        track.set(limit, wanted);
+        quota_values = QuotaValues::parse(&client.get(&limits).await.for_path(&limits)?.data);
+        quota_values.set(limit, wanted);
     }
-    let warnings = warnings(&track, &Track::parse(&client.get(&stats).await.about(&stats)?.data));
+    let warnings = warnings(
+        &quota_values,
+        &QuotaValues::parse(&client.get(&stats).await.for_path(&stats)?.data),
+    );
     if !is_new {
-        client.set(&limits, track.to_string().as_bytes()).await.about(&limits)?;
+        client.set(&limits, quota_values.to_string().as_bytes()).await.for_path(&limits)?;
     }
     Ok(warnings)
 }
@@ -121,100 +135,105 @@ async fn create_if_absent(
     client: &Client,
     path: &str,
     data: Option<&str>,
-) -> Result<(), Complaint> {
+) -> Result<(), ShellError> {
     let create = client.create(path, data.unwrap_or_default().as_bytes());
     let create = if data.is_none() { create.without_data() } else { create };
     match create.await {
         Ok(_) | Err(CreateError::NodeExists) => Ok(()),
-        Err(error) => Err::<(), _>(error).about(path),
+        Err(error) => Err::<(), _>(error).for_path(path),
     }
 }
 
 /// Of a path from the root to a leaf only one znode may have a quota.
-async fn see_that_no_other_counts(client: &Client, path: &str) -> Result<(), Complaint> {
-    let place = quota::place(path);
-    let shown = |place: &str| place.strip_prefix(quota::ROOT).unwrap_or_default().to_owned();
-    let mut below = vec![place.clone()];
+async fn check_no_nested_quota(client: &Client, path: &str) -> Result<(), ShellError> {
+    let quota_path = quota::quota_path_of(path);
+    let shown =
+        |quota_path: &str| quota_path.strip_prefix(quota::ROOT).unwrap_or_default().to_owned();
+    let mut below = vec![quota_path.clone()];
     while let Some(at) = below.pop() {
         let Ok(children) = client.children(&at).await else { continue };
-        if at != place && children.names.iter().any(|name| name == LIMITS) {
+        if at != quota_path && children.names.iter().any(|name| name == LIMITS) {
             let child = shown(&at);
-            return Err(Complaint::new(format!("{path} has a child {child} which has a quota")));
+            return Err(ShellError::new(format!("{path} has a child {child} which has a quota")));
         }
         below.extend(children.names.iter().map(|name| format!("{at}/{name}")));
     }
-    for (end, _) in place.match_indices('/').filter(|(end, _)| *end > quota::ROOT.len()) {
-        let at = &place[..end];
+    for (end, _) in quota_path.match_indices('/').filter(|(end, _)| *end > quota::ROOT.len()) {
+        let at = &quota_path[..end];
         let limits = format!("{at}/{LIMITS}");
-        if client.exists(&limits).await.about(&limits)?.is_some() {
+        if client.exists(&limits).await.for_path(&limits)?.is_some() {
             let parent = shown(at);
-            return Err(Complaint::new(format!("{path} has a parent {parent} which has a quota")));
+            return Err(ShellError::new(format!("{path} has a parent {parent} which has a quota")));
         }
     }
     Ok(())
 }
 
-fn warnings(limits: &Track, stats: &Track) -> Vec<String> {
-    let kinds =
-        [(Track::COUNT, Track::COUNT_HARD, "count"), (Track::BYTES, Track::BYTES_HARD, "bytes")];
+fn warnings(limits: &QuotaValues, stats: &QuotaValues) -> Vec<String> {
+    let kinds = [
+        (QuotaValues::COUNT, QuotaValues::COUNT_HARD, "count"),
+        (QuotaValues::BYTES, QuotaValues::BYTES_HARD, "bytes"),
+    ];
     let exceeded = kinds.into_iter().filter_map(|(soft, hard, what)| {
-        let there = stats.get(soft);
-        let is_exceeded = [soft, hard].iter().any(|key| (0..there).contains(&limits.get(key)));
+        let used = stats.get(soft);
+        let is_exceeded = [soft, hard].iter().any(|key| (0..used).contains(&limits.get(key)));
         is_exceeded.then(|| {
             format!(
-                "[Warning]: the {what} quota you create is less than the existing {what}:{there}"
+                "[Warning]: the {what} quota you create is less than the existing {what}:{used}"
             )
         })
     });
     exceeded.collect()
 }
 
-fn list(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    see_that_all_is_seen(shell)?;
+fn list(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+    reject_chroot(shell)?;
     let client = shell.client()?;
-    let path = given.word(1);
-    let place = quota::place(path);
-    complain(&format!("absolute path is {place}/{LIMITS}"));
+    let path = args.word(1);
+    let quota_path = quota::quota_path_of(path);
+    eprint_line(&format!("absolute path is {quota_path}/{LIMITS}"));
     for (name, what) in [(LIMITS, "quota"), (STATS, "stat")] {
-        let at = format!("{place}/{name}");
-        match shell.wait(client.get(see_path(&at)?))? {
+        let at = format!("{quota_path}/{name}");
+        match shell.wait(client.get(check_path(&at)?))? {
             Ok(node) => {
-                let track = Track::parse(&node.data);
-                let shown = format!("Output {what} for {path} {track}");
-                shell.answer(Answer::new(shown, json!({ what: track })));
+                let quota_values = QuotaValues::parse(&node.data);
+                let shown = format!("Output {what} for {path} {quota_values}");
+                shell.print_output(CommandOutput::new(shown, json!({ what: quota_values })));
             }
             Err(error) if error.code() == Some(ErrorCode::NoNode) => {
-                return shell.tolerate(format!("quota for {path} does not exist."));
+                return shell.soft_fail_stderr(format!("quota for {path} does not exist."));
             }
-            Err(error) => return Err::<(), _>(error).about(&at),
+            Err(error) => return Err::<(), _>(error).for_path(&at),
         }
     }
     Ok(())
 }
 
-fn delete(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    see_that_all_is_seen(shell)?;
+fn delete(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+    reject_chroot(shell)?;
     let client = shell.client()?;
-    let path = see_path(given.word(1))?;
-    let mut place = quota::place(path);
-    let limits = format!("{place}/{LIMITS}");
-    if shell.wait(client.exists(&limits))?.about(&limits)?.is_none() {
-        return shell.forgive(Complaint::new(format!("Quota does not exist for {path}")));
+    let path = check_path(args.word(1))?;
+    let mut quota_path = quota::quota_path_of(path);
+    let limits = format!("{quota_path}/{LIMITS}");
+    if shell.wait(client.exists(&limits))?.for_path(&limits)?.is_none() {
+        return shell.soft_fail_stdout(ShellError::new(format!("Quota does not exist for {path}")));
     }
-    if let Some(limit) = limit(given) {
-        let mut track = Track::parse(&shell.wait(client.get(&limits))?.about(&limits)?.data);
-        track.set(limit, -1);
-        let track = track.to_string();
-        let set = client.set(&limits, track.as_bytes()).into_future();
-        return shell.wait(set)?.about(&limits).map(drop);
+    if let Some(limit) = limit(args) {
+        let mut quota_values =
+            QuotaValues::parse(&shell.wait(client.get(&limits))?.for_path(&limits)?.data);
+        quota_values.set(limit, -1);
+        let quota_values = quota_values.to_string();
+        let set = client.set(&limits, quota_values.as_bytes()).into_future();
+        return shell.wait(set)?.for_path(&limits).map(drop);
     }
     for name in [LIMITS, STATS] {
-        let at = format!("{place}/{name}");
-        shell.wait(client.delete(&at).into_future())?.about(&at)?;
+        let at = format!("{quota_path}/{name}");
+        shell.wait(client.delete(&at).into_future())?.for_path(&at)?;
     }
     // What was there for this quota alone goes, too.
-    while place != quota::ROOT && shell.wait(client.delete(&place).into_future())?.is_ok() {
-        place.truncate(place.rfind('/').unwrap_or(0));
+    while quota_path != quota::ROOT && shell.wait(client.delete(&quota_path).into_future())?.is_ok()
+    {
+        quota_path.truncate(quota_path.rfind('/').unwrap_or(0));
     }
     Ok(())
 }

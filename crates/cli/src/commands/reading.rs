@@ -6,31 +6,32 @@ use serde_json::json;
 
 use super::Command;
 use crate::acl::letters;
-use crate::answer::{Answer, Content};
-use crate::complaint::{About, Complaint, see_path};
 use crate::dump;
+use crate::error::{PathContext, ShellError, check_path};
+use crate::output::{CommandOutput, NodeContent};
 use crate::shell::Shell;
-use tools::options::{Given, flag};
-use tools::{complain, escape_field};
+use tools::options::{ParsedArgs, flag};
+use tools::{eprint_line, escape_field};
 
 pub(super) const COMMANDS: &[Command] = &[
-    Command::new("get", GET, 1, get).at_most(2).with(&[
+    Command::new("get", GET, 1, get).max_words(2).with_options(&[
         flag("s", "Print znode stats additionally"),
         flag("w", "Watch for changes on the znode"),
         flag("b", "Output data in base64 format"),
         flag("x", "Output data in hexdump format"),
     ]),
-    Command::new("getAcl", "[-s] path", 1, get_acl).with(&[flag("s", "Also print the stat")]),
+    Command::new("getAcl", "[-s] path", 1, get_acl)
+        .with_options(&[flag("s", "Also print the stat")]),
     Command::new("getAllChildrenNumber", "path", 1, count),
-    Command::new("getEphemerals", "path", 0, ephemerals).at_most(1),
-    Command::new("ls", "[-s] [-w] [-R] path", 1, ls).at_most(2).with(&[
+    Command::new("getEphemerals", "path", 0, ephemerals).max_words(1),
+    Command::new("ls", "[-s] [-w] [-R] path", 1, ls).max_words(2).with_options(&[
         flag("s", "Also print the stat"),
         flag("w", "Watch for the next change of the children"),
         flag("R", "List the whole subtree, one path per line"),
     ]),
     Command::new("stat", "[-w] path", 1, stat)
-        .at_most(2)
-        .with(&[flag("w", "Watch for the next change, creation or deletion")]),
+        .max_words(2)
+        .with_options(&[flag("w", "Watch for the next change, creation or deletion")]),
 ];
 
 const GET: &str = "[-s] [-w] [-b] [-x] path
@@ -41,104 +42,107 @@ const GET: &str = "[-s] [-w] [-b] [-x] path
 ";
 
 /// Whether to watch. Long ago one wrote `get path watch`, and some still do.
-fn watches(given: &Given, usage: &str) -> bool {
-    let is_old = given.words.len() > 2;
+fn wants_watch(args: &ParsedArgs, usage: &str) -> bool {
+    let is_old = args.words.len() > 2;
     if is_old {
-        let name = given.word(0);
-        complain(&format!(
+        let name = args.word(0);
+        eprint_line(&format!(
             "'{name} path [watch]' has been deprecated. Please use '{name} {usage} path' instead."
         ));
     }
-    is_old || given.has("w")
+    is_old || args.has("w")
 }
 
-fn get(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn get(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let path = see_path(given.word(1))?;
-    let node = if watches(given, "[-s] [-w]") {
-        let (node, watch) = shell.wait(client.get_and_watch(path))?.about(path)?;
-        shell.keep(path, "DataWatchRemoved", watch);
+    let path = check_path(args.word(1))?;
+    let node = if wants_watch(args, "[-s] [-w]") {
+        let (node, watch) = shell.wait(client.get_and_watch(path))?.for_path(path)?;
+        shell.retain_watch(path, "DataWatchRemoved", watch);
         node
     } else {
-        shell.wait(client.get(path))?.about(path)?
+        shell.wait(client.get(path))?.for_path(path)?
     };
-    let value = json!(Content::of(path, &node));
+    let value = json!(NodeContent::from_node(path, &node));
     let data = if node.is_null { b"null".to_vec() } else { node.data };
-    let shown = match (given.has("x"), given.has("b")) {
+    let shown = match (args.has("x"), args.has("b")) {
         (true, _) => dump::hex(&data),
         (false, true) => BASE64.encode(&data),
         (false, false) => String::from_utf8_lossy(&data).into_owned(),
     };
-    shell.answer(Answer::new(shown, value).with_stat(&node.stat, given.has("s")));
+    shell.print_output(CommandOutput::new(shown, value).with_stat(&node.stat, args.has("s")));
     Ok(())
 }
 
-fn ls(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn ls(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let path = see_path(given.word(1))?;
-    if given.has("R") {
-        if given.has("w") {
-            complain("warning: -w has no effect with -R; use addWatch");
+    let path = check_path(args.word(1))?;
+    if args.has("R") {
+        if args.has("w") {
+            eprint_line("warning: -w has no effect with -R; use addWatch");
         }
         return super::subtree::list(shell, path, |_| true);
     }
-    let mut children = if watches(given, "[-w]") {
-        let (children, watch) = shell.wait(client.children_and_watch(path))?.about(path)?;
-        shell.keep(path, "ChildWatchRemoved", watch);
+    let mut children = if wants_watch(args, "[-w]") {
+        let (children, watch) = shell.wait(client.children_and_watch(path))?.for_path(path)?;
+        shell.retain_watch(path, "ChildWatchRemoved", watch);
         children
     } else {
-        shell.wait(client.children(path))?.about(path)?
+        shell.wait(client.children(path))?.for_path(path)?
     };
     children.names.sort();
     let shown = format!("[{}]", children.names.join(", "));
     let value = json!({ "path": path, "children": children.names });
-    shell.answer(Answer::new(shown, value).with_stat(&children.stat, given.has("s")));
+    shell.print_output(CommandOutput::new(shown, value).with_stat(&children.stat, args.has("s")));
     Ok(())
 }
 
-fn stat(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn stat(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let path = see_path(given.word(1))?;
-    let stat = if watches(given, "[-w]") {
-        let (stat, watch) = shell.wait(client.exists_and_watch(path))?.about(path)?;
-        shell.keep(path, "DataWatchRemoved", watch);
+    let path = check_path(args.word(1))?;
+    let stat = if wants_watch(args, "[-w]") {
+        let (stat, watch) = shell.wait(client.exists_and_watch(path))?.for_path(path)?;
+        shell.retain_watch(path, "DataWatchRemoved", watch);
         stat
     } else {
-        shell.wait(client.exists(path))?.about(path)?
+        shell.wait(client.exists(path))?.for_path(path)?
     };
-    let stat = stat.ok_or_else(|| Complaint::new(format!("Node does not exist: {path}")))?;
-    shell.answer(Answer::quiet(json!({ "path": path })).with_stat(&stat, true));
+    let stat = stat.ok_or_else(|| ShellError::new(format!("Node does not exist: {path}")))?;
+    shell.print_output(CommandOutput::json_only(json!({ "path": path })).with_stat(&stat, true));
     Ok(())
 }
 
-fn get_acl(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn get_acl(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let path = see_path(given.word(1))?;
-    let (acl, stat) = shell.wait(client.acl(path))?.about(path)?;
+    let path = check_path(args.word(1))?;
+    let (acl, stat) = shell.wait(client.acl(path))?.for_path(path)?;
     let entries = acl.iter().map(|entry| {
         let (scheme, id, perms) = (entry.id.scheme(), entry.id.name(), letters(entry.perms));
         let value = json!({ "scheme": scheme, "id": id, "perms": perms });
         (format!("'{},'{}\n: {perms}", escape_field(scheme), escape_field(id)), value)
     });
-    let mut answer = Answer::list(entries);
-    answer.value = json!({ "path": path, "acl": answer.value });
-    shell.answer(answer.with_stat(&stat, given.has("s")));
+    let mut output = CommandOutput::list(entries);
+    output.value = json!({ "path": path, "acl": output.value });
+    shell.print_output(output.with_stat(&stat, args.has("s")));
     Ok(())
 }
 
-fn count(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn count(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let path = see_path(given.word(1))?;
-    let count = shell.wait(client.count_descendants(path))?.about(path)?;
-    shell.answer(Answer::new(count.to_string(), json!({ "path": path, "count": count })));
+    let path = check_path(args.word(1))?;
+    let count = shell.wait(client.count_descendants(path))?.for_path(path)?;
+    shell.print_output(CommandOutput::new(
+        count.to_string(),
+        json!({ "path": path, "count": count }),
+    ));
     Ok(())
 }
 
-fn ephemerals(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn ephemerals(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let prefix = if given.words.len() > 1 { see_path(given.word(1))? } else { "/" };
-    let mut paths = shell.wait(client.ephemerals(prefix))?.about(prefix)?;
+    let prefix = if args.words.len() > 1 { check_path(args.word(1))? } else { "/" };
+    let mut paths = shell.wait(client.ephemerals(prefix))?.for_path(prefix)?;
     paths.sort();
-    shell.answer(Answer::new(format!("[{}]", paths.join(", ")), json!(paths)));
+    shell.print_output(CommandOutput::new(format!("[{}]", paths.join(", ")), json!(paths)));
     Ok(())
 }

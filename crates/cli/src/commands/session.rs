@@ -5,119 +5,119 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::Command;
-use crate::answer::Answer;
-use crate::complaint::{About, Complaint};
+use crate::error::{PathContext, ShellError};
+use crate::output::CommandOutput;
 use crate::shell::Shell;
 use crate::words;
-use tools::options::Given;
-use tools::say;
+use tools::options::ParsedArgs;
+use tools::print_line;
 
 pub(super) const COMMANDS: &[Command] = &[
-    Command::new("addauth", "scheme auth", 1, authenticate).at_most(2),
+    Command::new("addauth", "scheme auth", 1, authenticate).max_words(2),
     Command::new("close", "", 0, close),
-    Command::new("connect", "host:port", 0, connect).at_most(1).offline(),
+    Command::new("connect", "host:port", 0, connect).max_words(1).offline(),
     Command::new("exit", "", 0, quit).offline().extension(),
-    Command::new("help", "[command]", 0, super::help::help).at_most(1).offline().extension(),
+    Command::new("help", "[command]", 0, super::help::help).max_words(1).offline().extension(),
     Command::new("history", "", 0, history).offline(),
     Command::new("quit", "", 0, quit).offline(),
-    Command::new("redo", "cmdno", 0, redo).at_most(1).offline(),
+    Command::new("redo", "cmdno", 0, redo).max_words(1).offline(),
     Command::new("sync", "path", 1, sync),
     Command::new("version", "", 0, version).offline(),
     Command::new("whoami", "", 0, who_am_i),
 ];
 
 /// How many lines are shown, this one included.
-const SHOWN: usize = 11;
+const HISTORY_LINES: usize = 11;
 
 /// How long a sync may take.
-const SYNC_PATIENCE: Duration = Duration::from_secs(30);
+const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 
-fn authenticate(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    let (scheme, credentials) = (given.word(1), given.word(2));
+fn authenticate(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+    let (scheme, credentials) = (args.word(1), args.word(2));
     let client = shell.client()?;
     client.authenticate(scheme, credentials.as_bytes());
-    shell.proofs.push((scheme.to_owned(), credentials.to_owned()));
+    shell.credentials.push((scheme.to_owned(), credentials.to_owned()));
     if shell.is_strict() {
         // Replies come in order, so a rejection of the credentials fails this request.
-        shell.wait(client.sync("/"))?.about("")?;
+        shell.wait(client.sync("/"))?.for_path("")?;
     }
     Ok(())
 }
 
-fn close(shell: &mut Shell, _: &Given) -> Result<(), Complaint> {
+fn close(shell: &mut Shell, _: &ParsedArgs) -> Result<(), ShellError> {
     shell.close();
     Ok(())
 }
 
-fn connect(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    let servers = given.words.get(1).cloned().unwrap_or_else(|| shell.servers().to_owned());
+fn connect(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+    let servers = args.words.get(1).cloned().unwrap_or_else(|| shell.servers().to_owned());
     shell.connect(&servers)
 }
 
-fn quit(shell: &mut Shell, _: &Given) -> Result<(), Complaint> {
+fn quit(shell: &mut Shell, _: &ParsedArgs) -> Result<(), ShellError> {
     shell.close();
     shell.wants_to_quit = true;
     Ok(())
 }
 
-fn history(shell: &mut Shell, _: &Given) -> Result<(), Complaint> {
-    let first = shell.history.len().saturating_sub(SHOWN);
+fn history(shell: &mut Shell, _: &ParsedArgs) -> Result<(), ShellError> {
+    let first = shell.history.len().saturating_sub(HISTORY_LINES);
     for (number, line) in shell.history.iter().enumerate().skip(first) {
-        say(&format!("{number} - {line}"));
+        print_line(&format!("{number} - {line}"));
     }
     if shell.history.is_empty() {
         // One command alone, as an argument, has no history.
-        say("0 - null");
+        print_line("0 - null");
     }
     Ok(())
 }
 
-fn redo(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    let Some(number) = given.words.get(1) else { return Ok(()) };
-    let number: i64 = super::number(number)?;
+fn redo(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+    let Some(number) = args.words.get(1) else { return Ok(()) };
+    let number: i64 = super::parse_number(number)?;
     let last = shell.history.len().saturating_sub(1);
     let line = usize::try_from(number).ok().filter(|number| *number < last);
     let line = line.map(|number| shell.history[number].clone());
-    let line = line.ok_or_else(|| Complaint::new("Command index out of range"))?;
+    let line = line.ok_or_else(|| ShellError::new("Command index out of range"))?;
     let words = words::split(&line);
     if words.first().is_some_and(|name| name == "redo") {
-        return Err(Complaint::new("No redoing redos"));
+        return Err(ShellError::new("No redoing redos"));
     }
     if let Some(redo) = shell.history.last_mut() {
         *redo = line;
     }
-    super::carry_out(shell, &words)
+    super::execute(shell, &words)
 }
 
-fn sync(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn sync(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let path = given.word(1);
+    let path = args.word(1);
     let synced =
-        shell.wait(async { tokio::time::timeout(SYNC_PATIENCE, client.sync(path)).await })?;
+        shell.wait(async { tokio::time::timeout(SYNC_TIMEOUT, client.sync(path)).await })?;
     match synced {
-        Ok(synced) => synced.about(path)?,
+        Ok(synced) => synced.for_path(path)?,
         Err(_) => {
-            return Err(Complaint::new(format!("KeeperErrorCode = OperationTimeout for {path}")));
+            return Err(ShellError::new(format!("KeeperErrorCode = OperationTimeout for {path}")));
         }
     }
-    shell.answer(Answer::new("Sync is OK", json!({ "path": path })));
+    shell.print_output(CommandOutput::new("Sync is OK", json!({ "path": path })));
     Ok(())
 }
 
-fn version(shell: &mut Shell, _: &Given) -> Result<(), Complaint> {
+fn version(shell: &mut Shell, _: &ParsedArgs) -> Result<(), ShellError> {
     let shown = format!("ZooKeeper CLI version: {}", shell.version);
-    shell.answer(Answer::new(shown, json!({ "version": shell.version })));
+    shell.print_output(CommandOutput::new(shown, json!({ "version": shell.version })));
     Ok(())
 }
 
-fn who_am_i(shell: &mut Shell, _: &Given) -> Result<(), Complaint> {
+fn who_am_i(shell: &mut Shell, _: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let ids = shell.wait(client.who_am_i())?.about("")?;
-    let mut answer = Answer::rows(ids.iter().map(|id| {
+    let ids = shell.wait(client.who_am_i())?.for_path("")?;
+    let mut output = CommandOutput::rows(ids.iter().map(|id| {
         let (scheme, name) = (id.scheme(), id.name());
         (format!("{scheme}: {name}"), json!({ "scheme": scheme, "id": name }))
     }));
-    answer.lines.insert(0, "Auth scheme: User".to_owned());
-    shell.answer(answer);
+    output.lines.insert(0, "Auth scheme: User".to_owned());
+    shell.print_output(output);
     Ok(())
 }

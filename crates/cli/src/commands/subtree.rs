@@ -5,48 +5,50 @@ use std::collections::BTreeMap;
 use rookeeper_client::{Node, ReadError};
 use serde_json::{Value, json};
 
-use super::{Command, number};
-use crate::answer::Answer;
-use crate::complaint::{About, Complaint, see_path};
+use super::{Command, parse_number};
+use crate::error::{PathContext, ShellError, check_path};
+use crate::output::CommandOutput;
 use crate::shell::Shell;
 use crate::walk::{self, DELETE_BATCH, Subtree, for_each, progress};
-use tools::options::{Given, flag, value};
-use tools::{escape_field, escape_lines, mention};
+use tools::options::{ParsedArgs, flag, value};
+use tools::{eprint_if_terminal, escape_field, escape_lines};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("deleteall", "path [-b batch size]", 1, delete_all)
-        .with(&[value("b", "Deletes per multi request; the default is 1000")]),
+        .with_options(&[value("b", "Deletes per multi request; the default is 1000")]),
     Command::new("du", "path", 1, du).extension(),
     Command::new("find", "path pattern", 2, find).extension(),
-    Command::new("grep", "[-i] path text", 2, grep).with(&[flag("i", "Ignore case")]).extension(),
+    Command::new("grep", "[-i] path text", 2, grep)
+        .with_options(&[flag("i", "Ignore case")])
+        .extension(),
     Command::new("tree", "[-L depth] path", 1, tree)
-        .with(&[value("L", "Read only this many levels")])
+        .with_options(&[value("L", "Read only this many levels")])
         .extension(),
 ];
 
 const DELETE_FAILED: &str = "Failed to delete some node(s) in the subtree!";
 
 /// Everything below a znode.
-pub(crate) fn load(shell: &Shell, path: &str) -> Result<Subtree, Complaint> {
-    let path = see_path(path)?;
+pub(crate) fn load(shell: &Shell, path: &str) -> Result<Subtree, ShellError> {
+    let path = check_path(path)?;
     let client = shell.client()?;
     shell.wait(Subtree::load(&client, path))?
 }
 
-fn delete_all(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let batch = given.value("b").map_or(Ok(DELETE_BATCH), str::parse);
-    let batch = batch.map_err(|_| Complaint::new("-b argument must be an int value"))?.max(1);
-    let paths = load(shell, given.word(1))?.paths()?;
-    mention(&format!("{} znodes are deleted, from {} down", paths.len(), given.word(1)));
+    let batch = args.value("b").map_or(Ok(DELETE_BATCH), str::parse);
+    let batch = batch.map_err(|_| ShellError::new("-b argument must be an int value"))?.max(1);
+    let paths = load(shell, args.word(1))?.paths()?;
+    eprint_if_terminal(&format!("{} znodes are deleted, from {} down", paths.len(), args.word(1)));
     match shell.wait(walk::delete_all(&client, &paths, batch))? {
         Ok(()) => Ok(()),
         Err(cause) if shell.is_strict() => {
-            Err(Complaint::new(format!("{DELETE_FAILED}\n{}", cause.text)))
+            Err(ShellError::new(format!("{DELETE_FAILED}\n{}", cause.text)))
         }
         Err(cause) => {
-            mention(&cause.text);
-            shell.tolerate(DELETE_FAILED)
+            eprint_if_terminal(&cause.text);
+            shell.soft_fail_stderr(DELETE_FAILED)
         }
     }
 }
@@ -55,7 +57,7 @@ fn delete_all(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
 ///
 /// # Errors
 /// When the server does not answer: what is left out then would be taken for absent.
-fn data(shell: &Shell, paths: &[String]) -> Result<Vec<Option<Node>>, Complaint> {
+fn data(shell: &Shell, paths: &[String]) -> Result<Vec<Option<Node>>, ShellError> {
     let client = shell.client()?;
     let mut progress = progress("reading", paths.len());
     let nodes = shell.wait(for_each(&mut progress, paths.to_vec(), |path: String| {
@@ -63,7 +65,7 @@ fn data(shell: &Shell, paths: &[String]) -> Result<Vec<Option<Node>>, Complaint>
         async move {
             match client.get(&path).await {
                 Err(ReadError::NoNode | ReadError::NoAuth) => Ok(None),
-                node => node.about(&path).map(Some),
+                node => node.for_path(&path).map(Some),
             }
         }
     }))?;
@@ -75,27 +77,27 @@ pub(super) fn list(
     shell: &Shell,
     path: &str,
     is_wanted: impl Fn(&str) -> bool,
-) -> Result<(), Complaint> {
+) -> Result<(), ShellError> {
     let mut found = Vec::new();
-    let listed = load(shell, path)?.show(|path| {
+    let listed = load(shell, path)?.visit(|path| {
         if is_wanted(path) {
             found.push((path.to_owned(), json!(path)));
         }
     });
-    shell.answer(Answer::list(found));
+    shell.print_output(CommandOutput::list(found));
     listed
 }
 
-fn tree(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    let depth = given.value("L").map_or(Ok(usize::MAX), number)?;
-    let (client, root) = (shell.client()?, see_path(given.word(1))?);
+fn tree(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+    let depth = args.value("L").map_or(Ok(usize::MAX), parse_number)?;
+    let (client, root) = (shell.client()?, check_path(args.word(1))?);
     let subtree = shell.wait(Subtree::load_to_depth(&client, root, depth))??;
     let mut drawn = vec![(root.to_owned(), json!(root))];
     draw(&subtree, root, "", depth, &mut drawn)?;
     let count = drawn.len() - 1;
-    let mut answer = Answer::rows(drawn);
-    answer.lines.push(format!("\n{count} znodes"));
-    shell.answer(answer);
+    let mut output = CommandOutput::rows(drawn);
+    output.lines.push(format!("\n{count} znodes"));
+    shell.print_output(output);
     Ok(())
 }
 
@@ -105,10 +107,10 @@ fn draw(
     margin: &str,
     depth: usize,
     drawn: &mut Vec<(String, Value)>,
-) -> Result<(), Complaint> {
+) -> Result<(), ShellError> {
     let children = if depth == 0 { &[] } else { subtree.children(path)? };
-    for (place, child) in children.iter().enumerate() {
-        let is_last = place + 1 == children.len();
+    for (index, child) in children.iter().enumerate() {
+        let is_last = index + 1 == children.len();
         let (branch, line) =
             if is_last { ("└── ", "    ") } else { ("├── ", "│   ") };
         drawn.push((format!("{margin}{branch}{}", name(child)), json!(child)));
@@ -121,13 +123,13 @@ fn name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or_default()
 }
 
-fn find(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    let pattern = given.word(2);
-    list(shell, given.word(1), |path| fits(name(path), pattern))
+fn find(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+    let pattern = args.word(2);
+    list(shell, args.word(1), |path| matches_pattern(name(path), pattern))
 }
 
 /// Whether a name is as a pattern says. One without stars may stand anywhere in it.
-fn fits(name: &str, pattern: &str) -> bool {
+fn matches_pattern(name: &str, pattern: &str) -> bool {
     if !pattern.contains(['*', '?']) {
         return name.contains(pattern);
     }
@@ -152,10 +154,10 @@ fn fits(name: &str, pattern: &str) -> bool {
     pattern[p..].iter().all(|letter| *letter == '*')
 }
 
-fn grep(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    let folded = |text: &str| if given.has("i") { text.to_lowercase() } else { text.to_owned() };
-    let wanted = folded(given.word(2));
-    let paths = load(shell, given.word(1))?.paths()?;
+fn grep(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+    let folded = |text: &str| if args.has("i") { text.to_lowercase() } else { text.to_owned() };
+    let wanted = folded(args.word(2));
+    let paths = load(shell, args.word(1))?.paths()?;
     let mut found = Vec::new();
     for (path, node) in paths.iter().zip(data(shell, &paths)?) {
         let Some(node) = node else { continue };
@@ -166,12 +168,12 @@ fn grep(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
             (row, json!({ "path": path, "line": line }))
         }));
     }
-    shell.answer(Answer::list(found));
+    shell.print_output(CommandOutput::list(found));
     Ok(())
 }
 
-fn du(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
-    let root = given.word(1);
+fn du(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+    let root = args.word(1);
     let paths = load(shell, root)?.paths()?;
     let mut sums: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     let (mut znodes, mut bytes) = (0, 0);
@@ -191,9 +193,9 @@ fn du(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
         let value = json!({ "path": path, "znodes": znodes, "bytes": bytes });
         (format!("{bytes:>12} {znodes:>12}  {path}"), value)
     });
-    let mut answer = Answer::rows(rows);
-    answer.lines.insert(0, format!("{:>12} {:>12}  path", "bytes", "znodes"));
-    shell.answer(answer);
+    let mut output = CommandOutput::rows(rows);
+    output.lines.insert(0, format!("{:>12} {:>12}  path", "bytes", "znodes"));
+    shell.print_output(output);
     Ok(())
 }
 
@@ -202,8 +204,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patterns_stand_for_names() {
-        for (pattern, fitting) in [
+    fn glob_patterns_match_names() {
+        for (pattern, expected) in [
             ("node", true),
             ("my-*", true),
             ("*-1", true),
@@ -213,7 +215,7 @@ mod tests {
             ("*2", false),
             ("*", true),
         ] {
-            assert_eq!(fits("my-node-1", pattern), fitting, "{pattern}");
+            assert_eq!(matches_pattern("my-node-1", pattern), expected, "{pattern}");
         }
     }
 }

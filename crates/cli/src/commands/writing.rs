@@ -7,22 +7,23 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use rookeeper_client::{Acl, CreateError, ErrorCode, Perms};
 use serde_json::json;
 
-use super::{Command, number};
+use super::{Command, parse_number};
 use crate::acl;
-use crate::answer::Answer;
-use crate::complaint::{About, Complaint, keeper_error, see_path};
 use crate::dump;
+use crate::error::{PathContext, ShellError, check_path, keeper_error};
+use crate::output::CommandOutput;
 use crate::shell::Shell;
 use crate::walk::progress;
-use tools::options::{Choice, Given, flag, value};
-use tools::{complain, mention};
+use tools::options::{OptionSpec, ParsedArgs, flag, value};
+use tools::{eprint_if_terminal, eprint_line};
 
 /// As many milliseconds as fit beside the mark of such znodes.
 const TTL_MS_MAX: u64 = 0xff_ffff_ffff;
 
 pub(super) const COMMANDS: &[Command] = &[
-    Command::new("create", "[-s] [-e] [-c] [-t ttl] path [data] [acl]", 1, create).at_most(3).with(
-        &[
+    Command::new("create", "[-s] [-e] [-c] [-t ttl] path [data] [acl]", 1, create)
+        .max_words(3)
+        .with_options(&[
             flag("e", "Ephemeral: deleted when this session ends"),
             flag("s", "Sequential: the server appends a 10-digit counter to the name"),
             flag("c", "Container: deleted after its last child is deleted"),
@@ -30,47 +31,46 @@ pub(super) const COMMANDS: &[Command] = &[
             BASE64_DATA,
             HEX_DATA,
             FILE_DATA,
-        ],
-    ),
+        ]),
     Command::new("delete", "[-v version] path", 1, delete)
-        .at_most(2)
-        .with(&[value("v", "Delete only if the data has this version")]),
-    Command::new("set", SET, 1, set).at_most(2).with(&[
+        .max_words(2)
+        .with_options(&[value("v", "Delete only if the data has this version")]),
+    Command::new("set", SET, 1, set).max_words(2).with_options(&[
         flag("s", "Print znode stats additionally"),
         value("v", "Set with an expected version"),
         BASE64_DATA,
         HEX_DATA,
         FILE_DATA,
     ]),
-    Command::new("setAcl", "[-s] [-v version] [-R] path acl", 2, set_acl).with(&[
+    Command::new("setAcl", "[-s] [-v version] [-R] path acl", 2, set_acl).with_options(&[
         flag("s", "Also print the stat"),
         value("v", "Set only if the ACL has this version"),
         flag("R", "Set it on the whole subtree"),
     ]),
 ];
 
-const BASE64_DATA: Choice = flag("b", "Supply data in base64 format");
-const HEX_DATA: Choice = flag("x", "Supply data in hexadecimal digits");
-const FILE_DATA: Choice = value("file", "Read the data from a file; - is standard input");
+const BASE64_DATA: OptionSpec = flag("b", "Supply data in base64 format");
+const HEX_DATA: OptionSpec = flag("x", "Supply data in hexadecimal digits");
+const FILE_DATA: OptionSpec = value("file", "Read the data from a file; - is standard input");
 
 /// What is to be written: a file, or what stands at this place.
-fn data(shell: &Shell, given: &Given, place: usize) -> Result<Option<Vec<u8>>, Complaint> {
+fn data(shell: &Shell, args: &ParsedArgs, index: usize) -> Result<Option<Vec<u8>>, ShellError> {
     let sources = [BASE64_DATA, HEX_DATA, FILE_DATA];
-    if sources.iter().filter(|source| given.has(source.name)).count() > 1 {
-        return Err(Complaint::new("only one of -b, -x and -file can be given"));
+    if sources.iter().filter(|source| args.has(source.name)).count() > 1 {
+        return Err(ShellError::new("only one of -b, -x and -file can be given"));
     }
-    if let Some(file) = given.value(FILE_DATA.name) {
+    if let Some(file) = args.value(FILE_DATA.name) {
         return shell.read_file(file).map(Some);
     }
-    let Some(word) = given.words.get(place) else { return Ok(None) };
-    let said = if given.has(BASE64_DATA.name) {
+    let Some(word) = args.words.get(index) else { return Ok(None) };
+    let decoded = if args.has(BASE64_DATA.name) {
         BASE64.decode(word).map_err(|error| format!("the data is not base64: {error}"))
-    } else if given.has(HEX_DATA.name) {
+    } else if args.has(HEX_DATA.name) {
         dump::bytes(word).ok_or_else(|| "the data is not hexadecimal".to_owned())
     } else {
         Ok(word.clone().into_bytes())
     };
-    said.map(Some).map_err(Complaint::new)
+    decoded.map(Some).map_err(ShellError::new)
 }
 
 const SET: &str = "path data [-s] [-v version] [-b]
@@ -80,143 +80,148 @@ const SET: &str = "path data [-s] [-v version] [-b]
 ";
 
 /// Apache's shell skips the invalid parts of an ACL and applies the rest. Strict mode refuses it.
-fn parse_acl(shell: &Shell, text: &str) -> Result<Vec<Acl<'static>>, Complaint> {
+fn parse_acl(shell: &Shell, text: &str) -> Result<Vec<Acl<'static>>, ShellError> {
     if shell.is_strict() {
-        acl::parse_strictly(text).map_err(Complaint::new)
+        acl::parse_strictly(text).map_err(ShellError::new)
     } else {
         Ok(acl::parse(text))
     }
 }
 
-fn create(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn create(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let ttl = ttl(given)?;
-    let path = given.word(1);
-    let data = data(shell, given, 2)?;
+    let ttl = ttl(args)?;
+    let path = args.word(1);
+    let data = data(shell, args, 2)?;
     // A file's data leaves its place to what follows.
-    let acl = match given.words.get(if given.has(FILE_DATA.name) { 2 } else { 3 }) {
+    let acl = match args.words.get(if args.has(FILE_DATA.name) { 2 } else { 3 }) {
         Some(text) => parse_acl(shell, text)?,
         None => vec![Acl::world(Perms::ALL)],
     };
     if acl.is_empty() {
         // Nobody need be asked.
-        complain(&keeper_error(ErrorCode::InvalidAcl, ""));
-        return Err(Complaint::new("Acl is not valid : null"));
+        eprint_line(&keeper_error(ErrorCode::InvalidAcl, ""));
+        return Err(ShellError::new("Acl is not valid : null"));
     }
     let mut create = client.create(path, data.as_deref().unwrap_or_default()).acl(&acl);
     if data.is_none() {
         create = create.without_data();
     }
-    if given.has("e") {
+    if args.has("e") {
         create = create.ephemeral();
     }
-    if given.has("c") {
+    if args.has("c") {
         create = create.container();
     }
     if let Some(ttl) = ttl {
         create = create.ttl(ttl);
     }
-    if given.has("s") {
+    if args.has("s") {
         create = create.sequential();
     } else {
-        see_path(path)?;
+        check_path(path)?;
     }
     match shell.wait(create.into_future())? {
         Ok(created) => {
-            complain(&format!("Created {}", created.path));
-            shell.answer(Answer::quiet(json!({ "path": created.path })));
+            eprint_line(&format!("Created {}", created.path));
+            shell.print_output(CommandOutput::json_only(json!({ "path": created.path })));
         }
         Err(error) => {
             match error.code() {
                 Some(ErrorCode::EphemeralOnLocalSession) => {
-                    complain("Unable to create ephemeral node on a local session");
+                    eprint_line("Unable to create ephemeral node on a local session");
                 }
-                Some(code @ ErrorCode::InvalidAcl) => complain(&keeper_error(code, path)),
+                Some(code @ ErrorCode::InvalidAcl) => eprint_line(&keeper_error(code, path)),
                 Some(ErrorCode::Unimplemented) if ttl.is_some() => {
-                    complain(
+                    eprint_line(
                         "A time to live takes servers with -Dzookeeper.extendedTypesEnabled=true",
                     );
                 }
                 _ => {}
             }
-            return Err::<(), CreateError>(error).about(path);
+            return Err::<(), CreateError>(error).for_path(path);
         }
     }
     Ok(())
 }
 
-fn ttl(given: &Given) -> Result<Option<Duration>, Complaint> {
-    let complain = |text: &str| Err(Complaint::new(text));
-    if given.has("c") && (given.has("e") || given.has("s")) {
-        return complain(
+fn ttl(args: &ParsedArgs) -> Result<Option<Duration>, ShellError> {
+    let fail = |text: &str| Err(ShellError::new(text));
+    if args.has("c") && (args.has("e") || args.has("s")) {
+        return fail(
             "-c cannot be combined with -s or -e. Containers cannot be ephemeral or sequential.",
         );
     }
-    let Some(ttl) = given.value("t") else { return Ok(None) };
-    let Ok(ttl) = ttl.parse::<i64>() else { return complain("-t argument must be a long value") };
-    if given.has("e") {
-        return complain("TTLs cannot be used with Ephemeral znodes");
+    let Some(ttl) = args.value("t") else { return Ok(None) };
+    let Ok(ttl) = ttl.parse::<i64>() else { return fail("-t argument must be a long value") };
+    if args.has("e") {
+        return fail("TTLs cannot be used with Ephemeral znodes");
     }
-    if given.has("c") {
-        return complain("TTLs cannot be used with Container znodes");
+    if args.has("c") {
+        return fail("TTLs cannot be used with Container znodes");
     }
     match u64::try_from(ttl) {
         Ok(ttl @ 1..=TTL_MS_MAX) => Ok(Some(Duration::from_millis(ttl))),
-        _ => complain(&format!("ttl must be positive and cannot be larger than: {TTL_MS_MAX}")),
+        _ => fail(&format!("ttl must be positive and cannot be larger than: {TTL_MS_MAX}")),
     }
 }
 
-fn version(given: &Given) -> Result<i32, Complaint> {
-    given.value("v").map_or(Ok(-1), number)
+fn version(args: &ParsedArgs) -> Result<i32, ShellError> {
+    args.value("v").map_or(Ok(-1), parse_number)
 }
 
-fn set(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn set(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let version = version(given)?;
-    let data = data(shell, given, 2)?.ok_or_else(|| Complaint::new(format!("set {SET}")))?;
-    let path = see_path(given.word(1))?;
-    let stat = shell.wait(client.set(path, &data).version(version).into_future())?.about(path)?;
-    shell.answer(Answer::quiet(json!({ "path": path })).with_stat(&stat, given.has("s")));
+    let version = version(args)?;
+    let data = data(shell, args, 2)?.ok_or_else(|| ShellError::new(format!("set {SET}")))?;
+    let path = check_path(args.word(1))?;
+    let stat =
+        shell.wait(client.set(path, &data).version(version).into_future())?.for_path(path)?;
+    shell.print_output(
+        CommandOutput::json_only(json!({ "path": path })).with_stat(&stat, args.has("s")),
+    );
     Ok(())
 }
 
-fn delete(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn delete(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    if given.words.len() > 2 {
-        complain(
+    if args.words.len() > 2 {
+        eprint_line(
             "'delete path [version]' has been deprecated. Please use 'delete [-v version] path' instead.",
         );
     }
-    let (version, path) = (version(given)?, see_path(given.word(1))?);
-    shell.wait(client.delete(path).version(version).into_future())?.about(path)
+    let (version, path) = (version(args)?, check_path(args.word(1))?);
+    shell.wait(client.delete(path).version(version).into_future())?.for_path(path)
 }
 
-fn set_acl(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
+fn set_acl(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
-    let acl = parse_acl(shell, given.word(2))?;
+    let acl = parse_acl(shell, args.word(2))?;
     if acl.is_empty() {
-        return Err(Complaint::new("Acl is not valid : null"));
+        return Err(ShellError::new("Acl is not valid : null"));
     }
-    let (version, path) = (version(given)?, see_path(given.word(1))?);
-    if given.has("R") {
+    let (version, path) = (version(args)?, check_path(args.word(1))?);
+    if args.has("R") {
         let paths = super::subtree::load(shell, path)?.paths()?;
-        mention(&format!("{} znodes get this ACL, from {path} down", paths.len()));
+        eprint_if_terminal(&format!("{} znodes get this ACL, from {path} down", paths.len()));
         let (mut progress, mut failures) = (progress("setting ACLs", paths.len()), 0);
         for path in paths {
             let set = shell.wait(client.set_acl(&path, &acl).version(version).into_future())?;
-            if let Err(complaint) = set.about(&path) {
-                shell.remark(&complaint.text);
+            if let Err(error) = set.for_path(&path) {
+                shell.print_notice(&error.text);
                 failures += 1;
             }
             progress.advance(1);
         }
         if failures > 0 && shell.is_strict() {
-            return Err(Complaint::new(format!("the ACL of {failures} znodes was not set")));
+            return Err(ShellError::new(format!("the ACL of {failures} znodes was not set")));
         }
         return Ok(());
     }
     let stat =
-        shell.wait(client.set_acl(path, &acl).version(version).into_future())?.about(path)?;
-    shell.answer(Answer::quiet(json!({ "path": path })).with_stat(&stat, given.has("s")));
+        shell.wait(client.set_acl(path, &acl).version(version).into_future())?.for_path(path)?;
+    shell.print_output(
+        CommandOutput::json_only(json!({ "path": path })).with_stat(&stat, args.has("s")),
+    );
     Ok(())
 }

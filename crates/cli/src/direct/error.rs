@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use rookeeper_client::{AddressError, ErrorCode};
 
-use crate::complaint::Complaint;
+use crate::error::ShellError;
 
 /// The server rejected the request.
 pub(super) const REJECTED: u8 = 1;
@@ -57,8 +57,8 @@ impl From<AddressError> for Error {
     }
 }
 
-impl From<Complaint> for Error {
-    fn from(complaint: Complaint) -> Error {
-        Error { text: complaint.text, exit_code: exit_code(complaint.code) }
+impl From<ShellError> for Error {
+    fn from(error: ShellError) -> Error {
+        Error { text: error.text, exit_code: exit_code(error.code) }
     }
 }

@@ -7,11 +7,11 @@ use rookeeper_client::{Client, Server};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tools::{complain, say};
+use tools::{eprint_line, print_line};
 
 use super::error::{Error, REJECTED, UNAVAILABLE};
-use crate::answer::Answer;
 use crate::connection::Credentials;
+use crate::output::CommandOutput;
 
 const WORDS: [&str; 18] = [
     "conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok", "srst",
@@ -62,7 +62,7 @@ impl FourLetterWord {
             return Err(Error::usage(format!("{} takes no argument", self.word)));
         }
         if self.auth.is_some() {
-            complain(
+            eprint_line(
                 "warning: --auth has no effect, because four-letter words carry no credentials",
             );
         }
@@ -76,19 +76,19 @@ impl FourLetterWord {
         for (server, response) in servers.iter().zip(responses) {
             match response {
                 Ok(text) if self.json => {
-                    Answer::quiet(json!({ "server": server.to_string(), "text": text }))
+                    CommandOutput::json_only(json!({ "server": server.to_string(), "text": text }))
                         .print(true);
                 }
                 Ok(text) => {
                     if servers.len() > 1 {
-                        say(&format!("==> {server} <=="));
+                        print_line(&format!("==> {server} <=="));
                     }
-                    say(text.strip_suffix('\n').unwrap_or(&text));
+                    print_line(text.strip_suffix('\n').unwrap_or(&text));
                 }
                 Err(error) => {
-                    complain(&format!("rookeeper: {server}: {error}"));
-                    let is_silent = matches!(error, WordError::Unreachable(_));
-                    exit_code = exit_code.max(if is_silent { UNAVAILABLE } else { REJECTED });
+                    eprint_line(&format!("rookeeper: {server}: {error}"));
+                    let is_unreachable = matches!(error, WordError::Unreachable(_));
+                    exit_code = exit_code.max(if is_unreachable { UNAVAILABLE } else { REJECTED });
                 }
             }
         }

@@ -12,9 +12,11 @@ mod write;
 use std::time::Duration;
 
 use rookeeper_client::{Client, State, validate_path};
-use tools::{ClosedOutput, Colour, complain, complain_in, on_closed_output};
+use tools::{ClosedOutput, Color, eprint_colored, eprint_line, on_closed_output};
 
-use crate::connection::{ConnectionOptions, Obstacle, explain_oversized_reply, find_obstacle};
+use crate::connection::{
+    ConnectProblem, ConnectionOptions, diagnose_connection, explain_oversized_reply,
+};
 use error::Error;
 
 /// The session timeout, and the time to wait for a server, unless `--timeout` is given.
@@ -117,13 +119,13 @@ pub fn run(command: Command, reply_bytes_max: Option<u32>) -> u8 {
     on_closed_output(ClosedOutput::Fail);
     let work = async {
         match command {
-            Command::Get(get) => perform(get, reply_bytes_max).await,
-            Command::Set(set) => perform(set, reply_bytes_max).await,
-            Command::Create(create) => perform(create, reply_bytes_max).await,
-            Command::Delete(delete) => perform(delete, reply_bytes_max).await,
-            Command::Ls(list) => perform(list, reply_bytes_max).await,
-            Command::Stat(stat) => perform(stat, reply_bytes_max).await,
-            Command::Watch(watch) => perform(watch, reply_bytes_max).await,
+            Command::Get(get) => run_operation(get, reply_bytes_max).await,
+            Command::Set(set) => run_operation(set, reply_bytes_max).await,
+            Command::Create(create) => run_operation(create, reply_bytes_max).await,
+            Command::Delete(delete) => run_operation(delete, reply_bytes_max).await,
+            Command::Ls(list) => run_operation(list, reply_bytes_max).await,
+            Command::Stat(stat) => run_operation(stat, reply_bytes_max).await,
+            Command::Watch(watch) => run_operation(watch, reply_bytes_max).await,
             Command::Status(status) => status.run().await,
             Command::FourLetterWord(word) => word.run().await,
         }
@@ -138,12 +140,15 @@ pub fn run(command: Command, reply_bytes_max: Option<u32>) -> u8 {
         Err(error) => Err(Error::unavailable(format!("cannot start the event loop: {error}"))),
     };
     result.unwrap_or_else(|error| {
-        complain_in(Colour::Red, &format!("rookeeper: {}", error.text));
+        eprint_colored(Color::Red, &format!("rookeeper: {}", error.text));
         error.exit_code
     })
 }
 
-async fn perform(mut operation: impl Operation, reply_bytes_max: Option<u32>) -> Result<u8, Error> {
+async fn run_operation(
+    mut operation: impl Operation,
+    reply_bytes_max: Option<u32>,
+) -> Result<u8, Error> {
     operation.prepare()?;
     let options = ConnectionOptions { reply_bytes_max, ..operation.options().connection.clone() };
     let client = open_session(&options).await?;
@@ -160,14 +165,15 @@ async fn perform(mut operation: impl Operation, reply_bytes_max: Option<u32>) ->
 /// Fails at once if no server accepts a connection. Otherwise waits, since an election may be running.
 async fn open_session(options: &ConnectionOptions) -> Result<Client, Error> {
     let timeout = options.timeout_or(TIMEOUT);
-    let connect = options.connect_to(&options.server).session_timeout(timeout).patience(timeout);
+    let connect =
+        options.connect_to(&options.server).session_timeout(timeout).connect_timeout(timeout);
     let servers = connect.servers()?;
     let client = connect.start()?;
     let opening = async {
-        match find_obstacle(&client, &servers).await {
-            Some(Obstacle::Unreachable(reason)) => return Err(Error::unavailable(reason)),
-            Some(Obstacle::NoSession(reason)) => {
-                complain(&format!("rookeeper: {reason}; retrying"))
+        match diagnose_connection(&client, &servers).await {
+            Some(ConnectProblem::Unreachable(reason)) => return Err(Error::unavailable(reason)),
+            Some(ConnectProblem::NoSession(reason)) => {
+                eprint_line(&format!("rookeeper: {reason}; retrying"))
             }
             None => {}
         }

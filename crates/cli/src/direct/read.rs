@@ -4,10 +4,10 @@ use std::io::{self, IsTerminal};
 
 use rookeeper_client::{Client, Event, State};
 use serde_json::json;
-use tools::{complain, escape_bytes, escape_field, say, write_output};
+use tools::{eprint_line, escape_bytes, escape_field, print_line, write_output};
 
 use super::{Error, Operation, Options, parse_path};
-use crate::answer::{Answer, Content};
+use crate::output::{CommandOutput, NodeContent};
 use crate::walk::Subtree;
 
 #[derive(clap::Args)]
@@ -30,11 +30,13 @@ impl Operation for Get {
         let node =
             client.get(path).await.map_err(|error| Error::request(path, error.code(), &error))?;
         if self.options.json {
-            Answer::quiet(json!(Content::of(path, &node))).with_stat(&node.stat, false).print(true);
+            CommandOutput::json_only(json!(NodeContent::from_node(path, &node)))
+                .with_stat(&node.stat, false)
+                .print(true);
         } else if !io::stdout().is_terminal() {
             write_output(&node.data);
         } else if !node.data.is_empty() {
-            say(&escape_bytes(node.data.strip_suffix(b"\n").unwrap_or(&node.data)));
+            print_line(&escape_bytes(node.data.strip_suffix(b"\n").unwrap_or(&node.data)));
         }
         Ok(())
     }
@@ -62,20 +64,20 @@ impl Operation for List {
     async fn run(&self, client: &Client) -> Result<(), Error> {
         let path = &self.path;
         let rows = |names: Vec<String>| {
-            Answer::rows(names.into_iter().map(|name| (name.clone(), json!(name))))
+            CommandOutput::rows(names.into_iter().map(|name| (name.clone(), json!(name))))
         };
-        let answer = if self.recursive {
+        let output = if self.recursive {
             rows(Subtree::load(client, path).await?.paths()?)
         } else {
             let children = client.children(path).await;
             let mut children =
                 children.map_err(|error| Error::request(path, error.code(), &error))?;
             children.names.sort();
-            let mut answer = rows(children.names);
-            answer.value = json!({ "path": path, "children": answer.value });
-            answer.with_stat(&children.stat, false)
+            let mut output = rows(children.names);
+            output.value = json!({ "path": path, "children": output.value });
+            output.with_stat(&children.stat, false)
         };
-        answer.print(self.options.json);
+        output.print(self.options.json);
         Ok(())
     }
 }
@@ -103,7 +105,9 @@ impl Operation for Stat {
             .map_err(|error| Error::request(path, error.code(), &error))?;
         let stat =
             stat.ok_or_else(|| Error::rejected(format!("{path}: the znode does not exist")))?;
-        Answer::quiet(json!({ "path": path })).with_stat(&stat, true).print(self.options.json);
+        CommandOutput::json_only(json!({ "path": path }))
+            .with_stat(&stat, true)
+            .print(self.options.json);
         Ok(())
     }
 }
@@ -138,7 +142,7 @@ impl Operation for Watch {
             false => client.watch(path).await,
         };
         let mut watch = watch.map_err(|error| Error::request(path, error.code(), &error))?;
-        complain(&format!("watching {path}"));
+        eprint_line(&format!("watching {path}"));
         let mut status = client.status_watch();
         for _ in 0..self.count.unwrap_or(u64::MAX) {
             let event = tokio::select! {
@@ -155,7 +159,8 @@ impl Operation for Watch {
             let Event { kind, path, zxid } = event.ok_or_else(lost)?;
             let (kind, zxid) = (format!("{kind:?}"), zxid.map(|zxid| format!("0x{:x}", zxid.0)));
             let value = json!({ "kind": kind, "path": path, "zxid": zxid });
-            Answer::new(format!("{kind} {}", escape_field(&path)), value).print(self.options.json);
+            CommandOutput::new(format!("{kind} {}", escape_field(&path)), value)
+                .print(self.options.json);
         }
         Ok(())
     }

@@ -11,13 +11,13 @@ use futures_util::future::join_all;
 use rookeeper_client::Server;
 use serde::{Serialize, Serializer};
 use serde_json::json;
-use tools::{Colour, escape_field, write_output};
+use tools::{Color, escape_field, write_output};
 
 use super::error::{Error, UNAVAILABLE};
 use super::four_letter::{WordError, send};
 use super::membership::{self, Member};
 use super::{Options, close_session};
-use crate::answer::Answer;
+use crate::output::CommandOutput;
 
 /// How long one server may take for one request, unless `--timeout` is given.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -78,7 +78,7 @@ impl Status {
         set_lags(&mut rows);
         let (health, exit_code) = assess(&rows, has_members);
         if self.options.json {
-            Answer::quiet(json!({ "health": health, "members": rows })).print(true);
+            CommandOutput::json_only(json!({ "health": health, "members": rows })).print(true);
         } else {
             write_output(report(&rows, health, has_members).as_bytes());
         }
@@ -168,7 +168,7 @@ impl Status {
         }
         let connect = self.options.connection.connect_to(&server.to_string());
         let client =
-            connect.session_timeout(self.timeout()).patience(self.timeout()).start().ok()?;
+            connect.session_timeout(self.timeout()).connect_timeout(self.timeout()).start().ok()?;
         let config = client.config().await.unwrap_or_default();
         let session = client.status().session;
         close_session(&client).await;
@@ -189,7 +189,7 @@ impl Status {
             return Row { role: UNKNOWN.to_owned(), error: Some(advice.to_owned()), ..row };
         };
         let (role, error) = match send(server, b"srvr", self.timeout()).await {
-            Ok(srvr) if field(&srvr, "Mode").is_some() => return row.with_figures(&srvr),
+            Ok(srvr) if field(&srvr, "Mode").is_some() => return row.with_stats(&srvr),
             Ok(_) => (UNKNOWN, "the response is not ZooKeeper's".to_owned()),
             Err(error @ WordError::NotServing) => ("not-serving", error.to_string()),
             Err(error @ WordError::NotAllowed) => (UNKNOWN, error.to_string()),
@@ -204,7 +204,7 @@ impl Status {
 }
 
 impl Row {
-    fn with_figures(self, srvr: &str) -> Row {
+    fn with_stats(self, srvr: &str) -> Row {
         let number = |name| field(srvr, name)?.parse().ok();
         let latency = |n| field(srvr, "Latency min/avg/max")?.split('/').nth(n)?.parse().ok();
         let zxid = field(srvr, "Zxid").and_then(|zxid| zxid.strip_prefix("0x"));
@@ -265,21 +265,21 @@ fn set_lags(rows: &mut [Row]) {
 fn assess(rows: &[Row], has_members: bool) -> (&'static str, u8) {
     let count = |role: &str| rows.iter().filter(|row| row.role == role).count();
     let serving = rows.iter().filter(|row| row.is_serving()).count();
-    let is_whole = match has_members {
+    let has_valid_roles = match has_members {
         true => count("leader") == 1 && count("standalone") == 0,
         false => count("standalone") == rows.len(),
     };
     match serving {
         0 if count(DOWN) == rows.len() => ("unreachable", UNAVAILABLE),
         0 => ("unavailable", 3),
-        _ if serving == rows.len() && is_whole => ("healthy", 0),
+        _ if serving == rows.len() && has_valid_roles => ("healthy", 0),
         _ => ("degraded", 1),
     }
 }
 
 /// Formats the table, the error of each member, and the summary.
 fn report(rows: &[Row], health: &str, has_members: bool) -> String {
-    let paint = |colour: Colour, text: &str| colour.paint(text, &io::stdout());
+    let paint = |color: Color, text: &str| color.paint(text, &io::stdout());
     let lines: Vec<_> =
         [HEADER.map(String::from)].into_iter().chain(rows.iter().map(Row::cells)).collect();
     let width = |column: usize| lines.iter().map(|line| line[column].len()).max().unwrap_or(0);
@@ -288,7 +288,7 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
         let cells = line.iter().enumerate().map(|(n, cell)| format!("{cell:0$}", width(n)));
         let line = cells.collect::<Vec<_>>().join("  ").trim_end().to_owned();
         let has_failed = number > 0 && !rows[number - 1].is_serving();
-        text += &if has_failed { paint(Colour::Red, &line) } else { line };
+        text += &if has_failed { paint(Color::Red, &line) } else { line };
         text += "\n";
     }
     text += "\n";
@@ -302,13 +302,13 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
     if !has_members && rows.iter().any(|row| row.is_serving() && row.role != "standalone") {
         text += "the member list cannot be read; allow the word conf, or use --auth\n";
     }
-    let colour = match health {
-        "healthy" => Colour::Green,
-        "degraded" => Colour::Yellow,
-        _ => Colour::Red,
+    let color = match health {
+        "healthy" => Color::Green,
+        "degraded" => Color::Yellow,
+        _ => Color::Red,
     };
     let serving = rows.iter().filter(|row| row.is_serving()).count();
-    text + &format!("{}: {serving} of {} serving\n", paint(colour, health), rows.len())
+    text + &format!("{}: {serving} of {} serving\n", paint(color, health), rows.len())
 }
 
 #[cfg(test)]
@@ -316,7 +316,7 @@ mod tests {
     use super::*;
 
     fn row(mode: &str, zxid: u64) -> Row {
-        Row::default().with_figures(&format!("Zxid: {zxid:#x}\nMode: {mode}\n"))
+        Row::default().with_stats(&format!("Zxid: {zxid:#x}\nMode: {mode}\n"))
     }
 
     #[test]
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn the_exit_code_tells_the_health() {
+    fn exit_code_reflects_health() {
         for (modes, has_members, exit_code) in [
             (&["standalone"][..], false, 0),
             (&["leader", "follower", "observer"], true, 0),

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use rookeeper_client::{Acl, Client, CreateError, DeleteError, ErrorCode, Perms};
 use serde_json::json;
-use tools::complain;
+use tools::eprint_line;
 
 use super::{Error, Operation, Options, parse_path};
 use crate::acl;
-use crate::answer::Answer;
+use crate::output::CommandOutput;
 use crate::walk::{DELETE_BATCH, Subtree, delete_all};
 
 /// A request with this much data may exceed a server's default `jute.maxbuffer`.
@@ -37,7 +37,7 @@ impl Value {
             return Ok(());
         }
         if io::stdin().is_terminal() {
-            complain("Type the value and end it with Ctrl-D.");
+            eprint_line("Type the value and end it with Ctrl-D.");
         }
         let read = io::stdin().take(VALUE_BYTES_MAX + 1).read_to_end(&mut self.bytes);
         match read.map_err(|error| Error::usage(format!("cannot read standard input: {error}")))? {
@@ -93,7 +93,9 @@ impl Operation for Set {
                 code => self.value.explain(error, code),
             }
         })?;
-        Answer::quiet(json!({ "path": path })).with_stat(&stat, false).print(self.options.json);
+        CommandOutput::json_only(json!({ "path": path }))
+            .with_stat(&stat, false)
+            .print(self.options.json);
         Ok(())
     }
 }
@@ -197,7 +199,7 @@ impl Operation for Create {
                 code => self.value.explain(error, code),
             }
         })?;
-        Answer::new(&path, json!({ "path": path })).print(self.options.json);
+        CommandOutput::new(&path, json!({ "path": path })).print(self.options.json);
         Ok(())
     }
 }
@@ -246,7 +248,8 @@ impl Operation for Delete {
             })?;
             1
         };
-        Answer::quiet(json!({ "path": path, "deleted": count })).print(self.options.json);
+        CommandOutput::json_only(json!({ "path": path, "deleted": count }))
+            .print(self.options.json);
         Ok(())
     }
 }

@@ -5,21 +5,21 @@ use std::future::pending;
 
 use rookeeper_recipes::{Barrier, DoubleBarrier};
 
-use super::guard::{End, Talk, Work};
-use super::here::{Errand, Here};
-use super::{Connection, Outcome, TOO_LATE, own_name, said};
+use super::child::{ChildCommand, ChildExit, ChildIo};
+use super::context::{CommandContext, RecipeCommand};
+use super::{Connection, Outcome, TIMED_OUT, default_id, to_message};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
     /// Set the barrier, so that `barrier wait` blocks.
     #[command(after_help = "Example:
   rookeeper barrier set /maintenance")]
-    Set(Place),
+    Set(BarrierPath),
 
     /// Remove the barrier, and release all waiting processes.
     #[command(after_help = "Example:
   rookeeper barrier remove /maintenance")]
-    Remove(Place),
+    Remove(BarrierPath),
 
     /// Wait until the barrier is removed.
     #[command(after_help = "Example:
@@ -29,11 +29,11 @@ pub enum Command {
     /// Run a command once COUNT processes have arrived, and exit when all have finished.
     #[command(after_help = "Example:
   rookeeper barrier meet /load-test 3 -- ./send-requests")]
-    Meet(Meet),
+    Enter(Enter),
 }
 
 #[derive(clap::Args)]
-pub struct Place {
+pub struct BarrierPath {
     #[command(flatten)]
     connection: Connection,
 
@@ -45,7 +45,7 @@ pub struct Place {
 #[derive(clap::Args)]
 pub struct Wait {
     #[command(flatten)]
-    place: Place,
+    place: BarrierPath,
 
     /// Seconds to wait; 0 only checks. Exits with 124 if the barrier is still set.
     #[arg(long, value_name = "SECONDS")]
@@ -53,9 +53,9 @@ pub struct Wait {
 }
 
 #[derive(clap::Args)]
-pub struct Meet {
+pub struct Enter {
     #[command(flatten)]
-    place: Place,
+    place: BarrierPath,
 
     /// Number of participants.
     count: usize,
@@ -69,49 +69,53 @@ pub struct Meet {
     command: Vec<OsString>,
 }
 
-impl Meet {
-    async fn run(&self, here: &Here) -> Outcome {
-        let barrier = DoubleBarrier::new(&here.sessions, &self.place.path, self.count);
-        let id = self.id.clone().unwrap_or_else(own_name);
-        let inside = barrier.enter(&id).await.map_err(said)?;
+impl Enter {
+    async fn run(&self, context: &CommandContext) -> Outcome {
+        let barrier = DoubleBarrier::new(&context.sessions, &self.place.path, self.count);
+        let id = self.id.clone().unwrap_or_else(default_id);
+        let guard = barrier.enter(&id).await.map_err(to_message)?;
         let end = match self.command.is_empty() {
-            true => End::Own(0),
-            false => Work::of(&self.command).run(here, &[], Talk::default(), pending()).await?,
+            true => ChildExit::Exited(0),
+            false => {
+                ChildCommand::unconditional(&self.command)
+                    .run(context, &[], ChildIo::default(), pending())
+                    .await?
+            }
         };
-        inside.leave().await.map_err(said)?;
+        guard.leave().await.map_err(to_message)?;
         Ok(end.code())
     }
 }
 
-impl Errand for Command {
+impl RecipeCommand for Command {
     fn connection(&self) -> &Connection {
         let (Command::Set(place)
         | Command::Remove(place)
         | Command::Wait(Wait { place, .. })
-        | Command::Meet(Meet { place, .. })) = self;
+        | Command::Enter(Enter { place, .. })) = self;
         &place.connection
     }
 
-    fn patience(&self) -> Option<u64> {
+    fn connect_timeout_secs(&self) -> Option<u64> {
         match self {
             Command::Wait(wait) => wait.wait,
             _ => None,
         }
     }
 
-    async fn carry_out(&self, here: &Here) -> Outcome {
-        let barrier = |place: &Place| Barrier::new(&here.sessions, &place.path);
+    async fn execute(&self, context: &CommandContext) -> Outcome {
+        let barrier = |place: &BarrierPath| Barrier::new(&context.sessions, &place.path);
         match self {
-            Command::Set(place) => barrier(place).set().await.map_err(said)?,
-            Command::Remove(place) => barrier(place).remove().await.map_err(said)?,
+            Command::Set(place) => barrier(place).set().await.map_err(to_message)?,
+            Command::Remove(place) => barrier(place).remove().await.map_err(to_message)?,
             Command::Wait(Wait { place, wait }) => {
                 let barrier = barrier(place);
                 let is_free = async { Ok((!barrier.is_set().await?).then_some(())) };
-                let waited = here.in_time(*wait, barrier.wait(), is_free).await;
-                let waited = waited.map_err(said)?;
-                return Ok(if waited.is_some() { 0 } else { TOO_LATE });
+                let waited = context.wait_with_timeout(*wait, barrier.wait(), is_free).await;
+                let waited = waited.map_err(to_message)?;
+                return Ok(if waited.is_some() { 0 } else { TIMED_OUT });
             }
-            Command::Meet(meet) => return meet.run(here).await,
+            Command::Enter(meet) => return meet.run(context).await,
         }
         Ok(0)
     }

@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 
 use rookeeper_client::Zxid;
 use rookeeper_recipes::{Configuration, Error, SettingChange, Settings};
-use tools::{escape_on_terminal, mention, say};
+use tools::{eprint_if_terminal, escape_on_terminal, print_line};
 
-use super::guard::{Talk, Work};
-use super::here::{Errand, Here};
+use super::child::{ChildCommand, ChildIo};
+use super::context::{CommandContext, RecipeCommand};
 use super::output::{report, row};
 use super::settings_file::{self, Format};
-use super::{Connection, FAILED, NOT_THERE, Outcome, input, said, said_of};
+use super::{ABSENT, Connection, FAILED, Outcome, input, message_with_size_hint, to_message};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
@@ -59,18 +59,18 @@ struct Target {
 
 impl Target {
     /// Where something is written: what is read from several places.
-    fn part(&self) -> Result<&str, String> {
+    fn single_profile(&self) -> Result<&str, String> {
         match self.application.matches(',').count() {
             0 | 1 => Ok(&self.application),
             _ => Err(format!("{}: settings are those of one profile", self.application)),
         }
     }
 
-    fn configuration(&self, here: &Here) -> Configuration {
+    fn configuration(&self, context: &CommandContext) -> Configuration {
         let mut names = self.application.split(',');
         let application = names.next().unwrap_or_default();
         let profiles: Vec<&str> = names.collect();
-        Configuration::new(&here.sessions, application, &profiles).at(&self.root)
+        Configuration::new(&context.sessions, application, &profiles).at(&self.root)
     }
 }
 
@@ -89,19 +89,19 @@ pub struct Get {
 
 impl Get {
     async fn run(&self, configuration: &Configuration) -> Outcome {
-        let settings = configuration.load().await.map_err(said)?;
+        let settings = configuration.load().await.map_err(to_message)?;
         let Some(key) = &self.key else {
             if self.with_version {
-                say(&format!("# version {}", settings.version().0));
+                print_line(&format!("# version {}", settings.version().0));
             }
-            print(&settings);
+            print_settings(&settings);
             return Ok(0);
         };
         let Some(value) = settings.get(key) else {
             report(&format!("{} has no setting {key}", self.target.application));
-            return Ok(NOT_THERE);
+            return Ok(ABSENT);
         };
-        say(&escape_on_terminal(value));
+        print_line(&escape_on_terminal(value));
         Ok(0)
     }
 }
@@ -120,34 +120,34 @@ pub struct Set {
     remove: Vec<String>,
 
     #[command(flatten)]
-    basis: Basis,
+    basis: VersionCheck,
 }
 
 /// What a change was made for.
 #[derive(clap::Args)]
-struct Basis {
+struct VersionCheck {
     /// Exit with 1 and change nothing if the settings changed after this version.
     #[arg(long, value_name = "VERSION")]
     since: Option<i64>,
 }
 
-impl Basis {
-    fn of(&self, configuration: Configuration) -> Configuration {
+impl VersionCheck {
+    fn apply_to(&self, configuration: Configuration) -> Configuration {
         match self.since {
-            Some(version) => configuration.since(Zxid(version)),
+            Some(version) => configuration.if_version(Zxid(version)),
             None => configuration,
         }
     }
 }
 
 /// How a change of so many bytes has ended.
-fn outcome(published: Result<(), Error>, length: usize) -> Outcome {
+fn publish_outcome(published: Result<(), Error>, length: usize) -> Outcome {
     match published {
         Err(error @ Error::Changed { .. }) => {
             report(&error.to_string());
-            Ok(NOT_THERE)
+            Ok(ABSENT)
         }
-        published => published.map(|()| 0).map_err(|error| said_of(error, length)),
+        published => published.map(|()| 0).map_err(|error| message_with_size_hint(error, length)),
     }
 }
 
@@ -155,7 +155,7 @@ impl Set {
     fn check(&self) -> Result<(), String> {
         match self.settings.iter().find(|(key, _)| self.remove.contains(key)) {
             Some((key, _)) => Err(format!("{key} is both set and removed")),
-            None => self.target.part().map(drop),
+            None => self.target.single_profile().map(drop),
         }
     }
 
@@ -164,8 +164,11 @@ impl Set {
         let removed = self.remove.iter().map(|key| (key.as_str(), None));
         let changes: Vec<_> = set.chain(removed).collect();
         let length = self.settings.iter().map(|(key, value)| key.len() + value.len()).sum();
-        let configuration = self.basis.of(configuration);
-        outcome(configuration.publish(self.target.part()?, &changes).await, length)
+        let configuration = self.basis.apply_to(configuration);
+        publish_outcome(
+            configuration.publish(self.target.single_profile()?, &changes).await,
+            length,
+        )
     }
 }
 
@@ -184,24 +187,24 @@ pub struct Watch {
 }
 
 impl Watch {
-    async fn run(&self, here: &Here, mut configuration: Configuration) -> Outcome {
+    async fn run(&self, context: &CommandContext, mut configuration: Configuration) -> Outcome {
         if let Some(file) = &self.keep {
-            configuration = configuration.kept_in(file);
+            configuration = configuration.cache_file(file);
         }
         let mut states = configuration.follow();
-        while let Some(settings) = states.next().await.map_err(said)? {
-            if let (Some(file), Some(why)) = (&self.keep, settings.not_kept()) {
+        while let Some(settings) = states.next().await.map_err(to_message)? {
+            if let (Some(file), Some(why)) = (&self.keep, settings.cache_error()) {
                 report(&format!("{} does not have them: {why}", file.display()));
             }
             if self.command.is_empty() {
-                print(&settings);
-                say("");
+                print_settings(&settings);
+                print_line("");
             } else {
                 let input = lines(&settings).join("\n") + "\n";
-                let work = Work::of(&self.command);
-                let talk = Talk::about(input.into_bytes());
-                let end = work.run(here, &[], talk, pending()).await?;
-                if here.is_told() {
+                let work = ChildCommand::unconditional(&self.command);
+                let child_io = ChildIo::with_input(input.into_bytes());
+                let end = work.run(context, &[], child_io, pending()).await?;
+                if context.is_interrupted() {
                     return Ok(end.code());
                 }
             }
@@ -227,7 +230,7 @@ pub struct Apply {
     prune: bool,
 
     #[command(flatten)]
-    basis: Basis,
+    basis: VersionCheck,
 }
 
 impl Apply {
@@ -241,9 +244,10 @@ impl Apply {
         }
         let settings: Vec<_> =
             file.settings.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
-        let configuration = self.basis.of(configuration);
-        let changes = configuration.apply(self.target.part()?, &settings, self.prune).await;
-        outcome(changes.map(|changes| print_changes(&changes)), bytes.len())
+        let configuration = self.basis.apply_to(configuration);
+        let changes =
+            configuration.apply(self.target.single_profile()?, &settings, self.prune).await;
+        publish_outcome(changes.map(|changes| print_changes(&changes)), bytes.len())
     }
 }
 
@@ -255,20 +259,20 @@ fn print_changes(changes: &[SettingChange]) {
             SettingChange { new: None, .. } => "-",
             SettingChange { .. } => "~",
         };
-        say(&row(&[mark, &change.key]));
+        print_line(&row(&[mark, &change.key]));
     }
     if changes.is_empty() {
-        mention("no changes");
+        eprint_if_terminal("no changes");
     }
 }
 
 async fn read(file: &Path) -> io::Result<Vec<u8>> {
-    if file == Path::new("-") { input::whole().await } else { fs::read(file) }
+    if file == Path::new("-") { input::read_all().await } else { fs::read(file) }
 }
 
-fn print(settings: &Settings) {
+fn print_settings(settings: &Settings) {
     for line in lines(settings) {
-        say(&line);
+        print_line(&line);
     }
 }
 
@@ -286,7 +290,7 @@ impl Command {
     }
 }
 
-impl Errand for Command {
+impl RecipeCommand for Command {
     fn connection(&self) -> &Connection {
         &self.target().connection
     }
@@ -294,21 +298,21 @@ impl Errand for Command {
     fn check(&self) -> Result<(), String> {
         match self {
             Command::Set(set) => set.check(),
-            Command::Apply(_) => self.target().part().map(drop),
+            Command::Apply(_) => self.target().single_profile().map(drop),
             Command::Get(_) | Command::Watch(_) => Ok(()),
         }
     }
 
-    fn has_time(&self) -> bool {
+    fn can_start_offline(&self) -> bool {
         matches!(self, Command::Watch(Watch { keep: Some(_), .. }))
     }
 
-    async fn carry_out(&self, here: &Here) -> Outcome {
-        let configuration = self.target().configuration(here);
+    async fn execute(&self, context: &CommandContext) -> Outcome {
+        let configuration = self.target().configuration(context);
         match self {
             Command::Get(get) => get.run(&configuration).await,
             Command::Set(set) => set.run(configuration).await,
-            Command::Watch(watch) => watch.run(here, configuration).await,
+            Command::Watch(watch) => watch.run(context, configuration).await,
             Command::Apply(apply) => apply.run(configuration).await,
         }
     }

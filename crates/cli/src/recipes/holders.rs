@@ -17,12 +17,12 @@ const NAME_LENGTH_MAX: usize = 100;
 /// `leases` holders; a lock has one, or all readers at the head of its queue.
 ///
 /// Returns `None` if no other session holds it, or if that cannot be read.
-pub(super) async fn describe(client: &Client, folder: &str, leases: usize) -> Option<String> {
-    tokio::time::timeout(TIMEOUT, read_holders(client, folder, leases)).await.ok()?
+pub(super) async fn describe(client: &Client, parent: &str, leases: usize) -> Option<String> {
+    tokio::time::timeout(TIMEOUT, read_holders(client, parent, leases)).await.ok()?
 }
 
-async fn read_holders(client: &Client, folder: &str, leases: usize) -> Option<String> {
-    let names = client.children(folder).await.ok()?.names;
+async fn read_holders(client: &Client, parent: &str, leases: usize) -> Option<String> {
+    let names = client.children(parent).await.ok()?.names;
     let mut queue: Vec<(u32, &String)> =
         names.iter().filter_map(|name| Some((sequence_number(name)?, name))).collect();
     queue.sort_unstable();
@@ -31,7 +31,7 @@ async fn read_holders(client: &Client, folder: &str, leases: usize) -> Option<St
     let own_session = client.status().session.map(|session| session.0);
     let mut holders = Vec::new();
     for (_, name) in queue.iter().take(count.min(NAMED_MAX)) {
-        let path = format!("{}/{name}", folder.trim_end_matches('/'));
+        let path = format!("{}/{name}", parent.trim_end_matches('/'));
         let Ok(node) = client.get(&path).await else { continue };
         let session = node.stat.ephemeral_owner;
         if Some(session) != own_session {

@@ -23,7 +23,7 @@ pub(super) fn lines() -> mpsc::Receiver<io::Result<Vec<u8>>> {
 }
 
 /// All of it.
-pub(super) async fn whole() -> io::Result<Vec<u8>> {
+pub(super) async fn read_all() -> io::Result<Vec<u8>> {
     let (sender, input) = oneshot::channel();
     thread::spawn(move || {
         let mut bytes = Vec::new();

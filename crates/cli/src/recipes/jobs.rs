@@ -3,18 +3,18 @@
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use rookeeper_recipes::{Job, JobState, Jobs, Report};
+use rookeeper_recipes::{Job, JobState, JobStatus, Jobs};
 use tokio::sync::watch;
 use tokio::time::timeout;
-use tools::say;
+use tools::print_line;
 
-use super::guard::{End, LOST, Talk, Work};
-use super::here::{Errand, Here, Round};
+use super::child::{ChildCommand, ChildExit, ChildIo, LOST};
+use super::context::{CommandContext, Iteration, RecipeCommand};
 use super::output::{self, row};
-use super::{Connection, Outcome, TOO_LATE, fence, said};
+use super::{Connection, Outcome, TIMED_OUT, fence_variable, to_message};
 
 /// Before a report is tried again that came too soon behind another.
-const PAUSE: Duration = Duration::from_millis(500);
+const PROGRESS_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 #[derive(clap::Subcommand)]
 pub enum Command {
@@ -30,17 +30,17 @@ pub enum Command {
     /// another one gets the job. If the command fails, the job moves to the end of the queue.
     #[command(after_help = "Example:
   rookeeper job work /jobs --forever -- ./convert")]
-    Work(Do),
+    Work(Worker),
 
     /// List all jobs: state, percent, name, worker and last message.
     #[command(after_help = "Example:
   rookeeper job list /jobs")]
-    List(Place),
+    List(JobsPath),
 
     /// Print each change of a job's state or progress.
     #[command(after_help = "Example:
   rookeeper job watch /jobs")]
-    Watch(Place),
+    Watch(JobsPath),
 
     /// Delete a job. An unfinished one is canceled.
     #[command(after_help = "Example:
@@ -49,7 +49,7 @@ pub enum Command {
 }
 
 #[derive(clap::Args)]
-pub struct Place {
+pub struct JobsPath {
     #[command(flatten)]
     connection: Connection,
 
@@ -61,7 +61,7 @@ pub struct Place {
 #[derive(clap::Args)]
 pub struct Name {
     #[command(flatten)]
-    place: Place,
+    place: JobsPath,
 
     /// Name of the job.
     id: String,
@@ -78,9 +78,9 @@ pub struct Assign {
 }
 
 #[derive(clap::Args)]
-pub struct Do {
+pub struct Worker {
     #[command(flatten)]
-    place: Place,
+    place: JobsPath,
 
     /// Seconds to wait for a job; 0 takes one only if it is ready.
     #[arg(long, value_name = "SECONDS")]
@@ -91,39 +91,45 @@ pub struct Do {
     forever: bool,
 
     #[command(flatten)]
-    work: Work,
+    work: ChildCommand,
 }
 
-impl Do {
-    async fn run(&self, here: &Here, jobs: &Jobs) -> Outcome {
-        let work = async || match here.in_time(self.wait, jobs.take(), jobs.try_take()).await {
-            Ok(Some(job)) => self.do_one(here, job).await,
-            Ok(None) => Ok(Round::Last(TOO_LATE)),
-            Err(error) => Round::failed(error),
-        };
-        here.repeat(self.forever, work).await
+impl Worker {
+    async fn run(&self, context: &CommandContext, jobs: &Jobs) -> Outcome {
+        let work =
+            async || match context.wait_with_timeout(self.wait, jobs.take(), jobs.try_take()).await
+            {
+                Ok(Some(job)) => self.run_job(context, job).await,
+                Ok(None) => Ok(Iteration::Last(TIMED_OUT)),
+                Err(error) => Iteration::failed(error),
+            };
+        context.repeat(self.forever, work).await
     }
 
     /// Has the command do a job, and reports what it says. Unless that succeeds, others get the job.
-    async fn do_one(&self, here: &Here, mut job: Job) -> Result<Round, String> {
-        let environment = [("ROOKEEPER_JOB", job.id().to_owned()), fence(job.fence())];
-        let (told, mut said_last) = watch::channel((0, String::new()));
-        let hear = move |line: String| {
-            told.send_modify(|(percent, text)| {
-                (*percent, *text) = read(&line).unwrap_or((*percent, line));
+    async fn run_job(&self, context: &CommandContext, mut job: Job) -> Result<Iteration, String> {
+        let environment =
+            [("ROOKEEPER_JOB", job.id().to_owned()), fence_variable(job.fencing_token())];
+        let (progress_sender, mut last_progress) = watch::channel((0, String::new()));
+        let on_line = move |line: String| {
+            progress_sender.send_modify(|(percent, text)| {
+                (*percent, *text) = parse_progress(&line).unwrap_or((*percent, line));
             });
         };
-        let talk = Talk { input: Some(job.work().to_vec()), hear: Some(Box::new(hear)) };
+        let child_io =
+            ChildIo { input: Some(job.work().to_vec()), on_line: Some(Box::new(on_line)) };
         let lost = job.lost().map(|()| LOST);
         let report = async {
             let mut is_written = true;
             loop {
-                let more = said_last.changed();
+                let more = last_progress.changed();
                 let has_ended = match is_written {
                     true => more.await.is_err(),
-                    false => timeout(PAUSE, more).await.is_ok_and(|more| more.is_err()),
+                    false => {
+                        timeout(PROGRESS_RETRY_DELAY, more).await.is_ok_and(|more| more.is_err())
+                    }
                 };
-                let (percent, text) = said_last.borrow_and_update().clone();
+                let (percent, text) = last_progress.borrow_and_update().clone();
                 if has_ended {
                     return text;
                 }
@@ -131,34 +137,35 @@ impl Do {
                 is_written = job.progress(percent, &text).await.unwrap_or(true);
             }
         };
-        let (end, result) = tokio::join!(self.work.run(here, &environment, talk, lost), report);
+        let (end, result) =
+            tokio::join!(self.work.run(context, &environment, child_io, lost), report);
         let (end, code) = match end? {
-            End::Own(0) => (job.done(&result).await, 0),
+            ChildExit::Exited(0) => (job.done(&result).await, 0),
             // It was not the job's fault, which keeps its place.
-            End::Own(code) if here.is_told() => (Ok(()), code),
-            End::Own(code) => {
+            ChildExit::Exited(code) if context.is_interrupted() => (Ok(()), code),
+            ChildExit::Exited(code) => {
                 (job.fail(&format!("it has ended with {code}: {result}")).await, code)
             }
-            End::Lost => (Ok(()), End::Lost.code()),
+            ChildExit::Lost => (Ok(()), ChildExit::Lost.code()),
         };
-        end.map_or_else(Round::failed, |()| Ok(Round::of(code)))
+        end.map_or_else(Iteration::failed, |()| Ok(Iteration::from_exit_code(code)))
     }
 }
 
 /// How far a command says that it is: `40% page 12`.
-fn read(line: &str) -> Option<(u8, String)> {
+fn parse_progress(line: &str) -> Option<(u8, String)> {
     let (percent, text) = line.split_once('%')?;
     Some((percent.trim().parse().ok()?, text.trim().to_owned()))
 }
 
-impl Place {
+impl JobsPath {
     async fn watch(&self, jobs: &Jobs) -> Outcome {
         let reports = jobs.follow();
-        reports.wait_until_complete().await.map_err(said)?;
+        reports.wait_until_complete().await.map_err(to_message)?;
         let mut changes = reports.changes();
         while let Some(change) = changes.next().await {
-            if let Some((id, report)) = jobs.meaning(&change) {
-                say(&line(&id, &report));
+            if let Some((id, report)) = jobs.decode_change(&change) {
+                print_line(&line(&id, &report));
             }
         }
         Err("the session is over".into())
@@ -166,7 +173,7 @@ impl Place {
 }
 
 /// What one reads of a job.
-fn line(id: &str, report: &Report) -> String {
+fn line(id: &str, report: &JobStatus) -> String {
     let state = match report.state {
         JobState::Waiting => "waiting",
         JobState::Running => "running",
@@ -175,12 +182,12 @@ fn line(id: &str, report: &Report) -> String {
     row(&[state, &format!("{}%", report.percent), id, &report.worker, &report.text])
 }
 
-impl Errand for Command {
+impl RecipeCommand for Command {
     fn connection(&self) -> &Connection {
         &self.place().connection
     }
 
-    fn patience(&self) -> Option<u64> {
+    fn connect_timeout_secs(&self) -> Option<u64> {
         match self {
             Command::Work(work) => work.wait,
             _ => None,
@@ -189,37 +196,37 @@ impl Errand for Command {
 
     fn check(&self) -> Result<(), String> {
         match self {
-            Command::Work(Do { place, work, .. }) => {
+            Command::Work(Worker { place, work, .. }) => {
                 work.check(&format!("rookeeper job work {}", place.path))
             }
             _ => Ok(()),
         }
     }
 
-    async fn carry_out(&self, here: &Here) -> Outcome {
-        let jobs = Jobs::new(&here.sessions, &self.place().path);
+    async fn execute(&self, context: &CommandContext) -> Outcome {
+        let jobs = Jobs::new(&context.sessions, &self.place().path);
         match self {
             Command::Assign(Assign { name, work }) => {
-                if !jobs.assign(&name.id, work.as_bytes()).await.map_err(said)? {
+                if !jobs.assign(&name.id, work.as_bytes()).await.map_err(to_message)? {
                     output::report(&format!("job {} already exists and is unchanged", name.id));
                 }
             }
-            Command::Work(work) => return work.run(here, &jobs).await,
+            Command::Work(work) => return work.run(context, &jobs).await,
             Command::List(_) => {
-                let reports = jobs.reports().await.map_err(said)?;
-                reports.iter().for_each(|(id, report)| say(&line(id, report)));
+                let reports = jobs.reports().await.map_err(to_message)?;
+                reports.iter().for_each(|(id, report)| print_line(&line(id, report)));
             }
             Command::Watch(place) => return place.watch(&jobs).await,
-            Command::Forget(name) => jobs.forget(&name.id).await.map_err(said)?,
+            Command::Forget(name) => jobs.remove(&name.id).await.map_err(to_message)?,
         }
         Ok(0)
     }
 }
 
 impl Command {
-    fn place(&self) -> &Place {
+    fn place(&self) -> &JobsPath {
         let (Command::Assign(Assign { name: Name { place, .. }, .. })
-        | Command::Work(Do { place, .. })
+        | Command::Work(Worker { place, .. })
         | Command::List(place)
         | Command::Watch(place)
         | Command::Forget(Name { place, .. })) = self;

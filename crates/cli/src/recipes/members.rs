@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use rookeeper_client::ReadError;
 use rookeeper_recipes::{Member, MemberChange, Monitor};
-use tools::say;
+use tools::print_line;
 
-use super::guard::Work;
-use super::here::{Errand, Here};
+use super::child::ChildCommand;
+use super::context::{CommandContext, RecipeCommand};
 use super::output::row;
-use super::{Connection, Outcome, own_name, said};
+use super::{Connection, Outcome, default_id, to_message};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
@@ -63,11 +63,11 @@ pub struct Join {
 }
 
 impl Join {
-    async fn run(&self, here: &Here) -> Outcome {
-        let id = self.id.clone().unwrap_or_else(own_name);
-        let member = Member::create(&here.sessions, &self.group.path, &id, self.data.as_bytes());
-        let _member = member.await.map_err(said)?.beating(Duration::from_secs(self.beat));
-        Work::of(&self.command).run_or_wait(here).await
+    async fn run(&self, context: &CommandContext) -> Outcome {
+        let id = self.id.clone().unwrap_or_else(default_id);
+        let member = Member::create(&context.sessions, &self.group.path, &id, self.data.as_bytes());
+        let _member = member.await.map_err(to_message)?.heartbeat(Duration::from_secs(self.beat));
+        ChildCommand::unconditional(&self.command).run_or_wait(context).await
     }
 }
 
@@ -82,12 +82,12 @@ pub struct Watch {
 }
 
 impl Watch {
-    async fn run(&self, here: &Here) -> Outcome {
-        let silence_max = Duration::from_secs(self.silence);
-        let mut monitor = Monitor::new(&here.sessions, &self.group.path, silence_max);
-        monitor.wait_until_complete().await.map_err(said)?;
+    async fn run(&self, context: &CommandContext) -> Outcome {
+        let suspect_after = Duration::from_secs(self.silence);
+        let mut monitor = Monitor::new(&context.sessions, &self.group.path, suspect_after);
+        monitor.wait_until_complete().await.map_err(to_message)?;
         while let Some(change) = monitor.next().await {
-            say(&match change {
+            print_line(&match change {
                 MemberChange::Joined(id, data) => format!("+\t{}", line(&id, &data)),
                 MemberChange::Updated(id, data) => format!("~\t{}", line(&id, &data)),
                 MemberChange::Left(id) => row(&["-", &id]),
@@ -105,11 +105,11 @@ fn line(id: &str, data: &[u8]) -> String {
 }
 
 impl Group {
-    async fn list(&self, here: &Here) -> Outcome {
-        let client = here.sessions.client();
+    async fn list(&self, context: &CommandContext) -> Outcome {
+        let client = context.sessions.client();
         let children = match client.children(&self.path).await {
             Err(ReadError::NoNode) => return Ok(0),
-            children => children.map_err(said)?,
+            children => children.map_err(to_message)?,
         };
         let mut names = children.names;
         names.sort();
@@ -117,14 +117,14 @@ impl Group {
             match client.get(&format!("{}/{id}", self.path.trim_end_matches('/'))).await {
                 // It has just gone.
                 Err(ReadError::NoNode) => {}
-                node => say(&line(&id, &node.map_err(said)?.data)),
+                node => print_line(&line(&id, &node.map_err(to_message)?.data)),
             }
         }
         Ok(0)
     }
 }
 
-impl Errand for Command {
+impl RecipeCommand for Command {
     fn connection(&self) -> &Connection {
         let (Command::Join(Join { group, .. })
         | Command::List(group)
@@ -132,11 +132,11 @@ impl Errand for Command {
         &group.connection
     }
 
-    async fn carry_out(&self, here: &Here) -> Outcome {
+    async fn execute(&self, context: &CommandContext) -> Outcome {
         match self {
-            Command::Join(join) => join.run(here).await,
-            Command::List(group) => group.list(here).await,
-            Command::Watch(watch) => watch.run(here).await,
+            Command::Join(join) => join.run(context).await,
+            Command::List(group) => group.list(context).await,
+            Command::Watch(watch) => watch.run(context).await,
         }
     }
 }

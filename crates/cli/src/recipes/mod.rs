@@ -1,13 +1,13 @@
 //! Locks, elections, services, configuration, queues and names for scripts: a subcommand for each, on the crate `recipes`.
 
 mod barriers;
+mod child;
 mod configuration;
-mod guard;
-mod here;
+mod context;
 mod holders;
-mod holding;
 mod input;
 mod jobs;
+mod locks;
 mod members;
 mod naming;
 mod output;
@@ -18,24 +18,24 @@ mod settings_file;
 use std::fmt::Display;
 use std::time::Duration;
 
-use rookeeper_client::{Client, Connect, Zxid, validate_path};
+use rookeeper_client::{Client, ClientBuilder, Zxid, validate_path};
 use rustix::system::uname;
 
-pub use guard::Guarded;
-use here::perform;
+pub use child::Guarded;
+use context::run_subcommand;
 use output::report;
 
 /// What was asked for is not there.
-const NOT_THERE: u8 = 1;
+const ABSENT: u8 = 1;
 
 /// The arguments are wrong.
-const WRONGLY_ASKED: u8 = 2;
+const USAGE: u8 = 2;
 
 /// A command that could not do its own part: coreutils' `timeout` and `env` end so, too.
 const FAILED: u8 = 125;
 
 /// What was waited for did not come in time.
-const TOO_LATE: u8 = 124;
+const TIMED_OUT: u8 = 124;
 
 /// Limit for one reply. It fits the names of a queue with two million items.
 const RESPONSE_BYTES_MAX: u32 = 64 << 20;
@@ -55,7 +55,7 @@ pub enum Command {
     #[command(after_help = "Examples:
   rookeeper lock /locks/report -- ./write-report.sh
   rookeeper lock /locks/db --read --wait 30 -- ./backup.sh")]
-    Lock(holding::Lock),
+    Lock(locks::Lock),
 
     /// Run a command on one elected leader; another candidate takes over if it fails.
     ///
@@ -64,7 +64,7 @@ pub enum Command {
     #[command(after_help = "Examples:
   rookeeper elect /scheduler -- ./scheduler
   rookeeper elect /scheduler")]
-    Elect(holding::Elect),
+    Elect(locks::Elect),
 
     /// Register and discover services, compatibly with Spring Cloud and Curator.
     #[command(
@@ -162,7 +162,7 @@ struct Connection {
 }
 
 impl Connection {
-    fn connect(&self) -> Connect {
+    fn connect(&self) -> ClientBuilder {
         let connect = Client::connect(&self.server)
             .session_timeout(Duration::from_secs(self.timeout))
             .response_bytes_max(RESPONSE_BYTES_MAX);
@@ -175,22 +175,22 @@ impl Connection {
 
 /// Carries out a subcommand, and returns what to end with. It need not heed that its terminal hangs up.
 #[must_use]
-pub fn run(command: &Command, heeds_hangup: bool) -> u8 {
+pub fn run(command: &Command, handles_sighup: bool) -> u8 {
     // Whatever is started must be started by the first thread: it is ended with the thread that has started it.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let outcome = match &runtime {
         Ok(runtime) => runtime.block_on(async {
             match command {
-                Command::Lock(lock) => perform(lock, heeds_hangup).await,
-                Command::Elect(elect) => perform(elect, heeds_hangup).await,
-                Command::Service(command) => perform(command, heeds_hangup).await,
-                Command::Config(command) => perform(command, heeds_hangup).await,
-                Command::Queue(command) => perform(command, heeds_hangup).await,
-                Command::Job(command) => perform(command, heeds_hangup).await,
-                Command::Member(command) => perform(command, heeds_hangup).await,
-                Command::Barrier(command) => perform(command, heeds_hangup).await,
-                Command::Name(command) => perform(command, heeds_hangup).await,
-                Command::Count(count) => perform(count, heeds_hangup).await,
+                Command::Lock(lock) => run_subcommand(lock, handles_sighup).await,
+                Command::Elect(elect) => run_subcommand(elect, handles_sighup).await,
+                Command::Service(command) => run_subcommand(command, handles_sighup).await,
+                Command::Config(command) => run_subcommand(command, handles_sighup).await,
+                Command::Queue(command) => run_subcommand(command, handles_sighup).await,
+                Command::Job(command) => run_subcommand(command, handles_sighup).await,
+                Command::Member(command) => run_subcommand(command, handles_sighup).await,
+                Command::Barrier(command) => run_subcommand(command, handles_sighup).await,
+                Command::Name(command) => run_subcommand(command, handles_sighup).await,
+                Command::Count(count) => run_subcommand(count, handles_sighup).await,
             }
         }),
         Err(error) => Err(format!("no event loop can be started: {error}")),
@@ -202,17 +202,17 @@ pub fn run(command: &Command, heeds_hangup: bool) -> u8 {
 }
 
 /// An error in the words that its user reads.
-fn said(error: impl Display) -> String {
+fn to_message(error: impl Display) -> String {
     error.to_string()
 }
 
 /// What no server refuses for its length.
-const BYTES_USUAL: usize = 1_000_000;
+const LARGE_VALUE_BYTES: usize = 1_000_000;
 
 /// An error about something so long: servers hang up on what is too long for them, and do not say why.
-fn said_of(error: impl Display, length: usize) -> String {
+fn message_with_size_hint(error: impl Display, length: usize) -> String {
     match length {
-        0..BYTES_USUAL => said(error),
+        0..LARGE_VALUE_BYTES => to_message(error),
         _ => format!(
             "{error}; it has {length} bytes, and servers take a million if they are not told otherwise"
         ),
@@ -220,17 +220,17 @@ fn said_of(error: impl Display, length: usize) -> String {
 }
 
 /// What tells a command from those that had before what it has now.
-fn fence(number: Zxid) -> (&'static str, String) {
+fn fence_variable(number: Zxid) -> (&'static str, String) {
     ("ROOKEEPER_FENCE", number.0.to_string())
 }
 
 /// Reads a path.
 fn path(text: &str) -> Result<String, String> {
-    validate_path(text).map(|()| text.to_owned()).map_err(said)
+    validate_path(text).map(|()| text.to_owned()).map_err(to_message)
 }
 
 /// What this program is called where people have to tell it from others: the machine's name and its own number.
-fn own_name() -> String {
+fn default_id() -> String {
     format!("{}:{}", uname().nodename().to_string_lossy(), std::process::id())
 }
 

@@ -1,11 +1,11 @@
 //! `rookeeper name`.
 
 use rookeeper_recipes::{Counter, Names, Target};
-use tools::say;
+use tools::print_line;
 
-use super::here::{Errand, Here};
+use super::context::{CommandContext, RecipeCommand};
 use super::output::{report, row};
-use super::{Connection, NOT_THERE, Outcome, said};
+use super::{ABSENT, Connection, Outcome, to_message};
 
 #[derive(clap::Args)]
 pub struct Directory {
@@ -73,7 +73,7 @@ pub enum Command {
     Number(Directory),
 }
 
-impl Errand for Command {
+impl RecipeCommand for Command {
     fn connection(&self) -> &Connection {
         &self.directory().connection
     }
@@ -86,34 +86,38 @@ impl Errand for Command {
         }
     }
 
-    async fn carry_out(&self, here: &Here) -> Outcome {
+    async fn execute(&self, context: &CommandContext) -> Outcome {
         let Directory { root, name, .. } = self.directory();
-        let names = Names::new(&here.sessions, root);
+        let names = Names::new(&context.sessions, root);
         let lines = match self {
             Command::Bind { addresses, alias, metadata, .. } => {
                 let (addresses, alias) = (addresses.clone(), alias.clone());
                 let metadata = metadata.iter().cloned().collect();
                 let target = Target { addresses, metadata, alias };
-                names.bind(name, &target).await.map_err(said)?;
+                names.bind(name, &target).await.map_err(to_message)?;
                 Vec::new()
             }
             Command::Unbind(_) => {
-                names.unbind(name).await.map_err(said)?;
+                names.unbind(name).await.map_err(to_message)?;
                 Vec::new()
             }
-            Command::Resolve { metadata, .. } => match names.resolve(name).await.map_err(said)? {
-                Some(target) if *metadata => settings(&target),
-                Some(target) => target.addresses,
-                None => {
-                    report(&format!("{name} stands for nothing"));
-                    return Ok(NOT_THERE);
+            Command::Resolve { metadata, .. } => {
+                match names.resolve(name).await.map_err(to_message)? {
+                    Some(target) if *metadata => settings(&target),
+                    Some(target) => target.addresses,
+                    None => {
+                        report(&format!("{name} stands for nothing"));
+                        return Ok(ABSENT);
+                    }
                 }
-            },
+            }
             Command::Watch(_) => return watch(&names, name).await,
-            Command::List(_) => names.list(name).await.map_err(said)?,
-            Command::Number(_) => vec![names.next_number(name).await.map_err(said)?.to_string()],
+            Command::List(_) => names.list(name).await.map_err(to_message)?,
+            Command::Number(_) => {
+                vec![names.next_number(name).await.map_err(to_message)?.to_string()]
+            }
         };
-        lines.iter().for_each(|line| say(&row(&[line])));
+        lines.iter().for_each(|line| print_line(&row(&[line])));
         Ok(0)
     }
 }
@@ -126,20 +130,20 @@ fn settings(target: &Target) -> Vec<String> {
 /// Tells of a name and of those below it, or of all.
 async fn watch(names: &Names, name: &str) -> Outcome {
     let cache = names.follow();
-    cache.wait_until_complete().await.map_err(said)?;
+    cache.wait_until_complete().await.map_err(to_message)?;
     let (mut changes, name) = (cache.changes(), name.trim_matches('/'));
-    let is_meant = |other: &str| {
+    let is_match = |other: &str| {
         let rest = other.strip_prefix(name);
         rest.is_some_and(|rest| name.is_empty() || rest.is_empty() || rest.starts_with('/'))
     };
     while let Some(change) = changes.next().await {
-        match names.meaning(&change) {
-            Some((other, Some(target))) if is_meant(&other) => {
+        match names.decode_change(&change) {
+            Some((other, Some(target))) if is_match(&other) => {
                 let known = [target.addresses.clone(), settings(&target)].concat();
-                let stands_for = target.alias.unwrap_or_else(|| known.join(" "));
-                say(&row(&["+", &other, &stands_for]));
+                let resolved = target.alias.unwrap_or_else(|| known.join(" "));
+                print_line(&row(&["+", &other, &resolved]));
             }
-            Some((other, None)) if is_meant(&other) => say(&row(&["-", &other])),
+            Some((other, None)) if is_match(&other) => print_line(&row(&["-", &other])),
             _ => {}
         }
     }
@@ -172,18 +176,18 @@ pub struct Count {
     difference: i64,
 }
 
-impl Errand for Count {
+impl RecipeCommand for Count {
     fn connection(&self) -> &Connection {
         &self.connection
     }
 
-    async fn carry_out(&self, here: &Here) -> Outcome {
-        let counter = Counter::long(&here.sessions, &self.path);
+    async fn execute(&self, context: &CommandContext) -> Outcome {
+        let counter = Counter::long(&context.sessions, &self.path);
         let number = match self.difference {
             0 => counter.get().await,
             difference => counter.add(difference).await,
         };
-        say(&number.map_err(said)?.to_string());
+        print_line(&number.map_err(to_message)?.to_string());
         Ok(0)
     }
 }

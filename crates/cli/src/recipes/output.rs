@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use tools::{complain, escape_field};
+use tools::{eprint_line, escape_field};
 
 /// Joins the fields with tabs, and escapes control characters in them.
 pub(super) fn row(fields: &[&str]) -> String {
@@ -29,7 +29,7 @@ pub(super) fn unicode_escaped(text: &str) -> String {
 
 /// Prints one line to stderr.
 pub(super) fn report(text: &str) {
-    complain(&format!("rookeeper: {}", escape_field(text)));
+    eprint_line(&format!("rookeeper: {}", escape_field(text)));
 }
 
 #[cfg(test)]

@@ -8,14 +8,17 @@ use clap::ValueEnum;
 use futures_util::FutureExt;
 use rookeeper_client::State;
 use rookeeper_recipes::{
-    Arrival, ByDue, ById, ByPriority, Error, Kazoo, Order, Plain, Queue, Sessions, Taken,
+    ById, ByPriority, Delayed, Error, Fifo, Kazoo, Order, Plain, Queue, QueueItem, Sessions,
 };
 use tools::escape_lines;
 
-use super::guard::{LOST, Talk, Work};
-use super::here::{Errand, Here, Round, with_notice};
+use super::child::{ChildCommand, ChildIo, LOST};
+use super::context::{CommandContext, Iteration, RecipeCommand, with_notice};
 use super::output::report;
-use super::{Connection, Outcome, TOO_LATE, fence, input, reject_options, said, said_of};
+use super::{
+    Connection, Outcome, TIMED_OUT, fence_variable, input, message_with_size_hint, reject_options,
+    to_message,
+};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
@@ -137,28 +140,30 @@ impl Put {
 
     async fn put_input(&self, sessions: &Sessions) -> Result<(), String> {
         if self.whole {
-            return self.put(sessions, &input::whole().await.map_err(said)?).await;
+            return self.put(sessions, &input::read_all().await.map_err(to_message)?).await;
         }
         let mut lines = input::lines();
         while let Some(line) = lines.recv().await {
-            self.put(sessions, &line.map_err(said)?).await?;
+            self.put(sessions, &line.map_err(to_message)?).await?;
         }
         Ok(())
     }
 
     async fn put(&self, sessions: &Sessions, item: &[u8]) -> Result<(), String> {
-        self.put_one(sessions, item).await.map_err(|error| said_of(error, item.len()))
+        self.put_one(sessions, item)
+            .await
+            .map_err(|error| message_with_size_hint(error, item.len()))
     }
 
     async fn put_one(&self, sessions: &Sessions, item: &[u8]) -> Result<(), Error> {
         match self.kind {
-            Kind::Arrival => self.queue::<Arrival>(sessions).put(item).await,
+            Kind::Arrival => self.queue::<Fifo>(sessions).put(item).await,
             Kind::Plain => self.queue::<Plain>(sessions).put(item).await,
             Kind::Id => self.queue::<ById>(sessions).put(&self.id, item).await,
             Kind::Priority => self.queue::<ByPriority>(sessions).put(self.priority, item).await,
             Kind::Delay => {
                 let delay = Duration::from_secs(self.delay);
-                self.queue::<ByDue>(sessions).put(delay, item).await
+                self.queue::<Delayed>(sessions).put(delay, item).await
             }
             Kind::Kazoo => {
                 let priority = u16::try_from(self.priority).unwrap_or(0);
@@ -198,41 +203,41 @@ pub struct Take {
     attempts: u32,
 
     #[command(flatten)]
-    work: Work,
+    work: ChildCommand,
 }
 
 impl Take {
-    async fn run(&self, here: &Here) -> Outcome {
+    async fn run(&self, context: &CommandContext) -> Outcome {
         match self.kind {
-            Kind::Arrival => self.take_all::<Arrival>(here).await,
-            Kind::Priority => self.take_all::<ByPriority>(here).await,
-            Kind::Delay => self.take_all::<ByDue>(here).await,
-            Kind::Id => self.take_all::<ById>(here).await,
-            Kind::Plain => self.take_all::<Plain>(here).await,
-            Kind::Kazoo => self.take_all::<Kazoo>(here).await,
+            Kind::Arrival => self.take_all::<Fifo>(context).await,
+            Kind::Priority => self.take_all::<ByPriority>(context).await,
+            Kind::Delay => self.take_all::<Delayed>(context).await,
+            Kind::Id => self.take_all::<ById>(context).await,
+            Kind::Plain => self.take_all::<Plain>(context).await,
+            Kind::Kazoo => self.take_all::<Kazoo>(context).await,
         }
     }
 
-    async fn take_all<O: Order>(&self, here: &Here) -> Outcome {
-        let queue = Queue::<O>::ordered(&here.sessions, &self.path).attempts_max(self.attempts);
+    async fn take_all<O: Order>(&self, context: &CommandContext) -> Outcome {
+        let queue = Queue::<O>::ordered(&context.sessions, &self.path).attempts_max(self.attempts);
         let is_checked = Cell::new(false);
         let take = async || {
-            let item = with_notice(queue.take(), self.report_other_kind(here, &is_checked));
-            match here.in_time(self.wait, item, queue.try_take()).await {
-                Ok(Some(taken)) => self.use_up(here, taken).await,
+            let item = with_notice(queue.take(), self.report_other_kind(context, &is_checked));
+            match context.wait_with_timeout(self.wait, item, queue.try_take()).await {
+                Ok(Some(taken)) => self.consume(context, taken).await,
                 Ok(None) => {
-                    self.report_other_kind(here, &is_checked).await;
-                    Ok(Round::Last(TOO_LATE))
+                    self.report_other_kind(context, &is_checked).await;
+                    Ok(Iteration::Last(TIMED_OUT))
                 }
-                Err(error) => Round::failed(error),
+                Err(error) => Iteration::failed(error),
             }
         };
-        here.repeat(self.forever, take).await
+        context.repeat(self.forever, take).await
     }
 
     /// Warns once if the queue holds items that this kind of consumer never takes.
-    async fn report_other_kind(&self, here: &Here, is_checked: &Cell<bool>) {
-        let client = here.sessions.client();
+    async fn report_other_kind(&self, context: &CommandContext, is_checked: &Cell<bool>) {
+        let client = context.sessions.client();
         if is_checked.replace(true) || client.status().state != State::Connected {
             return;
         }
@@ -245,7 +250,11 @@ impl Take {
     }
 
     /// Prints what was taken, or has the command do its work with it. Unless that succeeds, others get it.
-    async fn use_up(&self, here: &Here, taken: Taken) -> Result<Round, String> {
+    async fn consume(
+        &self,
+        context: &CommandContext,
+        taken: QueueItem,
+    ) -> Result<Iteration, String> {
         for item in taken.items() {
             if self.work.command.is_empty() {
                 let mut out = io::stdout().lock();
@@ -253,20 +262,26 @@ impl Take {
                     true => writeln!(out, "{}", escape_lines(&String::from_utf8_lossy(item))),
                     false => out.write_all(item).and_then(|()| out.write_all(b"\n")),
                 };
-                written.and_then(|()| out.flush()).map_err(said)?;
+                written.and_then(|()| out.flush()).map_err(to_message)?;
                 continue;
             }
-            let (talk, fence) = (Talk::about(item.clone()), fence(taken.fence()));
-            match self.work.run(here, &[fence], talk, taken.lost().map(|()| LOST)).await?.code() {
+            let (child_io, fence) =
+                (ChildIo::with_input(item.clone()), fence_variable(taken.fencing_token()));
+            match self
+                .work
+                .run(context, &[fence], child_io, taken.lost().map(|()| LOST))
+                .await?
+                .code()
+            {
                 0 => {}
-                code => return Ok(Round::of(code)),
+                code => return Ok(Iteration::from_exit_code(code)),
             }
         }
-        taken.done().await.map_or_else(Round::failed, |()| Ok(Round::of(0)))
+        taken.done().await.map_or_else(Iteration::failed, |()| Ok(Iteration::from_exit_code(0)))
     }
 }
 
-impl Errand for Command {
+impl RecipeCommand for Command {
     fn connection(&self) -> &Connection {
         let (Command::Put(Put { connection, .. }) | Command::Take(Take { connection, .. })) = self;
         connection
@@ -279,17 +294,17 @@ impl Errand for Command {
         }
     }
 
-    fn patience(&self) -> Option<u64> {
+    fn connect_timeout_secs(&self) -> Option<u64> {
         match self {
             Command::Put(_) => None,
             Command::Take(take) => take.wait,
         }
     }
 
-    async fn carry_out(&self, here: &Here) -> Outcome {
+    async fn execute(&self, context: &CommandContext) -> Outcome {
         match self {
-            Command::Put(put) => put.run(&here.sessions).await,
-            Command::Take(take) => take.run(here).await,
+            Command::Put(put) => put.run(&context.sessions).await,
+            Command::Take(take) => take.run(context).await,
         }
     }
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 
 use rookeeper_recipes::{InstanceChange, ServiceInstance, ServiceType, Services, Strategy};
-use tools::say;
+use tools::print_line;
 
-use super::guard::Work;
-use super::here::{Errand, Here};
+use super::child::ChildCommand;
+use super::context::{CommandContext, RecipeCommand};
 use super::output::{json_line, report, row};
-use super::{Connection, NOT_THERE, Outcome, said};
+use super::{ABSENT, Connection, Outcome, to_message};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
@@ -75,11 +75,11 @@ pub struct Register {
 }
 
 impl Register {
-    async fn run(&self, here: &Here, services: &Services) -> Outcome {
-        let registration = services.register(self.instance()?).await.map_err(said)?;
-        let code = Work::of(&self.command).run_or_wait(here).await?;
+    async fn run(&self, context: &CommandContext, services: &Services) -> Outcome {
+        let registration = services.register(self.instance()?).await.map_err(to_message)?;
+        let code = ChildCommand::unconditional(&self.command).run_or_wait(context).await?;
         // It is gone before this program says that it has ended.
-        registration.unregister().await.map_err(said)?;
+        registration.unregister().await.map_err(to_message)?;
         Ok(code)
     }
 
@@ -111,14 +111,14 @@ pub struct List {
 impl List {
     async fn run(&self, services: &Services) -> Outcome {
         let Some(name) = &self.name else {
-            for name in services.names().await.map_err(said)? {
+            for name in services.names().await.map_err(to_message)? {
                 let json = || json_line(&serde_json::json!({ "name": name }).to_string());
-                say(&if self.json { json() } else { row(&[&name]) });
+                print_line(&if self.json { json() } else { row(&[&name]) });
             }
             return Ok(0);
         };
-        for instance in services.instances(name).await.map_err(said)? {
-            say(&if self.json { json_line(&instance.to_json()) } else { line(&instance) });
+        for instance in services.instances(name).await.map_err(to_message)? {
+            print_line(&if self.json { json_line(&instance.to_json()) } else { line(&instance) });
         }
         Ok(0)
     }
@@ -126,8 +126,8 @@ impl List {
 
 /// What tells an instance from others: of those that are numbered several may have one id.
 fn key(instance: &ServiceInstance) -> (String, Option<i64>) {
-    let is_numbered = instance.service_type == ServiceType::DynamicSequential;
-    (instance.id.clone(), is_numbered.then_some(instance.registration_time_ms))
+    let is_sequential = instance.service_type == ServiceType::DynamicSequential;
+    (instance.id.clone(), is_sequential.then_some(instance.registration_time_ms))
 }
 
 /// What one reads of an instance.
@@ -149,12 +149,12 @@ pub struct Pick {
 
 impl Pick {
     async fn run(&self, services: &Services) -> Outcome {
-        let provider = services.provider(&self.name, Strategy::Random).await.map_err(said)?;
+        let provider = services.provider(&self.name, Strategy::Random).await.map_err(to_message)?;
         let Some(instance) = provider.pick() else {
             report(&format!("{} has no instance that takes requests", self.name));
-            return Ok(NOT_THERE);
+            return Ok(ABSENT);
         };
-        say(&line(&instance));
+        print_line(&line(&instance));
         Ok(0)
     }
 }
@@ -171,7 +171,7 @@ pub struct Watch {
 impl Watch {
     async fn run(&self, services: &Services) -> Outcome {
         let instances = services.follow(&self.name);
-        instances.wait_until_complete().await.map_err(said)?;
+        instances.wait_until_complete().await.map_err(to_message)?;
         let mut changes = instances.changes();
         // What was told: after a gap all are told again that are there.
         let mut known = BTreeMap::new();
@@ -180,22 +180,25 @@ impl Watch {
             match change {
                 InstanceChange::Registered(it) | InstanceChange::Updated(it) => {
                     let line = line(&it);
-                    let told = known.insert(key(&it), line.clone());
-                    if told.as_ref() != Some(&line) {
-                        say(&format!("{}\t{line}", if told.is_some() { '~' } else { '+' }));
+                    let previous = known.insert(key(&it), line.clone());
+                    if previous.as_ref() != Some(&line) {
+                        print_line(&format!(
+                            "{}\t{line}",
+                            if previous.is_some() { '~' } else { '+' }
+                        ));
                     }
                     before.as_mut().map(|before: &mut BTreeMap<_, _>| before.remove(&key(&it)));
                 }
                 InstanceChange::Gone(it) => {
                     if let Some(line) = known.remove(&key(&it)) {
-                        say(&format!("-\t{line}"));
+                        print_line(&format!("-\t{line}"));
                     }
                 }
                 InstanceChange::Restarted => before = Some(known.clone()),
                 InstanceChange::Complete => {
                     for (key, line) in before.take().unwrap_or_default() {
                         known.remove(&key);
-                        say(&format!("-\t{line}"));
+                        print_line(&format!("-\t{line}"));
                     }
                 }
             }
@@ -222,10 +225,10 @@ pub struct Status {
 impl Status {
     async fn run(&self, services: &Services) -> Outcome {
         let change = |instance: ServiceInstance| instance.with_status(&self.status);
-        let is_there = services.update(&self.name, &self.id, change).await;
-        if !is_there.map_err(said)? {
+        let exists = services.update(&self.name, &self.id, change).await;
+        if !exists.map_err(to_message)? {
             report(&format!("{} has no instance {}", self.name, self.id));
-            return Ok(NOT_THERE);
+            return Ok(ABSENT);
         }
         Ok(0)
     }
@@ -242,7 +245,7 @@ impl Command {
     }
 }
 
-impl Errand for Command {
+impl RecipeCommand for Command {
     fn connection(&self) -> &Connection {
         &self.directory().connection
     }
@@ -254,10 +257,10 @@ impl Errand for Command {
         }
     }
 
-    async fn carry_out(&self, here: &Here) -> Outcome {
-        let services = Services::new(&here.sessions, &self.directory().root);
+    async fn execute(&self, context: &CommandContext) -> Outcome {
+        let services = Services::new(&context.sessions, &self.directory().root);
         match self {
-            Command::Register(register) => register.run(here, &services).await,
+            Command::Register(register) => register.run(context, &services).await,
             Command::List(list) => list.run(&services).await,
             Command::Pick(pick) => pick.run(&services).await,
             Command::Watch(watch) => watch.run(&services).await,

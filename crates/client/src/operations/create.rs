@@ -6,17 +6,17 @@ use wire::{
     Acl, CreateMode, CreateRequest, ErrorCode, OpCode, Perms, Stat, Text, WriteRequest, path,
 };
 
-use super::fields;
+use super::body_reader;
 use crate::client::Client;
-use crate::error::{AccessError, CreateError, Failure, ReadError};
+use crate::error::{AccessError, CreateError, ReadError, RequestError};
 use crate::retry::{Retry, Transient};
-use crate::runtime::Pending;
+use crate::runtime::BoxFuture;
 
 /// How often a protected create is sent, or its znode looked for in vain.
 const ATTEMPTS_MAX: u32 = 10;
 
 /// How long it waits in between, longer each time.
-const REST: Duration = Duration::from_millis(50);
+const BACKOFF_STEP: Duration = Duration::from_millis(50);
 
 /// What has become of a create.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +28,7 @@ pub struct Created {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Life {
+enum Lifetime {
     Persistent,
     Ephemeral,
     Container,
@@ -43,7 +43,7 @@ pub struct Create<'a, C = ()> {
     client: C,
     path: &'a str,
     data: Option<&'a [u8]>,
-    life: Life,
+    lifetime: Lifetime,
     is_sequential: bool,
     acl: Option<&'a [Acl<'a>]>,
     is_protected: bool,
@@ -52,31 +52,39 @@ pub struct Create<'a, C = ()> {
 impl<'a> Create<'a> {
     /// As part of a multi.
     pub fn new(path: &'a str, data: &'a [u8]) -> Create<'a> {
-        Create::by((), path, data)
+        Create::with_client((), path, data)
     }
 }
 
 impl<'a, C> Create<'a, C> {
-    fn by(client: C, path: &'a str, data: &'a [u8]) -> Create<'a, C> {
-        let (data, life) = (Some(data), Life::Persistent);
-        Create { client, path, data, life, is_sequential: false, acl: None, is_protected: false }
+    fn with_client(client: C, path: &'a str, data: &'a [u8]) -> Create<'a, C> {
+        let (data, lifetime) = (Some(data), Lifetime::Persistent);
+        Create {
+            client,
+            path,
+            data,
+            lifetime,
+            is_sequential: false,
+            acl: None,
+            is_protected: false,
+        }
     }
 
     /// It goes with the session.
     pub fn ephemeral(mut self) -> Self {
-        self.life = Life::Ephemeral;
+        self.lifetime = Lifetime::Ephemeral;
         self
     }
 
     /// It goes once its last child has gone. Since ZooKeeper 3.5.3.
     pub fn container(mut self) -> Self {
-        self.life = Life::Container;
+        self.lifetime = Lifetime::Container;
         self
     }
 
     /// It goes once it has had no child and has not been set for so long. Servers need `extendedTypesEnabled`.
     pub fn ttl(mut self, ttl: Duration) -> Self {
-        self.life = Life::Ttl(ttl);
+        self.lifetime = Lifetime::Ttl(ttl);
         self
     }
 
@@ -98,14 +106,14 @@ impl<'a, C> Create<'a, C> {
         self
     }
 
-    pub(super) fn request<'r>(&self, client: &Client) -> Result<WriteRequest<'r>, Failure>
+    pub(super) fn request<'r>(&self, client: &Client) -> Result<WriteRequest<'r>, RequestError>
     where
         'a: 'r,
     {
-        self.request_of(client.server_path_of_new(self.path, self.is_sequential)?)
+        self.request_for_path(client.server_path_for_create(self.path, self.is_sequential)?)
     }
 
-    fn request_of<'r>(&self, path: Text<'r>) -> Result<WriteRequest<'r>, Failure>
+    fn request_for_path<'r>(&self, path: Text<'r>) -> Result<WriteRequest<'r>, RequestError>
     where
         'a: 'r,
     {
@@ -113,17 +121,19 @@ impl<'a, C> Create<'a, C> {
             Container, Ephemeral, EphemeralSequential, Persistent, PersistentSequential,
             PersistentSequentialWithTtl, PersistentWithTtl,
         };
-        let (op, mode) = match (self.life, self.is_sequential) {
-            (Life::Persistent, false) => (OpCode::Create2, Persistent),
-            (Life::Persistent, true) => (OpCode::Create2, PersistentSequential),
-            (Life::Ephemeral, false) => (OpCode::Create2, Ephemeral),
-            (Life::Ephemeral, true) => (OpCode::Create2, EphemeralSequential),
-            (Life::Ttl(_), false) => (OpCode::CreateTtl, PersistentWithTtl),
-            (Life::Ttl(_), true) => (OpCode::CreateTtl, PersistentSequentialWithTtl),
-            (Life::Container, false) => (OpCode::CreateContainer, Container),
-            (Life::Container, true) => return Err(Failure::Refused(ErrorCode::BadArguments)),
+        let (op, mode) = match (self.lifetime, self.is_sequential) {
+            (Lifetime::Persistent, false) => (OpCode::Create2, Persistent),
+            (Lifetime::Persistent, true) => (OpCode::Create2, PersistentSequential),
+            (Lifetime::Ephemeral, false) => (OpCode::Create2, Ephemeral),
+            (Lifetime::Ephemeral, true) => (OpCode::Create2, EphemeralSequential),
+            (Lifetime::Ttl(_), false) => (OpCode::CreateTtl, PersistentWithTtl),
+            (Lifetime::Ttl(_), true) => (OpCode::CreateTtl, PersistentSequentialWithTtl),
+            (Lifetime::Container, false) => (OpCode::CreateContainer, Container),
+            (Lifetime::Container, true) => {
+                return Err(RequestError::Refused(ErrorCode::BadArguments));
+            }
         };
-        let ttl = if let Life::Ttl(ttl) = self.life { ttl } else { Duration::ZERO };
+        let ttl = if let Lifetime::Ttl(ttl) = self.lifetime { ttl } else { Duration::ZERO };
         let acl = self.acl.map_or_else(|| vec![Acl::world(Perms::ALL)], <[_]>::to_vec);
         Ok(WriteRequest::Create(CreateRequest {
             op,
@@ -146,65 +156,67 @@ impl<'a> Create<'a, &'a Client> {
     }
 
     async fn create(self) -> Result<Created, CreateError> {
-        let path = self.client.server_path_of_new(self.path, self.is_sequential)?;
+        let path = self.client.server_path_for_create(self.path, self.is_sequential)?;
         if self.is_protected {
             return self.create_protected(&path).await;
         }
-        self.client.send_create(&self.request_of(path)?).await
+        self.client.send_create(&self.request_for_path(path)?).await
     }
 
     async fn create_protected(self, path: &str) -> Result<Created, CreateError> {
         let Create { client, .. } = self;
         let (parent, name) = path::split(path).unwrap_or(("/", ""));
-        let prefix = prefix_of_its_own(client);
-        let marked = format!("{}/{prefix}{name}", parent.trim_end_matches('/'));
-        let request = self.request_of(marked.into())?;
-        let mark = Mark { client: client.clone(), parent: parent.to_owned(), prefix };
+        let prefix = unique_prefix(client);
+        let protected_path = format!("{}/{prefix}{name}", parent.trim_end_matches('/'));
+        let request = self.request_for_path(protected_path.into())?;
+        let guard = ProtectedPrefix { client: client.clone(), parent: parent.to_owned(), prefix };
         let mut may_exist = false;
         // A server that hangs up each time does so because of the request.
         for attempt in 0..ATTEMPTS_MAX {
             if may_exist && !is_planted(Mutant::LostCreateMadeAgain) {
-                client.shared().runtime.sleep(REST * attempt).await;
-                match mark.find().await {
+                client.shared().runtime.sleep(BACKOFF_STEP * attempt).await;
+                match guard.find().await {
                     Ok(None) => {}
                     Ok(Some((path, stat))) => {
-                        mark.settle();
+                        guard.disarm();
                         return Ok(Created { path, stat });
                     }
                     Err(ReadError::NoNode) => {
-                        mark.settle();
+                        guard.disarm();
                         return Err(CreateError::NoNode);
                     }
                     // No server for as long as requests wait, or a parent that may not be listed: it may be there.
-                    Err(error) if !error.is_transient() || error == Failure::Unreachable.into() => {
+                    Err(error)
+                        if !error.is_transient() || error == RequestError::Unreachable.into() =>
+                    {
                         break;
                     }
                     Err(_) => continue,
                 }
             }
             match client.send_create(&request).await {
-                Err(CreateError::Failed(Failure::ConnectionLost)) => may_exist = true,
+                Err(CreateError::Failed(RequestError::ConnectionLost)) => may_exist = true,
                 // What was sent before may have been carried out.
                 Err(CreateError::Failed(_)) if may_exist => break,
                 outcome => {
-                    mark.settle();
+                    guard.disarm();
                     return outcome;
                 }
             }
         }
-        Err(Failure::ConnectionLost.into())
+        Err(RequestError::ConnectionLost.into())
     }
 }
 
 /// The beginning of a name that only one znode has. Dropped before its fate is settled, it has that deleted.
-struct Mark {
+struct ProtectedPrefix {
     client: Client,
     /// As servers know it.
     parent: String,
     prefix: String,
 }
 
-fn prefix_of_its_own(client: &Client) -> String {
+fn unique_prefix(client: &Client) -> String {
     let random = || client.shared().runtime.random();
     let (high, low) = (random(), random());
     // A UUID of version 4.
@@ -213,36 +225,36 @@ fn prefix_of_its_own(client: &Client) -> String {
     format!("_c_{first:08x}-{second:04x}-{third:04x}-{fourth:04x}-{fifth:012x}-")
 }
 
-impl Mark {
+impl ProtectedPrefix {
     /// Nothing is open any more.
-    fn settle(mut self) {
+    fn disarm(mut self) {
         self.prefix.clear();
     }
 
     /// The znode, if it was created.
     async fn find(&self) -> Result<Option<(String, Stat)>, ReadError> {
-        let Mark { client, prefix, .. } = self;
+        let ProtectedPrefix { client, prefix, .. } = self;
         let parent = client.shared().chroot.to_client(&self.parent);
         // The new server may be behind the one that has carried it out.
-        client.sync(parent).await.map_err(of_access)?;
+        client.sync(parent).await.map_err(to_read_error)?;
         let names = client.children(parent).await?.names;
         let Some(name) = names.iter().find(|name| name.starts_with(prefix.as_str())) else {
             return Ok(None);
         };
         let path = format!("{}/{name}", parent.trim_end_matches('/'));
-        let stat = client.exists(&path).await.map_err(of_access)?;
+        let stat = client.exists(&path).await.map_err(to_read_error)?;
         Ok(stat.map(|stat| (path, stat)))
     }
 }
 
-fn of_access(error: AccessError) -> ReadError {
+fn to_read_error(error: AccessError) -> ReadError {
     match error {
         AccessError::NoAuth => ReadError::NoAuth,
         AccessError::Failed(failure) => ReadError::Failed(failure),
     }
 }
 
-impl Drop for Mark {
+impl Drop for ProtectedPrefix {
     fn drop(&mut self) {
         if self.prefix.is_empty() {
             return;
@@ -254,12 +266,12 @@ impl Drop for Mark {
         );
         let runtime = client.shared().runtime.clone();
         runtime.spawn(Box::pin(async move {
-            let mark = Mark { client, parent, prefix };
-            let found = Retry::exponential().run(&mark.client, || mark.find()).await;
+            let guard = ProtectedPrefix { client, parent, prefix };
+            let found = Retry::exponential().run(&guard.client, || guard.find()).await;
             if let Ok(Some((path, _))) = found {
-                mark.client.delete_surely(&path);
+                guard.client.delete_guaranteed(&path);
             }
-            mark.settle();
+            guard.disarm();
         }));
     }
 }
@@ -278,16 +290,16 @@ impl Client {
     /// # Errors
     /// [`CreateError`].
     pub fn create<'a>(&'a self, path: &'a str, data: &'a [u8]) -> Create<'a, &'a Client> {
-        Create::by(self, path, data)
+        Create::with_client(self, path, data)
     }
 
     /// The name of a sequential znode may be empty: the number follows.
-    fn server_path_of_new<'p>(
+    fn server_path_for_create<'p>(
         &self,
         path: &'p str,
-        is_numbered: bool,
-    ) -> Result<Text<'p>, Failure> {
-        match path.strip_suffix('/').filter(|_| is_numbered) {
+        is_sequential: bool,
+    ) -> Result<Text<'p>, RequestError> {
+        match path.strip_suffix('/').filter(|_| is_sequential) {
             Some(parent) => {
                 let parent = self.server_path(if parent.is_empty() { "/" } else { parent })?;
                 Ok(format!("{}/", parent.trim_end_matches('/')).into())
@@ -299,17 +311,17 @@ impl Client {
     async fn send_create(&self, request: &WriteRequest<'_>) -> Result<Created, CreateError> {
         let mut body = Vec::new();
         request.write(&mut body);
-        let answer = self.call::<CreateError>(request.op(), body).await?;
-        let mut input = fields(&answer.body);
-        let path: Text<'_> = input.read().map_err(Failure::Unreadable)?;
-        let stat = input.read().map_err(Failure::Unreadable)?;
+        let response = self.call::<CreateError>(request.op(), body).await?;
+        let mut input = body_reader(&response.body);
+        let path: Text<'_> = input.read().map_err(RequestError::Unreadable)?;
+        let stat = input.read().map_err(RequestError::Unreadable)?;
         Ok(Created { path: self.shared().chroot.to_client(&path).to_owned(), stat })
     }
 }
 
 impl<'a> IntoFuture for Create<'a, &'a Client> {
     type Output = Result<Created, CreateError>;
-    type IntoFuture = Pending<'a, Self::Output>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.create())

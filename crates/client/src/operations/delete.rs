@@ -4,9 +4,9 @@ use base::{Mutant, is_planted};
 use wire::{DeleteRequest, OpCode, WriteRequest};
 
 use crate::client::Client;
-use crate::error::{DeleteError, Failure};
+use crate::error::{DeleteError, RequestError};
 use crate::retry::Retry;
-use crate::runtime::Pending;
+use crate::runtime::BoxFuture;
 
 /// Deletes a znode. Made by [`Client::delete`] it is carried out when it is awaited; made by [`Delete::new`] it is part of a
 /// [`Multi`](super::Multi).
@@ -32,7 +32,7 @@ impl<'a, C> Delete<'a, C> {
         self
     }
 
-    pub(super) fn request<'r>(&self, client: &Client) -> Result<WriteRequest<'r>, Failure>
+    pub(super) fn request<'r>(&self, client: &Client) -> Result<WriteRequest<'r>, RequestError>
     where
         'a: 'r,
     {
@@ -64,7 +64,7 @@ impl Client {
     /// client.delete_surely(mine);
     /// # }
     /// ```
-    pub fn delete_surely(&self, path: &str) {
+    pub fn delete_guaranteed(&self, path: &str) {
         let (client, path) = (self.clone(), path.to_owned());
         self.shared().runtime.spawn(Box::pin(async move {
             let retry = Retry::exponential();
@@ -80,7 +80,7 @@ impl Client {
 
 impl<'a> IntoFuture for Delete<'a, &'a Client> {
     type Output = Result<(), DeleteError>;
-    type IntoFuture = Pending<'a, Self::Output>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {

@@ -3,9 +3,9 @@ use std::future::IntoFuture;
 use wire::{OpCode, ReconfigRequest, WatchRequest};
 
 use super::read::{Node, node};
-use crate::client::{Client, encoded};
+use crate::client::{Client, encode};
 use crate::error::{ReadError, ReconfigError};
-use crate::runtime::Pending;
+use crate::runtime::BoxFuture;
 use crate::watch::Watch;
 
 /// It is there for all, whatever part of the tree they see.
@@ -47,24 +47,25 @@ impl<'a> Reconfigure<'a> {
         self
     }
 
-    async fn change(self) -> Result<Node, ReconfigError> {
+    async fn execute(self) -> Result<Node, ReconfigError> {
         let request = ReconfigRequest {
             joining_servers: self.joining.map(Into::into),
             leaving_servers: self.leaving.map(Into::into),
             new_members: self.members.map(Into::into),
             config_id: self.version,
         };
-        let answer = self.client.call::<ReconfigError>(OpCode::Reconfig, encoded(&request)).await?;
-        Ok(node(&answer.body)?)
+        let response =
+            self.client.call::<ReconfigError>(OpCode::Reconfig, encode(&request)).await?;
+        Ok(node(&response.body)?)
     }
 }
 
 impl<'a> IntoFuture for Reconfigure<'a> {
     type Output = Result<Node, ReconfigError>;
-    type IntoFuture = Pending<'a, Self::Output>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.change())
+        Box::pin(self.execute())
     }
 }
 
@@ -80,9 +81,9 @@ impl Client {
     /// # Errors
     /// [`ReadError`].
     pub async fn config(&self) -> Result<Node, ReadError> {
-        let request = encoded(&WatchRequest { path: CONFIG.into(), watch: false });
-        let answer = self.call::<ReadError>(OpCode::GetData, request).await?;
-        Ok(node(&answer.body)?)
+        let request = encode(&WatchRequest { path: CONFIG.into(), watch: false });
+        let response = self.call::<ReadError>(OpCode::GetData, request).await?;
+        Ok(node(&response.body)?)
     }
 
     /// The same, and hears of the next change of it.

@@ -5,18 +5,18 @@ use wire::{
     WriteRequest, read_results,
 };
 
+use super::body_reader;
 use super::create::{Create, Created};
 use super::delete::Delete;
-use super::fields;
 use super::read::Node;
 use super::set::Set;
 use crate::client::Client;
-use crate::error::{AccessError, Failure, MultiError, ReadError, Refusal};
-use crate::runtime::Pending;
+use crate::error::{AccessError, MultiError, ReadError, Refusal, RequestError};
+use crate::runtime::BoxFuture;
 
 /// What has become of a part of a multi.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Done {
+pub enum OpResult {
     /// A znode was created.
     Created(Created),
     /// Data was set.
@@ -32,35 +32,35 @@ pub enum Done {
 #[must_use = "nothing is carried out before this is awaited"]
 pub struct Multi<'a> {
     client: &'a Client,
-    parts: Result<Vec<WriteRequest<'a>>, Failure>,
+    parts: Result<Vec<WriteRequest<'a>>, RequestError>,
 }
 
 impl<'a> Multi<'a> {
     /// A znode has to have this version; -1 is any.
     pub fn check(self, path: &'a str, version: i32) -> Multi<'a> {
         let path = self.client.server_path(path);
-        self.and(path.map(|path| WriteRequest::Check(CheckVersionRequest { path, version })))
+        self.push(path.map(|path| WriteRequest::Check(CheckVersionRequest { path, version })))
     }
 
     /// A znode is created.
     pub fn create(self, create: Create<'a>) -> Multi<'a> {
         let request = create.request(self.client);
-        self.and(request)
+        self.push(request)
     }
 
     /// A znode's data is set.
     pub fn set(self, set: Set<'a>) -> Multi<'a> {
         let request = set.request(self.client);
-        self.and(request)
+        self.push(request)
     }
 
     /// A znode is deleted.
     pub fn delete(self, delete: Delete<'a>) -> Multi<'a> {
         let request = delete.request(self.client);
-        self.and(request)
+        self.push(request)
     }
 
-    fn and(mut self, part: Result<WriteRequest<'a>, Failure>) -> Multi<'a> {
+    fn push(mut self, part: Result<WriteRequest<'a>, RequestError>) -> Multi<'a> {
         match (&mut self.parts, part) {
             (Ok(parts), Ok(part)) => parts.push(part),
             (Ok(_), Err(failure)) => self.parts = Err(failure),
@@ -69,34 +69,34 @@ impl<'a> Multi<'a> {
         self
     }
 
-    async fn carry_out(self) -> Result<Vec<Done>, MultiError> {
+    async fn execute(self) -> Result<Vec<OpResult>, MultiError> {
         let mut body = Vec::new();
         WriteRequest::Multi(self.parts?).write(&mut body);
-        let answer = self.client.call::<MultiError>(OpCode::Multi, body).await?;
-        let results = results(&answer.body)?;
+        let response = self.client.call::<MultiError>(OpCode::Multi, body).await?;
+        let results = results(&response.body)?;
         // Those before the one that failed say 0, those behind it that something else went wrong.
         let refusal = |(part, result): (usize, &MultiResult<'_>)| match result {
             MultiResult::Error(code) if *code != 0 => Some((part, *code)),
             _ => None,
         };
         if let Some((part, code)) = results.iter().enumerate().find_map(refusal) {
-            let code = ErrorCode::from_code(code).ok_or(Failure::RefusedWith(code))?;
+            let code = ErrorCode::from_code(code).ok_or(RequestError::RefusedWith(code))?;
             return Err(MultiError::Part { part, code });
         }
-        Ok(results.into_iter().map(|result| self.client.done(result)).collect())
+        Ok(results.into_iter().map(|result| self.client.op_result(result)).collect())
     }
 }
 
-fn results(body: &[u8]) -> Result<Vec<MultiResult<'_>>, Failure> {
-    read_results(&mut fields(body)).map_err(Failure::Unreadable)
+fn results(body: &[u8]) -> Result<Vec<MultiResult<'_>>, RequestError> {
+    read_results(&mut body_reader(body)).map_err(RequestError::Unreadable)
 }
 
 impl<'a> IntoFuture for Multi<'a> {
-    type Output = Result<Vec<Done>, MultiError>;
-    type IntoFuture = Pending<'a, Self::Output>;
+    type Output = Result<Vec<OpResult>, MultiError>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.carry_out())
+        Box::pin(self.execute())
     }
 }
 
@@ -146,30 +146,33 @@ impl Client {
             WatchRequest { path: self.server_path(path)?, watch: false }.write(&mut body);
         }
         MultiHeader::END.write(&mut body);
-        let answer = self.call::<AccessError>(OpCode::MultiRead, body).await?;
+        let response = self.call::<AccessError>(OpCode::MultiRead, body).await?;
         let node = |result| match result {
             MultiResult::Data(data, stat) => {
                 Ok(Node { data: data.unwrap_or_default().to_vec(), is_null: data.is_none(), stat })
             }
             MultiResult::Error(code) => Err(Refusal(code).into()),
-            _ => Err(Failure::RefusedWith(0).into()),
+            _ => Err(RequestError::RefusedWith(0).into()),
         };
-        Ok(results(&answer.body)?.into_iter().map(node).collect())
+        Ok(results(&response.body)?.into_iter().map(node).collect())
     }
 
-    fn done(&self, result: MultiResult<'_>) -> Done {
+    fn op_result(&self, result: MultiResult<'_>) -> OpResult {
         let created = |path: &str, stat| {
-            Done::Created(Created { path: self.shared().chroot.to_client(path).to_owned(), stat })
+            OpResult::Created(Created {
+                path: self.shared().chroot.to_client(path).to_owned(),
+                stat,
+            })
         };
         match result {
             MultiResult::Create(path) => created(&path, Stat::default()),
             MultiResult::Create2(path, stat) => created(&path, stat),
-            MultiResult::SetData(stat) => Done::Set(stat),
-            MultiResult::Delete => Done::Deleted,
+            MultiResult::SetData(stat) => OpResult::Set(stat),
+            MultiResult::Delete => OpResult::Deleted,
             MultiResult::Check
             | MultiResult::Children(_)
             | MultiResult::Data(..)
-            | MultiResult::Error(_) => Done::Checked,
+            | MultiResult::Error(_) => OpResult::Checked,
         }
     }
 }

@@ -3,9 +3,9 @@ use wire::{
     PathRequest, Stat, Text,
 };
 
-use super::{fields, read};
-use crate::client::{Client, encoded};
-use crate::error::{AccessError, Failure, ReadError};
+use super::{body_reader, read};
+use crate::client::{Client, encode};
+use crate::error::{AccessError, ReadError, RequestError};
 
 /// A znode's data.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -27,15 +27,15 @@ pub struct Children {
     pub stat: Stat,
 }
 
-pub(super) fn node(body: &[u8]) -> Result<Node, Failure> {
+pub(super) fn node(body: &[u8]) -> Result<Node, RequestError> {
     let DataResponse { data, stat } = read(body)?;
     Ok(Node { data: data.unwrap_or_default().to_vec(), is_null: data.is_none(), stat })
 }
 
-pub(super) fn children(body: &[u8]) -> Result<Children, Failure> {
-    let mut input = fields(body);
-    let ChildrenResponse { children } = input.read().map_err(Failure::Unreadable)?;
-    let stat = input.read().map_err(Failure::Unreadable)?;
+pub(super) fn children(body: &[u8]) -> Result<Children, RequestError> {
+    let mut input = body_reader(body);
+    let ChildrenResponse { children } = input.read().map_err(RequestError::Unreadable)?;
+    let stat = input.read().map_err(RequestError::Unreadable)?;
     Ok(Children { names: children.into_iter().map(Text::into_owned).collect(), stat })
 }
 
@@ -52,9 +52,9 @@ impl Client {
     /// # Errors
     /// [`ReadError`].
     pub async fn get(&self, path: &str) -> Result<Node, ReadError> {
-        let request = encoded(&wire::WatchRequest { path: self.server_path(path)?, watch: false });
-        let answer = self.call::<ReadError>(OpCode::GetData, request).await?;
-        Ok(node(&answer.body)?)
+        let request = encode(&wire::WatchRequest { path: self.server_path(path)?, watch: false });
+        let response = self.call::<ReadError>(OpCode::GetData, request).await?;
+        Ok(node(&response.body)?)
     }
 
     /// Looks whether a znode exists.
@@ -70,9 +70,9 @@ impl Client {
     /// # Errors
     /// [`AccessError`].
     pub async fn exists(&self, path: &str) -> Result<Option<Stat>, AccessError> {
-        let request = encoded(&wire::WatchRequest { path: self.server_path(path)?, watch: false });
+        let request = encode(&wire::WatchRequest { path: self.server_path(path)?, watch: false });
         match self.call::<AccessError>(OpCode::Exists, request).await {
-            Ok(answer) => Ok(Some(read(&answer.body)?)),
+            Ok(response) => Ok(Some(read(&response.body)?)),
             Err(error) if error.code() == Some(ErrorCode::NoNode) => Ok(None),
             Err(error) => Err(error),
         }
@@ -91,9 +91,9 @@ impl Client {
     /// # Errors
     /// [`ReadError`].
     pub async fn children(&self, path: &str) -> Result<Children, ReadError> {
-        let request = encoded(&wire::WatchRequest { path: self.server_path(path)?, watch: false });
-        let answer = self.call::<ReadError>(OpCode::GetChildren2, request).await?;
-        Ok(children(&answer.body)?)
+        let request = encode(&wire::WatchRequest { path: self.server_path(path)?, watch: false });
+        let response = self.call::<ReadError>(OpCode::GetChildren2, request).await?;
+        Ok(children(&response.body)?)
     }
 
     /// Reads who may do what with a znode.
@@ -108,9 +108,9 @@ impl Client {
     /// # Errors
     /// [`ReadError`].
     pub async fn acl(&self, path: &str) -> Result<(Vec<Acl<'static>>, Stat), ReadError> {
-        let request = encoded(&PathRequest { path: self.server_path(path)? });
-        let answer = self.call::<ReadError>(OpCode::GetAcl, request).await?;
-        let AclResponse { acl, stat } = read(&answer.body)?;
+        let request = encode(&PathRequest { path: self.server_path(path)? });
+        let response = self.call::<ReadError>(OpCode::GetAcl, request).await?;
+        let AclResponse { acl, stat } = read(&response.body)?;
         Ok((acl.into_iter().map(Acl::into_owned).collect(), stat))
     }
 
@@ -125,9 +125,9 @@ impl Client {
     /// # Errors
     /// [`ReadError`].
     pub async fn count_descendants(&self, path: &str) -> Result<usize, ReadError> {
-        let request = encoded(&PathRequest { path: self.server_path(path)? });
-        let answer = self.call::<ReadError>(OpCode::GetAllChildrenNumber, request).await?;
-        let count: i32 = read(&answer.body)?;
+        let request = encode(&PathRequest { path: self.server_path(path)? });
+        let response = self.call::<ReadError>(OpCode::GetAllChildrenNumber, request).await?;
+        let count: i32 = read(&response.body)?;
         Ok(usize::try_from(count).unwrap_or(0))
     }
 
@@ -144,13 +144,13 @@ impl Client {
     pub async fn ephemerals(&self, prefix: &str) -> Result<Vec<String>, AccessError> {
         // A prefix need not be a path.
         let path = self.shared().chroot.to_server(prefix);
-        let answer =
-            self.call::<AccessError>(OpCode::GetEphemerals, encoded(&PathRequest { path })).await?;
-        let ChildrenResponse { children } = read(&answer.body)?;
-        let shown = |path: Text<'_>| self.shared().chroot.to_client(&path).to_owned();
+        let response =
+            self.call::<AccessError>(OpCode::GetEphemerals, encode(&PathRequest { path })).await?;
+        let ChildrenResponse { children } = read(&response.body)?;
+        let to_client = |path: Text<'_>| self.shared().chroot.to_client(&path).to_owned();
         // The server compares letters, not names.
-        let ours = children.into_iter().filter(|path| self.shared().chroot.has(path));
-        Ok(ours.map(shown).collect())
+        let ours = children.into_iter().filter(|path| self.shared().chroot.contains(path));
+        Ok(ours.map(to_client).collect())
     }
 
     /// Waits until the server has all that was decided before this was asked. What is read afterwards is no older.
@@ -165,7 +165,7 @@ impl Client {
     /// # Errors
     /// [`AccessError`].
     pub async fn sync(&self, path: &str) -> Result<(), AccessError> {
-        let request = encoded(&PathRequest { path: self.server_path(path)? });
+        let request = encode(&PathRequest { path: self.server_path(path)? });
         self.call::<AccessError>(OpCode::Sync, request).await.map(drop)
     }
 
@@ -182,8 +182,8 @@ impl Client {
     /// # Errors
     /// [`AccessError`].
     pub async fn who_am_i(&self) -> Result<Vec<Id<'static>>, AccessError> {
-        let answer = self.call::<AccessError>(OpCode::WhoAmI, Vec::new()).await?;
-        let infos: Vec<ClientInfo<'_>> = read(&answer.body)?;
+        let response = self.call::<AccessError>(OpCode::WhoAmI, Vec::new()).await?;
+        let infos: Vec<ClientInfo<'_>> = read(&response.body)?;
         let id =
             |info: ClientInfo<'_>| Id::new(info.auth_scheme.into_owned(), info.user.into_owned());
         Ok(infos.into_iter().map(id).collect())

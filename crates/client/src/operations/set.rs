@@ -3,9 +3,9 @@ use std::future::IntoFuture;
 use wire::{Acl, OpCode, SetAclRequest, SetDataRequest, Stat, WriteRequest};
 
 use super::read;
-use crate::client::{Client, encoded};
-use crate::error::{Failure, SetAclError, SetError};
-use crate::runtime::Pending;
+use crate::client::{Client, encode};
+use crate::error::{RequestError, SetAclError, SetError};
+use crate::runtime::BoxFuture;
 
 /// Sets a znode's data. Made by [`Client::set`] it is carried out when it is awaited; made by [`Set::new`] it is part of a
 /// [`Multi`](super::Multi).
@@ -38,7 +38,7 @@ impl<'a, C> Set<'a, C> {
         self
     }
 
-    pub(super) fn request<'r>(&self, client: &Client) -> Result<WriteRequest<'r>, Failure>
+    pub(super) fn request<'r>(&self, client: &Client) -> Result<WriteRequest<'r>, RequestError>
     where
         'a: 'r,
     {
@@ -83,14 +83,14 @@ impl Client {
 
 impl<'a> IntoFuture for Set<'a, &'a Client> {
     type Output = Result<Stat, SetError>;
-    type IntoFuture = Pending<'a, Self::Output>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
             let mut body = Vec::new();
             self.request(self.client)?.write(&mut body);
-            let answer = self.client.call::<SetError>(OpCode::SetData, body).await?;
-            Ok(read(&answer.body)?)
+            let response = self.client.call::<SetError>(OpCode::SetData, body).await?;
+            Ok(read(&response.body)?)
         })
     }
 }
@@ -115,15 +115,15 @@ impl SetAcl<'_> {
 
 impl<'a> IntoFuture for SetAcl<'a> {
     type Output = Result<Stat, SetAclError>;
-    type IntoFuture = Pending<'a, Self::Output>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
             let SetAcl { client, path, acl, version } = self;
             let path = client.server_path(path)?;
             let request = SetAclRequest { path, acl: Some(acl.to_vec()), version };
-            let answer = client.call::<SetAclError>(OpCode::SetAcl, encoded(&request)).await?;
-            Ok(read(&answer.body)?)
+            let response = client.call::<SetAclError>(OpCode::SetAcl, encode(&request)).await?;
+            Ok(read(&response.body)?)
         })
     }
 }

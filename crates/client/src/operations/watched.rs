@@ -3,9 +3,9 @@ use wire::{ErrorCode, OpCode, Stat, Text, WatchRequest};
 
 use super::read;
 use super::read::{Children, Node, children, node};
-use crate::client::{Client, accept, encoded};
+use crate::client::{Client, check_status, encode};
 use crate::error::{AccessError, ReadError, Refusal};
-use crate::shared::{Answer, add_watch};
+use crate::shared::{Response, add_watch};
 use crate::watch::Watch;
 
 impl Client {
@@ -30,8 +30,8 @@ impl Client {
     }
 
     pub(super) async fn data_and_watch(&self, path: Text<'_>) -> Result<(Node, Watch), ReadError> {
-        let (answer, watch) = self.read_and_watch(OpCode::GetData, path, WatchKind::Data).await?;
-        Ok((node(&accept::<ReadError>(answer)?.body)?, watch))
+        let (response, watch) = self.read_and_watch(OpCode::GetData, path, WatchKind::Data).await?;
+        Ok((node(&check_status::<ReadError>(response)?.body)?, watch))
     }
 
     /// Looks whether a znode exists, and hears of the next change: that it was created, set, or deleted.
@@ -49,11 +49,11 @@ impl Client {
     /// [`AccessError`]; there is no watch then.
     pub async fn exists_and_watch(&self, path: &str) -> Result<(Option<Stat>, Watch), AccessError> {
         let path = self.server_path(path)?;
-        let (answer, watch) = self.read_and_watch(OpCode::Exists, path, WatchKind::Exist).await?;
-        if answer.err == ErrorCode::NoNode.code() {
+        let (response, watch) = self.read_and_watch(OpCode::Exists, path, WatchKind::Exist).await?;
+        if response.err == ErrorCode::NoNode.code() {
             return Ok((None, watch));
         }
-        Ok((Some(read(&accept::<AccessError>(answer)?.body)?), watch))
+        Ok((Some(read(&check_status::<AccessError>(response)?.body)?), watch))
     }
 
     /// Lists a znode's children, and hears of the next change: that one came or went, or the znode itself did.
@@ -70,9 +70,9 @@ impl Client {
     /// [`ReadError`]; there is no watch then.
     pub async fn children_and_watch(&self, path: &str) -> Result<(Children, Watch), ReadError> {
         let path = self.server_path(path)?;
-        let asked = self.read_and_watch(OpCode::GetChildren2, path, WatchKind::Children);
-        let (answer, watch) = asked.await?;
-        Ok((children(&accept::<ReadError>(answer)?.body)?, watch))
+        let pending = self.read_and_watch(OpCode::GetChildren2, path, WatchKind::Children);
+        let (response, watch) = pending.await?;
+        Ok((children(&check_status::<ReadError>(response)?.body)?, watch))
     }
 
     async fn read_and_watch(
@@ -80,15 +80,16 @@ impl Client {
         op: OpCode,
         path: Text<'_>,
         kind: WatchKind,
-    ) -> Result<(Answer, Watch), crate::error::Failure> {
-        let body = encoded(&WatchRequest { path: path.as_ref().into(), watch: true });
+    ) -> Result<(Response, Watch), crate::error::RequestError> {
+        let body = encode(&WatchRequest { path: path.as_ref().into(), watch: true });
         // The session has one name for both: which of them it is depends on the answer.
-        let told = if kind == WatchKind::Exist { WatchKind::Data } else { kind };
+        let session_kind = if kind == WatchKind::Exist { WatchKind::Data } else { kind };
         let watching =
-            Watching::Adds(session::Watch { kind: told, path: path.clone().into_owned() });
+            Watching::Adds(session::Watch { kind: session_kind, path: path.clone().into_owned() });
         let watch = Watch::new(self, &path, kind);
-        let answer = self.shared().ask(Request { op, body, watching }, Some(watch.key())).await?;
-        Ok((answer, watch))
+        let response =
+            self.shared().request(Request { op, body, watching }, Some(watch.key())).await?;
+        Ok((response, watch))
     }
 
     /// Hears of all that the server tells this session, whoever has asked for it: each change once.
@@ -103,7 +104,7 @@ impl Client {
     /// ```
     #[must_use]
     pub fn notifications(&self) -> Watch {
-        Watch::of_all(self)
+        Watch::for_all_events(self)
     }
 
     /// Hears of every change of a znode from now on, and of its children's coming and going. It need not exist. Since ZooKeeper 3.6.
@@ -144,8 +145,8 @@ impl Client {
     async fn add_watch(&self, path: &str, kind: WatchKind) -> Result<Watch, AccessError> {
         let path = self.server_path(path)?;
         let watch = Watch::new(self, &path, kind);
-        let answer = self.shared().ask(add_watch(&path, kind), Some(watch.key())).await?;
-        let code: i32 = read(&accept::<AccessError>(answer)?.body)?;
+        let response = self.shared().request(add_watch(&path, kind), Some(watch.key())).await?;
+        let code: i32 = read(&check_status::<AccessError>(response)?.body)?;
         if code == 0 { Ok(watch) } else { Err(Refusal(code).into()) }
     }
 }

@@ -8,11 +8,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use base::{Now, Prng, ServerId, SessionId, Zxid};
 use bytes::Bytes;
 use node::zab::{
-    Ensemble, Epochs, History, Input as Fact, Kept, Notification, Packet, Patience, Quorum, Timing,
+    ElectionTimeouts, Epochs, History, Input as ZabInput, Notification, Packet, Quorum,
+    QuorumConfig, Retention, Timing,
 };
 use node::{
-    Append, Brain, Chore, Handshake, Input, Introduction, LocalSessions, Membership, News, Order,
-    Replica, Reread, Said, Standing, Ticket,
+    AppendBatch, DiskOp, Handshake, Input, LocalSessions, LogPosition, MemberEffect, PeerIdentity,
+    PeerInput, PeerMessage, QuorumSettings, Reload, Replica, ServerCore, ServerMode,
 };
 use tree::{ConnId, Options, Tree, Watches};
 use wire::{CreateRequest, Limits, LogEntry, OpCode, Packets, PathRequest, Record, ReplyHeader};
@@ -22,9 +23,9 @@ use crate::world::{Client, Clients, WALL_START_MS, WatchCell, settings};
 type Log = Vec<(Zxid, Bytes)>;
 
 /// What is under way on a link.
-enum Carried {
-    Said(Vec<u8>),
-    State(Zxid, Log),
+enum Frame {
+    Message(Vec<u8>),
+    Snapshot(Zxid, Log),
 }
 
 /// What survives a crash.
@@ -32,18 +33,18 @@ enum Carried {
 struct Disk {
     log: Log,
     epochs: Epochs,
-    aside: Log,
+    staged: Log,
 }
 
 struct Process {
-    brain: Brain,
+    server_core: ServerCore,
     replica: Replica<WatchCell>,
     clients: Clients,
-    chores: VecDeque<Chore>,
+    disk_ops: VecDeque<DiskOp>,
     /// All that the disk will hold once it has done its chores, for whole states to be made of.
     written: Log,
-    is_aside: bool,
-    wants_state: Option<Ticket>,
+    is_staging: bool,
+    awaited_snapshot: Option<LogPosition>,
     /// The leader to which there is a link.
     leader: Option<ServerId>,
 }
@@ -56,7 +57,7 @@ fn replay(log: &Log) -> Tree {
     tree
 }
 
-fn entries(append: &Append) -> Log {
+fn entries(append: &AppendBatch) -> Log {
     let zxids = append.entries.iter().map(|(zxid, _)| *zxid);
     zxids.zip(append.payloads().map(Bytes::copy_from_slice)).collect()
 }
@@ -68,12 +69,12 @@ struct Writer {
     is_connecting: bool,
     session: SessionId,
     seen: Zxid,
-    asked: u32,
+    sent: u32,
     /// What it waits for, oldest first: the xid, and the node that it creates.
     waiting: VecDeque<(i32, Option<String>)>,
 }
 
-struct World {
+struct Cluster {
     voters: i64,
     prng: Prng,
     now: Now,
@@ -81,26 +82,26 @@ struct World {
     disks: BTreeMap<ServerId, Disk>,
     processes: BTreeMap<ServerId, Process>,
     votes: BTreeMap<(ServerId, ServerId), Notification>,
-    links: BTreeMap<(ServerId, ServerId), VecDeque<Carried>>,
+    links: BTreeMap<(ServerId, ServerId), VecDeque<Frame>>,
     writers: Vec<Writer>,
     connections: u64,
     acknowledged: BTreeSet<String>,
-    states: usize,
+    snapshots: usize,
 }
 
 impl Writer {
     /// Its connection is gone, and what became of its requests nobody knows.
-    fn leave(&mut self) {
+    fn disconnect(&mut self) {
         (self.at, self.is_connecting) = (None, false);
         self.waiting.clear();
     }
 }
 
-impl World {
-    fn new(seed: u64) -> World {
+impl Cluster {
+    fn new(seed: u64) -> Cluster {
         let voters = if seed.is_multiple_of(3) { 5 } else { 3 };
         let ids: Vec<ServerId> = (1..=voters + 1).map(ServerId).collect();
-        World {
+        Cluster {
             voters,
             prng: Prng::new(seed),
             now: Now { mono_ms: 0, wall_ms: WALL_START_MS },
@@ -112,7 +113,7 @@ impl World {
             writers: (0..4).map(|_| Writer::default()).collect(),
             connections: 0,
             acknowledged: BTreeSet::new(),
-            states: 0,
+            snapshots: 0,
         }
     }
 
@@ -120,8 +121,8 @@ impl World {
         let disk = &self.disks[&id];
         let mut tree = replay(&disk.log);
         let kept = disk.log.len().saturating_sub(4);
-        let base = kept.checked_sub(1).map_or(Zxid::ZERO, |place| disk.log[place].0);
-        let ensemble = Ensemble {
+        let base = kept.checked_sub(1).map_or(Zxid::ZERO, |index| disk.log[index].0);
+        let ensemble = QuorumConfig {
             quorum: Quorum::Majority((1..=self.voters).map(ServerId).collect()),
             observers: [ServerId(self.voters + 1)].into(),
         };
@@ -129,203 +130,203 @@ impl World {
             tick_ms: 100,
             init_ms: 1000,
             sync_ms: 500,
-            rest_ms_max: 100,
-            election: Patience { settle_ms: 20, resend_ms_min: 50, resend_ms_max: 400 },
+            backoff_ms_max: 100,
+            election: ElectionTimeouts { settle_ms: 20, resend_ms_min: 50, resend_ms_max: 400 },
             epoch_txns_max: u32::MAX,
         };
-        let kept_most = Kept { count: 4, bytes: 10_000 };
-        let membership = Membership {
+        let retention = Retention { count: 4, bytes: 10_000 };
+        let quorum_settings = QuorumSettings {
             is_quarantined: false,
             members: String::new(),
             me: id,
             ensemble,
             timing,
             leader_serves: true,
-            local_sessions: LocalSessions::Never,
-            shows_after_ms: None,
+            local_sessions: LocalSessions::Disabled,
+            read_only_after_ms: None,
             epochs: disk.epochs,
             history: History::recovered(
                 base,
                 disk.log[kept..].iter().cloned(),
                 Zxid::ZERO,
-                kept_most,
+                retention,
             ),
         };
         let settings = node::Settings { server_id: id.0.to_le_bytes()[0], ..settings() };
-        let brain = Brain::member(settings, &mut tree, self.now, membership);
+        let server_core = ServerCore::member(settings, &mut tree, self.now, quorum_settings);
         let process = Process {
-            brain,
+            server_core,
             replica: Replica { tree, watches: WatchCell(RefCell::new(Watches::new(0))) },
             clients: Clients::default(),
-            chores: VecDeque::new(),
+            disk_ops: VecDeque::new(),
             written: disk.log.clone(),
-            is_aside: false,
-            wants_state: None,
+            is_staging: false,
+            awaited_snapshot: None,
             leader: None,
         };
         self.processes.insert(id, process);
-        self.turn(id);
+        self.drain_effects(id);
     }
 
     fn crash(&mut self, id: ServerId) {
         if self.processes.remove(&id).is_none() {
             return;
         }
-        self.disks.get_mut(&id).unwrap().aside.clear();
+        self.disks.get_mut(&id).unwrap().staged.clear();
         self.votes.retain(|(from, to), _| *from != id && *to != id);
-        self.cut(id);
+        self.cut_links(id);
         for writer in self.writers.iter_mut().filter(|it| it.at.is_some_and(|at| at.0 == id)) {
-            writer.leave();
+            writer.disconnect();
         }
         for other in self.ids.clone() {
-            self.tell(other, News::Agreement(Fact::Unreachable(id)));
+            self.handle_peer_input(other, PeerInput::Zab(ZabInput::Unreachable(id)));
         }
     }
 
     /// Ends all links of a server; the others hear of it.
-    fn cut(&mut self, id: ServerId) {
+    fn cut_links(&mut self, id: ServerId) {
         let ends: Vec<_> = self.links.keys().copied().filter(|(a, _)| *a == id).collect();
         for (_, other) in ends {
-            self.hang_up(id, other);
+            self.disconnect(id, other);
         }
     }
 
-    fn hang_up(&mut self, id: ServerId, other: ServerId) {
+    fn disconnect(&mut self, id: ServerId, other: ServerId) {
         self.links.remove(&(id, other));
         if self.links.remove(&(other, id)).is_some() {
-            self.tell(other, News::Agreement(Fact::Disconnected(id)));
+            self.handle_peer_input(other, PeerInput::Zab(ZabInput::Disconnected(id)));
         }
     }
 
-    fn tell(&mut self, id: ServerId, news: News) {
+    fn handle_peer_input(&mut self, id: ServerId, peer_input: PeerInput) {
         let Some(process) = self.processes.get_mut(&id) else { return };
-        let Process { brain, replica, clients, .. } = process;
-        brain.hear(replica, self.now, news, clients);
+        let Process { server_core, replica, clients, .. } = process;
+        server_core.handle_peer_input(replica, self.now, peer_input, clients);
         // Sometimes more comes before the server gets on.
         if !self.prng.one_in(3) {
-            self.turn(id);
+            self.drain_effects(id);
         }
     }
 
     /// What the hub does after every message.
-    fn turn(&mut self, id: ServerId) {
+    fn drain_effects(&mut self, id: ServerId) {
         loop {
             let Some(process) = self.processes.get_mut(&id) else { return };
-            let Process { brain, replica, clients, .. } = process;
-            if let Some(order) = brain.poll_order(self.now) {
-                self.carry_out(id, order);
-            } else if brain.has_committed() {
-                brain.apply_committed(replica, self.now, clients);
+            let Process { server_core, replica, clients, .. } = process;
+            if let Some(effect) = server_core.poll_effect(self.now) {
+                self.execute(id, effect);
+            } else if server_core.has_committed() {
+                server_core.apply_committed(replica, self.now, clients);
             } else {
                 return;
             }
         }
     }
 
-    fn carry_out(&mut self, id: ServerId, order: Order) {
-        if let Order::Connect(leader) = order
+    fn execute(&mut self, id: ServerId, effect: MemberEffect) {
+        if let MemberEffect::Connect(leader) = effect
             && !self.processes.contains_key(&leader)
         {
-            return self.tell(id, News::Agreement(Fact::Disconnected(leader)));
+            return self.handle_peer_input(id, PeerInput::Zab(ZabInput::Disconnected(leader)));
         }
         let process = self.processes.get_mut(&id).unwrap();
-        match order {
-            Order::Notify(to, said) => drop(self.votes.insert((id, to), said)),
-            Order::Connect(leader) => {
+        match effect {
+            MemberEffect::Notify(to, message) => drop(self.votes.insert((id, to), message)),
+            MemberEffect::Connect(leader) => {
                 process.leader = Some(leader);
                 self.links.insert((id, leader), VecDeque::new());
                 self.links.insert((leader, id), VecDeque::new());
-                self.tell(id, News::Agreement(Fact::Connected(leader)));
+                self.handle_peer_input(id, PeerInput::Zab(ZabInput::Connected(leader)));
             }
-            Order::HangUp(on, _) => self.hang_up(id, on),
-            Order::Tell(to, said) => {
+            MemberEffect::Disconnect(on, _) => self.disconnect(id, on),
+            MemberEffect::Send(to, message) => {
                 let mut bytes = Vec::new();
-                said.write(Introduction { server: id, votes: id.0 <= self.voters }, &mut bytes);
+                message.write(PeerIdentity { server: id, votes: id.0 <= self.voters }, &mut bytes);
                 if let Some(link) = self.links.get_mut(&(id, to)) {
-                    link.push_back(Carried::Said(bytes));
+                    link.push_back(Frame::Message(bytes));
                 }
             }
-            Order::SendState { to, view, .. } => {
+            MemberEffect::SendSnapshot { to, view, .. } => {
                 let at = view.last_zxid();
                 drop(process.replica.tree.end_view(&view));
                 let log = process.written.iter().filter(|(zxid, _)| *zxid <= at).cloned().collect();
                 if let Some(link) = self.links.get_mut(&(id, to)) {
                     let mut bytes = Vec::new();
-                    let me = Introduction { server: id, votes: id.0 <= self.voters };
-                    Said::Zab(Packet::Snap(at)).write(me, &mut bytes);
-                    link.extend([Carried::Said(bytes), Carried::State(at, log)]);
+                    let me = PeerIdentity { server: id, votes: id.0 <= self.voters };
+                    PeerMessage::Zab(Packet::Snap(at)).write(me, &mut bytes);
+                    link.extend([Frame::Message(bytes), Frame::Snapshot(at, log)]);
                 }
             }
-            Order::TakeState(ticket) => process.wants_state = Some(ticket),
-            Order::Disk(chore) => {
-                match &chore {
-                    Chore::Append(append) => process.written.extend(entries(append)),
-                    Chore::Truncate(to, _) => process.written.retain(|(zxid, _)| *zxid <= to.zxid),
+            MemberEffect::ReceiveSnapshot(position) => process.awaited_snapshot = Some(position),
+            MemberEffect::Disk(disk_op) => {
+                match &disk_op {
+                    DiskOp::Append(append) => process.written.extend(entries(append)),
+                    DiskOp::Truncate(to, _) => process.written.retain(|(zxid, _)| *zxid <= to.zxid),
                     _ => {}
                 }
-                process.chores.push_back(chore);
+                process.disk_ops.push_back(disk_op);
             }
-            Order::Look(_) => {
-                (process.leader, process.wants_state) = (None, None);
-                self.cut(id);
+            MemberEffect::StartElection(_) => {
+                (process.leader, process.awaited_snapshot) = (None, None);
+                self.cut_links(id);
             }
-            Order::Serve(..) | Order::Retire(_) => {}
+            MemberEffect::StartServing(..) | MemberEffect::DropTree(_) => {}
         }
     }
 
     /// The disk does its next chore.
-    fn work(&mut self, id: ServerId) {
-        self.turn(id);
+    fn run_disk_op(&mut self, id: ServerId) {
+        self.drain_effects(id);
         let Some(process) = self.processes.get_mut(&id) else { return };
-        let Some(chore) = process.chores.pop_front() else { return };
+        let Some(disk_op) = process.disk_ops.pop_front() else { return };
         let disk = self.disks.get_mut(&id).unwrap();
-        match chore {
-            Chore::Append(append) => {
-                let log = if process.is_aside { &mut disk.aside } else { &mut disk.log };
+        match disk_op {
+            DiskOp::Append(append) => {
+                let log = if process.is_staging { &mut disk.staged } else { &mut disk.log };
                 log.extend(entries(&append));
-                process.brain.persisted(self.now, append.ticket);
-                self.turn(id);
+                process.server_core.handle_persisted(self.now, append.position);
+                self.drain_effects(id);
             }
-            Chore::Truncate(to, reread) => {
+            DiskOp::Truncate(to, reload) => {
                 disk.log.retain(|(zxid, _)| *zxid <= to.zxid);
-                process.brain.persisted(self.now, to);
-                self.turn(id);
+                process.server_core.handle_persisted(self.now, to);
+                self.drain_effects(id);
                 let disk = &self.disks[&id];
-                if reread == Reread::Wanted {
+                if reload == Reload::Required {
                     let tree = Box::new(replay(&disk.log));
-                    self.tell(id, News::Reread(tree));
+                    self.handle_peer_input(id, PeerInput::Reloaded(tree));
                 }
             }
-            Chore::SaveAcceptedEpoch(epoch) => {
+            DiskOp::SaveAcceptedEpoch(epoch) => {
                 disk.epochs.accepted = epoch;
-                self.tell(id, News::Agreement(Fact::AcceptedEpochSaved(epoch)));
+                self.handle_peer_input(id, PeerInput::Zab(ZabInput::AcceptedEpochSaved(epoch)));
             }
-            Chore::SaveCurrentEpoch(epoch) => {
+            DiskOp::SaveCurrentEpoch(epoch) => {
                 disk.epochs.current = epoch;
-                self.tell(id, News::Agreement(Fact::CurrentEpochSaved(epoch)));
+                self.handle_peer_input(id, PeerInput::Zab(ZabInput::CurrentEpochSaved(epoch)));
             }
-            Chore::StepAside { is_resync, .. } => {
+            DiskOp::UseStaged { is_resync, .. } => {
                 // The repair would hide a divergence from the checks at the end.
                 assert!(!is_resync, "resynced, although no data was corrupted");
-                process.is_aside = true;
+                process.is_staging = true;
             }
-            Chore::Reload => {
+            DiskOp::Reload => {
                 let tree = Box::new(replay(&disk.log));
-                self.tell(id, News::Reread(tree));
+                self.handle_peer_input(id, PeerInput::Reloaded(tree));
             }
-            Chore::Discard(_) => {}
-            Chore::Quarantine { .. } => panic!("quarantined, although no quorum has lost data"),
-            Chore::Halt => unreachable!("nobody here changes the members"),
-            Chore::StepBack => {
-                process.is_aside = false;
-                disk.aside.clear();
+            DiskOp::DiscardStaged(_) => {}
+            DiskOp::Quarantine { .. } => panic!("quarantined, although no quorum has lost data"),
+            DiskOp::Halt => unreachable!("nobody here changes the members"),
+            DiskOp::AbortStaged => {
+                process.is_staging = false;
+                disk.staged.clear();
                 process.written = disk.log.clone();
             }
-            Chore::Adopt(epoch) => {
-                process.is_aside = false;
-                disk.log = std::mem::take(&mut disk.aside);
+            DiskOp::InstallSnapshot(epoch) => {
+                process.is_staging = false;
+                disk.log = std::mem::take(&mut disk.staged);
                 disk.epochs.current = epoch;
-                self.tell(id, News::Agreement(Fact::CurrentEpochSaved(epoch)));
+                self.handle_peer_input(id, PeerInput::Zab(ZabInput::CurrentEpochSaved(epoch)));
             }
         }
     }
@@ -335,22 +336,26 @@ impl World {
             self.processes.get(&to).is_some_and(|process| process.leader == Some(from));
         match self.links.get_mut(&(from, to)).and_then(VecDeque::pop_front) {
             None => {}
-            Some(Carried::Said(bytes)) => {
+            Some(Frame::Message(bytes)) => {
                 let run = Bytes::from(bytes);
                 let packet = Packets::new(&run, Limits::default()).next_packet().unwrap().unwrap();
-                let read = if is_from_leader { Said::of_leader } else { Said::of_learner };
-                let said = read(&packet).unwrap();
-                self.tell(to, News::Said(from, said));
+                let read = if is_from_leader {
+                    PeerMessage::decode_from_leader
+                } else {
+                    PeerMessage::decode_from_learner
+                };
+                let message = read(&packet).unwrap();
+                self.handle_peer_input(to, PeerInput::Message(from, message));
             }
-            Some(Carried::State(at, log)) => {
+            Some(Frame::Snapshot(at, log)) => {
                 let process = self.processes.get_mut(&to).unwrap();
-                let Some(ticket) = process.wants_state.take() else { return };
-                assert_eq!(ticket.zxid, at);
-                self.states += 1;
-                self.disks.get_mut(&to).unwrap().aside = log.clone();
+                let Some(position) = process.awaited_snapshot.take() else { return };
+                assert_eq!(position.zxid, at);
+                self.snapshots += 1;
+                self.disks.get_mut(&to).unwrap().staged = log.clone();
                 process.written = log.clone();
                 let tree = Box::new(replay(&log));
-                self.tell(to, News::StateTaken(ticket, tree));
+                self.handle_peer_input(to, PeerInput::SnapshotReceived(position, tree));
             }
         }
     }
@@ -360,20 +365,20 @@ impl World {
         self.now.wall_ms += ms;
         for id in self.ids.clone() {
             let Some(process) = self.processes.get_mut(&id) else { continue };
-            let Process { brain, replica, clients, .. } = process;
-            if brain.poll_timeout().is_some_and(|due_ms| due_ms <= self.now.mono_ms) {
-                brain.tick(replica, self.now, clients);
-                self.turn(id);
+            let Process { server_core, replica, clients, .. } = process;
+            if server_core.poll_timeout().is_some_and(|due_ms| due_ms <= self.now.mono_ms) {
+                server_core.tick(replica, self.now, clients);
+                self.drain_effects(id);
             }
         }
     }
 
     // --- clients
 
-    fn act(&mut self, number: usize) {
+    fn step_client(&mut self, number: usize) {
         let writer = &mut self.writers[number];
         let Some((server, conn)) = writer.at else {
-            let server = self.any();
+            let server = self.any_server();
             let Some(process) = self.processes.get_mut(&server) else { return };
             self.connections += 1;
             let conn = ConnId(self.connections);
@@ -391,21 +396,21 @@ impl World {
             self.handle(server, Input::Connected { conn, gate, identities, handshake });
             return;
         };
-        let is_connected = self.hear(number) && !self.writers[number].is_connecting;
+        let is_connected = self.read_replies(number) && !self.writers[number].is_connecting;
         let rest = 4usize.saturating_sub(self.writers[number].waiting.len());
         for _ in 0..self.pick(rest + 1) {
             if is_connected && self.writers[number].at == Some((server, conn)) {
-                self.ask(number, server, conn);
+                self.send_request(number, server, conn);
             }
         }
     }
 
     /// Asks for something, and does not wait for what was asked before.
-    fn ask(&mut self, number: usize, server: ServerId, conn: ConnId) {
+    fn send_request(&mut self, number: usize, server: ServerId, conn: ConnId) {
         let is_sync = self.prng.one_in(4);
         let writer = &mut self.writers[number];
-        writer.asked += 1;
-        let xid = i32::try_from(writer.asked).unwrap();
+        writer.sent += 1;
+        let xid = i32::try_from(writer.sent).unwrap();
         let path = format!("/{number}-{xid}");
         writer.waiting.push_back((xid, (!is_sync).then(|| path.clone())));
         let mut body = Vec::new();
@@ -420,9 +425,9 @@ impl World {
         self.request(server, conn, xid, op, body);
     }
 
-    fn any(&mut self) -> ServerId {
-        let place = self.pick(self.ids.len());
-        self.ids[place]
+    fn any_server(&mut self) -> ServerId {
+        let index = self.pick(self.ids.len());
+        self.ids[index]
     }
 
     fn pick(&mut self, count: usize) -> usize {
@@ -438,18 +443,18 @@ impl World {
 
     fn handle(&mut self, server: ServerId, input: Input) {
         let Some(process) = self.processes.get_mut(&server) else { return };
-        let Process { brain, replica, clients, .. } = process;
-        brain.handle(replica, self.now, input, clients);
-        self.turn(server);
+        let Process { server_core, replica, clients, .. } = process;
+        server_core.handle(replica, self.now, input, clients);
+        self.drain_effects(server);
     }
 
     /// Takes what the client was sent; whether it is still connected.
-    fn hear(&mut self, number: usize) -> bool {
+    fn read_replies(&mut self, number: usize) -> bool {
         let writer = &mut self.writers[number];
         let Some((server, conn)) = writer.at else { return false };
         let process = self.processes.get_mut(&server).unwrap();
         let client: &mut Client = process.clients.get(conn);
-        client.heard_ms = self.now.mono_ms;
+        client.last_seen_ms = self.now.mono_ms;
         let (is_open, session) = (client.is_open, client.session);
         for payload in client.sent() {
             if std::mem::take(&mut writer.is_connecting) {
@@ -472,7 +477,7 @@ impl World {
                 // Refused: the session is over.
                 writer.session = SessionId::NONE;
             }
-            writer.leave();
+            writer.disconnect();
             self.handle(server, Input::Disconnected { conn });
         }
         is_open
@@ -481,26 +486,26 @@ impl World {
     // --- what happens
 
     fn step(&mut self, may_crash: bool) {
-        let id = self.any();
+        let id = self.any_server();
         match self.prng.below(100) {
             0 if may_crash => self.crash(id),
-            1 if may_crash => self.cut(id),
+            1 if may_crash => self.cut_links(id),
             0..6 if !self.processes.contains_key(&id) => self.start(id),
             6..12 => {
                 let ms = i64::try_from(self.prng.below(20)).unwrap();
                 self.pass_time(ms);
             }
-            12..30 => self.work(id),
+            12..30 => self.run_disk_op(id),
             30..50 => {
                 let number = self.pick(4);
-                self.act(number);
+                self.step_client(number);
             }
-            _ => self.get_on(),
+            _ => self.deliver_any(),
         }
     }
 
     /// Something that is under way arrives.
-    fn get_on(&mut self) {
+    fn deliver_any(&mut self) {
         let votes = self.votes.keys().map(|(from, to)| (*from, *to, true));
         let links = self.links.iter().filter(|(_, link)| !link.is_empty());
         let links = links.map(|((from, to), _)| (*from, *to, false));
@@ -508,11 +513,11 @@ impl World {
         if all.is_empty() {
             return;
         }
-        let place = self.pick(all.len());
-        match all[place] {
+        let index = self.pick(all.len());
+        match all[index] {
             (from, to, true) => {
-                if let Some(said) = self.votes.remove(&(from, to)) {
-                    self.tell(to, News::Agreement(Fact::Notified(from, said)));
+                if let Some(message) = self.votes.remove(&(from, to)) {
+                    self.handle_peer_input(to, PeerInput::Zab(ZabInput::Notified(from, message)));
                 }
             }
             (from, to, false) => self.deliver(from, to),
@@ -522,52 +527,53 @@ impl World {
     /// Lets everything arrive that is under way.
     fn settle(&mut self) {
         for _ in 0..2_000 {
-            self.get_on();
-            self.ids.clone().into_iter().for_each(|id| self.work(id));
+            self.deliver_any();
+            self.ids.clone().into_iter().for_each(|id| self.run_disk_op(id));
             if self.prng.one_in(50) {
                 self.pass_time(5);
             }
         }
     }
 
-    fn standing(&self) -> Vec<Standing> {
-        self.processes.values().map(|process| process.brain.standing()).collect()
+    fn modes(&self) -> Vec<ServerMode> {
+        self.processes.values().map(|process| process.server_core.mode()).collect()
     }
 }
 
 #[test]
-fn whatever_was_acknowledged_is_on_every_server_in_the_end() {
-    let (mut acknowledged, mut states) = (0, 0);
+fn acknowledged_writes_reach_every_server() {
+    let (mut acknowledged, mut snapshots) = (0, 0);
     for seed in 0..60 {
-        let mut world = World::new(seed);
+        let mut cluster = Cluster::new(seed);
         for _ in 0..12_000 {
-            world.step(true);
+            cluster.step(true);
         }
         // Left in peace, all serve again and agree.
         for _ in 0..20_000 {
-            world.step(false);
+            cluster.step(false);
         }
         // Nobody is left without an answer who did not lose its connection.
         for number in 0..4 {
-            world.settle();
-            world.hear(number);
-            let writer = &world.writers[number];
+            cluster.settle();
+            cluster.read_replies(number);
+            let writer = &cluster.writers[number];
             assert!(writer.waiting.is_empty(), "seed {seed}: client {number} waits for ever");
         }
-        let standing = world.standing();
-        let is_whole = standing.len() == world.ids.len() && !standing.contains(&Standing::Looking);
-        assert!(is_whole, "seed {seed}: {standing:?}");
+        let standing = cluster.modes();
+        let all_serve =
+            standing.len() == cluster.ids.len() && !standing.contains(&ServerMode::Looking);
+        assert!(all_serve, "seed {seed}: {standing:?}");
         let digests: BTreeSet<u64> =
-            world.processes.values().map(|process| process.replica.tree.digest()).collect();
+            cluster.processes.values().map(|process| process.replica.tree.digest()).collect();
         assert_eq!(digests.len(), 1, "seed {seed}: the trees differ");
-        for (id, process) in &world.processes {
-            for path in &world.acknowledged {
-                let is_there = process.replica.tree.node(path).is_some();
-                assert!(is_there, "seed {seed}: {path} is missing on {id:?}");
+        for (id, process) in &cluster.processes {
+            for path in &cluster.acknowledged {
+                let exists = process.replica.tree.node(path).is_some();
+                assert!(exists, "seed {seed}: {path} is missing on {id:?}");
             }
         }
-        acknowledged += world.acknowledged.len();
-        states += world.states;
+        acknowledged += cluster.acknowledged.len();
+        snapshots += cluster.snapshots;
     }
-    assert!(acknowledged > 5_000 && states > 20, "{acknowledged} writes, {states} states");
+    assert!(acknowledged > 5_000 && snapshots > 20, "{acknowledged} writes, {snapshots} states");
 }

@@ -4,7 +4,6 @@
 //! test target shares `command`, `reply` and `world`.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-mod ask;
 mod closing;
 mod command;
 mod ensemble;
@@ -12,4 +11,5 @@ mod model;
 mod random;
 #[expect(dead_code, reason = "only the scripts print handshakes")]
 mod reply;
+mod request;
 mod world;

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use base::Zxid;
 use wire::{ErrorCode, Stat};
 
-use crate::ask::{Access, Ask, Who};
 use crate::reply;
+use crate::request::{Access, Caller, ModelRequest};
 
 #[derive(Clone, Debug)]
 struct Node {
@@ -30,7 +30,7 @@ struct Change {
 }
 
 /// The tree after one transaction, and what that did.
-struct Moment {
+struct Version {
     nodes: Nodes,
     changes: Vec<Change>,
     answer: String,
@@ -56,7 +56,7 @@ fn stat_text(stat: &Stat) -> String {
 /// All states that there ever were.
 pub struct Model {
     /// By zxid.
-    moments: Vec<Moment>,
+    versions: Vec<Version>,
 }
 
 impl Model {
@@ -71,15 +71,15 @@ impl Model {
         for child in ["/zookeeper/config", "/zookeeper/quota"] {
             nodes.insert(child.into(), node(0));
         }
-        Model { moments: vec![Moment { nodes, changes: vec![], answer: String::new() }] }
+        Model { versions: vec![Version { nodes, changes: vec![], answer: String::new() }] }
     }
 
     pub fn zxid(&self) -> i64 {
-        i64::try_from(self.moments.len()).unwrap() - 1
+        i64::try_from(self.versions.len()).unwrap() - 1
     }
 
-    fn at(&self, zxid: i64) -> &Moment {
-        &self.moments[usize::try_from(zxid).unwrap()]
+    fn at(&self, zxid: i64) -> &Version {
+        &self.versions[usize::try_from(zxid).unwrap()]
     }
 
     /// The answer to the write `zxid`.
@@ -95,34 +95,34 @@ impl Model {
     }
 
     /// Carries out a write; returns its zxid.
-    pub fn write(&mut self, who: Who, wall_ms: i64, ask: &Ask) -> i64 {
+    pub fn write(&mut self, caller: Caller, wall_ms: i64, request: &ModelRequest) -> i64 {
         let zxid = self.zxid() + 1;
         let nodes = self.at(self.zxid()).nodes.clone();
-        let mut attempt = Attempt { nodes, changes: vec![], who, zxid: Zxid(zxid), wall_ms };
-        let answer = match attempt.carry_out(ask) {
-            Ok(told) => format!("ok{told}"),
+        let mut attempt = Attempt { nodes, changes: vec![], caller, zxid: Zxid(zxid), wall_ms };
+        let answer = match attempt.execute(request) {
+            Ok(output) => format!("ok{output}"),
             Err(code) => {
                 attempt.nodes = self.at(zxid - 1).nodes.clone();
                 attempt.changes.clear();
-                match ask {
-                    Ask::Multi(parts) => self.failed_multi(&attempt, parts),
+                match request {
+                    ModelRequest::Multi(parts) => self.failed_multi(&attempt, parts),
                     _ => code.name().into(),
                 }
             }
         };
         let Attempt { nodes, changes, .. } = attempt;
-        self.moments.push(Moment { nodes, changes, answer });
+        self.versions.push(Version { nodes, changes, answer });
         zxid
     }
 
     /// What every part is told when one has failed.
-    fn failed_multi(&self, before: &Attempt, parts: &[Ask]) -> String {
+    fn failed_multi(&self, before: &Attempt, parts: &[ModelRequest]) -> String {
         let mut again = Attempt { nodes: before.nodes.clone(), changes: vec![], ..*before };
-        let mut told = String::from("ok");
+        let mut output = String::from("ok");
         let mut failed = false;
         for part in parts {
-            told += "; ";
-            told += match again.carry_out(part) {
+            output += "; ";
+            output += match again.execute(part) {
                 _ if failed => ErrorCode::RuntimeInconsistency.name(),
                 Ok(_) => "undone",
                 Err(code) => {
@@ -131,45 +131,45 @@ impl Model {
                 }
             };
         }
-        told
+        output
     }
 
     /// Begins a session, or fails a write before it was understood: nothing changes.
     pub fn idle(&mut self, answer: &str) -> i64 {
         let nodes = self.at(self.zxid()).nodes.clone();
-        self.moments.push(Moment { nodes, changes: vec![], answer: answer.into() });
+        self.versions.push(Version { nodes, changes: vec![], answer: answer.into() });
         self.zxid()
     }
 
     /// The answer to a read of the state `zxid`.
-    pub fn read(&self, zxid: i64, who: Who, ask: &Ask) -> String {
+    pub fn read(&self, zxid: i64, caller: Caller, request: &ModelRequest) -> String {
         let nodes = &self.at(zxid).nodes;
         let find = |path: &str| match nodes.get(path) {
             None => Err(ErrorCode::NoNode),
-            Some(node) if node.access.permits_read(who) => Ok(node),
+            Some(node) if node.access.permits_read(caller) => Ok(node),
             Some(_) => Err(ErrorCode::NoAuth),
         };
-        let told = match ask {
-            Ask::Exists { path, .. } => find(path).map(|node| stat_text(&node.stat)),
-            Ask::GetData { path, .. } => {
+        let output = match request {
+            ModelRequest::Exists { path, .. } => find(path).map(|node| stat_text(&node.stat)),
+            ModelRequest::GetData { path, .. } => {
                 find(path).map(|node| format!(" \"{}\"{}", node.data, stat_text(&node.stat)))
             }
-            Ask::GetChildren { path, .. } => find(path).map(|node| {
+            ModelRequest::GetChildren { path, .. } => find(path).map(|node| {
                 let children = nodes.keys().filter(|child| parent(child) == path && *child != "/");
                 let names: Vec<&str> =
                     children.map(|child| child.rsplit_once('/').unwrap().1).collect();
                 format!(" [{}]{}", names.join(" "), stat_text(&node.stat))
             }),
-            Ask::GetEphemerals => {
-                let own = nodes.iter().filter(|(_, n)| n.stat.ephemeral_owner == who.session);
+            ModelRequest::GetEphemerals => {
+                let own = nodes.iter().filter(|(_, n)| n.stat.ephemeral_owner == caller.session);
                 let paths: Vec<&str> = own.map(|(path, _)| path.as_str()).collect();
                 Ok(format!(" [{}]", paths.join(" ")))
             }
-            Ask::Sync => Ok(" /any".into()),
-            Ask::Undecodable(_) => Err(ErrorCode::MarshallingError),
+            ModelRequest::Sync => Ok(" /any".into()),
+            ModelRequest::Undecodable(_) => Err(ErrorCode::MarshallingError),
             _ => Ok(String::new()),
         };
-        told.map_or_else(|code| code.name().into(), |told| format!("ok{told}"))
+        output.map_or_else(|code| code.name().into(), |output| format!("ok{output}"))
     }
 }
 
@@ -177,67 +177,69 @@ impl Model {
 struct Attempt {
     nodes: Nodes,
     changes: Vec<Change>,
-    who: Who,
+    caller: Caller,
     zxid: Zxid,
     wall_ms: i64,
 }
 
 impl Attempt {
-    fn carry_out(&mut self, ask: &Ask) -> Result<String, ErrorCode> {
-        match ask {
-            Ask::Create { .. } => self.create(ask),
-            Ask::Delete { path, version } => {
+    fn execute(&mut self, request: &ModelRequest) -> Result<String, ErrorCode> {
+        match request {
+            ModelRequest::Create { .. } => self.create(request),
+            ModelRequest::Delete { path, version } => {
                 self.delete(path, *version)?;
                 Ok(String::new())
             }
-            Ask::SetData { path, data, version } => self.set_data(path, data, *version),
-            Ask::SetAcl { path, access, version } => {
-                let who = self.who;
+            ModelRequest::SetData { path, data, version } => self.set_data(path, data, *version),
+            ModelRequest::SetAcl { path, access, version } => {
+                let caller = self.caller;
                 let node = self.nodes.get_mut(path).ok_or(ErrorCode::NoNode)?;
-                permitted(node.access.permits_change(who))?;
+                permitted(node.access.permits_change(caller))?;
                 expected(node.stat.aversion, *version)?;
                 node.stat.aversion += 1;
                 node.access = *access;
                 Ok(stat_text(&node.stat))
             }
-            Ask::Check { path, version } => {
+            ModelRequest::Check { path, version } => {
                 let node = self.nodes.get(path).ok_or(ErrorCode::NoNode)?;
-                permitted(node.access.permits_read(self.who))?;
+                permitted(node.access.permits_read(self.caller))?;
                 expected(node.stat.version, *version)?;
                 Ok(String::new())
             }
-            Ask::Multi(parts) => {
-                let mut told = String::new();
+            ModelRequest::Multi(parts) => {
+                let mut output = String::new();
                 for part in parts {
                     let name = part.line().split(' ').next().unwrap().to_owned();
-                    told += &format!("; {name}{}", self.carry_out(part)?);
+                    output += &format!("; {name}{}", self.execute(part)?);
                 }
-                Ok(if parts.is_empty() { "; no results".into() } else { told })
+                Ok(if parts.is_empty() { "; no results".into() } else { output })
             }
-            Ask::CloseSession => {
+            ModelRequest::CloseSession => {
                 let owned = self.nodes.iter();
-                let owned = owned.filter(|(_, n)| n.stat.ephemeral_owner == self.who.session);
+                let owned = owned.filter(|(_, n)| n.stat.ephemeral_owner == self.caller.session);
                 let owned: Vec<String> = owned.map(|(path, _)| path.clone()).collect();
                 owned.iter().for_each(|path| self.remove(path));
                 Ok(String::new())
             }
-            Ask::Undecodable(_) => Err(ErrorCode::MarshallingError),
+            ModelRequest::Undecodable(_) => Err(ErrorCode::MarshallingError),
             read => panic!("{read:?} is no write"),
         }
     }
 
-    fn create(&mut self, ask: &Ask) -> Result<String, ErrorCode> {
-        let Ask::Create { path, data, ephemeral, sequential, access } = ask else { unreachable!() };
-        let above = self.nodes.get(parent(path)).ok_or(ErrorCode::NoNode)?;
-        permitted(above.access.permits_change(self.who))?;
+    fn create(&mut self, request: &ModelRequest) -> Result<String, ErrorCode> {
+        let ModelRequest::Create { path, data, ephemeral, sequential, access } = request else {
+            unreachable!()
+        };
+        let parent_node = self.nodes.get(parent(path)).ok_or(ErrorCode::NoNode)?;
+        permitted(parent_node.access.permits_change(self.caller))?;
         let path = match sequential {
-            true => format!("{path}{:010}", above.created),
+            true => format!("{path}{:010}", parent_node.created),
             false => path.clone(),
         };
         if self.nodes.contains_key(&path) {
             return Err(ErrorCode::NodeExists);
         }
-        if above.stat.ephemeral_owner != 0 {
+        if parent_node.stat.ephemeral_owner != 0 {
             return Err(ErrorCode::NoChildrenForEphemerals);
         }
         let stat = Stat {
@@ -246,18 +248,18 @@ impl Attempt {
             pzxid: self.zxid,
             ctime: self.wall_ms,
             mtime: self.wall_ms,
-            ephemeral_owner: if *ephemeral { self.who.session } else { 0 },
+            ephemeral_owner: if *ephemeral { self.caller.session } else { 0 },
             data_length: i32::try_from(data.len()).unwrap(),
             ..Stat::default()
         };
         let node = Node { data: data.clone(), access: *access, stat, created: 0 };
         self.nodes.insert(path.clone(), node);
-        let above = self.nodes.get_mut(parent(&path)).unwrap();
-        above.created += 1;
-        above.stat.cversion += 1;
-        above.stat.num_children += 1;
-        above.stat.pzxid = self.zxid;
-        self.note("NodeCreated", &path);
+        let parent_node = self.nodes.get_mut(parent(&path)).unwrap();
+        parent_node.created += 1;
+        parent_node.stat.cversion += 1;
+        parent_node.stat.num_children += 1;
+        parent_node.stat.pzxid = self.zxid;
+        self.record_change("NodeCreated", &path);
         Ok(format!(" {path}{}", stat_text(&stat)))
     }
 
@@ -265,8 +267,8 @@ impl Attempt {
         if path == "/" {
             return Err(ErrorCode::BadArguments);
         }
-        let above = self.nodes.get(parent(path)).ok_or(ErrorCode::NoNode)?;
-        permitted(above.access.permits_change(self.who))?;
+        let parent_node = self.nodes.get(parent(path)).ok_or(ErrorCode::NoNode)?;
+        permitted(parent_node.access.permits_change(self.caller))?;
         let node = self.nodes.get(path).ok_or(ErrorCode::NoNode)?;
         expected(node.stat.version, version)?;
         if node.stat.num_children > 0 {
@@ -277,18 +279,18 @@ impl Attempt {
     }
 
     fn remove(&mut self, path: &str) {
-        self.note("NodeDeleted", path);
+        self.record_change("NodeDeleted", path);
         self.nodes.remove(path);
-        let above = self.nodes.get_mut(parent(path)).unwrap();
-        above.stat.cversion += 1;
-        above.stat.num_children -= 1;
-        above.stat.pzxid = self.zxid;
+        let parent_node = self.nodes.get_mut(parent(path)).unwrap();
+        parent_node.stat.cversion += 1;
+        parent_node.stat.num_children -= 1;
+        parent_node.stat.pzxid = self.zxid;
     }
 
     fn set_data(&mut self, path: &str, data: &str, version: i32) -> Result<String, ErrorCode> {
-        let who = self.who;
+        let caller = self.caller;
         let node = self.nodes.get_mut(path).ok_or(ErrorCode::NoNode)?;
-        permitted(node.access.permits_change(who))?;
+        permitted(node.access.permits_change(caller))?;
         expected(node.stat.version, version)?;
         node.data = data.into();
         node.stat.data_length = i32::try_from(data.len()).unwrap();
@@ -296,11 +298,11 @@ impl Attempt {
         node.stat.mzxid = self.zxid;
         node.stat.mtime = self.wall_ms;
         let stat = node.stat;
-        self.note("NodeDataChanged", path);
+        self.record_change("NodeDataChanged", path);
         Ok(stat_text(&stat))
     }
 
-    fn note(&mut self, event: &'static str, path: &str) {
+    fn record_change(&mut self, event: &'static str, path: &str) {
         let access = self.nodes[path].access;
         let parent_access = self.nodes[parent(path)].access;
         self.changes.push(Change { event, path: path.into(), access, parent_access });
@@ -331,15 +333,15 @@ struct Watch {
 
 /// What one connection watches, up to one moment.
 pub struct Watcher {
-    who: Who,
+    caller: Caller,
     watches: Vec<Watch>,
     /// Up to here all events are known.
     zxid: i64,
 }
 
 impl Watcher {
-    pub fn new(who: Who, zxid: i64) -> Watcher {
-        Watcher { who, watches: vec![], zxid }
+    pub fn new(caller: Caller, zxid: i64) -> Watcher {
+        Watcher { caller, watches: vec![], zxid }
     }
 
     pub fn zxid(&self) -> i64 {
@@ -358,16 +360,16 @@ impl Watcher {
 
     fn fire(&mut self, change: &Change, events: &mut Vec<String>) {
         let Change { event, path, .. } = change;
-        let told = self.take(path, false) | (*event == "NodeDeleted" && self.take(path, true));
-        if told && change.access.permits_read(self.who) {
+        let output = self.take(path, false) | (*event == "NodeDeleted" && self.take(path, true));
+        if output && change.access.permits_read(self.caller) {
             events.push(format!("event {event} {path} @{}", self.zxid));
         }
-        let above = parent(path);
+        let parent_node = parent(path);
         if *event != "NodeDataChanged"
-            && self.take(above, true)
-            && change.parent_access.permits_read(self.who)
+            && self.take(parent_node, true)
+            && change.parent_access.permits_read(self.caller)
         {
-            events.push(format!("event NodeChildrenChanged {above} @{}", self.zxid));
+            events.push(format!("event NodeChildrenChanged {parent_node} @{}", self.zxid));
         }
     }
 
@@ -378,9 +380,9 @@ impl Watcher {
             watch.of_children == of_children
                 && (watch.path == path || (watch.kind == Kind::Recursive && below(&watch.path)))
         };
-        let told = self.watches.iter().any(hit);
+        let output = self.watches.iter().any(hit);
         self.watches.retain(|watch| !(hit(watch) && watch.kind == Kind::Once));
-        told
+        output
     }
 
     fn add(&mut self, path: &str, of_children: bool, kind: Kind) {
@@ -392,21 +394,25 @@ impl Watcher {
 
     /// Takes note of an answered read; returns what the answer must have been instead of the
     /// model's, if watches decide it.
-    pub fn answered(&mut self, ask: &Ask, answer: &str) -> Option<&'static str> {
+    pub fn answered(&mut self, request: &ModelRequest, answer: &str) -> Option<&'static str> {
         let ok = answer.starts_with("ok");
         let missing = answer == ErrorCode::NoNode.name();
-        match ask {
-            Ask::Exists { path, watch: true } if ok || missing => {
+        match request {
+            ModelRequest::Exists { path, watch: true } if ok || missing => {
                 self.add(path, false, Kind::Once);
             }
-            Ask::GetData { path, watch: true } if ok => self.add(path, false, Kind::Once),
-            Ask::GetChildren { path, watch: true } if ok => self.add(path, true, Kind::Once),
-            Ask::AddWatch { path, recursive: true } => self.add(path, false, Kind::Recursive),
-            Ask::AddWatch { path, .. } => {
+            ModelRequest::GetData { path, watch: true } if ok => self.add(path, false, Kind::Once),
+            ModelRequest::GetChildren { path, watch: true } if ok => {
+                self.add(path, true, Kind::Once)
+            }
+            ModelRequest::AddWatch { path, recursive: true } => {
+                self.add(path, false, Kind::Recursive)
+            }
+            ModelRequest::AddWatch { path, .. } => {
                 self.add(path, false, Kind::Persistent);
                 self.add(path, true, Kind::Persistent);
             }
-            Ask::RemoveWatches { path } => {
+            ModelRequest::RemoveWatches { path } => {
                 let before = self.watches.len();
                 self.watches.retain(|watch| watch.path != *path);
                 let found = self.watches.len() < before;

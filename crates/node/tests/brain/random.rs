@@ -18,11 +18,11 @@ use node::{Handshake, Input};
 use tree::{ConnId, Options, Replayed, Tree};
 use wire::{ConnectResponse, Limits, LogEntry};
 
-use crate::ask::{Ask, Draw, Who};
 use crate::command;
 use crate::model::{Model, Watcher};
 use crate::reply;
-use crate::world::{Request, TICK_MS, WALL_START_MS, World, settings};
+use crate::request::{Caller, ModelRequest, RequestGenerator};
+use crate::world::{Harness, Request, TICK_MS, WALL_START_MS, settings};
 
 const CLIENTS: usize = 5;
 const WAITING_MAX: usize = 8;
@@ -31,14 +31,14 @@ const WAITING_MAX: usize = 8;
 #[derive(Clone, Debug)]
 struct Sent {
     xid: i32,
-    ask: Ask,
+    model_request: ModelRequest,
     /// The zxid that it was given, if it is a write that the brain has taken.
     zxid: Option<i64>,
 }
 
 /// A connection: what the client has sent, what it waits for, what it watches.
 struct Connection {
-    who: Who,
+    caller: Caller,
     watcher: Watcher,
     /// Still in the socket.
     unread: VecDeque<Sent>,
@@ -51,7 +51,7 @@ struct Connection {
     next_xid: i32,
     is_serving: bool,
     /// Whether the server must close it without a word.
-    has_seen_more: bool,
+    is_ahead: bool,
 }
 
 /// What the client at one place in the test holds on to.
@@ -66,7 +66,7 @@ struct Client {
 /// A session, as the model keeps it.
 struct Session {
     timeout_ms: i64,
-    heard_ms: i64,
+    last_seen_ms: i64,
     is_closing: bool,
     /// Its last write that was taken.
     written: i64,
@@ -75,20 +75,20 @@ struct Session {
 
 impl Session {
     fn deadline(&self) -> i64 {
-        ((self.heard_ms + self.timeout_ms) / TICK_MS + 1) * TICK_MS
+        ((self.last_seen_ms + self.timeout_ms) / TICK_MS + 1) * TICK_MS
     }
 }
 
 struct Run {
     prng: Prng,
-    world: World,
+    harness: Harness,
     model: Model,
     clients: Vec<Client>,
     connections: BTreeMap<ConnId, Connection>,
     sessions: BTreeMap<i64, Session>,
     next_session: i64,
     /// What the brain has not been told yet; with requests, who asks what.
-    inbox: VecDeque<(Input, Option<(Who, Ask)>)>,
+    inbox: VecDeque<(Input, Option<(Caller, ModelRequest)>)>,
     durable: i64,
     is_disk_slow: bool,
     log: Vec<Vec<u8>>,
@@ -102,10 +102,10 @@ impl Run {
         let mut settings = settings();
         settings.reap_interval_ms = i64::MAX / 2;
         let options = Options { hash_seed: seed, ..Options::default() };
-        let client = |place| Client { conn: None, session: 0, is_user: place % 3 == 0, seen: 0 };
+        let client = |index| Client { conn: None, session: 0, is_user: index % 3 == 0, seen: 0 };
         Run {
             prng: Prng::new(seed),
-            world: World::new(settings, options),
+            harness: Harness::new(settings, options),
             model: Model::new(),
             clients: (0..CLIENTS).map(client).collect(),
             connections: BTreeMap::new(),
@@ -126,19 +126,19 @@ impl Run {
     }
 
     fn step(&mut self) {
-        let place = self.below(CLIENTS);
+        let index = self.below(CLIENTS);
         match self.below(100) {
-            0..30 => self.send(place),
-            30..50 => self.read_socket(place),
+            0..30 => self.send(index),
+            30..50 => self.read_socket(index),
             50..75 => self.deliver(),
-            75..82 => self.give_log(),
+            75..82 => self.append_to_log(),
             82..88 => self.make_durable(),
-            88..94 => self.world.apply(),
+            88..94 => self.harness.apply(),
             94..97 => self.pass_time(),
-            97 => self.come_and_go(place),
+            97 => self.churn_connection(index),
             _ => {}
         }
-        self.look();
+        self.check_clients();
     }
 
     /// Nothing is left under way.
@@ -146,52 +146,52 @@ impl Run {
         while !self.inbox.is_empty() {
             self.deliver();
         }
-        self.give_log();
+        self.append_to_log();
         self.persist(usize::MAX);
-        self.world.apply();
-        self.look();
+        self.harness.apply();
+        self.check_clients();
     }
 
     // --- clients
 
-    fn send(&mut self, place: usize) {
-        let Some(conn) = self.clients[place].conn else {
-            self.connect(place);
+    fn send(&mut self, index: usize) {
+        let Some(conn) = self.clients[index].conn else {
+            self.connect(index);
             return;
         };
-        let ask = Draw(&mut self.prng).ask(self.clients[place].seen);
+        let model_request = RequestGenerator(&mut self.prng).request(self.clients[index].seen);
         let connection = self.connections.get_mut(&conn).unwrap();
         if connection.unread.len() + connection.waiting.len() >= WAITING_MAX {
             return;
         }
-        let xid = match ask {
-            Ask::Ping => -2,
-            Ask::SetWatches { .. } => -8,
+        let xid = match model_request {
+            ModelRequest::Ping => -2,
+            ModelRequest::SetWatches { .. } => -8,
             _ => connection.next_xid,
         };
         connection.next_xid += i32::from(xid > 0);
-        connection.unread.push_back(Sent { xid, ask, zxid: None });
+        connection.unread.push_back(Sent { xid, model_request, zxid: None });
     }
 
     /// The connection breaks, or the client alone thinks so and makes another.
-    fn come_and_go(&mut self, place: usize) {
+    fn churn_connection(&mut self, index: usize) {
         if self.prng.one_in(2) {
-            self.vanish(place);
+            self.drop_connection(index);
         } else {
-            self.connect(place);
+            self.connect(index);
         }
     }
 
-    fn connect(&mut self, place: usize) {
+    fn connect(&mut self, index: usize) {
         self.connected += 1;
         let conn = ConnId(self.connected);
         let session = match self.prng.one_in(16) {
             true => 0,
-            false => self.clients[place].session,
+            false => self.clients[index].session,
         };
         let wrong_password = self.prng.one_in(16);
         let seen = if self.prng.one_in(16) { self.model.zxid() + 1 } else { 0 };
-        let Client { is_user, seen: really_seen, .. } = self.clients[place];
+        let Client { is_user, seen: really_seen, .. } = self.clients[index];
         let handshake = Handshake {
             last_zxid_seen: Zxid(seen.max(really_seen)),
             timeout_ms: i32::try_from(2000 + self.prng.below(8000)).unwrap(),
@@ -199,21 +199,21 @@ impl Run {
             password_matches: session != 0 && !wrong_password,
             read_only: Some(false),
         };
-        let who = Who { session, is_user };
-        self.connections.insert(conn, Connection::new(who));
-        self.clients[place].conn = Some(conn);
-        let input = self.world.connect(conn, handshake);
-        let input = if is_user { identified(input) } else { input };
+        let caller = Caller { session, is_user };
+        self.connections.insert(conn, Connection::new(caller));
+        self.clients[index].conn = Some(conn);
+        let input = self.harness.connect(conn, handshake);
+        let input = if is_user { authenticated(input) } else { input };
         if let Input::Connected { identities, .. } = &input {
-            self.world.client(conn).identities = identities.clone();
+            self.harness.client(conn).identities = identities.clone();
         }
         self.inbox.push_back((input, None));
     }
 
-    fn vanish(&mut self, place: usize) {
-        let Some(conn) = self.clients[place].conn.take() else { return };
-        self.look();
-        self.world.client(conn).is_open = false;
+    fn drop_connection(&mut self, index: usize) {
+        let Some(conn) = self.clients[index].conn.take() else { return };
+        self.check_clients();
+        self.harness.client(conn).is_open = false;
         self.connections.remove(&conn);
         self.inbox.push_back((Input::Disconnected { conn }, None));
     }
@@ -221,21 +221,21 @@ impl Run {
     // --- the server's threads
 
     /// A connection's task takes one request.
-    fn read_socket(&mut self, place: usize) {
-        let Some(conn) = self.clients[place].conn else { return };
+    fn read_socket(&mut self, index: usize) {
+        let Some(conn) = self.clients[index].conn else { return };
         let connection = self.connections.get_mut(&conn).unwrap();
-        if !connection.is_serving || !self.world.is_open(conn) {
+        if !connection.is_serving || !self.harness.is_open(conn) {
             return;
         }
         let Some(sent) = connection.unread.pop_front() else { return };
         connection.waiting.push_back(sent.clone());
-        let who = connection.who;
-        let session = self.sessions.get_mut(&who.session);
+        let caller = connection.caller;
+        let session = self.sessions.get_mut(&caller.session);
         if let Some(session) = session.filter(|session| session.conn == conn) {
-            session.heard_ms = session.heard_ms.max(self.world.now.mono_ms);
+            session.last_seen_ms = session.last_seen_ms.max(self.harness.now.mono_ms);
         }
-        if let Some(input) = self.world.take(conn, &request(&sent)) {
-            self.inbox.push_back((input, Some((who, sent.ask))));
+        if let Some(input) = self.harness.take(conn, &request(&sent)) {
+            self.inbox.push_back((input, Some((caller, sent.model_request))));
         }
     }
 
@@ -245,49 +245,55 @@ impl Run {
         match &input {
             Input::Connected { conn, handshake, .. } => self.expect_session(*conn, handshake),
             Input::Requested { conn, xid, .. } => {
-                let (who, ask) = asked.unwrap();
-                self.expect_write(*conn, *xid, who, &ask);
+                let (caller, model_request) = asked.unwrap();
+                self.expect_write(*conn, *xid, caller, &model_request);
             }
             _ => {}
         }
-        self.world.handle(input);
+        self.harness.handle(input);
     }
 
     fn expect_session(&mut self, conn: ConnId, handshake: &Handshake) {
         let timeout_ms = i64::from(handshake.timeout_ms);
-        let heard_ms = self.world.now.mono_ms;
+        let last_seen_ms = self.harness.now.mono_ms;
         let Handshake { session: SessionId(session), password_matches, .. } = *handshake;
-        let has_seen_more = handshake.last_zxid_seen > self.world.applied();
+        let is_ahead = handshake.last_zxid_seen > self.harness.applied();
         if let Some(connection) = self.connections.get_mut(&conn) {
-            connection.has_seen_more = has_seen_more;
+            connection.is_ahead = is_ahead;
         }
-        if has_seen_more {
+        if is_ahead {
             return;
         }
         if session == 0 {
             let written = self.model.idle("");
-            let session = Session { timeout_ms, heard_ms, is_closing: false, written, conn };
+            let session = Session { timeout_ms, last_seen_ms, is_closing: false, written, conn };
             self.sessions.insert(self.next_session, session);
             if let Some(connection) = self.connections.get_mut(&conn) {
-                connection.who.session = self.next_session;
+                connection.caller.session = self.next_session;
             }
             self.next_session += 1;
         } else if let Some(known) = self.sessions.get_mut(&session)
             && password_matches
             && !known.is_closing
         {
-            (known.timeout_ms, known.heard_ms, known.conn) = (timeout_ms, heard_ms, conn);
+            (known.timeout_ms, known.last_seen_ms, known.conn) = (timeout_ms, last_seen_ms, conn);
         }
     }
 
-    fn expect_write(&mut self, conn: ConnId, xid: i32, who: Who, ask: &Ask) {
+    fn expect_write(
+        &mut self,
+        conn: ConnId,
+        xid: i32,
+        caller: Caller,
+        model_request: &ModelRequest,
+    ) {
         // Nothing is taken from a connection that was cut off, nor from a session that is ending.
-        let session = self.sessions.get_mut(&who.session).unwrap();
-        if !ask.is_write() || session.conn != conn || session.is_closing {
+        let session = self.sessions.get_mut(&caller.session).unwrap();
+        if !model_request.is_write() || session.conn != conn || session.is_closing {
             return;
         }
-        session.is_closing = matches!(ask, Ask::CloseSession);
-        let zxid = self.model.write(who, self.world.now.wall_ms, ask);
+        session.is_closing = matches!(model_request, ModelRequest::CloseSession);
+        let zxid = self.model.write(caller, self.harness.now.wall_ms, model_request);
         session.written = zxid;
         if let Some(connection) = self.connections.get_mut(&conn) {
             let sent = connection.waiting.iter_mut().find(|sent| sent.xid == xid).unwrap();
@@ -295,15 +301,15 @@ impl Run {
         }
     }
 
-    fn give_log(&mut self) {
-        let Some(append) = self.world.append() else { return };
+    fn append_to_log(&mut self) {
+        let Some(append) = self.harness.append() else { return };
         let mut start = 0;
         for (zxid, end) in &append.entries {
             self.log.push(append.bytes[start..*end].to_vec());
             assert_eq!(zxid.0, i64::try_from(self.log.len()).unwrap());
             start = *end;
         }
-        assert_eq!(append.ticket.zxid.0, self.model.zxid(), "both took the same requests");
+        assert_eq!(append.position.zxid.0, self.model.zxid(), "both took the same requests");
     }
 
     fn make_durable(&mut self) {
@@ -315,7 +321,7 @@ impl Run {
     }
 
     fn persist(&mut self, groups: usize) {
-        if let Some(ticket) = self.world.persist(groups) {
+        if let Some(ticket) = self.harness.persist(groups) {
             self.durable = ticket.zxid.0;
         }
     }
@@ -323,36 +329,36 @@ impl Run {
     fn pass_time(&mut self) {
         let ms = if self.prng.one_in(10) { 3000 } else { 50 };
         let ms = i64::try_from(self.below(ms)).unwrap();
-        self.world.sleep(ms);
-        let now_ms = self.world.now.mono_ms;
+        self.harness.sleep(ms);
+        let now_ms = self.harness.now.mono_ms;
         let over = self.sessions.iter().filter(|(_, s)| !s.is_closing && s.deadline() <= now_ms);
         let mut over: Vec<(i64, i64)> = over.map(|(id, s)| (s.deadline(), *id)).collect();
         over.sort_unstable();
         for (_, id) in over {
-            let who = Who { session: id, is_user: false };
-            self.model.write(who, self.world.now.wall_ms, &Ask::CloseSession);
+            let caller = Caller { session: id, is_user: false };
+            self.model.write(caller, self.harness.now.wall_ms, &ModelRequest::CloseSession);
             self.sessions.get_mut(&id).unwrap().is_closing = true;
         }
-        self.world.tick();
+        self.harness.tick();
     }
 
     // --- what the clients see
 
-    fn look(&mut self) {
+    fn check_clients(&mut self) {
         let conns: Vec<ConnId> = self.connections.keys().copied().collect();
         for conn in conns {
-            for payload in self.world.client(conn).sent() {
+            for payload in self.harness.client(conn).sent() {
                 self.read_frame(conn, &payload);
             }
-            if self.world.is_open(conn) {
+            if self.harness.is_open(conn) {
                 self.expect_no_more_events(conn);
             } else {
-                self.cut_off(conn);
+                self.handle_closed(conn);
             }
         }
     }
 
-    fn cut_off(&mut self, conn: ConnId) {
+    fn handle_closed(&mut self, conn: ConnId) {
         self.connections.remove(&conn);
         for client in &mut self.clients {
             if client.conn == Some(conn) {
@@ -364,22 +370,22 @@ impl Run {
 
     fn read_frame(&mut self, conn: ConnId, payload: &[u8]) {
         if !self.connections[&conn].is_serving {
-            self.greeted(conn, payload);
+            self.check_handshake(conn, payload);
         } else if let Some(event) = reply::event(payload) {
             self.events += 1;
-            self.told(conn, event);
+            self.check_event(conn, event);
         } else {
             self.replies += 1;
-            self.answered(conn, payload);
+            self.check_reply(conn, payload);
         }
     }
 
-    fn greeted(&mut self, conn: ConnId, payload: &[u8]) {
-        let applied = self.world.applied().0;
+    fn check_handshake(&mut self, conn: ConnId, payload: &[u8]) {
+        let applied = self.harness.applied().0;
         let connection = self.connections.get_mut(&conn).unwrap();
-        assert!(!connection.has_seen_more, "no answer to who has seen too much");
+        assert!(!connection.is_ahead, "no answer to who has seen too much");
         let response = ConnectResponse::decode(payload, Limits::default()).unwrap();
-        let asked = connection.who.session;
+        let asked = connection.caller.session;
         let known = self.sessions.get(&asked).filter(|session| session.conn == conn);
         if response.session == SessionId::NONE {
             assert!(known.is_none(), "a live session was refused");
@@ -389,14 +395,14 @@ impl Run {
         assert_eq!((response.session.0, i64::from(response.timeout_ms)), (asked, known.timeout_ms));
         assert!(known.written <= applied, "what the session wrote before can be seen");
         connection.is_serving = true;
-        connection.watcher = Watcher::new(connection.who, applied);
+        connection.watcher = Watcher::new(connection.caller, applied);
         if let Some(client) = self.clients.iter_mut().find(|client| client.conn == Some(conn)) {
             client.session = asked;
         }
     }
 
-    fn told(&mut self, conn: ConnId, event: String) {
-        let applied = self.world.applied().0;
+    fn check_event(&mut self, conn: ConnId, event: String) {
+        let applied = self.harness.applied().0;
         let connection = self.connections.get_mut(&conn).unwrap();
         if event.ends_with("@-1") {
             connection.caught_up.push(event);
@@ -408,7 +414,7 @@ impl Run {
         assert_eq!(connection.due.pop_front(), Some(event), "the next event on {conn:?}");
     }
 
-    fn answered(&mut self, conn: ConnId, payload: &[u8]) {
+    fn check_reply(&mut self, conn: ConnId, payload: &[u8]) {
         let connection = self.connections.get_mut(&conn).unwrap();
         let sent = connection.waiting.pop_front().unwrap();
         let op = request(&sent).op;
@@ -435,7 +441,7 @@ impl Run {
 
     /// What is applied has been told, in the section that applied it.
     fn expect_no_more_events(&mut self, conn: ConnId) {
-        let applied = self.world.applied().0;
+        let applied = self.harness.applied().0;
         let connection = self.connections.get_mut(&conn).unwrap();
         while connection.is_serving && connection.watcher.zxid() < applied {
             connection.due.extend(connection.watcher.next(&self.model));
@@ -450,10 +456,10 @@ impl Run {
         for (conn, connection) in &self.connections {
             let left = &connection.waiting;
             assert!(left.is_empty(), "{left:?} were never answered on {conn:?}");
-            assert!(self.world.replica.tree.last_zxid().0 == self.model.zxid());
-            assert!(self.world.client(*conn).gate.is_open());
+            assert!(self.harness.replica.tree.last_zxid().0 == self.model.zxid());
+            assert!(self.harness.client(*conn).gate.is_open());
         }
-        let tree = &self.world.replica.tree;
+        let tree = &self.harness.replica.tree;
         for (path, data, stat) in self.model.nodes() {
             let node = tree.node(path).unwrap();
             assert_eq!((node.data(), node.stat()), (Some(data.as_bytes()), stat), "{path}");
@@ -470,17 +476,17 @@ impl Run {
 }
 
 impl Connection {
-    fn new(who: Who) -> Connection {
+    fn new(caller: Caller) -> Connection {
         Connection {
-            who,
-            watcher: Watcher::new(who, 0),
+            caller,
+            watcher: Watcher::new(caller, 0),
             unread: VecDeque::new(),
             waiting: VecDeque::new(),
             due: VecDeque::new(),
             caught_up: vec![],
             next_xid: 1,
             is_serving: false,
-            has_seen_more: false,
+            is_ahead: false,
         }
     }
 
@@ -490,18 +496,18 @@ impl Connection {
             assert_eq!(answer, model.answer(zxid), "{sent:?} @{zxid}");
             return;
         }
-        if let Ask::SetWatches { since, path } = &sent.ask {
+        if let ModelRequest::SetWatches { since, path } = &sent.model_request {
             let expected = self.watcher.catch_up(model, *since, path);
             assert_eq!(std::mem::take(&mut self.caught_up), expected, "{sent:?} @{zxid}");
         }
-        let expected = model.read(zxid, self.who, &sent.ask);
-        let by_watches = self.watcher.answered(&sent.ask, answer);
+        let expected = model.read(zxid, self.caller, &sent.model_request);
+        let by_watches = self.watcher.answered(&sent.model_request, answer);
         assert_eq!(answer, by_watches.unwrap_or(&expected), "{sent:?} @{zxid}");
     }
 }
 
 /// The handshake of somebody who has proved to be `u` already.
-fn identified(input: Input) -> Input {
+fn authenticated(input: Input) -> Input {
     let Input::Connected { conn, gate, handshake, .. } = input else { unreachable!() };
     let name = tree::DigestScheme::default().identity("u:p");
     let identities = [wire::Id::new("ip", "10.0.0.1"), wire::Id::new("digest", name)].into();
@@ -509,11 +515,11 @@ fn identified(input: Input) -> Input {
 }
 
 fn request(sent: &Sent) -> Request {
-    let line = sent.ask.line();
+    let line = sent.model_request.line();
     let words: Vec<&str> = line.split_whitespace().collect();
     let op = command::op(words[0]);
-    let body = match sent.ask {
-        Ask::Undecodable(_) => vec![0],
+    let body = match sent.model_request {
+        ModelRequest::Undecodable(_) => vec![0],
         _ => command::body(op, &words[1..]),
     };
     Request { xid: sent.xid, op, body }
@@ -538,7 +544,7 @@ fn seeds() -> Vec<u64> {
 }
 
 #[test]
-fn mixed_runs_are_as_the_model_says() {
+fn random_runs_match_the_model() {
     let (mut replies, mut events) = (0, 0);
     let seeds = seeds();
     for seed in &seeds {

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use base::{Now, SessionId, Zxid};
 use bytes::Bytes;
 use node::{
-    Answered, Append, Asker, Brain, Handshake, Input, ReadGate, Replica, SessionLimits, Settings,
-    Sink, Ticket, WatchLock, read,
+    AppendBatch, Completion, Handshake, Input, LogPosition, ReadContext, ReadGate, Replica,
+    ServerCore, SessionLimits, Settings, Sink, WatchLock, read,
 };
 use tree::{Authenticator, ConnId, DigestScheme, Options, Rules, Tree, Watches};
 use wire::{Frames, Id, Limits, OpCode};
@@ -52,7 +52,7 @@ pub struct Client {
     pub gate: Arc<ReadGate>,
     pub identities: Arc<[Id<'static>]>,
     pub session: SessionId,
-    pub heard_ms: i64,
+    pub last_seen_ms: i64,
     pub outbox: Vec<u8>,
     pub is_open: bool,
 }
@@ -63,7 +63,7 @@ impl Client {
             gate: Arc::default(),
             identities: Arc::from([Id::new("ip", "10.0.0.1")]),
             session: SessionId::NONE,
-            heard_ms: 0,
+            last_seen_ms: 0,
             outbox: Vec::new(),
             is_open: true,
         }
@@ -84,16 +84,16 @@ impl Client {
 
 /// The connections by id. An ended one stays until what it was sent has been looked at.
 #[derive(Default)]
-pub struct Clients(BTreeMap<ConnId, Client>, pub IsDeaf);
+pub struct Clients(BTreeMap<ConnId, Client>, pub ExpirySuspended);
 
 /// Whether the server reads from nobody.
-pub type IsDeaf = bool;
+pub type ExpirySuspended = bool;
 
 impl Clients {
     /// A new connection, whose first frame has come.
     pub fn connect(&mut self, conn: ConnId, now: Now) -> &mut Client {
         let client = self.0.entry(conn).or_insert_with(Client::new);
-        client.heard_ms = now.mono_ms;
+        client.last_seen_ms = now.mono_ms;
         client.gate.enter();
         client
     }
@@ -110,23 +110,23 @@ impl Clients {
 impl Sink for Clients {
     fn append(&mut self, conn: ConnId, write: &mut dyn FnMut(&mut Vec<u8>)) {
         let Some(client) = self.open(conn) else { return };
-        let (begin, under_way) = (client.outbox.len(), client.gate.under_way());
+        let (begin, in_flight) = (client.outbox.len(), client.gate.in_flight());
         write(&mut client.outbox);
         let is_event = client.outbox[begin + 4..].starts_with(&(-1i32).to_be_bytes());
-        let is_greeting = client.session == SessionId::NONE;
-        if !is_event && !is_greeting {
+        let is_handshake = client.session == SessionId::NONE;
+        if !is_event && !is_handshake {
             // Whoever sends the answer wakes a task that waits for it, and nobody does so again.
-            assert_eq!(client.gate.under_way(), under_way - 1, "the gate is left with the answer");
+            assert_eq!(client.gate.in_flight(), in_flight - 1, "the gate is left with the answer");
         }
     }
 
-    fn established(&mut self, conn: ConnId, session: SessionId, _timeout_ms: i32) {
+    fn on_established(&mut self, conn: ConnId, session: SessionId, _timeout_ms: i32) {
         if let Some(client) = self.open(conn) {
             client.session = session;
         }
     }
 
-    fn answered(&mut self, _conn: ConnId, _answered: Answered) {}
+    fn on_completed(&mut self, _conn: ConnId, _completion: Completion) {}
 
     fn close(&mut self, conn: ConnId) {
         if let Some(client) = self.open(conn) {
@@ -134,12 +134,12 @@ impl Sink for Clients {
         }
     }
 
-    fn is_deaf(&self) -> bool {
+    fn expiry_suspended(&self) -> bool {
         self.1
     }
 
-    fn heard_ms(&self, conn: ConnId) -> Option<i64> {
-        Some(self.0.get(&conn)?.heard_ms)
+    fn last_seen_ms(&self, conn: ConnId) -> Option<i64> {
+        Some(self.0.get(&conn)?.last_seen_ms)
     }
 }
 
@@ -151,25 +151,25 @@ pub struct Request {
     pub body: Vec<u8>,
 }
 
-pub struct World {
+pub struct Harness {
     pub now: Now,
-    pub brain: Brain,
+    pub server_core: ServerCore,
     pub replica: Replica<WatchCell>,
     pub clients: Clients,
     /// Groups that the log has been given and has not made durable.
-    pub log: VecDeque<Append>,
+    pub log: VecDeque<AppendBatch>,
     pub settings: Settings,
 }
 
-impl World {
-    pub fn new(settings: Settings, options: Options) -> World {
+impl Harness {
+    pub fn new(settings: Settings, options: Options) -> Harness {
         let now = Now { mono_ms: 0, wall_ms: WALL_START_MS };
         let tree = Tree::new(options);
-        let brain = Brain::new(settings.clone(), &tree, now);
+        let server_core = ServerCore::new(settings.clone(), &tree, now);
         let watches = WatchCell(RefCell::new(Watches::new(options.hash_seed)));
         let replica = Replica { tree, watches };
         let clients = Clients::default();
-        World { now, brain, replica, clients, log: VecDeque::new(), settings }
+        Harness { now, server_core, replica, clients, log: VecDeque::new(), settings }
     }
 
     pub fn client(&mut self, conn: ConnId) -> &mut Client {
@@ -202,15 +202,15 @@ impl World {
         let direct = self.is_direct(conn, request.op);
         let received_ms = self.now.mono_ms;
         let client = self.clients.open(conn)?;
-        client.heard_ms = received_ms;
+        client.last_seen_ms = received_ms;
         let Request { xid, op, body } = request;
         if !direct {
             client.gate.enter();
             let body = Bytes::copy_from_slice(body);
             return Some(Input::Requested { conn, xid: *xid, op: *op, body, received_ms });
         }
-        let asker = Asker {
-            verdicts: None,
+        let context = ReadContext {
+            acl_cache: None,
             conn,
             session: client.session,
             identities: &client.identities,
@@ -218,37 +218,37 @@ impl World {
             skip_acl: self.settings.rules.skip_acl,
             limits: self.settings.limits,
         };
-        read(&self.replica, &asker, *xid, *op, body, &mut client.outbox);
+        read(&self.replica, &context, *xid, *op, body, &mut client.outbox);
         None
     }
 
     /// Tells the brain what has happened.
     pub fn handle(&mut self, input: Input) {
-        self.brain.handle(&self.replica, self.now, input, &mut self.clients);
+        self.server_core.handle(&self.replica, self.now, input, &mut self.clients);
     }
 
     /// Lets the time be noticed.
     pub fn tick(&mut self) {
-        self.brain.tick(&self.replica, self.now, &mut self.clients);
+        self.server_core.tick(&self.replica, self.now, &mut self.clients);
     }
 
     /// Gives the log what has been prepared.
-    pub fn append(&mut self) -> Option<&Append> {
-        let append = self.brain.poll_append()?;
+    pub fn append(&mut self) -> Option<&AppendBatch> {
+        let append = self.server_core.poll_append()?;
         self.log.push_back(append);
         self.log.back()
     }
 
     /// The log's oldest groups are durable; the brain is told of the last.
-    pub fn persist(&mut self, groups: usize) -> Option<Ticket> {
+    pub fn persist(&mut self, groups: usize) -> Option<LogPosition> {
         let last = self.log.drain(..groups.min(self.log.len())).last()?;
-        self.brain.persisted(self.now, last.ticket);
-        Some(last.ticket)
+        self.server_core.handle_persisted(self.now, last.position);
+        Some(last.position)
     }
 
     /// The exclusive section.
     pub fn apply(&mut self) {
-        self.brain.apply_committed(&mut self.replica, self.now, &mut self.clients);
+        self.server_core.apply_committed(&mut self.replica, self.now, &mut self.clients);
     }
 
     pub fn applied(&self) -> Zxid {

@@ -9,7 +9,7 @@
 mod command;
 #[path = "../brain/reply.rs"]
 mod reply;
-mod scene;
+mod runner;
 #[expect(dead_code, reason = "some methods are only for the random runs")]
 #[path = "../brain/world.rs"]
 mod world;
@@ -20,7 +20,7 @@ use std::process::ExitCode;
 
 use libtest_mimic::{Arguments, Failed, Trial};
 
-use crate::scene::Scene;
+use crate::runner::ScriptRunner;
 
 fn main() -> ExitCode {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts");
@@ -50,12 +50,15 @@ fn check(path: &Path) -> Result<(), Failed> {
 
 /// The script as it would be if all that happens were expected.
 fn played(script: &str) -> String {
-    let mut scene = Scene::new();
+    let mut runner = ScriptRunner::new();
     let mut played = String::new();
     for line in script.lines().filter(|line| !line.starts_with(' ')) {
         played += &format!("{line}\n");
         if !line.is_empty() && !line.starts_with('#') {
-            scene.play(line).iter().for_each(|told| played += &format!("    {told}\n"));
+            runner
+                .run_line(line)
+                .iter()
+                .for_each(|output_line| played += &format!("    {output_line}\n"));
         }
     }
     played

@@ -5,7 +5,7 @@ use rookeeper_recipes::{Error, Member, Sessions};
 /// Joins a group, says every 5 seconds that it is alive, and knows the others.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let me = Member::join(&sessions, "/cluster", "machine-7", b"10.0.0.7");
-    let me = me.beating(Duration::from_secs(5));
+    let me = me.heartbeat(Duration::from_secs(5));
     me.wait_until_joined().await;
     println!("{} are there", me.members().len());
     Ok(())

@@ -5,7 +5,7 @@ use rookeeper_recipes::{Error, Member, MemberChange, Monitor, Sessions};
 /// Watches a group whose members say every 5 seconds that they are alive: one who has missed three is suspected.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let _member = Member::join(&sessions, "/machines", "machine-7", b"10.0.0.7")
-        .beating(Duration::from_secs(5));
+        .heartbeat(Duration::from_secs(5));
     let mut monitor = Monitor::new(&sessions, "/machines", Duration::from_secs(15));
     while let Some(change) = monitor.next().await {
         println!("{change:?}");

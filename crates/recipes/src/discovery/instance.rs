@@ -210,7 +210,7 @@ mod tests {
     const SPRING: &str = r#"{"name":"orders","id":"6a0c","address":"host","port":8080,"sslPort":null,"payload":{"@class":"org.springframework.cloud.zookeeper.discovery.ZookeeperInstance","id":"application-1","name":"orders","metadata":{"instance_status":"UP"}},"registrationTimeUTC":1700000000000,"serviceType":"DYNAMIC","uriSpec":{"parts":[{"value":"scheme","variable":true},{"value":"://","variable":false},{"value":"address","variable":true},{"value":":","variable":false},{"value":"port","variable":true}]}}"#;
 
     #[test]
-    fn it_is_what_spring_cloud_writes() {
+    fn json_matches_spring_cloud() {
         let mut ours = ServiceInstance::new("orders", "6a0c", "host", 8080).with_metadata(&[]);
         ours.registration_time_ms = 1_700_000_000_000;
         assert_eq!(ours.to_json(), SPRING);
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn what_curator_adds_is_kept() {
+    fn curator_fields_round_trip() {
         let json = r#"{"name":"a","id":"1","address":"h","port":null,"sslPort":7,"payload":["java.lang.Long",5],"registrationTimeUTC":1,"serviceType":"DYNAMIC_SEQUENTIAL","uriSpec":null,"enabled":false}"#;
         let read = ServiceInstance::from_json(json.as_bytes()).unwrap();
         assert_eq!(read.to_json(), json);

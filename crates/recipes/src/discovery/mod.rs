@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use crate::cache::{Cache, Change, Changes, Entry};
 use crate::error::Error;
-use crate::sessions::{Access, Sessions, as_name, join};
+use crate::sessions::{SessionHandle, Sessions, join, to_node_name};
 
 pub use instance::{OUT_OF_SERVICE, ServiceInstance, ServiceType, UP};
 pub use provider::{Provider, Strategy};
@@ -53,7 +53,7 @@ impl Services {
     /// # Errors
     /// When it cannot be registered.
     pub async fn register(&self, instance: ServiceInstance) -> Result<Registration, Error> {
-        let path = join(&self.path(&instance.name), &as_name(&instance.id));
+        let path = join(&self.path(&instance.name), &to_node_name(&instance.id));
         Registration::new(&self.sessions, path, instance).await
     }
 
@@ -62,30 +62,34 @@ impl Services {
     /// # Errors
     /// When they cannot be listed.
     pub async fn names(&self) -> Result<Vec<String>, Error> {
-        let access = self.sessions.access();
+        let session = self.sessions.current();
         let mut names = Vec::new();
-        let mut folders = vec![String::new()];
-        while let Some(folder) = folders.pop() {
-            let children = access.children(&self.path(&folder)).await?;
+        let mut dirs = vec![String::new()];
+        while let Some(dir) = dirs.pop() {
+            let children = session.children(&self.path(&dir)).await?;
             let mut is_service = false;
             for child in children {
-                let path = join(&folder, &child);
+                let path = join(&dir, &child);
                 // An instance has data and no children, a part of a name has children and no data.
-                match self.read(&access, &path).await? {
+                match self.read(&session, &path).await? {
                     Some(_) => is_service = true,
-                    None => folders.push(path),
+                    None => dirs.push(path),
                 }
             }
             if is_service {
-                names.push(folder.trim_matches('/').to_owned());
+                names.push(dir.trim_matches('/').to_owned());
             }
         }
         names.sort();
         Ok(names)
     }
 
-    async fn read(&self, access: &Access, path: &str) -> Result<Option<ServiceInstance>, Error> {
-        let node = access.get(&self.path(path)).await?;
+    async fn read(
+        &self,
+        session: &SessionHandle,
+        path: &str,
+    ) -> Result<Option<ServiceInstance>, Error> {
+        let node = session.get(&self.path(path)).await?;
         Ok(node.and_then(|node| ServiceInstance::from_json(&node.data)))
     }
 
@@ -94,10 +98,10 @@ impl Services {
     /// # Errors
     /// When they cannot be read.
     pub async fn instances(&self, service: &str) -> Result<Vec<ServiceInstance>, Error> {
-        let access = self.sessions.access();
+        let session = self.sessions.current();
         let mut instances = Vec::new();
-        for child in access.children(&self.path(service)).await? {
-            instances.extend(self.read(&access, &join(service, &child)).await?);
+        for child in session.children(&self.path(service)).await? {
+            instances.extend(self.read(&session, &join(service, &child)).await?);
         }
         Ok(instances)
     }
@@ -113,26 +117,26 @@ impl Services {
         id: &str,
         change: impl Fn(ServiceInstance) -> ServiceInstance,
     ) -> Result<bool, Error> {
-        let (access, name) = (self.sessions.access(), as_name(id));
-        let mut is_there = false;
-        for child in access.children(&self.path(service)).await? {
-            let is_meant = match child.strip_prefix(&*name) {
+        let (session, name) = (self.sessions.current(), to_node_name(id));
+        let mut exists = false;
+        for child in session.children(&self.path(service)).await? {
+            let is_match = match child.strip_prefix(&*name) {
                 None => false,
                 Some("") => true,
                 Some(number) => {
-                    registration::is_number(number)
+                    registration::is_sequence_suffix(number)
                         && self
-                            .read(&access, &join(service, &child))
+                            .read(&session, &join(service, &child))
                             .await?
                             .is_some_and(|instance| instance.id == id)
                 }
             };
-            if is_meant {
+            if is_match {
                 let path = join(&self.path(service), &child);
-                is_there |= registration::update(&self.sessions, &path, &change).await?;
+                exists |= registration::update(&self.sessions, &path, &change).await?;
             }
         }
-        Ok(is_there)
+        Ok(exists)
     }
 
     /// Follows a service's instances.

@@ -10,7 +10,7 @@ use super::instance::ServiceInstance;
 
 /// After so many errors within [`ERRORS_COUNT_FOR`] an instance is left alone for the rest of that time, as Curator does it.
 const ERRORS_MAX: u32 = 2;
-const ERRORS_COUNT_FOR: Duration = Duration::from_secs(30);
+const ERROR_WINDOW: Duration = Duration::from_secs(30);
 
 /// Which of many instances gets the next request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -32,11 +32,11 @@ pub struct Provider {
     instances: Instances,
     strategy: Strategy,
     runtime: Arc<dyn Runtime>,
-    memory: Mutex<Memory>,
+    state: Mutex<SelectionState>,
 }
 
 #[derive(Debug, Default)]
-struct Memory {
+struct SelectionState {
     turn: usize,
     /// Who gets all requests.
     chosen: Option<String>,
@@ -56,7 +56,7 @@ impl Provider {
         strategy: Strategy,
         runtime: Arc<dyn Runtime>,
     ) -> Provider {
-        Provider { instances, strategy, runtime, memory: Mutex::default() }
+        Provider { instances, strategy, runtime, state: Mutex::default() }
     }
 
     /// All instances, as they come and go.
@@ -69,36 +69,36 @@ impl Provider {
     #[must_use]
     pub fn pick(&self) -> Option<ServiceInstance> {
         let now = self.runtime.now();
-        let mut memory = self.memory();
-        memory.errors.retain(|_, (first, _)| now < *first + ERRORS_COUNT_FOR);
+        let mut state = self.state();
+        state.errors.retain(|_, (first, _)| now < *first + ERROR_WINDOW);
         let mut instances = self.instances.now();
         instances.retain(|instance| {
-            let errors = memory.errors.get(&instance.id).map_or(0, |(_, count)| *count);
+            let errors = state.errors.get(&instance.id).map_or(0, |(_, count)| *count);
             instance.is_up() && errors < ERRORS_MAX
         });
         if instances.is_empty() {
             return None;
         }
-        let place = memory.choose(self.strategy, &instances, self.runtime.random());
-        Some(instances.swap_remove(place))
+        let index = state.choose(self.strategy, &instances, self.runtime.random());
+        Some(instances.swap_remove(index))
     }
 
     /// Says that an instance has not done what was asked of it.
     pub fn note_error(&self, instance: &ServiceInstance) {
         let now = self.runtime.now();
-        self.memory().errors.entry(instance.id.clone()).or_insert((now, 0)).1 += 1;
+        self.state().errors.entry(instance.id.clone()).or_insert((now, 0)).1 += 1;
     }
 
-    fn memory(&self) -> MutexGuard<'_, Memory> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, SelectionState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Memory {
+impl SelectionState {
     /// Whose turn it is; `any` is any number.
-    fn choose(&mut self, strategy: Strategy, instances: &[ServiceInstance], any: u64) -> usize {
+    fn choose(&mut self, strategy: Strategy, instances: &[ServiceInstance], seed: u64) -> usize {
         let count = instances.len();
-        let random = usize::try_from(any >> 32).unwrap_or(0);
+        let random = usize::try_from(seed >> 32).unwrap_or(0);
         match strategy {
             Strategy::RoundRobin => {
                 self.turn = self.turn.wrapping_add(1);
@@ -108,19 +108,19 @@ impl Memory {
             Strategy::Sticky => {
                 let is_chosen =
                     |instance: &ServiceInstance| Some(&instance.id) == self.chosen.as_ref();
-                let place = instances.iter().position(is_chosen).unwrap_or(random % count);
-                self.chosen = Some(instances[place].id.clone());
-                place
+                let index = instances.iter().position(is_chosen).unwrap_or(random % count);
+                self.chosen = Some(instances[index].id.clone());
+                index
             }
             Strategy::Weighted => {
                 let weights = instances.iter().map(weight);
                 let mut rest = random % weights.clone().sum::<usize>().max(1);
-                let place = weights.take_while(|weight| {
+                let index = weights.take_while(|weight| {
                     let is_behind = rest >= *weight;
                     rest = rest.saturating_sub(*weight);
                     is_behind
                 });
-                place.count().min(count - 1)
+                index.count().min(count - 1)
             }
         }
     }
@@ -140,12 +140,12 @@ mod tests {
             ServiceInstance::new("a", &n.to_string(), "h", 1).with_metadata(&[("weight", weight)])
         };
         let instances: Vec<ServiceInstance> = weights.iter().enumerate().map(instance).collect();
-        let mut memory = Memory::default();
-        (0..12).map(|any: u64| memory.choose(strategy, &instances, any << 32)).collect()
+        let mut state = SelectionState::default();
+        (0..12).map(|seed: u64| state.choose(strategy, &instances, seed << 32)).collect()
     }
 
     #[test]
-    fn each_strategy_does_what_it_says() {
+    fn strategies_pick_expected_instances() {
         assert_eq!(chosen(Strategy::RoundRobin, &["1", "1"])[..4], [1, 0, 1, 0]);
         assert_eq!(chosen(Strategy::Random, &["1", "1", "1"])[..4], [0, 1, 2, 0]);
         assert_eq!(chosen(Strategy::Sticky, &["1", "1"]), [0; 12]);

@@ -32,7 +32,7 @@ impl Registration {
                 Some(PersistentNode::create(sessions, &path, json.as_bytes()).await?)
             }
             ServiceType::Static | ServiceType::Permanent => {
-                sessions.access().write(&path, json.as_bytes()).await?;
+                sessions.current().write(&path, json.as_bytes()).await?;
                 None
             }
         };
@@ -53,16 +53,16 @@ impl Registration {
         &mut self,
         change: impl FnOnce(ServiceInstance) -> ServiceInstance,
     ) -> Result<(), Error> {
-        let there = match &self.node {
+        let current = match &self.node {
             Some(node) => Some(node.data()),
-            None => self.sessions.access().get(&self.path).await?.map(|node| node.data),
+            None => self.sessions.current().get(&self.path).await?.map(|node| node.data),
         };
-        let there = there.and_then(|json| ServiceInstance::from_json(&json));
-        self.instance = change(there.unwrap_or_else(|| self.instance.clone()));
+        let current = current.and_then(|json| ServiceInstance::from_json(&json));
+        self.instance = change(current.unwrap_or_else(|| self.instance.clone()));
         let json = self.instance.to_json();
         match &self.node {
             Some(node) => node.set(json.as_bytes()),
-            None => self.sessions.access().write(&self.path, json.as_bytes()).await?,
+            None => self.sessions.current().write(&self.path, json.as_bytes()).await?,
         }
         Ok(())
     }
@@ -72,20 +72,20 @@ impl Registration {
     /// # Errors
     /// When nobody knows whether it was. It will be, at the latest with the session.
     pub async fn unregister(self) -> Result<(), Error> {
-        let (access, goes_with_session) = (self.sessions.access(), self.node.is_some());
+        let (session, is_ephemeral) = (self.sessions.current(), self.node.is_some());
         drop(self.node);
-        let node = access.get_behind(&self.path).await?;
-        let is_own = |node: Node| Some(node.stat.ephemeral_owner) == access.session();
+        let node = session.sync_and_get(&self.path).await?;
+        let is_own = |node: Node| Some(node.stat.ephemeral_owner) == session.session_id();
         // Another program may have its name by now.
-        if goes_with_session && !node.is_some_and(is_own) {
+        if is_ephemeral && !node.is_some_and(is_own) {
             return Ok(());
         }
-        access.remove(&self.path).await
+        session.remove(&self.path).await
     }
 }
 
 /// Whether it can be what tells instances with one id apart.
-pub(super) fn is_number(text: &str) -> bool {
+pub(super) fn is_sequence_suffix(text: &str) -> bool {
     text.len() == 10 && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
@@ -95,13 +95,13 @@ pub(super) async fn update(
     path: &str,
     change: impl Fn(ServiceInstance) -> ServiceInstance,
 ) -> Result<bool, Error> {
-    let access = sessions.access();
+    let session = sessions.current();
     loop {
-        let Some(node) = access.get(path).await? else { return Ok(false) };
+        let Some(node) = session.get(path).await? else { return Ok(false) };
         let instance = ServiceInstance::from_json(&node.data);
         let instance = instance.ok_or_else(|| Error::foreign(path, "it is no instance"))?;
         let json = change(instance).to_json();
-        let set = access.client.set(path, json.as_bytes()).version(node.stat.version).await;
+        let set = session.client.set(path, json.as_bytes()).version(node.stat.version).await;
         match set {
             Ok(_) => return Ok(true),
             Err(SetError::BadVersion | SetError::NoNode) => {}

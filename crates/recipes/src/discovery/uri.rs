@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn variables_stand_for_what_is_known() {
+    fn substitutes_known_variables() {
         let mut instance = ServiceInstance::new("svc", "7", "h", 80);
         instance.ssl_port = Some(443);
         for (spec, expected) in [

@@ -4,20 +4,20 @@ const VERSION: u32 = 0x0001_0001;
 const ITEM: u8 = 1;
 const END: u8 = 2;
 
-pub(super) fn seal(items: &[&[u8]]) -> Vec<u8> {
-    let mut sealed = VERSION.to_be_bytes().to_vec();
+pub(super) fn encode(items: &[&[u8]]) -> Vec<u8> {
+    let mut encoded = VERSION.to_be_bytes().to_vec();
     for item in items {
-        sealed.push(ITEM);
-        sealed.extend(u32::try_from(item.len()).unwrap_or(u32::MAX).to_be_bytes());
-        sealed.extend(*item);
+        encoded.push(ITEM);
+        encoded.extend(u32::try_from(item.len()).unwrap_or(u32::MAX).to_be_bytes());
+        encoded.extend(*item);
     }
-    sealed.push(END);
-    sealed
+    encoded.push(END);
+    encoded
 }
 
 /// What was sealed; none if it was not by a queue.
-pub(super) fn open(sealed: &[u8]) -> Option<Vec<Vec<u8>>> {
-    let mut rest = sealed.strip_prefix(&VERSION.to_be_bytes())?;
+pub(super) fn decode(encoded: &[u8]) -> Option<Vec<Vec<u8>>> {
+    let mut rest = encoded.strip_prefix(&VERSION.to_be_bytes())?;
     let mut items = Vec::new();
     loop {
         match rest.split_first()? {
@@ -39,14 +39,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_as_curator_writes_it() {
+    fn envelope_matches_curator() {
         let hello = [&[0, 1, 0, 1, 1, 0, 0, 0, 5][..], b"hello", &[2]].concat();
-        assert_eq!(seal(&[b"hello"]), hello);
-        assert_eq!(open(&hello), Some(vec![b"hello".to_vec()]));
-        assert_eq!(open(&seal(&[b"m1", b""])), Some(vec![b"m1".to_vec(), vec![]]));
+        assert_eq!(encode(&[b"hello"]), hello);
+        assert_eq!(decode(&hello), Some(vec![b"hello".to_vec()]));
+        assert_eq!(decode(&encode(&[b"m1", b""])), Some(vec![b"m1".to_vec(), vec![]]));
         for short in 0..hello.len() {
-            assert_eq!(open(&hello[..short]), None, "{short}");
+            assert_eq!(decode(&hello[..short]), None, "{short}");
         }
-        assert_eq!(open(b"hello"), None);
+        assert_eq!(decode(b"hello"), None);
     }
 }

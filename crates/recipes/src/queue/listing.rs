@@ -32,15 +32,15 @@ pub(super) struct Listing {
 }
 
 impl Listing {
-    pub(super) fn new(items: &[(i64, &str)], folder: &Stat) -> Listing {
+    pub(super) fn new(items: &[(i64, &str)], dir: &Stat) -> Listing {
         if items.len() < ITEMS_MIN {
             return Listing::default();
         }
         Listing {
             items: items.iter().map(|(rank, name)| (*rank, (*name).to_owned())).collect(),
-            czxid: folder.czxid,
-            creations: creation_counter(folder),
-            children: folder.num_children,
+            czxid: dir.czxid,
+            creations: creation_counter(dir),
+            children: dir.num_children,
         }
     }
 
@@ -49,11 +49,11 @@ impl Listing {
     }
 
     /// True if no unlisted item can precede the listed ones, and few of those are gone.
-    pub(super) fn is_usable<O: Order>(&self, folder: &Stat) -> bool {
-        let created = i64::from(creation_counter(folder).wrapping_sub(self.creations) / 2);
-        let gone = i64::from(self.children) + created - i64::from(folder.num_children);
+    pub(super) fn is_usable<O: Order>(&self, dir: &Stat) -> bool {
+        let created = i64::from(creation_counter(dir).wrapping_sub(self.creations) / 2);
+        let gone = i64::from(self.children) + created - i64::from(dir.num_children);
         let gone_max = GONE_MIN + self.items.len() / NAMES_PER_READ;
-        folder.czxid == self.czxid
+        dir.czxid == self.czxid
             && (O::IS_FIFO || created == 0)
             && usize::try_from(gone).is_ok_and(|gone| gone <= gone_max)
     }
@@ -75,6 +75,6 @@ impl Listing {
 
 /// Grows by 2 with each created child. A deletion raises `cversion` and lowers `num_children`, so
 /// it leaves the sum unchanged.
-fn creation_counter(folder: &Stat) -> i32 {
-    folder.cversion.wrapping_add(folder.num_children)
+fn creation_counter(dir: &Stat) -> i32 {
+    dir.cversion.wrapping_add(dir.num_children)
 }

@@ -1,9 +1,9 @@
 //! Queues: what one puts, one other takes.
 
 mod envelope;
+mod item;
 mod listing;
 mod order;
-mod taken;
 
 use std::collections::HashSet;
 use std::marker::PhantomData;
@@ -11,20 +11,21 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rookeeper_client::{
-    Children, Create, CreateError, Done, ErrorCode, Failure, MultiError, Node, ReadError, Set,
+    Children, Create, CreateError, ErrorCode, MultiError, Node, OpResult, ReadError, RequestError,
+    Set,
 };
 
 use crate::error::{At, Error};
-use crate::sessions::{Access, Sessions, join, name_of};
+use crate::sessions::{SessionHandle, Sessions, join, name_of};
 
-pub use order::{Arrival, ByDue, ById, ByPriority, Kazoo, Order, Plain};
-pub use taken::Taken;
+pub use item::QueueItem;
+pub use order::{ById, ByPriority, Delayed, Fifo, Kazoo, Order, Plain};
 
 use listing::Listing;
-use order::{in_order, since_1970_ms};
+use order::{in_order, unix_time_ms};
 
 /// A thousand years.
-const FAR: Duration = Duration::from_secs(1000 * 365 * 24 * 60 * 60);
+const DELAY_MAX: Duration = Duration::from_secs(1000 * 365 * 24 * 60 * 60);
 
 /// Items that many put, and each of which one takes. In the order `O` they are taken: [`Arrival`], [`ByPriority`], [`ByDue`], [`ById`], [`Plain`], [`Kazoo`].
 ///
@@ -47,12 +48,12 @@ const FAR: Duration = Duration::from_secs(1000 * 365 * 24 * 60 * 60);
 /// # When an item is lost
 /// [`Taken::done`] says [`Error::Lost`] if somebody else has it now: what was done with it will be done once more.
 #[derive(Clone, Debug)]
-pub struct Queue<O = Arrival> {
+pub struct Queue<O = Fifo> {
     sessions: Sessions,
-    folder: String,
+    dir: String,
     /// Who has an item has a znode of its name there.
     claims: String,
-    aside: String,
+    dead_letters: String,
     items_max: i32,
     attempts_max: i32,
     listing: Arc<Mutex<Listing>>,
@@ -74,9 +75,9 @@ impl<O: Order> Queue<O> {
     pub fn ordered(sessions: &Sessions, path: &str) -> Queue<O> {
         Queue {
             sessions: sessions.clone(),
-            folder: path.to_owned(),
+            dir: path.to_owned(),
             claims: format!("{path}-claims"),
-            aside: format!("{path}-aside"),
+            dead_letters: format!("{path}-aside"),
             items_max: i32::MAX,
             attempts_max: i32::MAX,
             listing: Arc::default(),
@@ -107,44 +108,44 @@ impl<O: Order> Queue<O> {
 
     /// The names of all items that somebody has.
     pub(crate) async fn claimed(&self) -> Result<Vec<String>, Error> {
-        self.sessions.access().children(&self.claims).await
+        self.sessions.current().children(&self.claims).await
     }
 
     /// What is created for these items: the beginning of a path, and data.
     pub(crate) fn item(&self, name: &str, items: &[&[u8]]) -> (String, Vec<u8>) {
-        let data = if O::HAS_ENVELOPE { envelope::seal(items) } else { items.concat() };
-        (join(&self.folder, name), data)
+        let data = if O::HAS_ENVELOPE { envelope::encode(items) } else { items.concat() };
+        (join(&self.dir, name), data)
     }
 
     async fn put_as(&self, name: &str, items: &[&[u8]]) -> Result<(), Error> {
-        let access = self.sessions.access();
+        let session = self.sessions.current();
         let (path, data) = self.item(name, items);
-        self.wait_for_room(&access).await?;
+        self.wait_for_capacity(&session).await?;
         loop {
-            match access.create(&path, &data).sequential().await {
-                Err(CreateError::NoNode) => self.make(&access).await?,
-                created => return created.at(&self.folder).map(drop),
+            match session.create(&path, &data).sequential().await {
+                Err(CreateError::NoNode) => self.create_dir(&session).await?,
+                created => return created.at(&self.dir).map(drop),
             }
         }
     }
 
     /// Makes the folder. It is no container: if it went and came again, its numbers would begin anew.
-    pub(crate) async fn make(&self, access: &Access) -> Result<(), Error> {
-        access.make(&self.folder, access.name.as_bytes()).await
+    pub(crate) async fn create_dir(&self, session: &SessionHandle) -> Result<(), Error> {
+        session.create_if_absent(&self.dir, session.name.as_bytes()).await
     }
 
-    async fn wait_for_room(&self, access: &Access) -> Result<(), Error> {
-        let (client, folder) = (&access.client, &self.folder);
+    async fn wait_for_capacity(&self, session: &SessionHandle) -> Result<(), Error> {
+        let (client, dir) = (&session.client, &self.dir);
         if self.items_max == i32::MAX {
             return Ok(());
         }
         loop {
-            let stat = access.steadily(|| client.exists(folder)).await.at(folder)?;
+            let stat = session.with_retry(|| client.exists(dir)).await.at(dir)?;
             if stat.is_none_or(|stat| stat.num_children < self.items_max) {
                 return Ok(());
             }
-            let listed = access.steadily(|| client.children_and_watch(folder)).await;
-            let (children, mut change) = listed.at(folder)?;
+            let listed = session.with_retry(|| client.children_and_watch(dir)).await;
+            let (children, mut change) = listed.at(dir)?;
             if children.stat.num_children >= self.items_max {
                 change.next().await;
             }
@@ -156,8 +157,8 @@ impl<O: Order> Queue<O> {
     /// # Errors
     /// When they cannot be counted.
     pub async fn count(&self) -> Result<usize, Error> {
-        let access = self.sessions.access();
-        let stat = access.steadily(|| access.client.exists(&self.folder)).await.at(&self.folder)?;
+        let session = self.sessions.current();
+        let stat = session.with_retry(|| session.client.exists(&self.dir)).await.at(&self.dir)?;
         Ok(stat.map_or(0, |stat| usize::try_from(stat.num_children).unwrap_or(0)))
     }
 
@@ -165,9 +166,10 @@ impl<O: Order> Queue<O> {
     ///
     /// # Errors
     /// When no server is to be found for a while, or something is forbidden.
-    pub async fn take(&self) -> Result<Taken, Error> {
+    pub async fn take(&self) -> Result<QueueItem, Error> {
         loop {
-            let taken = self.sessions.through(|access| Box::pin(self.take_in(access, true)));
+            let taken =
+                self.sessions.run_across_sessions(|session| Box::pin(self.take_in(session, true)));
             if let Some(taken) = taken.await? {
                 return Ok(taken);
             }
@@ -178,38 +180,42 @@ impl<O: Order> Queue<O> {
     ///
     /// # Errors
     /// When no server is to be found for a while, or something is forbidden.
-    pub async fn try_take(&self) -> Result<Option<Taken>, Error> {
-        self.sessions.through(|access| Box::pin(self.take_in(access, false))).await
+    pub async fn try_take(&self) -> Result<Option<QueueItem>, Error> {
+        self.sessions.run_across_sessions(|session| Box::pin(self.take_in(session, false))).await
     }
 
-    async fn take_in(&self, access: Access, waits: bool) -> Result<Option<Taken>, Error> {
+    async fn take_in(
+        &self,
+        session: SessionHandle,
+        waits: bool,
+    ) -> Result<Option<QueueItem>, Error> {
         loop {
             // Both may tell of something: a new item, or somebody who has died.
-            let client = &access.client;
-            let claims = access.steadily(|| client.children_and_watch(&self.claims)).await;
+            let client = &session.client;
+            let claims = session.with_retry(|| client.children_and_watch(&self.claims)).await;
             let (claims, mut freed) = match claims {
                 Err(ReadError::NoNode) => {
                     // No container either: Curator's queues take nothing more once it has gone.
-                    access.make(&self.claims, access.name.as_bytes()).await?;
+                    session.create_if_absent(&self.claims, session.name.as_bytes()).await?;
                     continue;
                 }
                 claims => claims.at(&self.claims)?,
             };
             let claimed: HashSet<String> = claims.names.into_iter().collect();
-            if let Some(taken) = self.take_listed(&access, claimed.clone()).await? {
+            if let Some(taken) = self.take_listed(&session, claimed.clone()).await? {
                 return Ok(Some(taken));
             }
-            let looked = self.look(&access).await?;
-            let items = in_order::<O>(&looked.children.names);
-            *self.listing() = Listing::new(&items, &looked.children.stat);
+            let lookup = self.list_and_watch(&session).await?;
+            let items = in_order::<O>(&lookup.children.names);
+            *self.listing() = Listing::new(&items, &lookup.children.stat);
             let mut next_ms = i64::MAX;
-            let now_ms = since_1970_ms(client.runtime().time_of_day());
+            let now_ms = unix_time_ms(client.runtime().time_of_day());
             for (rank, name) in items {
                 if O::due_ms(rank) > now_ms {
                     next_ms = next_ms.min(O::due_ms(rank));
                 } else if !claimed.contains(name)
-                    && let Some(node) = access.get(&join(&self.folder, name)).await?
-                    && let Some(taken) = self.claim(&access, name, node).await?
+                    && let Some(node) = session.get(&join(&self.dir, name)).await?
+                    && let Some(taken) = self.claim(&session, name, node).await?
                 {
                     return Ok(Some(taken));
                 }
@@ -217,12 +223,12 @@ impl<O: Order> Queue<O> {
             if !waits {
                 return Ok(None);
             }
-            let mut change = looked.change;
+            let mut change = lookup.change;
             tokio::select! {
                 biased;
                 _ = freed.next() => {}
                 _ = change.next() => {}
-                () = access.rest(until(now_ms, next_ms)) => {}
+                () = session.sleep(until(now_ms, next_ms)) => {}
             }
         }
     }
@@ -230,24 +236,24 @@ impl<O: Order> Queue<O> {
     /// Takes an item from the kept listing. Returns `None` if the queue has to be listed again.
     async fn take_listed(
         &self,
-        access: &Access,
+        session: &SessionHandle,
         mut skipped: HashSet<String>,
-    ) -> Result<Option<Taken>, Error> {
+    ) -> Result<Option<QueueItem>, Error> {
         if self.listing().is_empty() {
             return Ok(None);
         }
-        let stat = access.steadily(|| access.client.exists(&self.folder)).await.at(&self.folder)?;
+        let stat = session.with_retry(|| session.client.exists(&self.dir)).await.at(&self.dir)?;
         if !stat.is_some_and(|stat| self.listing().is_usable::<O>(&stat)) {
             return Ok(None);
         }
-        let now_ms = since_1970_ms(access.client.runtime().time_of_day());
+        let now_ms = unix_time_ms(session.client.runtime().time_of_day());
         loop {
             let Some(name) = self.listing().first::<O>(now_ms, &skipped) else { return Ok(None) };
-            let Some(node) = access.get(&join(&self.folder, &name)).await? else {
+            let Some(node) = session.get(&join(&self.dir, &name)).await? else {
                 self.listing().remove(&name);
                 continue;
             };
-            if let Some(taken) = self.claim(access, &name, node).await? {
+            if let Some(taken) = self.claim(session, &name, node).await? {
                 return Ok(Some(taken));
             }
             skipped.insert(name);
@@ -259,62 +265,67 @@ impl<O: Order> Queue<O> {
     }
 
     /// The names of all items, and what tells of the next change.
-    async fn look(&self, access: &Access) -> Result<Looked, Error> {
+    async fn list_and_watch(&self, session: &SessionHandle) -> Result<WatchedChildren, Error> {
         loop {
-            match access.steadily(|| access.client.children_and_watch(&self.folder)).await {
-                Err(ReadError::NoNode) => self.make(access).await?,
-                looked => {
-                    let (children, change) = looked.at(&self.folder)?;
-                    return Ok(Looked { children, change });
+            match session.with_retry(|| session.client.children_and_watch(&self.dir)).await {
+                Err(ReadError::NoNode) => self.create_dir(session).await?,
+                lookup => {
+                    let (children, change) = lookup.at(&self.dir)?;
+                    return Ok(WatchedChildren { children, change });
                 }
             }
         }
     }
 
     /// Takes this item, unless somebody else has been faster. Its version tells how often it was taken.
-    async fn claim(&self, access: &Access, name: &str, node: Node) -> Result<Option<Taken>, Error> {
-        let path = join(&self.folder, name);
+    async fn claim(
+        &self,
+        session: &SessionHandle,
+        name: &str,
+        node: Node,
+    ) -> Result<Option<QueueItem>, Error> {
+        let path = join(&self.dir, name);
         let claim = join(&self.claims, name);
         // Others may have a znode of this name later: this says whose it is.
-        let mark = format!("{} {:016x}", access.name, access.client.runtime().random());
+        let claim_id = format!("{} {:016x}", session.name, session.client.runtime().random());
         let version = node.stat.version;
         let items = match O::HAS_ENVELOPE {
-            true => envelope::open(&node.data),
+            true => envelope::decode(&node.data),
             false => Some(vec![node.data.clone()]),
         };
         let is_wanted = items.is_some() && version < self.attempts_max;
         // From here on whoever gives up gives it back.
-        let owned = (claim.clone(), mark.clone());
+        let owned = (claim.clone(), claim_id.clone());
         let items = items.unwrap_or_default();
-        let mut taken = Taken::new(access, (path.clone(), version + 1), owned, items);
-        let create = Create::new(&claim, mark.as_bytes()).ephemeral().acl(&access.acl);
+        let mut taken = QueueItem::new(session, (path.clone(), version + 1), owned, items);
+        let create = Create::new(&claim, claim_id.as_bytes()).ephemeral().acl(&session.acl);
         let set = Set::new(&path, &node.data).version(version);
-        let fence = match access.client.multi().create(create).set(set).await {
+        let fence = match session.client.multi().create(create).set(set).await {
             Ok(done) => done.iter().find_map(|done| match done {
-                Done::Set(stat) => Some(stat.mzxid),
+                OpResult::Set(stat) => Some(stat.mzxid),
                 _ => None,
             }),
-            Err(MultiError::Failed(Failure::ConnectionLost)) => {
-                let node = access.get_behind(&claim).await?;
-                node.filter(|node| node.data == mark.as_bytes()).map(|node| node.stat.czxid)
+            Err(MultiError::Failed(RequestError::ConnectionLost)) => {
+                let node = session.sync_and_get(&claim).await?;
+                node.filter(|node| node.data == claim_id.as_bytes()).map(|node| node.stat.czxid)
             }
             Err(MultiError::Part { code, .. }) if is_conflict(code) => None,
             Err(error) => return Err(error).at(&claim),
         };
         let Some(fence) = fence else { return Ok(None) };
-        taken.fence = fence;
+        taken.fencing_token = fence;
         if !is_wanted {
-            self.put_aside(taken).await?;
+            self.dead_letter(taken).await?;
             return Ok(None);
         }
         Ok(Some(taken))
     }
 
     /// Brings an item to where nobody takes it by itself: another queue.
-    pub(crate) async fn put_aside(&self, taken: Taken) -> Result<(), Error> {
-        let access = taken.access();
-        access.make(&self.aside, access.name.as_bytes()).await?;
-        match put_behind(taken, &self.aside, &[]).await {
+    pub(crate) async fn dead_letter(&self, taken: QueueItem) -> Result<(), Error> {
+        let session = taken.session();
+        session.create_if_absent(&self.dead_letters, session.name.as_bytes()).await?;
+        match move_to_tail(taken, &self.dead_letters, &[]).await {
             // Somebody else has it now.
             Err(Error::Lost { .. }) => Ok(()),
             put => put,
@@ -322,8 +333,8 @@ impl<O: Order> Queue<O> {
     }
 
     /// Gives an item back, behind all others, and does something else in the same transaction.
-    pub(crate) async fn put_back(&self, taken: Taken, sets: &[Set<'_>]) -> Result<(), Error> {
-        put_behind(taken, &self.folder, sets).await
+    pub(crate) async fn requeue(&self, taken: QueueItem, sets: &[Set<'_>]) -> Result<(), Error> {
+        move_to_tail(taken, &self.dir, sets).await
     }
 
     /// Waits for an item, and has nobody else get it, even if this program ends the next moment: or gives up waiting, just when it is taken out.
@@ -343,19 +354,19 @@ impl<O: Order> Queue<O> {
 }
 
 /// Brings an item behind all that are in a folder.
-async fn put_behind(taken: Taken, folder: &str, sets: &[Set<'_>]) -> Result<(), Error> {
-    let access = taken.access().clone();
+async fn move_to_tail(taken: QueueItem, dir: &str, sets: &[Set<'_>]) -> Result<(), Error> {
+    let session = taken.session().clone();
     let lost = || Error::Lost { path: taken.path().to_owned() };
-    let node = access.get(taken.path()).await?.ok_or_else(lost)?;
+    let node = session.get(taken.path()).await?.ok_or_else(lost)?;
     // There it gets another number of ten digits.
     let name = name_of(taken.path());
     let name = name.split_at_checked(name.len().saturating_sub(10)).map_or(name, |it| it.0);
-    let path = join(folder, name);
-    let create = Create::new(&path, &node.data).sequential().acl(&access.acl);
+    let path = join(dir, name);
+    let create = Create::new(&path, &node.data).sequential().acl(&session.acl);
     taken.done_with(sets, &[create]).await
 }
 
-struct Looked {
+struct WatchedChildren {
     children: Children,
     change: rookeeper_client::Watch,
 }
@@ -371,7 +382,7 @@ fn until(now_ms: i64, next_ms: i64) -> Duration {
     Duration::from_millis(u64::try_from(wait_ms).unwrap_or(0))
 }
 
-impl Queue<Arrival> {
+impl Queue<Fifo> {
     /// Puts an item behind all others.
     ///
     /// # Errors
@@ -384,7 +395,7 @@ impl Queue<Arrival> {
     ///
     /// # Errors
     /// When they cannot be put; with [`Failure::ConnectionLost`] they may have been.
-    pub async fn put_together(&self, items: &[&[u8]]) -> Result<(), Error> {
+    pub async fn put_batch(&self, items: &[&[u8]]) -> Result<(), Error> {
         self.put_as("queue-", items).await
     }
 }
@@ -419,7 +430,7 @@ impl Queue<Kazoo> {
     }
 }
 
-impl Queue<ByDue> {
+impl Queue<Delayed> {
     /// Puts an item that is taken no earlier than after this time, by the clocks of those who put and take.
     ///
     /// # Errors
@@ -427,8 +438,8 @@ impl Queue<ByDue> {
     pub async fn put(&self, delay: Duration, item: &[u8]) -> Result<(), Error> {
         let now = self.sessions.client().runtime().time_of_day();
         // Whatever lies beyond all clocks comes last.
-        let due = now.checked_add(delay).unwrap_or(now + FAR);
-        self.put_as(&ByDue::name(due), &[item]).await
+        let due = now.checked_add(delay).unwrap_or(now + DELAY_MAX);
+        self.put_as(&Delayed::name(due), &[item]).await
     }
 }
 
@@ -446,12 +457,12 @@ impl Queue<ById> {
     /// # Errors
     /// When they cannot be listed or deleted.
     pub async fn remove(&self, id: &str) -> Result<usize, Error> {
-        let access = self.sessions.access();
+        let session = self.sessions.current();
         let named = ById::name(id);
         let mut count = 0;
-        for name in access.children(&self.folder).await? {
+        for name in session.children(&self.dir).await? {
             if name.starts_with(&named) {
-                access.remove(&join(&self.folder, &name)).await?;
+                session.remove(&join(&self.dir, &name)).await?;
                 count += 1;
             }
         }

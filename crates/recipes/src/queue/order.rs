@@ -27,7 +27,7 @@ use sealed::Sealed;
 
 /// First come, first served: Curator's `DistributedQueue`.
 #[derive(Clone, Copy, Debug)]
-pub struct Arrival;
+pub struct Fifo;
 
 /// The same, and items have names by which they can be taken back: Curator's `DistributedIdQueue`.
 #[derive(Clone, Copy, Debug)]
@@ -39,7 +39,7 @@ pub struct ByPriority;
 
 /// When its time has come: Curator's `DistributedDelayQueue`.
 #[derive(Clone, Copy, Debug)]
-pub struct ByDue;
+pub struct Delayed;
 
 /// First come, first served, and an item is nothing but its bytes: Curator's `SimpleDistributedQueue` and ZooKeeper's own recipe.
 #[derive(Clone, Copy, Debug)]
@@ -49,14 +49,14 @@ pub struct Plain;
 #[derive(Clone, Copy, Debug)]
 pub struct Kazoo;
 
-impl Order for Arrival {}
+impl Order for Fifo {}
 impl Order for ById {}
 impl Order for ByPriority {}
-impl Order for ByDue {}
+impl Order for Delayed {}
 impl Order for Plain {}
 impl Order for Kazoo {}
 
-impl Sealed for Arrival {
+impl Sealed for Fifo {
     const IS_FIFO: bool = true;
 
     fn rank(name: &str) -> Option<(i64, i32)> {
@@ -83,12 +83,12 @@ impl Sealed for ById {
 
 impl ById {
     /// The same id, as it may stand in a path.
-    pub(crate) fn clean(id: &str) -> String {
+    pub(crate) fn sanitize(id: &str) -> String {
         id.replace(['/', '|'], "_")
     }
 
     pub(crate) fn name(id: &str) -> String {
-        format!("queue-|{}|", ById::clean(id))
+        format!("queue-|{}|", ById::sanitize(id))
     }
 }
 
@@ -105,7 +105,7 @@ impl ByPriority {
     }
 }
 
-impl Sealed for ByDue {
+impl Sealed for Delayed {
     fn rank(name: &str) -> Option<(i64, i32)> {
         let (due, number) = name.strip_prefix("queue-|")?.split_once('|')?;
         Some((i64::from_str_radix(due, 16).ok()?, number.parse().ok()?))
@@ -116,9 +116,9 @@ impl Sealed for ByDue {
     }
 }
 
-impl ByDue {
+impl Delayed {
     pub(super) fn name(due: SystemTime) -> String {
-        format!("queue-|{:08X}|", since_1970_ms(due))
+        format!("queue-|{:08X}|", unix_time_ms(due))
     }
 }
 
@@ -137,7 +137,7 @@ impl Kazoo {
     }
 }
 
-pub(super) fn since_1970_ms(time: SystemTime) -> i64 {
+pub(super) fn unix_time_ms(time: SystemTime) -> i64 {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
@@ -161,24 +161,24 @@ mod tests {
     }
 
     #[test]
-    fn names_are_those_of_curator() {
+    fn item_names_match_curator() {
         let due = UNIX_EPOCH + Duration::from_millis(0x018B_CFE5_6800);
         assert_eq!(ByPriority::name(5), "queue-100000005");
         assert_eq!(ByPriority::name(-5), "queue-0FFFFFFFB");
-        assert_eq!(ByDue::name(due), "queue-|18BCFE56800|");
+        assert_eq!(Delayed::name(due), "queue-|18BCFE56800|");
         assert_eq!(ById::name("a/b|c"), "queue-|a_b_c|");
         assert_eq!(Kazoo::name(7), "entry-007-");
     }
 
     #[test]
-    fn items_are_taken_in_their_order() {
+    fn items_sort_by_rank_then_sequence() {
         let urgent = "queue-0FFFFFFFB0000000001";
         let names = ["queue-1000000050000000000", urgent, "queue-1000000010000000002", "else"];
         assert_eq!(order::<ByPriority>(&names), [urgent, names[2], names[0]]);
         let names =
             ["queue-|18BCFE56800|0000000000", "queue-|28BCFE56800|-000000001", "queue-0000000001"];
-        assert_eq!(order::<ByDue>(&names), names[..2]);
+        assert_eq!(order::<Delayed>(&names), names[..2]);
         let names = ["queue--2147483648", "queue-2147483647"];
-        assert_eq!(order::<Arrival>(&names), [names[1], names[0]]);
+        assert_eq!(order::<Fifo>(&names), [names[1], names[0]]);
     }
 }

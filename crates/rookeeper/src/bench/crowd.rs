@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use bench::{Crowd, Place};
-use tools::tell;
+use bench::{SessionPool, WatchDistribution};
+use tools::outln;
 
 use super::output::Progress;
 use super::{Failure, Servers};
@@ -34,12 +34,12 @@ pub(super) fn fan_out(arguments: &FanOut, progress: &mut Progress) -> Result<(),
         events: arguments.events,
         persistent: arguments.persistent,
     };
-    let report = bench::fan_out(&fan_out, &mut |moment| progress.tell(moment))?;
+    let report = bench::fan_out(&fan_out, &mut |sample| progress.update(sample))?;
     progress.end();
     if arguments.json {
-        tell!("{}", report.json());
+        outln!("{}", report.json());
     } else {
-        tell!("{}", report.table().trim_end());
+        outln!("{}", report.table().trim_end());
     }
     Ok(())
 }
@@ -68,22 +68,23 @@ pub(super) fn sessions(arguments: &Sessions, progress: &mut Progress) -> Result<
         count: arguments.count,
         in_flight: arguments.in_flight,
     };
-    let (mut crowd, report) = bench::open_sessions(&sessions, &mut |moment| progress.tell(moment))?;
+    let (mut crowd, report) =
+        bench::open_sessions(&sessions, &mut |sample| progress.update(sample))?;
     progress.end();
     if arguments.hold {
         hold(&mut crowd)?;
     }
     if arguments.json {
-        tell!("{}", report.json());
+        outln!("{}", report.json());
     } else {
-        tell!("{}", report.table().trim_end());
+        outln!("{}", report.table().trim_end());
     }
     Ok(crowd.close()?)
 }
 
 #[derive(clap::Args)]
 #[group(id = "place", multiple = false)]
-pub(crate) struct Where {
+pub(crate) struct WatchPlacement {
     /// Znodes, each watched by every session.
     #[arg(long)]
     shared: bool,
@@ -95,12 +96,12 @@ pub(crate) struct Where {
     missing: bool,
 }
 
-impl Where {
-    fn place(&self) -> Place {
+impl WatchPlacement {
+    fn place(&self) -> WatchDistribution {
         match (self.shared, self.missing) {
-            (true, _) => Place::Shared,
-            (_, true) => Place::Missing,
-            _ => Place::Spread,
+            (true, _) => WatchDistribution::Shared,
+            (_, true) => WatchDistribution::Missing,
+            _ => WatchDistribution::Spread,
         }
     }
 }
@@ -110,7 +111,7 @@ pub(crate) struct Watches {
     #[command(flatten)]
     servers: Servers,
     #[command(flatten)]
-    place: Where,
+    place: WatchPlacement,
     /// Paths to watch.
     #[arg(long, default_value_t = 1000)]
     count: u32,
@@ -133,25 +134,25 @@ pub(super) fn watches(arguments: &Watches, progress: &mut Progress) -> Result<()
         target: arguments.servers.target()?,
         count: arguments.count,
         at: arguments.at.clone(),
-        place: arguments.place.place(),
+        distribution: arguments.place.place(),
         sessions: arguments.sessions,
     };
-    let mut watching = bench::register_watches(&watches, &mut |moment| progress.tell(moment))?;
+    let mut watching = bench::register_watches(&watches, &mut |sample| progress.update(sample))?;
     progress.end();
     if arguments.hold {
-        hold(&mut watching.crowd)?;
+        hold(&mut watching.pool)?;
     }
     if arguments.json {
-        tell!("{}", watching.report.json());
+        outln!("{}", watching.report.json());
     } else {
-        tell!("{}", watching.report.table().trim_end());
+        outln!("{}", watching.report.table().trim_end());
     }
-    Ok(watching.release(&mut |moment| progress.tell(moment))?)
+    Ok(watching.release(&mut |sample| progress.update(sample))?)
 }
 
 /// Says that all is ready, and keeps the sessions alive until stdin closes.
-fn hold(crowd: &mut Crowd) -> Result<(), Failure> {
-    tell!("ready");
+fn hold(crowd: &mut SessionPool) -> Result<(), Failure> {
+    outln!("ready");
     let closed = Arc::new(AtomicBool::new(false));
     let noticed = Arc::clone(&closed);
     std::thread::spawn(move || {

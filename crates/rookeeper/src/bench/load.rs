@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bench::{Keys, Limit, Mix, Pace, TreeShape};
-use tools::tell;
+use tools::outln;
 
 use super::output::Progress;
 use super::{Failure, Servers, seconds};
@@ -112,15 +112,15 @@ impl Load {
 pub(super) fn load(arguments: Load, progress: &mut Progress) -> Result<(), Failure> {
     let (json, kept) = (arguments.json, arguments.keep || arguments.at.is_some());
     let load = arguments.into_load()?;
-    let report = bench::run_watched(&load, &mut |moment| progress.tell(moment))?;
+    let report = bench::run_with_progress(&load, &mut |sample| progress.update(sample))?;
     progress.end();
     if json {
-        tell!("{}", report.json());
+        outln!("{}", report.json());
         return Ok(());
     }
-    tell!("{}", report.table().trim_end());
+    outln!("{}", report.table().trim_end());
     if kept {
-        tell!("{}", report.path);
+        outln!("{}", report.path);
     }
     Ok(())
 }
@@ -149,13 +149,13 @@ pub(super) fn fill(arguments: &Fill, progress: &mut Progress) -> Result<(), Fail
         connections: arguments.connections,
         outstanding: arguments.outstanding,
     };
-    let report = bench::fill(&fill, &mut |moment| progress.tell(moment))?;
+    let report = bench::fill(&fill, &mut |sample| progress.update(sample))?;
     progress.end();
     if arguments.json {
-        tell!("{}", report.json());
+        outln!("{}", report.json());
     } else {
-        tell!("{}", report.table().trim_end());
-        tell!("{}", report.path);
+        outln!("{}", report.table().trim_end());
+        outln!("{}", report.path);
     }
     Ok(())
 }
@@ -170,8 +170,8 @@ pub(crate) struct Clear {
 
 pub(super) fn clear(arguments: &Clear, progress: &mut Progress) -> Result<(), Failure> {
     let target = arguments.servers.target()?;
-    let cleared = bench::clear(&target, &arguments.path, &mut |moment| progress.tell(moment))?;
+    let cleared = bench::clear(&target, &arguments.path, &mut |sample| progress.update(sample))?;
     progress.end();
-    tell!("{} znodes deleted in {:.3} s", cleared.znodes, cleared.elapsed.as_secs_f64());
+    outln!("{} znodes deleted in {:.3} s", cleared.znodes, cleared.elapsed.as_secs_f64());
     Ok(())
 }

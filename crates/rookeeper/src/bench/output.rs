@@ -3,7 +3,7 @@
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
-use bench::Moment;
+use bench::ProgressUpdate;
 
 /// The interval between progress lines if stderr is not a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
@@ -21,26 +21,26 @@ impl Progress {
         Self { is_terminal: std::io::stderr().is_terminal(), bar: None, last_line: Instant::now() }
     }
 
-    pub(crate) fn tell(&mut self, moment: &Moment) {
+    pub(crate) fn update(&mut self, sample: &ProgressUpdate) {
         let line = format!(
             "{}: {} s, {} ops/s, p99 {} us",
-            moment.stage,
-            moment.elapsed.as_secs(),
-            moment.operations_per_second,
-            moment.p99_us
+            sample.stage,
+            sample.elapsed.as_secs(),
+            sample.operations_per_second,
+            sample.p99_us
         );
         if self.is_terminal {
-            self.bar.take_if(|(stage, _)| *stage != moment.stage);
-            let (_, bar) = self.bar.get_or_insert_with(|| match moment.progress {
+            self.bar.take_if(|(stage, _)| *stage != sample.stage);
+            let (_, bar) = self.bar.get_or_insert_with(|| match sample.progress {
                 Some((_, total)) => {
-                    (moment.stage, tools::Progress::items("", total).without_delay())
+                    (sample.stage, tools::Progress::items("", total).without_delay())
                 }
-                None => (moment.stage, tools::Progress::message()),
+                None => (sample.stage, tools::Progress::message()),
             });
             bar.set_label(line);
-            bar.reach(moment.progress.map_or(0, |(done, _)| done));
+            bar.set_position(sample.progress.map_or(0, |(done, _)| done));
         } else if self.last_line.elapsed() >= LINE_INTERVAL {
-            tools::complain(&line);
+            tools::eprint_line(&line);
             self.last_line = Instant::now();
         }
     }

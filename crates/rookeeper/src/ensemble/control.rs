@@ -12,7 +12,7 @@ use rustix::fs::{CWD, Mode, mkfifoat};
 use rustix::io::ioctl_fionread;
 use rustix::process::getpgrp;
 use rustix::termios::tcgetpgrp;
-use tools::complain;
+use tools::eprint_line;
 
 pub(super) const USAGE: &str = "commands: start N, stop N, kill N, restart N";
 
@@ -58,7 +58,7 @@ impl Control {
         }
         let opened = open_pipe(pipe).map(|file| forward_lines(file, sender));
         if let Err(error) = &opened {
-            complain(&format!("{}: {error}; commands are read from stdin only", pipe.display()));
+            eprint_line(&format!("{}: {error}; commands are read from stdin only", pipe.display()));
         }
         Ok(Control { requests, pipe: opened.is_ok().then(|| pipe.to_owned()) })
     }
@@ -97,7 +97,7 @@ fn forward_lines(input: impl Read + Send + 'static, requests: SyncSender<Request
             match parse(&line) {
                 Some(request) if requests.send(request).is_err() => return,
                 None if !line.trim().is_empty() => {
-                    complain(&format!("unknown command {:?}; {USAGE}", line.trim()));
+                    eprint_line(&format!("unknown command {:?}; {USAGE}", line.trim()));
                 }
                 _ => {}
             }

@@ -10,7 +10,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
-use tools::tell;
+use tools::outln;
 
 /// How long a server may take to exit after SIGTERM before it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -62,7 +62,7 @@ impl Member {
         // The pipe reaches its end only when no copy of the write end is left here.
         self.command.stdout(Stdio::null()).stderr(Stdio::null());
         let (child, id) = (spawned?, self.id);
-        tell!("server {id} is process {}", child.id());
+        outln!("server {id} is process {}", child.id());
         let (open, output_end) = mpsc::sync_channel(0);
         self.process = Some(Process { child, output_end, kill_at: None });
         self.starts += 1;
@@ -95,7 +95,7 @@ impl Member {
         let Some(status) = process.child.try_wait()? else { return Ok(None) };
         let _ = process.output_end.recv_timeout(OUTPUT_TIMEOUT);
         self.process = None;
-        tell!("server {} has ended: {status}", self.id);
+        outln!("server {} has ended: {status}", self.id);
         Ok(Some(status))
     }
 }

@@ -5,7 +5,7 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use rustix::process::Signal;
-use tools::{complain, tell};
+use tools::{eprint_line, outln};
 
 use super::control::{Action, Control, Request};
 use super::member::Member;
@@ -43,7 +43,7 @@ fn run_until_shutdown(members: &mut [Member], control: &Control) -> io::Result<(
                 is_controlled = true;
                 match members.iter_mut().find(|member| member.id == id) {
                     Some(member) => apply(action, member)?,
-                    None => complain(&format!("no server {id}; ids are 1 to {}", members.len())),
+                    None => eprint_line(&format!("no server {id}; ids are 1 to {}", members.len())),
                 }
             }
             None => {}
@@ -61,7 +61,7 @@ fn handle_exit(member: &mut Member) -> io::Result<()> {
     if member.starts == 1 && is_startup_failure(status) {
         return Err(io::Error::other(format!("server {id} failed to start; see its output above")));
     }
-    tell!("to start it again, type: start {id}");
+    outln!("to start it again, type: start {id}");
     Ok(())
 }
 
@@ -75,7 +75,7 @@ fn apply(action: Action, member: &mut Member) -> io::Result<()> {
     match (action, member.is_running()) {
         (Action::Start | Action::Restart, false) => member.start()?,
         (Action::Start, true) if member.is_stopping() => member.is_restarting = true,
-        (Action::Start, true) => complain(&format!("server {} is already running", member.id)),
+        (Action::Start, true) => eprint_line(&format!("server {} is already running", member.id)),
         (Action::Restart, true) => {
             member.stop(Signal::TERM);
             member.is_restarting = true;
@@ -83,7 +83,7 @@ fn apply(action: Action, member: &mut Member) -> io::Result<()> {
         (Action::Stop, true) => member.stop(Signal::TERM),
         (Action::Kill, true) => member.stop(Signal::KILL),
         (Action::Stop | Action::Kill, false) => {
-            complain(&format!("server {} is not running", member.id));
+            eprint_line(&format!("server {} is not running", member.id));
         }
     }
     Ok(())

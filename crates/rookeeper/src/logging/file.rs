@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 const BYTES_MAX: u64 = 64 << 20;
 
 /// Full files that are kept: `name.1` is the newest.
-const KEPT: usize = 9;
+const ROTATED_FILES_MAX: usize = 9;
 
 pub(crate) struct LogFile {
     path: PathBuf,
@@ -19,10 +19,10 @@ pub(crate) struct LogFile {
 
 impl LogFile {
     pub(crate) fn open(path: &Path) -> io::Result<LogFile> {
-        LogFile::with(path, BYTES_MAX)
+        LogFile::with_limit(path, BYTES_MAX)
     }
 
-    fn with(path: &Path, bytes_max: u64) -> io::Result<LogFile> {
+    fn with_limit(path: &Path, bytes_max: u64) -> io::Result<LogFile> {
         let file = OpenOptions::new().create(true).append(true).open(path)?;
         let bytes = file.metadata()?.len();
         Ok(LogFile { path: path.to_owned(), file, bytes, bytes_max })
@@ -35,12 +35,12 @@ impl LogFile {
         }
     }
 
-    fn make_room(&mut self) -> io::Result<()> {
-        for number in (0..KEPT).rev() {
+    fn rotate(&mut self) -> io::Result<()> {
+        for number in (0..ROTATED_FILES_MAX).rev() {
             // There are not so many yet.
             let _ = fs::rename(self.name(number), self.name(number + 1));
         }
-        *self = LogFile::with(&self.path, self.bytes_max)?;
+        *self = LogFile::with_limit(&self.path, self.bytes_max)?;
         Ok(())
     }
 }
@@ -49,7 +49,7 @@ impl Write for LogFile {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         if self.bytes > 0 && self.bytes + line.len() as u64 > self.bytes_max {
             // Where no other can be begun, this one grows.
-            let _ = self.make_room();
+            let _ = self.rotate();
         }
         let written = self.file.write(line)?;
         self.bytes += written as u64;
@@ -66,18 +66,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_lines_go() {
+    fn rotation_drops_the_oldest_file() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("log");
-        let mut log = LogFile::with(&path, 10).unwrap();
+        let mut log = LogFile::with_limit(&path, 10).unwrap();
         for number in 0..30 {
             writeln!(log, "line {number:03}").unwrap();
         }
         drop(log);
-        LogFile::with(&path, 100).unwrap().write_all(b"more\n").unwrap();
+        LogFile::with_limit(&path, 100).unwrap().write_all(b"more\n").unwrap();
         let read = |path: &Path| fs::read_to_string(path).unwrap();
         assert_eq!(read(&path), "line 029\nmore\n");
         assert_eq!(read(&folder.path().join("log.9")), "line 020\n");
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), KEPT + 1);
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), ROTATED_FILES_MAX + 1);
     }
 }

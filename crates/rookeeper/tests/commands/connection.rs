@@ -1,6 +1,6 @@
 //! The connection options and variables, in every kind of command.
 
-use compat::Dialogue;
+use compat::ChildProcess;
 
 use crate::Workspace;
 
@@ -18,8 +18,8 @@ fn the_shell_uses_only_the_server_that_is_named() {
 
 #[test]
 fn an_invalid_option_does_nothing_and_exits_with_2() {
-    let here = Workspace::new();
-    here.stdout("rookeeper create /app");
+    let workspace = Workspace::new();
+    workspace.stdout("rookeeper create /app");
     for (command, message) in [
         ("shell --sever=$CLOSED deleteall /app", "--sever"),
         ("shell -sever $CLOSED deleteall /app", "--sever"),
@@ -31,15 +31,15 @@ fn an_invalid_option_does_nothing_and_exits_with_2() {
         ("bench clear --force /app", "--force"),
         ("bench clear --server $ROOKEEPER_SERVER/chroot /app", "chroot"),
     ] {
-        here.expect(&format!("rookeeper {command}"), 2, message);
+        workspace.expect(&format!("rookeeper {command}"), 2, message);
     }
-    here.stdout("rookeeper stat /app");
+    workspace.stdout("rookeeper stat /app");
 }
 
 #[test]
 fn credentials_come_from_the_option_or_the_variable() {
-    let here = Workspace::new();
-    here.stdout("rookeeper create --auth digest:u:p --acl auth::cdrwa /bench secret");
+    let workspace = Workspace::new();
+    workspace.stdout("rookeeper create --auth digest:u:p --acl auth::cdrwa /bench secret");
     for (command, arguments) in [
         ("get", "/bench"),
         ("shell", "get /bench"),
@@ -47,28 +47,28 @@ fn credentials_come_from_the_option_or_the_variable() {
         ("bench fill", "--keys 2 -c 2"),
         ("bench watches", "--count 2"),
     ] {
-        here.run(&format!("rookeeper {command} {arguments}"), 1);
-        here.stdout(&format!("rookeeper {command} --auth digest:u:p {arguments}"));
-        here.stdout(&format!("ROOKEEPER_AUTH=digest:u:p rookeeper {command} {arguments}"));
+        workspace.run(&format!("rookeeper {command} {arguments}"), 1);
+        workspace.stdout(&format!("rookeeper {command} --auth digest:u:p {arguments}"));
+        workspace.stdout(&format!("ROOKEEPER_AUTH=digest:u:p rookeeper {command} {arguments}"));
     }
     for command in ["ls", "shell ls /", "bench sessions --count 1"] {
         let script = format!("ROOKEEPER_AUTH=unknown:x rookeeper {command}");
-        here.expect(&script, 1, "rejected the credentials");
+        workspace.expect(&script, 1, "rejected the credentials");
     }
 }
 
 #[test]
 fn a_request_for_tls_is_refused() {
-    let here = Workspace::without_server();
-    here.write("client.cfg", "\u{feff}zookeeper.client.secure=true\r\n");
-    here.expect("rookeeper shell -client-configuration client.cfg ls /", 2, "TLS");
+    let workspace = Workspace::without_server();
+    workspace.write("client.cfg", "\u{feff}zookeeper.client.secure=true\r\n");
+    workspace.expect("rookeeper shell -client-configuration client.cfg ls /", 2, "TLS");
 }
 
 #[test]
 fn a_refused_connection_is_reported_without_waiting_for_the_timeout() {
-    let here = Workspace::without_server();
-    let message = format!("cannot connect to {}: Connection refused", here.closed);
-    here.expect("rookeeper get --timeout 3600 /a", 125, &message);
+    let workspace = Workspace::without_server();
+    let message = format!("cannot connect to {}: Connection refused", workspace.closed);
+    workspace.expect("rookeeper get --timeout 3600 /a", 125, &message);
     let shell = "exec rookeeper shell --timeout 3600 -waitforconnection ls /";
-    Dialogue::start(&mut here.command(shell)).unwrap().hear(&message).unwrap();
+    ChildProcess::start(&mut workspace.command(shell)).unwrap().wait_for_line(&message).unwrap();
 }

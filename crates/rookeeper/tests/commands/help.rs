@@ -3,32 +3,34 @@
 use crate::Workspace;
 
 /// Checks `command --help` and every subcommand that it lists. Returns the number of commands.
-fn check_help(here: &Workspace, command: &str, lacking: &mut Vec<String>) -> usize {
-    let help = here.stdout(&format!("{command} --help"));
+fn check_help(workspace: &Workspace, command: &str, missing: &mut Vec<String>) -> usize {
+    let help = workspace.stdout(&format!("{command} --help"));
     let is_example = |line: &str| line.contains(command) && !line.starts_with("Usage:");
     if !help.lines().any(is_example) {
-        lacking.push(command.to_owned());
+        missing.push(command.to_owned());
     }
     let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
     let rows = listed.map_while(|line| line.strip_prefix("  "));
     let names =
         rows.filter_map(|row| row.split(' ').next()).filter(|name| !["", "help"].contains(name));
-    1 + names.map(|name| check_help(here, &format!("{command} {name}"), lacking)).sum::<usize>()
+    1 + names
+        .map(|name| check_help(workspace, &format!("{command} {name}"), missing))
+        .sum::<usize>()
 }
 
 #[test]
 fn every_subcommand_has_help_with_an_example() {
-    let mut lacking = Vec::new();
-    let count = check_help(&Workspace::without_server(), "rookeeper", &mut lacking);
+    let mut missing = Vec::new();
+    let count = check_help(&Workspace::without_server(), "rookeeper", &mut missing);
     assert!(count > 60, "only {count} commands were found");
-    assert!(lacking.is_empty(), "no example in the help of {lacking:?}");
+    assert!(missing.is_empty(), "no example in the help of {missing:?}");
 }
 
 #[test]
 fn the_shell_explains_a_command_without_a_server() {
-    let here = Workspace::without_server();
+    let workspace = Workspace::without_server();
     for words in ["help create", "create --help"] {
-        let output = here.run(&format!("rookeeper shell {words}"), 0);
+        let output = workspace.run(&format!("rookeeper shell {words}"), 0);
         assert!(output.stdout.starts_with("Create a znode"), "{}", output.stdout);
         assert!(output.stdout.contains("Ephemeral: deleted when this session ends"));
         assert_eq!(output.stderr, "");
@@ -37,9 +39,9 @@ fn the_shell_explains_a_command_without_a_server() {
 
 #[test]
 fn bash_completes_subcommands_and_options() {
-    let here = Workspace::without_server();
+    let workspace = Workspace::without_server();
     let complete = |words: &str| {
-        here.stdout(&format!(
+        workspace.stdout(&format!(
             "source <(rookeeper completions bash); COMP_WORDS=({words}); \
              COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); \
              _rookeeper rookeeper ${{COMP_WORDS[-1]}} ${{COMP_WORDS[-2]}}; echo ${{COMPREPLY[@]}}"
@@ -51,8 +53,8 @@ fn bash_completes_subcommands_and_options() {
 
 #[test]
 fn each_subcommand_has_a_man_page() {
-    let here = Workspace::without_server();
-    assert!(here.stdout("rookeeper man").contains(".TH rookeeper 1"));
-    let page = here.stdout("rookeeper man pages; cat pages/rookeeper-bench-fill.1");
+    let workspace = Workspace::without_server();
+    assert!(workspace.stdout("rookeeper man").contains(".TH rookeeper 1"));
+    let page = workspace.stdout("rookeeper man pages; cat pages/rookeeper-bench-fill.1");
     assert!(page.contains("Znodes to create"), "{page}");
 }

@@ -4,28 +4,28 @@ use crate::Workspace;
 
 #[test]
 fn an_invalid_file_is_refused_before_anything_is_written() {
-    let here = Workspace::new();
+    let workspace = Workspace::new();
     for (entry, message) in [
         (r#"{"path":"/a","text":"secret","acls":["digest:u:x=:r"]}"#, "unknown field `acls`"),
         (r#"{"path":"db","text":"x"}"#, "Path must start with /"),
         (r#"{"path":"","text":"again"}"#, "appears twice"),
     ] {
-        here.write("file.json", format!(r#"[{{"path":"","text":"root"}},{entry}]"#));
-        here.expect("rookeeper shell import file.json /target", 1, message);
+        workspace.write("file.json", format!(r#"[{{"path":"","text":"root"}},{entry}]"#));
+        workspace.expect("rookeeper shell import file.json /target", 1, message);
     }
-    assert_eq!(here.stdout("rookeeper ls /"), "zookeeper\n");
+    assert_eq!(workspace.stdout("rookeeper ls /"), "zookeeper\n");
 }
 
 #[test]
 fn export_and_import_preserve_null_data() {
-    let here = Workspace::new();
-    here.stdout("rookeeper shell create /a; rookeeper create /a/empty ''");
+    let workspace = Workspace::new();
+    workspace.stdout("rookeeper shell create /a; rookeeper create /a/empty ''");
     let copy =
         "rookeeper shell export /a - | rookeeper shell import -f - /b; rookeeper shell diff /a /b";
-    here.stdout(copy);
-    here.stdout("rookeeper set /b changed");
-    here.stdout(copy);
-    assert_eq!(here.json("rookeeper get --json /b", 0)["null"], true);
+    workspace.stdout(copy);
+    workspace.stdout("rookeeper set /b changed");
+    workspace.stdout(copy);
+    assert_eq!(workspace.json("rookeeper get --json /b", 0)["null"], true);
 }
 
 #[test]
@@ -48,6 +48,10 @@ fn the_whole_tree_is_restored_on_another_server() {
 
 #[test]
 fn a_script_cannot_import_its_own_input() {
-    let here = Workspace::new();
-    here.expect("rookeeper shell <<< 'import - /a'", 1, "the commands come from standard input");
+    let workspace = Workspace::new();
+    workspace.expect(
+        "rookeeper shell <<< 'import - /a'",
+        1,
+        "the commands come from standard input",
+    );
 }

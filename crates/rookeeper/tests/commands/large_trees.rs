@@ -4,28 +4,28 @@ use crate::Workspace;
 
 /// Creates `/wide`, whose list of children takes 1.2 MB.
 fn wide_tree() -> Workspace {
-    let here = Workspace::new();
+    let workspace = Workspace::new();
     let child = |n| format!(r#",{{"path":"/{n:02000}","text":""}}"#);
     let children: String = (0..600).map(child).collect();
-    here.write("wide.json", format!(r#"[{{"path":"","text":""}}{children}]"#));
-    here.stdout("rookeeper shell import wide.json /wide");
-    here
+    workspace.write("wide.json", format!(r#"[{{"path":"","text":""}}{children}]"#));
+    workspace.stdout("rookeeper shell import wide.json /wide");
+    workspace
 }
 
 #[test]
 fn a_reply_above_one_mebibyte_is_accepted() {
-    let here = wide_tree();
-    assert_eq!(here.stdout("rookeeper ls /wide").lines().count(), 600);
-    assert_eq!(here.json("rookeeper shell export /wide", 0).as_array().unwrap().len(), 601);
-    here.stdout("rookeeper shell du /wide; rookeeper shell --json deleteall /wide");
-    assert_eq!(here.stdout("rookeeper ls"), "zookeeper\n");
+    let workspace = wide_tree();
+    assert_eq!(workspace.stdout("rookeeper ls /wide").lines().count(), 600);
+    assert_eq!(workspace.json("rookeeper shell export /wide", 0).as_array().unwrap().len(), 601);
+    workspace.stdout("rookeeper shell du /wide; rookeeper shell --json deleteall /wide");
+    assert_eq!(workspace.stdout("rookeeper ls"), "zookeeper\n");
 }
 
 #[test]
 fn jute_maxbuffer_sets_the_limit_and_the_error_names_it() {
-    let here = wide_tree();
-    here.write("client.cfg", "jute.maxbuffer = 0x100000\r\n");
-    here.write("java.env", "CLIENT_JVMFLAGS='-Xmx1g -Djute.maxbuffer=1048576'\n");
+    let workspace = wide_tree();
+    workspace.write("client.cfg", "jute.maxbuffer = 0x100000\r\n");
+    workspace.write("java.env", "CLIENT_JVMFLAGS='-Xmx1g -Djute.maxbuffer=1048576'\n");
     let message = "the reply for /wide has 1202488 bytes, and the limit is 1048576 bytes";
     for (script, exit_code) in [
         ("CLIENT_JVMFLAGS=-Djute.maxbuffer=1048576 rookeeper shell du /", 1),
@@ -36,21 +36,21 @@ fn jute_maxbuffer_sets_the_limit_and_the_error_names_it() {
         ),
         ("$SCRIPTS/zkCli.sh --config . ls /wide", 1),
     ] {
-        here.expect(script, exit_code, message);
+        workspace.expect(script, exit_code, message);
     }
-    here.expect("JVMFLAGS=-Djute.maxbuffer=4M rookeeper ls", 2, "JVMFLAGS: jute.maxbuffer=4M");
+    workspace.expect("JVMFLAGS=-Djute.maxbuffer=4M rookeeper ls", 2, "JVMFLAGS: jute.maxbuffer=4M");
 }
 
 #[test]
 fn tree_reads_only_the_levels_that_it_draws() {
-    let here = wide_tree();
+    let workspace = wide_tree();
     // Listing `/wide` would exceed this limit.
-    let drawn = here.stdout("JVMFLAGS=-Djute.maxbuffer=4096 rookeeper shell tree -L 1 / 2>&1");
+    let drawn = workspace.stdout("JVMFLAGS=-Djute.maxbuffer=4096 rookeeper shell tree -L 1 / 2>&1");
     assert_eq!(drawn, "/\n├── wide\n└── zookeeper\n\n2 znodes\n");
     let received = || -> u64 {
-        here.stdout("rookeeper 4lw srvr | sed -n 's/^Received: //p'").trim().parse().unwrap()
+        workspace.stdout("rookeeper 4lw srvr | sed -n 's/^Received: //p'").trim().parse().unwrap()
     };
     let before = received();
-    here.stdout("rookeeper shell tree -L 1 /wide");
+    workspace.stdout("rookeeper shell tree -L 1 /wide");
     assert!(received() - before < 20);
 }

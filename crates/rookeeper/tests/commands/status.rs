@@ -6,16 +6,16 @@ use compat::{Kind, Settings};
 use crate::Workspace;
 
 fn check_ensemble(whitelist: &str) {
-    let here = Workspace::without_server();
+    let workspace = Workspace::without_server();
     let settings =
         |folder: &_| Settings::new(folder).line(format!("4lw.commands.whitelist={whitelist}"));
     let kinds = [Kind::rookeeper(), Kind::rookeeper(), Kind::rookeeper()];
-    let mut ensemble = Ensemble::start_with(&kinds, here.folder.path(), settings).unwrap();
+    let mut ensemble = Ensemble::start_with(&kinds, workspace.folder.path(), settings).unwrap();
     let order = ensemble.leader_first().unwrap();
     let status =
         format!("rookeeper status --json --timeout 30 --server {}", ensemble.addr(order[1]));
 
-    let report = here.json(&status, 0);
+    let report = workspace.json(&status, 0);
     assert_eq!(report["health"], "healthy");
     for (n, role) in order.iter().zip(["leader", "follower", "follower"]) {
         let member = &report["members"][n];
@@ -25,11 +25,11 @@ fn check_ensemble(whitelist: &str) {
     }
 
     ensemble.servers[order[2]].kill9().unwrap();
-    assert_eq!(here.json(&status, 1)["members"][order[2]]["role"], "down");
+    assert_eq!(workspace.json(&status, 1)["members"][order[2]]["role"], "down");
 
     ensemble.servers[order[0]].kill9().unwrap();
-    ensemble.await_refusal(&[order[1]]).unwrap();
-    assert_eq!(here.json(&status, 3)["members"][0]["role"], "not-serving");
+    ensemble.wait_until_not_serving(&[order[1]]).unwrap();
+    assert_eq!(workspace.json(&status, 3)["members"][0]["role"], "not-serving");
 }
 
 #[test]
@@ -44,22 +44,25 @@ fn members_are_found_with_the_default_whitelist() {
 
 #[test]
 fn a_standalone_server_is_healthy_and_a_closed_port_is_not() {
-    let here = Workspace::new();
-    let table = here.stdout("rookeeper status --timeout 30");
+    let workspace = Workspace::new();
+    let table = workspace.stdout("rookeeper status --timeout 30");
     assert!(table.starts_with("ID  ADDRESS") && table.contains(" standalone  0x0 "), "{table}");
     assert!(table.ends_with("healthy: 1 of 1 serving\n"), "{table}");
     assert!(
-        here.run("rookeeper status --server $CLOSED", 125).stdout.contains("Connection refused")
+        workspace
+            .run("rookeeper status --server $CLOSED", 125)
+            .stdout
+            .contains("Connection refused")
     );
 }
 
 #[test]
 fn a_four_letter_word_goes_to_each_server() {
-    let here = Workspace::with(|settings| settings.line("4lw.commands.whitelist=ruok,stmk"));
-    assert_eq!(here.stdout("rookeeper 4lw ruok"), "imok\n");
-    assert_eq!(here.json("rookeeper 4lw --json stmk 18", 0)["text"], "18");
-    here.expect("rookeeper 4lw mntr", 1, "4lw.commands.whitelist");
-    here.expect("rookeeper 4lw rouk", 2, "ruok");
-    let both = here.run("rookeeper 4lw ruok --server $ROOKEEPER_SERVER,$CLOSED", 125);
-    assert_eq!(both.stdout, format!("==> {} <==\nimok\n", here.address));
+    let workspace = Workspace::with(|settings| settings.line("4lw.commands.whitelist=ruok,stmk"));
+    assert_eq!(workspace.stdout("rookeeper 4lw ruok"), "imok\n");
+    assert_eq!(workspace.json("rookeeper 4lw --json stmk 18", 0)["text"], "18");
+    workspace.expect("rookeeper 4lw mntr", 1, "4lw.commands.whitelist");
+    workspace.expect("rookeeper 4lw rouk", 2, "ruok");
+    let both = workspace.run("rookeeper 4lw ruok --server $ROOKEEPER_SERVER,$CLOSED", 125);
+    assert_eq!(both.stdout, format!("==> {} <==\nimok\n", workspace.address));
 }

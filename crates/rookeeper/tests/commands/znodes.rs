@@ -1,38 +1,41 @@
 //! `rookeeper get`, `set`, `create`, `delete`, `ls`, `stat` and `watch`.
 
-use compat::Dialogue;
+use compat::ChildProcess;
 use serde_json::json;
 
 use crate::Workspace;
 
 #[test]
 fn values_pass_through_pipes_unchanged() {
-    let here = Workspace::new();
-    here.write("bytes", (0..=255).chain(*b"\r\n").collect::<Vec<u8>>());
-    assert_eq!(here.stdout("rookeeper create /a < bytes; rookeeper get /a | cmp - bytes"), "/a\n");
-    assert_eq!(here.stdout("rookeeper set /a -5; rookeeper get /a"), "-5");
-    assert_eq!(here.stdout("rookeeper set /a - < bytes; rookeeper get /a | cmp - bytes"), "");
+    let workspace = Workspace::new();
+    workspace.write("bytes", (0..=255).chain(*b"\r\n").collect::<Vec<u8>>());
+    assert_eq!(
+        workspace.stdout("rookeeper create /a < bytes; rookeeper get /a | cmp - bytes"),
+        "/a\n"
+    );
+    assert_eq!(workspace.stdout("rookeeper set /a -5; rookeeper get /a"), "-5");
+    assert_eq!(workspace.stdout("rookeeper set /a - < bytes; rookeeper get /a | cmp - bytes"), "");
 }
 
 #[test]
 fn results_are_plain_lines_or_json() {
-    let here = Workspace::new();
-    assert_eq!(here.stdout("rookeeper create -ps /a/b/n- one"), "/a/b/n-0000000000\n");
-    assert_eq!(here.json("rookeeper create --json /a/c two", 0), json!({ "path": "/a/c" }));
-    assert_eq!(here.stdout("rookeeper ls /a"), "b\nc\n");
-    assert_eq!(here.stdout("rookeeper ls -R /a/b"), "/a/b\n/a/b/n-0000000000\n");
-    assert_eq!(here.json("rookeeper ls --json /a", 0)["children"], json!(["b", "c"]));
-    assert_eq!(here.json("rookeeper set --json -v 0 /a/c three", 0)["stat"]["dataVersion"], 1);
-    assert_eq!(here.json("rookeeper get --json /a/c", 0)["text"], "three");
-    assert!(here.stdout("rookeeper stat /a/c").contains("dataLength = 5\n"));
-    assert_eq!(here.json("rookeeper delete --json -r /a", 0)["deleted"], 4);
+    let workspace = Workspace::new();
+    assert_eq!(workspace.stdout("rookeeper create -ps /a/b/n- one"), "/a/b/n-0000000000\n");
+    assert_eq!(workspace.json("rookeeper create --json /a/c two", 0), json!({ "path": "/a/c" }));
+    assert_eq!(workspace.stdout("rookeeper ls /a"), "b\nc\n");
+    assert_eq!(workspace.stdout("rookeeper ls -R /a/b"), "/a/b\n/a/b/n-0000000000\n");
+    assert_eq!(workspace.json("rookeeper ls --json /a", 0)["children"], json!(["b", "c"]));
+    assert_eq!(workspace.json("rookeeper set --json -v 0 /a/c three", 0)["stat"]["dataVersion"], 1);
+    assert_eq!(workspace.json("rookeeper get --json /a/c", 0)["text"], "three");
+    assert!(workspace.stdout("rookeeper stat /a/c").contains("dataLength = 5\n"));
+    assert_eq!(workspace.json("rookeeper delete --json -r /a", 0)["deleted"], 4);
 }
 
 #[test]
 fn a_failure_prints_only_on_stderr() {
-    let here = Workspace::new();
-    here.stdout("rookeeper create -p /a/b kept");
-    here.write("large", vec![b'x'; 2 << 20]);
+    let workspace = Workspace::new();
+    workspace.stdout("rookeeper create -p /a/b kept");
+    workspace.write("large", vec![b'x'; 2 << 20]);
     for (command, exit_code, message) in [
         ("get --json /missing", 1, "/missing: the znode does not exist"),
         ("set /missing x", 1, "rookeeper create"),
@@ -46,19 +49,20 @@ fn a_failure_prints_only_on_stderr() {
         ("delete -r /", 2, "cannot be deleted"),
         ("ls a", 2, "must start with /"),
     ] {
-        let output = here.run(&format!("rookeeper {command}"), exit_code);
+        let output = workspace.run(&format!("rookeeper {command}"), exit_code);
         assert!(output.stderr.contains(message), "{command}: {}", output.stderr);
         assert_eq!(output.stdout, "", "{command}");
     }
-    assert_eq!(here.stdout("rookeeper get /a/b"), "kept");
+    assert_eq!(workspace.stdout("rookeeper get /a/b"), "kept");
 }
 
 #[test]
 fn watch_prints_each_change() {
-    let here = Workspace::new();
-    let mut watch = Dialogue::start(&mut here.command("exec rookeeper watch -r -n 4 /a")).unwrap();
-    watch.hear("watching /a").unwrap();
-    here.stdout("rookeeper create -p /a/b; rookeeper set /a/b x; rookeeper delete /a/b");
+    let workspace = Workspace::new();
+    let mut watch =
+        ChildProcess::start(&mut workspace.command("exec rookeeper watch -r -n 4 /a")).unwrap();
+    watch.wait_for_line("watching /a").unwrap();
+    workspace.stdout("rookeeper create -p /a/b; rookeeper set /a/b x; rookeeper delete /a/b");
     let (status, output) = watch.finish().unwrap();
     assert!(status.success(), "{output}");
     assert_eq!(output, "watching /a\nCreated /a\nCreated /a/b\nDataChanged /a/b\nDeleted /a/b");

@@ -31,22 +31,22 @@ struct Keys {
 
 /// Where a test puts the keys that can be set in both places.
 #[derive(Clone, Copy)]
-enum Place {
+enum KeySource {
     File,
     CommandLine,
 }
 
 #[test]
 fn f674c75_keys_in_zoo_cfg() -> Result<()> {
-    check_keys("f674c75", Place::File)
+    check_keys("f674c75", KeySource::File)
 }
 
 #[test]
 fn f674c75_keys_as_system_properties() -> Result<()> {
-    check_keys("f674c75", Place::CommandLine)
+    check_keys("f674c75", KeySource::CommandLine)
 }
 
-fn check_keys(release: &str, place: Place) -> Result<()> {
+fn check_keys(release: &str, source: KeySource) -> Result<()> {
     let mut keys: Keys = toml::from_str(&fs::read_to_string(fixtures(release).join("keys.toml"))?)?;
     keys.property.insert(UNKNOWN_KEY.to_owned(), "1".to_owned());
     let folder = tempfile::tempdir()?;
@@ -58,9 +58,9 @@ fn check_keys(release: &str, place: Place) -> Result<()> {
     settings.lines.extend(keys.file.iter().map(assignment));
     settings.properties.extend(keys.define.iter().map(assignment));
     let properties = keys.property.iter().map(assignment);
-    match place {
-        Place::File => settings.lines.extend(properties),
-        Place::CommandLine => {
+    match source {
+        KeySource::File => settings.lines.extend(properties),
+        KeySource::CommandLine => {
             settings.properties.extend(properties.map(|text| format!("zookeeper.{text}")));
         }
     }
@@ -79,7 +79,7 @@ fn check_keys(release: &str, place: Place) -> Result<()> {
     let named: Vec<&String> = all.filter(is_named).collect();
     ensure!(named == [UNKNOWN_KEY], "warnings name {named:?}, expected only {UNKNOWN_KEY}\n{log}");
 
-    let conf = server.word("conf")?;
+    let conf = server.four_letter("conf")?;
     let missing = keys.conf.iter().find(|expected| !conf.lines().any(|line| line == *expected));
     ensure!(missing.is_none(), "conf lacks {missing:?}\n{conf}");
     Ok(())

@@ -64,7 +64,9 @@ fn check_hidden_state(server: &Server, root: &str) -> Result<()> {
 
     let ephemeral = format!("{root}/ephemeral");
     let owner = session.get_data(&ephemeral, false)?.1.ephemeral_owner;
-    Session::restore(server.addr(), SessionId(owner)).context("resuming the session")?.close()?;
+    Session::reconnect_by_id(server.addr(), SessionId(owner))
+        .context("resuming the session")?
+        .close()?;
     ensure!(session.exists(&ephemeral, false)?.is_none(), "{ephemeral} outlived its session");
     Ok(())
 }

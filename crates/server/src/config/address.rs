@@ -4,12 +4,12 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 
 use super::ensemble::Ensemble;
 use super::error::ConfigError;
+use super::host_env::{HostEnv, read_file};
 use super::members::{Member, Mode, members, mode, multi_address};
 use super::myid::read_myid;
 use super::notice::Notice;
 use super::server_config::{Dirs, Listen};
-use super::settings::{Given, Settings};
-use super::surroundings::{Surroundings, read_file};
+use super::settings::{Setting, Settings};
 use super::system::SystemProperties;
 
 const PORT: &str = "write a port from 1 to 65535";
@@ -21,21 +21,22 @@ const PORT: &str = "write a port from 1 to 65535";
 pub fn listen(
     settings: &Settings,
     dirs: &Dirs,
-    on: &impl Surroundings,
+    env: &impl HostEnv,
     notices: &mut Vec<Notice>,
 ) -> Result<(Listen, Option<Ensemble>), ConfigError> {
-    let by_keys = address_by_keys(settings, "clientPort", "clientPortAddress", on)?;
-    address_by_keys(settings, "secureClientPort", "secureClientPortAddress", on)?;
-    let OfLines { address: by_line, ensemble } = by_server_lines(settings, dirs, on, notices)?;
+    let by_keys = address_by_keys(settings, "clientPort", "clientPortAddress", env)?;
+    address_by_keys(settings, "secureClientPort", "secureClientPortAddress", env)?;
+    let ServerLines { address: by_line, ensemble } =
+        read_server_lines(settings, dirs, env, notices)?;
     let (ip, port) = match (by_keys, by_line) {
-        (Some(keys), Some((line, given))) if !agree(keys, line) => {
+        (Some(keys), Some((line, setting))) if !addresses_match(keys, line) => {
             return Err(
-                given.wrong("the client address differs from clientPort and clientPortAddress")
+                setting.invalid("the client address differs from clientPort and clientPortAddress")
             );
         }
         (Some(keys), None) => keys,
         (_, Some((line, _))) => line,
-        (None, None) => return Err(no_port(settings)),
+        (None, None) => return Err(missing_port_error(settings)),
     };
     let backlog = settings.number_in_file("clientPortListenBacklog");
     let backlog = backlog.and_then(|(backlog, _)| u32::try_from(backlog).ok());
@@ -49,19 +50,19 @@ type ScopedIp = (IpAddr, u32);
 type Address = (Option<ScopedIp>, u16);
 
 /// A wildcard in the keys leaves the choice of the host to the server line.
-fn agree(keys: Address, line: Address) -> bool {
+fn addresses_match(keys: Address, line: Address) -> bool {
     keys.1 == line.1 && (keys.0.is_none() || keys.0 == line.0)
 }
 
-fn no_port(settings: &Settings) -> ConfigError {
-    let wanted = match settings.in_file("secureClientPort") {
+fn missing_port_error(settings: &Settings) -> ConfigError {
+    let remedy = match settings.in_file("secureClientPort") {
         Some(_) => "the TLS port alone does not do: this version has no TLS; add clientPort=2181",
-        None if settings.file_entries().any(|given| given.value.contains(';')) => {
+        None if settings.file_entries().any(|setting| setting.value.contains(';')) => {
             "write clientPort=2181, or put the number of a server line with a client part into myid"
         }
         None => "write clientPort=2181",
     };
-    settings.missing("clientPort", wanted)
+    settings.missing("clientPort", remedy)
 }
 
 /// Port 0 means not set, as in ZooKeeper.
@@ -69,22 +70,23 @@ fn address_by_keys(
     settings: &Settings,
     port_key: &str,
     host_key: &str,
-    on: &impl Surroundings,
+    env: &impl HostEnv,
 ) -> Result<Option<Address>, ConfigError> {
     let host = settings.in_file(host_key);
     let port = settings.number_in_file(port_key).filter(|(port, _)| *port != 0);
-    let Some((port, given)) = port else {
-        return host
-            .map_or(Ok(None), |host| Err(host.wrong(format!("it needs {port_key}, too; {PORT}"))));
+    let Some((port, setting)) = port else {
+        return host.map_or(Ok(None), |host| {
+            Err(host.invalid(format!("it needs {port_key}, too; {PORT}")))
+        });
     };
-    let port = u16::try_from(port).map_err(|_| given.wrong(PORT))?;
-    let ip = host.map(|host| resolve(&host, &host.value, on)).transpose()?;
+    let port = u16::try_from(port).map_err(|_| setting.invalid(PORT))?;
+    let ip = host.map(|host| resolve(&host, &host.value, env)).transpose()?;
     // For Java 0.0.0.0 is everywhere, IPv6 included.
     Ok(Some((ip.filter(|(ip, _)| !ip.is_unspecified()), port)))
 }
 
 /// An empty host is the loopback, as for Java.
-fn resolve(given: &Given, host: &str, on: &impl Surroundings) -> Result<ScopedIp, ConfigError> {
+fn resolve(setting: &Setting, host: &str, env: &impl HostEnv) -> Result<ScopedIp, ConfigError> {
     let host = host.trim_start_matches('[').trim_end_matches(']');
     if host.is_empty() {
         return Ok((Ipv4Addr::LOCALHOST.into(), 0));
@@ -97,35 +99,36 @@ fn resolve(given: &Given, host: &str, on: &impl Surroundings) -> Result<ScopedIp
         return match (host, 0).to_socket_addrs().ok().and_then(|mut found| found.next()) {
             Some(SocketAddr::V6(address)) => Ok(((*address.ip()).into(), address.scope_id())),
             _ => {
-                Err(given.wrong("write an IPv6 address, and after % an interface of this machine"))
+                Err(setting
+                    .invalid("write an IPv6 address, and after % an interface of this machine"))
             }
         };
     }
-    on.resolve(host).map(|ip| (ip, 0)).map_err(|error| {
-        given.wrong(format!(
+    env.resolve(host).map(|ip| (ip, 0)).map_err(|error| {
+        setting.invalid(format!(
             "no address is known for this host ({error}); write one of this machine"
         ))
     })
 }
 
 /// What the server lines say.
-struct OfLines {
+struct ServerLines {
     /// The client part of the line that `myid` says is this server's.
-    address: Option<(Address, Given)>,
+    address: Option<(Address, Setting)>,
     ensemble: Option<Ensemble>,
 }
 
-fn by_server_lines(
+fn read_server_lines(
     settings: &Settings,
     dirs: &Dirs,
-    on: &impl Surroundings,
+    env: &impl HostEnv,
     notices: &mut Vec<Notice>,
-) -> Result<OfLines, ConfigError> {
-    let entries = entries_of_members(settings, on)?;
+) -> Result<ServerLines, ConfigError> {
+    let entries = membership_entries(settings, env)?;
     let members = members(&entries, multi_address(settings))?;
-    let several = members.iter().filter(|member| member.given.value.contains('|'));
-    notices.extend(several.map(|member| member.given.warning("only its first address is used")));
-    let my_id = read_myid(&dirs.data_dir, on, notices)?;
+    let several = members.iter().filter(|member| member.setting.value.contains('|'));
+    notices.extend(several.map(|member| member.setting.warning("only its first address is used")));
+    let my_id = read_myid(&dirs.data_dir, env, notices)?;
     let ensemble = match mode(&members, settings)? {
         Mode::Ensemble => Some(Ensemble::read(settings, &members, my_id, &entries)?),
         Mode::Standalone => None,
@@ -133,55 +136,57 @@ fn by_server_lines(
     if let (None, Some(member)) = (&ensemble, members.first()) {
         notices.push(
             member
-                .given
+                .setting
                 .warning("one server line alone makes no ensemble; this server runs standalone"),
         );
     }
     let mine = members.into_iter().find(|member| Some(member.id) == my_id);
-    if let Some((given, member)) = settings.in_file("peerType").zip(mine.as_ref())
-        && given.value.eq_ignore_ascii_case("observer") == member.votes
+    if let Some((setting, member)) = settings.in_file("peerType").zip(mine.as_ref())
+        && setting.value.eq_ignore_ascii_case("observer") == member.votes
     {
         notices.push(
-            given.warning(format!("the line server.{} says otherwise, and counts", member.id)),
+            setting.warning(format!("the line server.{} says otherwise, and counts", member.id)),
         );
     }
-    let address = mine.and_then(|member| client_address(member, on).transpose()).transpose()?;
-    Ok(OfLines { address, ensemble })
+    let address = mine.and_then(|member| client_address(member, env).transpose()).transpose()?;
+    Ok(ServerLines { address, ensemble })
 }
 
 fn client_address(
     member: Member,
-    on: &impl Surroundings,
-) -> Result<Option<(Address, Given)>, ConfigError> {
+    env: &impl HostEnv,
+) -> Result<Option<(Address, Setting)>, ConfigError> {
     let Some((host, port)) = member.client else {
         return Ok(None);
     };
-    let ip = host.map(|host| resolve(&member.given, &host, on)).transpose()?;
-    Ok(Some(((ip.filter(|(ip, _)| !ip.is_unspecified()), port), member.given)))
+    let ip = host.map(|host| resolve(&member.setting, &host, env)).transpose()?;
+    Ok(Some(((ip.filter(|(ip, _)| !ip.is_unspecified()), port), member.setting)))
 }
 
 /// The keys of the file that are about members, or those of the dynamic file that it names.
-fn entries_of_members(
+fn membership_entries(
     settings: &Settings,
-    on: &impl Surroundings,
-) -> Result<Vec<Given>, ConfigError> {
-    let mut entries: Vec<Given> = settings.file_entries().collect();
-    entries.retain(|given| is_of_members(&given.key));
+    env: &impl HostEnv,
+) -> Result<Vec<Setting>, ConfigError> {
+    let mut entries: Vec<Setting> = settings.file_entries().collect();
+    entries.retain(|setting| is_membership_key(&setting.key));
     let Some(dynamic) = settings.in_file("dynamicConfigFile") else { return Ok(entries) };
-    if let Some(given) = entries.first() {
-        return Err(given.wrong(format!("it belongs into the dynamicConfigFile {}", dynamic.value)));
+    if let Some(setting) = entries.first() {
+        return Err(
+            setting.invalid(format!("it belongs into the dynamicConfigFile {}", dynamic.value))
+        );
     }
-    let path = on.working_dir().join(&dynamic.value);
-    let file = Settings::of_file(&path, &read_file(on, &path)?, SystemProperties::default())?;
-    let entries: Vec<Given> = file.file_entries().collect();
-    match entries.iter().find(|given| !is_of_members(&given.key)) {
-        Some(given) => {
-            Err(given.wrong("a dynamic file holds nothing but server, group and weight lines"))
+    let path = env.working_dir().join(&dynamic.value);
+    let file = Settings::from_file(&path, &read_file(env, &path)?, SystemProperties::default())?;
+    let entries: Vec<Setting> = file.file_entries().collect();
+    match entries.iter().find(|setting| !is_membership_key(&setting.key)) {
+        Some(setting) => {
+            Err(setting.invalid("a dynamic file holds nothing but server, group and weight lines"))
         }
         None => Ok(entries),
     }
 }
 
-fn is_of_members(key: &str) -> bool {
+fn is_membership_key(key: &str) -> bool {
     key.starts_with("server.") || key.starts_with("group") || key.starts_with("weight")
 }

@@ -3,7 +3,7 @@
 use super::error::ConfigError;
 use super::notice::Notice;
 use super::origin::Origin;
-use super::system::{JvmWord, SystemProperties, is_of_the_jvm, jvm_word};
+use super::system::{JvmArg, SystemProperties, is_jvm_property, parse_jvm_arg};
 
 /// ZooKeeper's own classes of this name are what the command replaces, so scripts may go on naming them.
 const MAIN_CLASSES: [&str; 2] = [
@@ -50,21 +50,21 @@ impl CommandLine {
         }
         for name in VARIABLES {
             let flags = variable(name).unwrap_or_default();
-            line.take_variable(name, &flags);
+            line.parse_variable(name, &flags);
         }
-        line.take_arguments(arguments)?;
+        line.parse_arguments(arguments)?;
         Ok(line)
     }
 
-    fn take_variable(&mut self, name: &'static str, flags: &str) {
+    fn parse_variable(&mut self, name: &'static str, flags: &str) {
         let origin = Origin::Variable(name);
-        let mut ignored = Ignored::default();
+        let mut ignored = IgnoredFlags::default();
         let mut words = flags.split_whitespace();
         while let Some(word) = words.next() {
-            match jvm_word(word) {
-                JvmWord::Define { name, value } => self.define(name, value, &origin, &mut ignored),
-                JvmWord::FlagWithValue(flag) => ignored.flag_with_value(flag, words.next()),
-                JvmWord::Flag(word) | JvmWord::Unknown(word) | JvmWord::Operand(word) => {
+            match parse_jvm_arg(word) {
+                JvmArg::Define { name, value } => self.define(name, value, &origin, &mut ignored),
+                JvmArg::FlagWithValue(flag) => ignored.flag_with_value(flag, words.next()),
+                JvmArg::Flag(word) | JvmArg::Unknown(word) | JvmArg::Operand(word) => {
                     ignored.word(word)
                 }
             }
@@ -72,24 +72,24 @@ impl CommandLine {
         self.record_ignored(ignored, &origin);
     }
 
-    fn record_ignored(&mut self, ignored: Ignored, origin: &Origin) {
+    fn record_ignored(&mut self, ignored: IgnoredFlags, origin: &Origin) {
         self.has_heap_limit |= ignored.0.iter().any(|flag| flag.starts_with("-Xmx"));
         self.notices.extend(ignored.notice(origin));
     }
 
-    fn take_arguments(&mut self, arguments: &[String]) -> Result<(), ConfigError> {
+    fn parse_arguments(&mut self, arguments: &[String]) -> Result<(), ConfigError> {
         let origin = Origin::CommandLine;
-        let mut ignored = Ignored::default();
+        let mut ignored = IgnoredFlags::default();
         let mut words = arguments.iter().map(String::as_str);
         while let Some(word) = words.next() {
-            match jvm_word(word) {
-                JvmWord::Define { name, value } => self.define(name, value, &origin, &mut ignored),
-                JvmWord::Flag(flag) => ignored.word(flag),
-                JvmWord::FlagWithValue(flag) => ignored.flag_with_value(flag, words.next()),
-                JvmWord::Operand(class)
+            match parse_jvm_arg(word) {
+                JvmArg::Define { name, value } => self.define(name, value, &origin, &mut ignored),
+                JvmArg::Flag(flag) => ignored.word(flag),
+                JvmArg::FlagWithValue(flag) => ignored.flag_with_value(flag, words.next()),
+                JvmArg::Operand(class)
                     if self.operands.is_empty() && MAIN_CLASSES.contains(&class) => {}
-                JvmWord::Operand(operand) => self.operands.push(operand.to_owned()),
-                JvmWord::Unknown(word) => {
+                JvmArg::Operand(operand) => self.operands.push(operand.to_owned()),
+                JvmArg::Unknown(word) => {
                     return Err(ConfigError::Usage(format!("Unknown option: {word}")));
                 }
             }
@@ -99,8 +99,8 @@ impl CommandLine {
     }
 
     /// Properties of the platform are kept, too: the environment words list what was given.
-    fn define(&mut self, name: &str, value: &str, origin: &Origin, ignored: &mut Ignored) {
-        if is_of_the_jvm(name) && super::table::find_property(name).is_none() {
+    fn define(&mut self, name: &str, value: &str, origin: &Origin, ignored: &mut IgnoredFlags) {
+        if is_jvm_property(name) && super::table::find_property(name).is_none() {
             ignored.word(&format!("-D{name}"));
         }
         self.properties.set(name, value, origin.clone());
@@ -109,9 +109,9 @@ impl CommandLine {
 
 /// Flags of the JVM, gathered for one line.
 #[derive(Default)]
-struct Ignored(Vec<String>);
+struct IgnoredFlags(Vec<String>);
 
-impl Ignored {
+impl IgnoredFlags {
     fn word(&mut self, word: &str) {
         self.0.push(word.to_owned());
     }
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn the_command_line_beats_jvmflags_and_these_beat_server_jvmflags() {
+    fn precedence_is_command_line_then_jvmflags_then_server_jvmflags() {
         let environment = [
             ("JAVA_TOOL_OPTIONS", "-Da=0 -Dd=0"),
             ("SERVER_JVMFLAGS", "-Da=1 -Db=1 -Dc=1"),
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn the_scripts_variable_against_making_directories() {
+    fn autocreate_can_be_disabled_by_variable() {
         let line = read(&[], &[("ZOO_DATADIR_AUTOCREATE_DISABLE", "1")]).expect("known");
         assert_eq!(
             line.properties.get("zookeeper.datadir.autocreate").map(|p| p.value.as_str()),

@@ -10,13 +10,13 @@ use node::LocalSessions;
 use super::error::ConfigError;
 use super::members::{ClientPart, Member, PeerAddress};
 use super::number::is_true;
-use super::settings::{Given, Settings};
+use super::settings::{Setting, Settings};
 
 /// Java keeps 500, and then reads its log; here what is kept has to be enough for a restart under load.
-const TRANSACTIONS_KEPT: u32 = 50_000;
+const COMMIT_LOG_COUNT: u32 = 50_000;
 
 /// Thousandths of a snapshot: to append them to a log takes no longer than to take a state of the same length. Java's share is 330.
-const LOG_SHARE: u32 = 1000;
+const DIFF_LIMIT_PERMILLE: u32 = 1000;
 
 /// The greatest number of a server that knows extended types (`EphemeralType.validateServerId`).
 const TYPED_ID_MAX: i64 = 254;
@@ -29,21 +29,21 @@ pub struct Ensemble {
     /// All members, by id.
     pub servers: BTreeMap<i64, Peer>,
     /// The voters' groups and weights (`group.G`, `weight.N`); none is a plain majority.
-    pub groups: Option<BTreeMap<i64, Share>>,
+    pub groups: Option<BTreeMap<i64, GroupWeight>>,
     /// `initLimit`, in ticks: how long the way to a leader may take, and each step of a leader's.
     pub init_limit: u32,
     /// `syncLimit`, in ticks: how long a leader and those who follow may not hear of each other.
     pub sync_limit: u32,
     /// `electionPortBindRetry`: how often this member tries to open its ports where its name or address is not there yet, once a second;
     /// 0 is for ever.
-    pub port_attempts: u32,
+    pub bind_attempts: u32,
     /// `cnxTimeout`: how long a connection to another member may take to come about.
     pub connect_timeout_ms: u32,
     /// `commitLogCount`: how many of the last transactions are kept for members that come back.
-    pub transactions_kept: u32,
+    pub commit_log_count: u32,
     /// `snapshotSizeFactor`: who lacks more than is kept gets it from the log as long as that is no more than this part of a snapshot, in
     /// thousandths; 0 is as much as is ever sent, and none never.
-    pub log_share: Option<u32>,
+    pub diff_limit_permille: Option<u32>,
     /// An epoch, in transactions: as many as zxids have room for, but for tests of its end (`testingonly.initialZxid`).
     pub epoch_txns_max: u32,
     /// `leaderServes`: whether clients may connect to this server while it leads.
@@ -70,7 +70,7 @@ pub struct Peer {
 
 /// A voter's share in a decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Share {
+pub struct GroupWeight {
     /// Its group.
     pub group: i64,
     /// What it counts there.
@@ -84,12 +84,12 @@ impl Ensemble {
         settings: &Settings,
         members: &[Member],
         my_id: Option<i64>,
-        entries: &[Given],
+        entries: &[Setting],
     ) -> Result<Ensemble, ConfigError> {
         let Some(my_id) = my_id else {
-            let wanted =
+            let remedy =
                 "write N, the number of this server's line server.N, into the file myid in dataDir";
-            return Err(settings.missing("myid", wanted));
+            return Err(settings.missing("myid", remedy));
         };
         let servers: BTreeMap<i64, Peer> = members
             .iter()
@@ -100,23 +100,23 @@ impl Ensemble {
             })
             .collect();
         if !servers.contains_key(&my_id) {
-            let wanted =
+            let remedy =
                 format!("myid says {my_id}, and there is no such line; add it, or change myid");
-            return Err(settings.missing(&format!("server.{my_id}"), &wanted));
+            return Err(settings.missing(&format!("server.{my_id}"), &remedy));
         }
         let types = settings.property("zookeeper.extendedTypesEnabled");
-        if let Some(given) = types.filter(|it| is_true(&it.value) && my_id > TYPED_ID_MAX) {
-            return Err(given.wrong(format!(
+        if let Some(setting) = types.filter(|it| is_true(&it.value) && my_id > TYPED_ID_MAX) {
+            return Err(setting.invalid(format!(
                 "sessions of server {my_id} could not be told from a time to live; give it a number up to {TYPED_ID_MAX}"
             )));
         }
         let limit = |key: &str| {
-            let given = settings.number_in_file(key);
-            let (ticks, given) = given.ok_or_else(|| {
+            let setting = settings.number_in_file(key);
+            let (ticks, setting) = setting.ok_or_else(|| {
                 settings.missing(key, &format!("members of an ensemble need it; write {key}=5"))
             })?;
             let above_zero = u32::try_from(ticks).ok().filter(|ticks| *ticks > 0);
-            above_zero.ok_or_else(|| given.wrong("write a number of ticks above 0"))
+            above_zero.ok_or_else(|| setting.invalid("write a number of ticks above 0"))
         };
         Ok(Ensemble {
             my_id,
@@ -124,15 +124,15 @@ impl Ensemble {
             servers,
             init_limit: limit("initLimit")?,
             sync_limit: limit("syncLimit")?,
-            port_attempts: 3,
+            bind_attempts: 3,
             connect_timeout_ms: 5_000,
-            transactions_kept: TRANSACTIONS_KEPT,
-            log_share: Some(LOG_SHARE),
+            commit_log_count: COMMIT_LOG_COUNT,
+            diff_limit_permille: Some(DIFF_LIMIT_PERMILLE),
             epoch_txns_max: u32::MAX,
             leader_serves: true,
             strict_membership: false,
             local_sessions: local_sessions(settings),
-            listen_on_all_ips: settings.switch_in_file("quorumListenOnAllIPs", false),
+            listen_on_all_ips: settings.flag_in_file("quorumListenOnAllIPs", false),
         })
     }
 
@@ -157,16 +157,16 @@ impl Ensemble {
             // Writing to a string does not fail.
             let _ = writeln!(text, "server.{id}={address}");
         }
-        let shares = self.groups.iter().flatten();
+        let weights = self.groups.iter().flatten();
         let mut groups: BTreeMap<i64, Vec<String>> = BTreeMap::new();
-        for (id, share) in shares.clone() {
-            groups.entry(share.group).or_default().push(id.to_string());
+        for (id, group_weight) in weights.clone() {
+            groups.entry(group_weight.group).or_default().push(id.to_string());
         }
         for (group, members) in groups {
             let _ = writeln!(text, "group.{group}={}", members.join(":"));
         }
-        for (id, share) in shares {
-            let _ = writeln!(text, "weight.{id}={}", share.weight);
+        for (id, group_weight) in weights {
+            let _ = writeln!(text, "weight.{id}={}", group_weight.weight);
         }
         text + "version=0"
     }
@@ -183,50 +183,52 @@ fn java_host(host: &str) -> String {
 }
 
 fn local_sessions(settings: &Settings) -> LocalSessions {
-    let is_on = |key: &str| settings.switch_in_file(key, false);
+    let is_on = |key: &str| settings.flag_in_file(key, false);
     match (is_on("localSessionsEnabled"), is_on("localSessionsUpgradingEnabled")) {
-        (false, _) => LocalSessions::Never,
-        (true, false) => LocalSessions::Always,
-        (true, true) => LocalSessions::UntilTheyOwn,
+        (false, _) => LocalSessions::Disabled,
+        (true, false) => LocalSessions::Enabled,
+        (true, true) => LocalSessions::Upgradable,
     }
 }
 
 /// Every voter's group and weight, if there are groups.
 fn groups(
-    entries: &[Given],
+    entries: &[Setting],
     members: &[Member],
-) -> Result<Option<BTreeMap<i64, Share>>, ConfigError> {
-    let mut shares = BTreeMap::new();
-    for given in entries.iter().filter(|given| given.key.starts_with("group.")) {
-        let group = number(given, "group.")?;
-        for id in given.value.split(':').filter_map(|id| id.parse().ok()) {
-            if shares.insert(id, Share { group, weight: 1 }).is_some() {
-                return Err(given.wrong(format!("server {id} is in another group already")));
+) -> Result<Option<BTreeMap<i64, GroupWeight>>, ConfigError> {
+    let mut weights = BTreeMap::new();
+    for setting in entries.iter().filter(|setting| setting.key.starts_with("group.")) {
+        let group = number(setting, "group.")?;
+        for id in setting.value.split(':').filter_map(|id| id.parse().ok()) {
+            if weights.insert(id, GroupWeight { group, weight: 1 }).is_some() {
+                return Err(setting.invalid(format!("server {id} is in another group already")));
             }
         }
     }
-    if shares.is_empty() {
+    if weights.is_empty() {
         return Ok(None);
     }
-    for given in entries.iter().filter(|given| given.key.starts_with("weight.")) {
-        let weight =
-            given.value.parse().map_err(|_| given.wrong("write a whole number, 0 or more"))?;
-        if let Some(share) = shares.get_mut(&number(given, "weight.")?) {
-            share.weight = weight;
+    for setting in entries.iter().filter(|setting| setting.key.starts_with("weight.")) {
+        let weight = setting
+            .value
+            .parse()
+            .map_err(|_| setting.invalid("write a whole number, 0 or more"))?;
+        if let Some(group_weight) = weights.get_mut(&number(setting, "weight.")?) {
+            group_weight.weight = weight;
         }
     }
-    if let Some(alone) =
-        members.iter().find(|member| member.votes && !shares.contains_key(&member.id))
+    if let Some(ungrouped) =
+        members.iter().find(|member| member.votes && !weights.contains_key(&member.id))
     {
-        return Err(alone.given.wrong("there are groups, and this participant is in none"));
+        return Err(ungrouped.setting.invalid("there are groups, and this participant is in none"));
     }
-    shares.retain(|id, _| members.iter().any(|member| member.id == *id && member.votes));
-    Ok(Some(shares))
+    weights.retain(|id, _| members.iter().any(|member| member.id == *id && member.votes));
+    Ok(Some(weights))
 }
 
-fn number(given: &Given, prefix: &str) -> Result<i64, ConfigError> {
-    let number = given.key.strip_prefix(prefix).and_then(|number| number.parse().ok());
-    number.ok_or_else(|| given.wrong(format!("the key must be {prefix}N with a number N")))
+fn number(setting: &Setting, prefix: &str) -> Result<i64, ConfigError> {
+    let number = setting.key.strip_prefix(prefix).and_then(|number| number.parse().ok());
+    number.ok_or_else(|| setting.invalid(format!("the key must be {prefix}N with a number N")))
 }
 
 #[cfg(test)]
@@ -235,14 +237,14 @@ mod tests {
 
     #[test]
     fn hosts_are_written_as_java_writes_them() {
-        for (given, written) in [
+        for (setting, written) in [
             ("::1", "[0:0:0:0:0:0:0:1]"),
             ("[2001:DB8::00a]", "[2001:db8:0:0:0:0:0:a]"),
             ("fe80::1%eth0", "[fe80:0:0:0:0:0:0:1%eth0]"),
             ("[::ffff:10.0.0.1]", "10.0.0.1"),
             ("zoo1", "zoo1"),
         ] {
-            assert_eq!(java_host(given), written);
+            assert_eq!(java_host(setting), written);
         }
     }
 }

@@ -56,7 +56,7 @@ pub enum ConfigError {
     },
     /// A value cannot be used.
     #[error("{origin}: {key}={value}: {wanted}")]
-    Wrong {
+    Invalid {
         /// Where it stands.
         origin: Origin,
         /// The key.
@@ -95,7 +95,7 @@ impl ConfigError {
 
 /// The value as a message may show it: passwords, secrets and digests are replaced.
 #[must_use]
-pub fn shown<'a>(key: &str, value: &'a str) -> &'a str {
+pub fn redact<'a>(key: &str, value: &'a str) -> &'a str {
     let key = key.to_ascii_lowercase();
     let secret =
         ["password", "passwd", "secret", "superdigest"].iter().any(|word| key.contains(word));
@@ -107,11 +107,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_names_place_key_value_and_what_would_be_right() {
-        let error = ConfigError::Wrong {
+    fn message_names_origin_key_value_and_remedy() {
+        let error = ConfigError::Invalid {
             origin: Origin::Line { file: PathBuf::from("/etc/zoo.cfg"), line: 3 },
             key: "clientPort".into(),
-            value: shown("clientPort", "2181a").into(),
+            value: redact("clientPort", "2181a").into(),
             wanted: "not a number; write a port from 1 to 65535".into(),
         };
         assert_eq!(
@@ -129,8 +129,8 @@ mod tests {
             "javax.net.ssl.keyStorePassword",
             "SASLAuthenticationProvider.superPassword",
         ] {
-            assert_eq!(shown(key, "s3cret"), "(hidden)", "{key}");
+            assert_eq!(redact(key, "s3cret"), "(hidden)", "{key}");
         }
-        assert_eq!(shown("ssl.keyStore.passwordPath", "/etc/pw"), "/etc/pw");
+        assert_eq!(redact("ssl.keyStore.passwordPath", "/etc/pw"), "/etc/pw");
     }
 }

@@ -3,7 +3,7 @@
 
 use super::error::ConfigError;
 use super::number::is_true;
-use super::settings::{Given, Settings};
+use super::settings::{Setting, Settings};
 
 /// A line `server.N=host:port:port[:role][|...][;[host:]port]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub struct Member {
     /// Where clients connect, if the line has that part.
     pub client: Option<ClientPart>,
     /// The line.
-    pub given: Given,
+    pub setting: Setting,
 }
 
 /// Where other members call a server.
@@ -41,11 +41,12 @@ const FORM: &str =
 ///
 /// # Errors
 /// [`ConfigError::Wrong`] for the first line that is not of that form.
-pub fn members(entries: &[Given], multi_address: bool) -> Result<Vec<Member>, ConfigError> {
-    let servers = entries.iter().filter(|given| given.key.starts_with("server."));
-    let members =
-        servers.map(|given| Member::read(given, multi_address)).collect::<Result<Vec<_>, _>>()?;
-    for group in entries.iter().filter(|given| given.key.starts_with("group")) {
+pub fn members(entries: &[Setting], multi_address: bool) -> Result<Vec<Member>, ConfigError> {
+    let servers = entries.iter().filter(|setting| setting.key.starts_with("server."));
+    let members = servers
+        .map(|setting| Member::read(setting, multi_address))
+        .collect::<Result<Vec<_>, _>>()?;
+    for group in entries.iter().filter(|setting| setting.key.starts_with("group")) {
         check_group(group, &members)?;
     }
     Ok(members)
@@ -65,17 +66,17 @@ pub enum Mode {
 /// # Errors
 /// [`ConfigError::Wrong`] for combinations that ZooKeeper refuses.
 pub fn mode(members: &[Member], settings: &Settings) -> Result<Mode, ConfigError> {
-    let standalone_enabled = settings.switch_in_file("standaloneEnabled", true);
+    let standalone_enabled = settings.flag_in_file("standaloneEnabled", true);
     let voters = members.iter().filter(|member| member.votes).count();
     let observer = members.iter().find(|member| !member.votes);
     match (voters, observer) {
         (0, _) if !standalone_enabled => Err(no_participant(settings)),
         (0, Some(observer)) => {
-            Err(observer.given.wrong("an observer needs participants; add at least two"))
+            Err(observer.setting.invalid("an observer needs participants; add at least two"))
         }
-        (1, Some(observer)) if standalone_enabled => {
-            Err(observer.given.wrong("one participant and observers need standaloneEnabled=false"))
-        }
+        (1, Some(observer)) if standalone_enabled => Err(observer
+            .setting
+            .invalid("one participant and observers need standaloneEnabled=false")),
         (0, None) => Ok(Mode::Standalone),
         (1, _) if standalone_enabled => Ok(Mode::Standalone),
         _ => Ok(Mode::Ensemble),
@@ -85,95 +86,98 @@ pub fn mode(members: &[Member], settings: &Settings) -> Result<Mode, ConfigError
 /// Whether server lines may hold several addresses; ZooKeeper looks at the property alone.
 #[must_use]
 pub fn multi_address(settings: &Settings) -> bool {
-    settings.property("zookeeper.multiAddress.enabled").is_some_and(|given| is_true(&given.value))
+    settings
+        .property("zookeeper.multiAddress.enabled")
+        .is_some_and(|setting| is_true(&setting.value))
 }
 
 fn no_participant(settings: &Settings) -> ConfigError {
-    let wanted = "it needs at least one server line with a participant; add one, or write true";
+    let remedy = "it needs at least one server line with a participant; add one, or write true";
     match settings.in_file("standaloneEnabled") {
-        Some(given) => given.wrong(wanted),
+        Some(setting) => setting.invalid(remedy),
         None => ConfigError::Missing {
-            origin: settings.place(),
+            origin: settings.origin(),
             key: "server.1".into(),
-            wanted: wanted.into(),
+            wanted: remedy.into(),
         },
     }
 }
 
-fn check_group(group: &Given, members: &[Member]) -> Result<(), ConfigError> {
+fn check_group(group: &Setting, members: &[Member]) -> Result<(), ConfigError> {
     for id in group.value.split(':') {
         let id: i64 =
-            id.parse().map_err(|_| group.wrong("write server ids with colons between them"))?;
+            id.parse().map_err(|_| group.invalid("write server ids with colons between them"))?;
         if !members.iter().any(|member| member.id == id) {
-            return Err(group.wrong(format!("there is no line server.{id}")));
+            return Err(group.invalid(format!("there is no line server.{id}")));
         }
     }
     Ok(())
 }
 
 impl Member {
-    fn read(given: &Given, multi_address: bool) -> Result<Self, ConfigError> {
-        let id = given.key.trim_start_matches("server.");
-        let id = id.parse().map_err(|_| given.wrong("the key must be server.N with a number N"))?;
+    fn read(setting: &Setting, multi_address: bool) -> Result<Self, ConfigError> {
+        let id = setting.key.trim_start_matches("server.");
+        let id =
+            id.parse().map_err(|_| setting.invalid("the key must be server.N with a number N"))?;
         // Java leaves empty ends out.
-        let mut halves = given.value.trim_end_matches(';').split(';');
+        let mut halves = setting.value.trim_end_matches(';').split(';');
         let servers = halves.next().unwrap_or_default();
         let client = halves.next();
         if halves.next().is_some() {
-            return Err(given.wrong(format!("there is more than one ';'; {FORM}")));
+            return Err(setting.invalid(format!("there is more than one ';'; {FORM}")));
         }
-        let (votes, address) = read_addresses(given, servers, multi_address)?;
-        let client = client.map(|part| read_client(given, part)).transpose()?;
-        Ok(Self { id, votes, address, client, given: given.clone() })
+        let (votes, address) = read_addresses(setting, servers, multi_address)?;
+        let client = client.map(|part| read_client(setting, part)).transpose()?;
+        Ok(Self { id, votes, address, client, setting: setting.clone() })
     }
 }
 
 /// Whether the server votes, and its first address.
 fn read_addresses(
-    given: &Given,
+    setting: &Setting,
     servers: &str,
     multi_address: bool,
 ) -> Result<(bool, PeerAddress), ConfigError> {
     if servers.contains('|') && !multi_address {
-        return Err(given.wrong("several addresses need -Dzookeeper.multiAddress.enabled=true"));
+        return Err(setting.invalid("several addresses need -Dzookeeper.multiAddress.enabled=true"));
     }
-    let read = |address| read_address(given, address);
+    let read = |address| read_address(setting, address);
     let addresses = servers.split('|').map(read).collect::<Result<Vec<_>, _>>()?;
     let votes = addresses.iter().all(|(votes, _)| *votes);
-    let first = addresses.into_iter().next().ok_or_else(|| given.wrong(FORM))?;
+    let first = addresses.into_iter().next().ok_or_else(|| setting.invalid(FORM))?;
     Ok((votes, first.1))
 }
 
-fn read_address(given: &Given, address: &str) -> Result<(bool, PeerAddress), ConfigError> {
+fn read_address(setting: &Setting, address: &str) -> Result<(bool, PeerAddress), ConfigError> {
     let address = address.trim_end_matches(':');
-    let (host, rest) = split_host(address).ok_or_else(|| given.wrong(FORM))?;
+    let (host, rest) = split_host(address).ok_or_else(|| setting.invalid(FORM))?;
     let (quorum, election, role) = match rest[..] {
         [quorum, election] => (quorum, election, None),
         [quorum, election, role] => (quorum, election, Some(role)),
-        _ => return Err(given.wrong(FORM)),
+        _ => return Err(setting.invalid(FORM)),
     };
-    let (quorum_port, election_port) = (read_port(given, quorum)?, read_port(given, election)?);
+    let (quorum_port, election_port) = (read_port(setting, quorum)?, read_port(setting, election)?);
     if quorum_port == election_port {
-        return Err(given.wrong("quorum port and election port must differ"));
+        return Err(setting.invalid("quorum port and election port must differ"));
     }
     let votes = match role.map(str::to_ascii_lowercase).as_deref() {
         None | Some("participant") => true,
         Some("observer") => false,
-        Some(_) => return Err(given.wrong("the role must be participant or observer")),
+        Some(_) => return Err(setting.invalid("the role must be participant or observer")),
     };
     let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
     Ok((votes, PeerAddress { host, quorum_port, election_port }))
 }
 
-fn read_client(given: &Given, part: &str) -> Result<ClientPart, ConfigError> {
+fn read_client(setting: &Setting, part: &str) -> Result<ClientPart, ConfigError> {
     if !part.contains(':') {
-        return Ok((None, read_port(given, part)?));
+        return Ok((None, read_port(setting, part)?));
     }
     match split_host(part) {
         Some((host, ports)) if ports.len() == 1 => {
-            Ok((Some(host.to_owned()), read_port(given, ports[0])?))
+            Ok((Some(host.to_owned()), read_port(setting, ports[0])?))
         }
-        _ => Err(given.wrong(FORM)),
+        _ => Err(setting.invalid(FORM)),
     }
 }
 
@@ -189,8 +193,8 @@ fn split_host(address: &str) -> Option<(&str, Vec<&str>)> {
     Some((host, rest.split(':').collect()))
 }
 
-fn read_port(given: &Given, text: &str) -> Result<u16, ConfigError> {
-    text.parse().map_err(|_| given.wrong(format!("{text} is not a port; {FORM}")))
+fn read_port(setting: &Setting, text: &str) -> Result<u16, ConfigError> {
+    text.parse().map_err(|_| setting.invalid(format!("{text} is not a port; {FORM}")))
 }
 
 #[cfg(test)]
@@ -198,8 +202,8 @@ mod tests {
     use super::*;
     use crate::config::origin::Origin;
 
-    fn line(key: &str, value: &str) -> Given {
-        Given { key: key.into(), value: value.into(), origin: Origin::CommandLine }
+    fn line(key: &str, value: &str) -> Setting {
+        Setting { key: key.into(), value: value.into(), origin: Origin::CommandLine }
     }
 
     fn member(value: &str) -> Option<(bool, Option<ClientPart>)> {
@@ -208,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn the_forms_of_a_server_line() {
+    fn parses_every_form_of_server_line() {
         assert_eq!(member("h:1:2"), Some((true, None)));
         assert_eq!(member("h:1:2:OBSERVER"), Some((false, None)));
         assert_eq!(member("h:1:2;2181"), Some((true, Some((None, 2181)))));

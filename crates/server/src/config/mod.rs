@@ -6,9 +6,12 @@
 //! here opens a socket or writes a file; what is read goes through [`Surroundings`].
 
 mod address;
+mod apply;
 mod command_line;
+mod diagnostics;
 mod ensemble;
 mod error;
+mod host_env;
 mod members;
 mod myid;
 mod notice;
@@ -17,26 +20,23 @@ mod origin;
 mod pitfalls;
 mod properties;
 mod read;
-mod remarks;
 mod server_config;
 mod settings;
-mod surroundings;
 mod system;
 pub mod table;
-mod take;
 mod upgrade;
 
 pub use command_line::CommandLine;
-pub use ensemble::{Ensemble, Peer, Share};
+pub use ensemble::{Ensemble, GroupWeight, Peer};
 pub use error::{ConfigError, USAGE};
+pub use host_env::{HostEnv, SystemEnv};
 pub use members::PeerAddress;
-pub use notice::{Notice, Weight};
+pub use notice::{Notice, Severity};
 pub use origin::Origin;
 pub use properties::{Entry, MalformedEscape, Properties};
 pub use server_config::{
-    Access, Compression, ConnectionThrottle, ConnectionWeights, DigestAlg, Dirs, Features, Limits,
-    Listen, Purge, Reaper, RequestThrottle, Secret, ServerConfig, Sessions, Snapshots, TxnLog,
-    Words,
+    Access, AllowedWords, Compression, ConnectionThrottle, ConnectionWeights, DigestAlg, Dirs,
+    Features, Limits, Listen, Purge, Reaper, RequestThrottle, Secret, ServerConfig, Sessions,
+    Snapshots, TxnLog,
 };
-pub use surroundings::{Machine, Surroundings};
 pub use system::{Property, SystemProperties};

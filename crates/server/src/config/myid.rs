@@ -4,10 +4,10 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use super::error::ConfigError;
+use super::host_env::HostEnv;
 use super::notice::Notice;
 use super::origin::Origin;
-use super::settings::Given;
-use super::surroundings::Surroundings;
+use super::settings::Setting;
 
 /// Reads the server id. Returns `None` if there is no file, which is fine for a standalone server.
 ///
@@ -18,11 +18,11 @@ use super::surroundings::Surroundings;
 /// If the file is unreadable, empty, or holds something other than a number.
 pub fn read_myid(
     data_dir: &Path,
-    on: &impl Surroundings,
+    env: &impl HostEnv,
     notices: &mut Vec<Notice>,
 ) -> Result<Option<i64>, ConfigError> {
     let path = data_dir.join("myid");
-    let bytes = match on.read(&path) {
+    let bytes = match env.read(&path) {
         Ok(bytes) => bytes,
         Err(error) if is_absent(error.kind()) => return Ok(None),
         Err(error) => return Err(ConfigError::Unreadable { path, error }),
@@ -32,17 +32,17 @@ pub fn read_myid(
     let mut lines = lines.filter(|(_, line)| !line.is_empty());
     let Some((line, value)) = lines.next() else { return Err(ConfigError::EmptyMyid { path }) };
     let origin = Origin::Line { file: path.clone(), line };
-    let given = Given { key: "myid".into(), value: value.escape_debug().to_string(), origin };
-    let id = value.parse().map_err(|_| given.wrong("write only the number of this server"))?;
+    let setting = Setting { key: "myid".into(), value: value.escape_debug().to_string(), origin };
+    let id = value.parse().map_err(|_| setting.invalid("write only the number of this server"))?;
     if bytes.split(|byte| matches!(byte, b'\n' | b'\r')).next() != Some(value.as_bytes()) {
-        notices.push(given.warning(format!(
+        notices.push(setting.warning(format!(
             "accepted, but Apache ZooKeeper refuses a byte order mark or white space here; \
              rewrite the file with: echo {id} > {}",
             path.display()
         )));
     }
     if lines.any(|(_, other)| other != value) {
-        notices.push(given.warning("the file has more lines; only this one is used"));
+        notices.push(setting.warning("the file has more lines; only this one is used"));
     }
     Ok(Some(id))
 }
@@ -67,14 +67,14 @@ fn decode(bytes: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Machine;
+    use crate::config::SystemEnv;
 
     /// Returns the id and the warnings, or the error.
     fn read(bytes: &[u8]) -> Result<(Option<i64>, String), String> {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("myid"), bytes).unwrap();
         let mut notices = Vec::new();
-        let id = read_myid(folder.path(), &Machine::here().unwrap(), &mut notices);
+        let id = read_myid(folder.path(), &SystemEnv::current().unwrap(), &mut notices);
         let warnings = notices.iter().map(ToString::to_string).collect();
         id.map(|id| (id, warnings)).map_err(|error| error.to_string())
     }

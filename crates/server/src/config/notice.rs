@@ -4,7 +4,7 @@ use std::fmt;
 
 /// How much the owner of the configuration should care.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Weight {
+pub enum Severity {
     /// Good to know: a key without effect here, a flag of the JVM.
     Note,
     /// Probably not what was meant: a value that was replaced, a relative path.
@@ -15,7 +15,7 @@ pub enum Weight {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notice {
     /// Note or warning.
-    pub weight: Weight,
+    pub severity: Severity,
     /// The whole line; never holds the value of a password.
     pub text: String,
 }
@@ -23,12 +23,12 @@ pub struct Notice {
 impl Notice {
     /// A line that is good to know.
     pub fn note(text: impl Into<String>) -> Self {
-        Self { weight: Weight::Note, text: text.into() }
+        Self { severity: Severity::Note, text: text.into() }
     }
 
     /// A line that asks for a look.
     pub fn warning(text: impl Into<String>) -> Self {
-        Self { weight: Weight::Warning, text: text.into() }
+        Self { severity: Severity::Warning, text: text.into() }
     }
 }
 

@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn decode_knows_three_bases() {
+    fn decodes_decimal_hex_and_octal() {
         let cases = [
             ("16", Some(16)),
             ("0x10", Some(16)),

@@ -4,31 +4,31 @@
 
 use std::fmt::Write;
 
-use super::error::shown;
+use super::error::redact;
 use super::notice::Notice;
 use super::properties::Entry;
-use super::settings::Given;
-use crate::words::Word;
+use super::settings::Setting;
+use crate::four_letter::Word;
 
 /// Returns the warnings for one entry of the file.
-pub fn check_entry(entry: &Entry, given: &Given) -> Vec<Notice> {
+pub fn check_entry(entry: &Entry, setting: &Setting) -> Vec<Notice> {
     // A wrong encoding can produce control characters, which must not reach the log.
-    let printable = given.value.replace(char::is_control, "\u{fffd}");
-    let given = Given { value: printable, ..given.clone() };
+    let printable = setting.value.replace(char::is_control, "\u{fffd}");
+    let setting = Setting { value: printable, ..setting.clone() };
     let checks = [inline_comment, wrong_encoding, lost_backslash, quotes, shell_syntax];
-    checks.iter().filter_map(|check| check(entry)).map(|text| given.warning(text)).collect()
+    checks.iter().filter_map(|check| check(entry)).map(|text| setting.warning(text)).collect()
 }
 
 /// Returns a warning for each item of `4lw.commands.whitelist` that enables nothing.
-pub fn check_whitelist(given: &Given) -> Vec<Notice> {
+pub fn check_whitelist(setting: &Setting) -> Vec<Notice> {
     let is_known = |item: &str| item == "*" || Word::ALL.iter().any(|word| word.name() == item);
-    let items = given.value.split(',').map(str::trim);
+    let items = setting.value.split(',').map(str::trim);
     let warn = |item: &str| {
         let hint = match item.contains([' ', '\t', ';']) {
             true => "separate the words with commas",
             false => "it is not a four-letter word of ZooKeeper",
         };
-        given.warning(format!("{item:?} enables nothing; {hint}"))
+        setting.warning(format!("{item:?} enables nothing; {hint}"))
     };
     items.filter(|item| !item.is_empty() && !is_known(item)).map(warn).collect()
 }
@@ -49,7 +49,7 @@ fn wrong_encoding(entry: &Entry) -> Option<String> {
     let raw = &entry.raw_value;
     match std::str::from_utf8(raw) {
         Ok(text) if text.is_ascii() => None,
-        Ok(text) if shown(&entry.key, text) == text => Some(format!(
+        Ok(text) if redact(&entry.key, text) == text => Some(format!(
             "{RULE}, so the UTF-8 text {text:?} is garbled; write {}",
             unicode_escapes(text.trim_end_matches([' ', '\t']))
         )),
@@ -95,15 +95,15 @@ fn shell_syntax(entry: &Entry) -> Option<String> {
 mod tests {
     use std::path::Path;
 
-    use crate::config::surroundings::OneFile;
-    use crate::config::{CommandLine, ServerConfig, Weight};
+    use crate::config::host_env::FakeEnv;
+    use crate::config::{CommandLine, ServerConfig, Severity};
 
     /// Returns the configuration and its warnings.
     fn read(lines: &str) -> (ServerConfig, String) {
         let text = format!("clientPort=2181\n{lines}").leak();
         let line = CommandLine::default();
-        let config = ServerConfig::from_file(Path::new("/zoo.cfg"), &line, &OneFile(text)).unwrap();
-        let warnings = config.notices.iter().filter(|notice| notice.weight == Weight::Warning);
+        let config = ServerConfig::from_file(Path::new("/zoo.cfg"), &line, &FakeEnv(text)).unwrap();
+        let warnings = config.notices.iter().filter(|notice| notice.severity == Severity::Warning);
         let warnings = warnings.map(|notice| format!("{notice}\n")).collect();
         (config, warnings)
     }
@@ -133,7 +133,7 @@ mod tests {
     #[test]
     fn a_whitelist_with_spaces_enables_nothing() {
         let (config, warnings) = read("dataDir=/data\n4lw.commands.whitelist=ruok mntr,stats");
-        assert!(!config.words.allow("ruok"));
+        assert!(!config.whitelist.allows("ruok"));
         assert!(warnings.contains("\"ruok mntr\" enables nothing; separate"), "{warnings}");
         assert!(warnings.contains("\"stats\" enables nothing"), "{warnings}");
     }

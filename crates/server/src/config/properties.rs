@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_of_two_counts_and_the_first_is_kept_aside() {
+    fn last_duplicate_wins_and_first_is_shadowed() {
         let properties = Properties::parse(b"a=1\nb=2\na=3").expect("readable");
         assert_eq!(properties.get("a").map(|e| (e.value.as_str(), e.line)), Some(("3", 3)));
         assert_eq!(properties.shadowed().len(), 1);

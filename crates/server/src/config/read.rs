@@ -4,13 +4,13 @@ use std::path::{Path, PathBuf};
 
 use super::address::listen;
 use super::command_line::CommandLine;
+use super::diagnostics::diagnostics;
 use super::error::ConfigError;
+use super::host_env::{HostEnv, read_file};
 use super::notice::Notice;
 use super::origin::Origin;
-use super::remarks::remarks;
 use super::server_config::{Dirs, Listen, Purge, ServerConfig, Sessions};
-use super::settings::{Given, Settings};
-use super::surroundings::{Surroundings, read_file};
+use super::settings::{Setting, Settings};
 use super::upgrade::upgrade_notes;
 
 /// Hours between two purges where no `zoo.cfg` says anything: whoever writes one decides himself.
@@ -21,16 +21,16 @@ impl ServerConfig {
     ///
     /// # Errors
     /// Any [`ConfigError`].
-    pub fn from_args(line: &CommandLine, on: &impl Surroundings) -> Result<Self, ConfigError> {
+    pub fn from_args(line: &CommandLine, env: &impl HostEnv) -> Result<Self, ConfigError> {
         match &line.operands[..] {
-            [port] if port.parse::<u16>().is_ok() && on.read(Path::new(port)).is_err() => {
+            [port] if port.parse::<u16>().is_ok() && env.read(Path::new(port)).is_err() => {
                 Err(ConfigError::Usage(format!(
                     "{port} is no file: to serve on this port, name the data directory behind it"
                 )))
             }
-            [file] => Self::from_file(Path::new(file), line, on),
+            [file] => Self::from_file(Path::new(file), line, env),
             [port, data_dir, rest @ ..] if rest.len() <= 2 => finish(
-                from_words(port, data_dir, rest, on)?,
+                from_operands(port, data_dir, rest, env)?,
                 Settings::without_file(line.properties.clone()),
                 line,
             ),
@@ -47,10 +47,10 @@ impl ServerConfig {
     pub fn from_file(
         path: &Path,
         line: &CommandLine,
-        on: &impl Surroundings,
+        env: &impl HostEnv,
     ) -> Result<Self, ConfigError> {
-        let settings = Settings::of_file(path, &read_file(on, path)?, line.properties.clone())?;
-        let config = from_settings(&settings, on)?;
+        let settings = Settings::from_file(path, &read_file(env, path)?, line.properties.clone())?;
+        let config = from_settings(&settings, env)?;
         finish(config, settings, line)
     }
 
@@ -61,10 +61,10 @@ impl ServerConfig {
     pub fn default_for(
         data_dir: &Path,
         line: &CommandLine,
-        on: &impl Surroundings,
+        env: &impl HostEnv,
     ) -> Result<Self, ConfigError> {
         let mut config =
-            Self::with_defaults(None, Listen::default().port, on.working_dir().join(data_dir));
+            Self::with_defaults(None, Listen::default().port, env.working_dir().join(data_dir));
         config.purge.interval_hours = Some(DEFAULT_PURGE_INTERVAL_HOURS);
         finish(config, Settings::without_file(line.properties.clone()), line)
     }
@@ -76,13 +76,13 @@ fn finish(
     mut settings: Settings,
     line: &CommandLine,
 ) -> Result<ServerConfig, ConfigError> {
-    let remarks = remarks(&settings, config.ensemble.is_some())?;
-    config.take_properties(&mut settings)?;
+    let diagnostics = diagnostics(&settings, config.ensemble.is_some())?;
+    config.apply_properties(&mut settings)?;
     config.upgrade_notes = upgrade_notes(&settings, &config);
     let mut notices = std::mem::take(&mut config.notices);
     notices.extend(settings.into_notices());
     notices.extend(line.notices.iter().cloned());
-    notices.extend(remarks);
+    notices.extend(diagnostics);
     notices.extend(heap_limit_warning(line, &config, crate::memory::is_limited));
     config.notices = notices;
     Ok(config)
@@ -100,28 +100,28 @@ fn heap_limit_warning(
         .then(|| Notice::warning(TEXT))
 }
 
-fn from_words(
+fn from_operands(
     port: &str,
     data_dir: &str,
     rest: &[String],
-    on: &impl Surroundings,
+    env: &impl HostEnv,
 ) -> Result<ServerConfig, ConfigError> {
-    let word = |key: &str, value: &str| Given {
+    let word = |key: &str, value: &str| Setting {
         key: key.to_owned(),
         value: value.to_owned(),
         origin: Origin::CommandLine,
     };
     let number = |key: &str, value: &str| {
         value.parse::<i32>().map_err(|_| {
-            word(key, value).wrong("write a whole number in decimal digits, at most 2147483647")
+            word(key, value).invalid("write a whole number in decimal digits, at most 2147483647")
         })
     };
     let port =
-        port.parse().map_err(|_| word("port", port).wrong("write a port from 0 to 65535"))?;
+        port.parse().map_err(|_| word("port", port).invalid("write a port from 0 to 65535"))?;
     if data_dir.trim().is_empty() {
-        return Err(word("dataDir", data_dir).wrong("it is empty; name the data directory"));
+        return Err(word("dataDir", data_dir).invalid("it is empty; name the data directory"));
     }
-    let mut config = ServerConfig::with_defaults(None, port, on.working_dir().join(data_dir));
+    let mut config = ServerConfig::with_defaults(None, port, env.working_dir().join(data_dir));
     config.limits.max_client_cnxns = 0;
     if let Some(tick) = rest.first() {
         let ticks = (number("tickTime", tick)?, word("tickTime", tick));
@@ -134,15 +134,15 @@ fn from_words(
     Ok(config)
 }
 
-fn from_settings(settings: &Settings, on: &impl Surroundings) -> Result<ServerConfig, ConfigError> {
+fn from_settings(settings: &Settings, env: &impl HostEnv) -> Result<ServerConfig, ConfigError> {
     check_quorum_keys(settings)?;
     let mut notices = Vec::new();
-    let dirs = dirs(settings, on, &mut notices)?;
+    let dirs = dirs(settings, env, &mut notices)?;
     let number = |key| settings.number_in_file(key);
     let sessions =
         sessions(number("tickTime"), number("minSessionTimeout"), number("maxSessionTimeout"))?;
     check_metrics_provider(settings)?;
-    let (listen, ensemble) = listen(settings, &dirs, on, &mut notices)?;
+    let (listen, ensemble) = listen(settings, &dirs, env, &mut notices)?;
     let mut config = ServerConfig::with_defaults(listen.ip, listen.port, dirs.data_dir.clone());
     config.listen = listen;
     config.ensemble = ensemble;
@@ -158,17 +158,17 @@ fn from_settings(settings: &Settings, on: &impl Surroundings) -> Result<ServerCo
 
 /// Keys of ensembles whose values ZooKeeper checks on a single server, too.
 fn check_quorum_keys(settings: &Settings) -> Result<(), ConfigError> {
-    if let Some((algorithm, given)) = settings.number_in_file("electionAlg")
+    if let Some((algorithm, setting)) = settings.number_in_file("electionAlg")
         && algorithm != 3
     {
         return Err(
-            given.wrong("there is only one election algorithm; write 3 or leave the key out")
+            setting.invalid("there is only one election algorithm; write 3 or leave the key out")
         );
     }
-    if let Some(given) = settings.in_file("peerType")
-        && !["participant", "observer"].iter().any(|role| given.value.eq_ignore_ascii_case(role))
+    if let Some(setting) = settings.in_file("peerType")
+        && !["participant", "observer"].iter().any(|role| setting.value.eq_ignore_ascii_case(role))
     {
-        return Err(given.wrong("write participant or observer"));
+        return Err(setting.invalid("write participant or observer"));
     }
     Ok(())
 }
@@ -181,7 +181,7 @@ fn check_metrics_provider(settings: &Settings) -> Result<(), ConfigError> {
         "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider",
     ];
     match settings.in_file("metricsProvider.className") {
-        Some(given) if !KNOWN.contains(&given.value.as_str()) => Err(given.wrong(format!(
+        Some(setting) if !KNOWN.contains(&setting.value.as_str()) => Err(setting.invalid(format!(
             "no such metrics provider; write one of {}, or leave the key out",
             KNOWN.join(", ")
         ))),
@@ -191,36 +191,36 @@ fn check_metrics_provider(settings: &Settings) -> Result<(), ConfigError> {
 
 fn dirs(
     settings: &Settings,
-    on: &impl Surroundings,
+    env: &impl HostEnv,
     notices: &mut Vec<Notice>,
 ) -> Result<Dirs, ConfigError> {
-    let data_dir = match directory(settings, "dataDir", on, notices)? {
+    let data_dir = match directory(settings, "dataDir", env, notices)? {
         Some(dir) => dir,
         None => {
             return Err(settings.missing("dataDir", "write dataDir=/a/directory/for/snapshots"));
         }
     };
     let data_log_dir =
-        directory(settings, "dataLogDir", on, notices)?.unwrap_or_else(|| data_dir.clone());
+        directory(settings, "dataLogDir", env, notices)?.unwrap_or_else(|| data_dir.clone());
     Ok(Dirs { data_dir, data_log_dir, autocreate: true })
 }
 
 fn directory(
     settings: &Settings,
     key: &str,
-    on: &impl Surroundings,
+    env: &impl HostEnv,
     notices: &mut Vec<Notice>,
 ) -> Result<Option<PathBuf>, ConfigError> {
-    let Some(given) = settings.in_file(key) else {
+    let Some(setting) = settings.in_file(key) else {
         return Ok(None);
     };
-    if given.value.is_empty() {
-        return Err(given.wrong("write the path of a directory"));
+    if setting.value.is_empty() {
+        return Err(setting.invalid("write the path of a directory"));
     }
-    let path = Path::new(&given.value);
-    let absolute = on.working_dir().join(path);
-    if path.is_relative() && !given.value.starts_with("./") {
-        notices.push(given.warning(format!(
+    let path = Path::new(&setting.value);
+    let absolute = env.working_dir().join(path);
+    if path.is_relative() && !setting.value.starts_with("./") {
+        notices.push(setting.warning(format!(
             "a relative path, taken as {}; begin it with ./ if it is meant",
             absolute.display()
         )));
@@ -228,18 +228,18 @@ fn directory(
     Ok(Some(absolute))
 }
 
-type Number = Option<(i32, Given)>;
+type Number = Option<(i32, Setting)>;
 
 fn sessions(tick: Number, min: Number, max: Number) -> Result<Sessions, ConfigError> {
     let tick_time_ms = match &tick {
         None => Sessions::default().tick_time_ms,
-        Some((ticks, given)) => u32::try_from(*ticks)
+        Some((ticks, setting)) => u32::try_from(*ticks)
             .ok()
             .filter(|ticks| {
                 *ticks > 0
                     && ticks.checked_mul(20).is_some_and(|product| i32::try_from(product).is_ok())
             })
-            .ok_or_else(|| given.wrong("write milliseconds from 1 to 107374182"))?,
+            .ok_or_else(|| setting.invalid("write milliseconds from 1 to 107374182"))?,
     };
     let or_ticks = |number: &Number, ticks: u32| match number {
         Some((value, _)) if *value != -1 => u32::try_from(*value).unwrap_or(0),
@@ -248,9 +248,9 @@ fn sessions(tick: Number, min: Number, max: Number) -> Result<Sessions, ConfigEr
     let min_session_timeout_ms = or_ticks(&min, 2);
     let max_session_timeout_ms = or_ticks(&max, 20);
     if min_session_timeout_ms > max_session_timeout_ms
-        && let Some((_, given)) = max.or(min)
+        && let Some((_, setting)) = max.or(min)
     {
-        return Err(given.wrong(format!(
+        return Err(setting.invalid(format!(
             "minSessionTimeout ({min_session_timeout_ms} ms) must not be above maxSessionTimeout ({max_session_timeout_ms} ms)"
         )));
     }
@@ -258,12 +258,13 @@ fn sessions(tick: Number, min: Number, max: Number) -> Result<Sessions, ConfigEr
 }
 
 fn purge(settings: &Settings, notices: &mut Vec<Notice>) -> Purge {
-    let least = Purge::default().snap_retain_count;
+    let minimum = Purge::default().snap_retain_count;
     let mut purge = Purge::default();
-    if let Some((count, given)) = settings.number_in_file("autopurge.snapRetainCount") {
-        purge.snap_retain_count = u32::try_from(count).unwrap_or(0).max(least);
-        if i64::from(count) < i64::from(least) {
-            notices.push(given.warning(format!("{least} snapshots are kept, fewer are not safe")));
+    if let Some((count, setting)) = settings.number_in_file("autopurge.snapRetainCount") {
+        purge.snap_retain_count = u32::try_from(count).unwrap_or(0).max(minimum);
+        if i64::from(count) < i64::from(minimum) {
+            notices
+                .push(setting.warning(format!("{minimum} snapshots are kept, fewer are not safe")));
         }
     }
     let hours = settings.number_in_file("autopurge.purgeInterval").map(|(hours, _)| hours);
@@ -274,12 +275,12 @@ fn purge(settings: &Settings, notices: &mut Vec<Notice>) -> Purge {
 
 #[cfg(test)]
 mod tests {
-    use super::super::surroundings::OneFile;
+    use super::super::host_env::FakeEnv;
     use super::*;
 
     fn read(text: &'static str) -> ServerConfig {
         let line = CommandLine::default();
-        ServerConfig::from_file(Path::new("/zoo.cfg"), &line, &OneFile(text)).expect("good")
+        ServerConfig::from_file(Path::new("/zoo.cfg"), &line, &FakeEnv(text)).expect("good")
     }
 
     #[test]
@@ -289,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn the_keys_of_the_file_arrive() {
+    fn reads_the_keys_of_the_file() {
         let config = read(
             "dataDir=./data\ndataLogDir=/logs\nclientPort=2182\nclientPortAddress=[::1]\ntickTime=1000\n\
              minSessionTimeout=500\nmaxClientCnxns=7\nclientPortListenBacklog=128\n\
@@ -314,7 +315,7 @@ mod tests {
     fn port_and_directory_alone_set_no_limit_per_client() {
         let line =
             CommandLine { operands: vec!["0".into(), "data".into()], ..CommandLine::default() };
-        let config = ServerConfig::from_args(&line, &OneFile("")).expect("good");
+        let config = ServerConfig::from_args(&line, &FakeEnv("")).expect("good");
         assert_eq!((config.listen.port, config.limits.max_client_cnxns), (0, 0));
         assert_eq!(config.dirs.data_log_dir, Path::new("/srv/data"));
     }
@@ -323,7 +324,7 @@ mod tests {
     fn only_a_server_without_configuration_purges_by_itself() {
         let line = CommandLine::default();
         let config =
-            ServerConfig::default_for(Path::new("data"), &line, &OneFile("")).expect("good");
+            ServerConfig::default_for(Path::new("data"), &line, &FakeEnv("")).expect("good");
         assert_eq!(config.purge.interval_hours, Some(DEFAULT_PURGE_INTERVAL_HOURS));
         assert_eq!((config.listen.port, config.limits.max_client_cnxns), (2181, 60));
         assert_eq!(read("dataDir=/data\nclientPort=2181").purge.interval_hours, None);
@@ -334,7 +335,7 @@ mod tests {
         let warns = |flags: &str, has_system_limit: bool| {
             let variable = |name: &str| (name == "JVMFLAGS").then(|| flags.to_owned());
             let line = CommandLine::read(&[], variable).expect("known flags");
-            let config = ServerConfig::default_for(Path::new("data"), &line, &OneFile(""));
+            let config = ServerConfig::default_for(Path::new("data"), &line, &FakeEnv(""));
             heap_limit_warning(&line, &config.expect("good"), || has_system_limit).is_some()
         };
         assert!(warns("-Xmx1g", false));
@@ -344,9 +345,9 @@ mod tests {
     }
 
     #[test]
-    fn without_words_the_usage_is_shown() {
+    fn no_arguments_shows_usage() {
         let error =
-            ServerConfig::from_args(&CommandLine::default(), &OneFile("")).expect_err("no words");
+            ServerConfig::from_args(&CommandLine::default(), &FakeEnv("")).expect_err("no words");
         assert!(error.to_string().contains("Usage: rookeeper server"));
     }
 }

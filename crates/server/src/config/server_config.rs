@@ -43,7 +43,7 @@ pub struct ServerConfig {
     /// The reaper of containers and TTL nodes.
     pub reaper: Reaper,
     /// Which four-letter words are answered.
-    pub words: Words,
+    pub whitelist: AllowedWords,
     /// Lines to log at start: keys that have no effect here, odd values, what was chosen instead.
     pub notices: Vec<Notice>,
     /// One line for each key in use whose effect has changed since the last release.
@@ -70,7 +70,7 @@ impl ServerConfig {
             access: Access::default(),
             features: Features::default(),
             reaper: Reaper::default(),
-            words: Words::default(),
+            whitelist: AllowedWords::default(),
             notices: Vec::new(),
             upgrade_notes: Vec::new(),
         }
@@ -473,17 +473,17 @@ impl Default for Reaper {
 
 /// Which four-letter words are answered (`4lw.commands.whitelist`).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Words {
+pub enum AllowedWords {
     /// `*`
     All,
     /// Those listed; `srvr` always, `isro` when the read-only mode is on.
     Listed(BTreeSet<String>),
 }
 
-impl Words {
+impl AllowedWords {
     /// Whether the word is answered; else the client is told that it is not in the whitelist.
     #[must_use]
-    pub fn allow(&self, word: &str) -> bool {
+    pub fn allows(&self, word: &str) -> bool {
         match self {
             Self::All => true,
             Self::Listed(words) => words.contains(word),
@@ -491,7 +491,7 @@ impl Words {
     }
 }
 
-impl Default for Words {
+impl Default for AllowedWords {
     fn default() -> Self {
         Self::Listed(BTreeSet::from(["srvr".to_owned()]))
     }

@@ -5,21 +5,21 @@
 
 use std::path::Path;
 
-use super::error::{ConfigError, shown};
+use super::error::{ConfigError, redact};
 use super::notice::Notice;
 use super::number::{decode, is_boolean, is_true};
 use super::origin::Origin;
 use super::pitfalls;
 use super::properties::{Entry, Properties};
 use super::system::SystemProperties;
-use super::table::{self, How, Kind};
+use super::table::{self, Kind, Scope};
 
 /// U+FEFF in UTF-8, read as ISO-8859-1.
 pub const BYTE_ORDER_MARK: &str = "\u{ef}\u{bb}\u{bf}";
 
 /// A value, with what a message about it must name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Given {
+pub struct Setting {
     /// The key as its owner wrote it.
     pub key: String,
     /// The value.
@@ -28,22 +28,22 @@ pub struct Given {
     pub origin: Origin,
 }
 
-impl Given {
+impl Setting {
     /// The error that this value cannot be used.
     #[must_use]
-    pub fn wrong(&self, wanted: impl Into<String>) -> ConfigError {
-        ConfigError::Wrong {
+    pub fn invalid(&self, remedy: impl Into<String>) -> ConfigError {
+        ConfigError::Invalid {
             origin: self.origin.clone(),
             key: self.key.clone(),
-            value: shown(&self.key, &self.value).to_owned(),
-            wanted: wanted.into() + comment_hint(&self.value),
+            value: redact(&self.key, &self.value).to_owned(),
+            wanted: remedy.into() + comment_hint(&self.value),
         }
     }
 
     /// The warning about this value.
     #[must_use]
     pub fn warning(&self, text: impl AsRef<str>) -> Notice {
-        let value = shown(&self.key, &self.value);
+        let value = redact(&self.key, &self.value);
         Notice::warning(format!("{}: {}={value}: {}", self.origin, self.key, text.as_ref()))
     }
 }
@@ -51,7 +51,7 @@ impl Given {
 /// The file's keys and all system properties, those that the file sets included.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
-    place: Origin,
+    origin: Origin,
     file: Properties,
     properties: SystemProperties,
     notices: Vec<Notice>,
@@ -62,7 +62,7 @@ impl Settings {
     #[must_use]
     pub fn without_file(properties: SystemProperties) -> Self {
         Self {
-            place: Origin::CommandLine,
+            origin: Origin::CommandLine,
             file: Properties::default(),
             properties,
             notices: Vec::new(),
@@ -73,7 +73,7 @@ impl Settings {
     ///
     /// # Errors
     /// [`ConfigError::Malformed`], and [`ConfigError::Wrong`] for a number or switch that is none.
-    pub fn of_file(
+    pub fn from_file(
         path: &Path,
         bytes: &[u8],
         mut properties: SystemProperties,
@@ -85,8 +85,8 @@ impl Settings {
         let file = Properties::parse(bytes)
             .map_err(|bad| ConfigError::Malformed { origin: at(bad.line) })?;
         for entry in file.entries() {
-            match table::find(&entry.key).map(|key| key.how) {
-                Some(How::File(kind)) => check_kind(kind, &given(entry, at(entry.line)))?,
+            match table::find(&entry.key).map(|key| key.scope) {
+                Some(Scope::File(kind)) => check_kind(kind, &setting(entry, at(entry.line)))?,
                 _ => properties.set(
                     format!("zookeeper.{}", entry.key),
                     &*entry.value,
@@ -95,24 +95,24 @@ impl Settings {
             }
         }
         let shadowed = file.shadowed().iter().map(|old| shadow_notice(&at(old.line), old));
-        let check = |entry| pitfalls::check_entry(entry, &given(entry, at(entry.line)));
+        let check = |entry| pitfalls::check_entry(entry, &setting(entry, at(entry.line)));
         let notices = shadowed.chain(file.entries().iter().flat_map(check)).collect();
-        Ok(Self { place: Origin::File(path.to_owned()), file, properties, notices })
+        Ok(Self { origin: Origin::File(path.to_owned()), file, properties, notices })
     }
 
     /// The error that a key of the file is not set.
     #[must_use]
-    pub fn missing(&self, key: &str, wanted: &str) -> ConfigError {
-        let misspelt = |it: &&Entry| it.key != key && it.key.eq_ignore_ascii_case(key);
-        let otherwise = self.file.entries().iter().find(misspelt);
-        let wanted = if self.begins_with_byte_order_mark() {
+    pub fn missing(&self, key: &str, remedy: &str) -> ConfigError {
+        let is_misspelled = |it: &&Entry| it.key != key && it.key.eq_ignore_ascii_case(key);
+        let misspelled = self.file.entries().iter().find(is_misspelled);
+        let remedy = if self.begins_with_byte_order_mark() {
             "the file begins with a byte order mark, which is a part of its first key; save it without".to_owned()
-        } else if let Some(entry) = otherwise {
+        } else if let Some(entry) = misspelled {
             format!("line {} has {}: write {key}", entry.line, entry.key)
         } else {
-            wanted.to_owned()
+            remedy.to_owned()
         };
-        ConfigError::Missing { origin: self.place(), key: key.to_owned(), wanted }
+        ConfigError::Missing { origin: self.origin(), key: key.to_owned(), wanted: remedy }
     }
 
     /// For Java the mark that some editors write is a part of the first key.
@@ -123,13 +123,13 @@ impl Settings {
 
     /// Where something missing would have to stand.
     #[must_use]
-    pub fn place(&self) -> Origin {
-        self.place.clone()
+    pub fn origin(&self) -> Origin {
+        self.origin.clone()
     }
 
     /// Every key of the file, in the order of its lines.
-    pub fn file_entries(&self) -> impl Iterator<Item = Given> {
-        self.file.entries().iter().map(|entry| given(entry, self.line(entry.line)))
+    pub fn file_entries(&self) -> impl Iterator<Item = Setting> {
+        self.file.entries().iter().map(|entry| setting(entry, self.line(entry.line)))
     }
 
     /// All system properties.
@@ -140,43 +140,45 @@ impl Settings {
 
     /// A key that only the file may hold.
     #[must_use]
-    pub fn in_file(&self, key: &str) -> Option<Given> {
-        self.file.get(key).map(|entry| given(entry, self.line(entry.line)))
+    pub fn in_file(&self, key: &str) -> Option<Setting> {
+        self.file.get(key).map(|entry| setting(entry, self.line(entry.line)))
     }
 
     /// A number that only the file may hold; [`Settings::of_file`] has seen that it is one.
     #[must_use]
-    pub fn number_in_file(&self, key: &str) -> Option<(i32, Given)> {
-        let given = self.in_file(key)?;
-        Some((given.value.parse().ok()?, given))
+    pub fn number_in_file(&self, key: &str) -> Option<(i32, Setting)> {
+        let setting = self.in_file(key)?;
+        Some((setting.value.parse().ok()?, setting))
     }
 
     /// A switch that only the file may hold.
     #[must_use]
-    pub fn switch_in_file(&self, key: &str, default: bool) -> bool {
-        self.in_file(key).map_or(default, |given| is_true(&given.value))
+    pub fn flag_in_file(&self, key: &str, default: bool) -> bool {
+        self.in_file(key).map_or(default, |setting| is_true(&setting.value))
     }
 
     /// A system property by its full name.
     #[must_use]
-    pub fn property(&self, name: &str) -> Option<Given> {
+    pub fn property(&self, name: &str) -> Option<Setting> {
         let property = self.properties.get(name)?;
         let key = match property.origin {
             Origin::Line { .. } => name.strip_prefix("zookeeper.").unwrap_or(name).to_owned(),
             _ => format!("-D{name}"),
         };
-        Some(Given { key, value: property.value.clone(), origin: property.origin.clone() })
+        Some(Setting { key, value: property.value.clone(), origin: property.origin.clone() })
     }
 
     /// A switch: as in Java anything but `true` is false, with a warning if it is not `false` either.
-    pub fn switch(&mut self, name: &str, default: bool) -> bool {
-        let Some(given) = self.property(name) else {
+    pub fn flag(&mut self, name: &str, default: bool) -> bool {
+        let Some(setting) = self.property(name) else {
             return default;
         };
-        if !is_boolean(&given.value) {
-            self.note(given.warning("read as false, as ZooKeeper does; write true or false"));
+        if !is_boolean(&setting.value) {
+            self.add_notice(
+                setting.warning("read as false, as ZooKeeper does; write true or false"),
+            );
         }
-        is_true(&given.value)
+        is_true(&setting.value)
     }
 
     /// A number in any of the bases of `Integer.getInteger`; what is none leaves the default.
@@ -193,14 +195,14 @@ impl Settings {
     pub fn read<T>(
         &mut self,
         name: &str,
-        wanted: &str,
+        remedy: &str,
         read: impl Fn(&str) -> Option<T>,
     ) -> Option<T> {
-        let given = self.property(name)?;
-        let value = read(&given.value);
+        let setting = self.property(name)?;
+        let value = read(&setting.value);
         if value.is_none() {
-            self.note(
-                given.warning(format!("the default is used, as ZooKeeper does; write {wanted}")),
+            self.add_notice(
+                setting.warning(format!("the default is used, as ZooKeeper does; write {remedy}")),
             );
         }
         value
@@ -214,9 +216,9 @@ impl Settings {
         };
         let value = u32::try_from(number).unwrap_or(0);
         if value < minimum
-            && let Some(given) = self.property(name)
+            && let Some(setting) = self.property(name)
         {
-            self.note(given.warning(format!("{minimum} is used; less makes no sense")));
+            self.add_notice(setting.warning(format!("{minimum} is used; less makes no sense")));
         }
         value.max(minimum)
     }
@@ -234,7 +236,7 @@ impl Settings {
     }
 
     /// Adds a line to those that are logged at start.
-    pub fn note(&mut self, notice: Notice) {
+    pub fn add_notice(&mut self, notice: Notice) {
         self.notices.push(notice);
     }
 
@@ -245,15 +247,15 @@ impl Settings {
     }
 
     fn line(&self, line: usize) -> Origin {
-        match &self.place {
+        match &self.origin {
             Origin::File(file) => Origin::Line { file: file.clone(), line },
             other => other.clone(),
         }
     }
 }
 
-fn given(entry: &Entry, origin: Origin) -> Given {
-    Given { key: entry.key.clone(), value: entry.value.clone(), origin }
+fn setting(entry: &Entry, origin: Origin) -> Setting {
+    Setting { key: entry.key.clone(), value: entry.value.clone(), origin }
 }
 
 fn shadow_notice(origin: &Origin, old: &Entry) -> Notice {
@@ -263,20 +265,20 @@ fn shadow_notice(origin: &Origin, old: &Entry) -> Notice {
     ))
 }
 
-fn check_kind(kind: Kind, given: &Given) -> Result<(), ConfigError> {
-    let (fits, wanted) = match kind {
+fn check_kind(kind: Kind, setting: &Setting) -> Result<(), ConfigError> {
+    let (fits, remedy) = match kind {
         Kind::Int => (
-            given.value.parse::<i32>().is_ok(),
+            setting.value.parse::<i32>().is_ok(),
             "write a whole number in decimal digits, without a unit, at most 2147483647",
         ),
         Kind::Long => (
-            given.value.parse::<i64>().is_ok(),
+            setting.value.parse::<i64>().is_ok(),
             "write a whole number in decimal digits, without a unit",
         ),
-        Kind::Bool => (is_boolean(&given.value), "write true or false"),
+        Kind::Bool => (is_boolean(&setting.value), "write true or false"),
         Kind::Text => (true, ""),
     };
-    if fits { Ok(()) } else { Err(given.wrong(wanted)) }
+    if fits { Ok(()) } else { Err(setting.invalid(remedy)) }
 }
 
 /// The most common reason why a value is not what it should be.
@@ -291,7 +293,7 @@ mod tests {
     fn settings(text: &str) -> Settings {
         let mut defined = SystemProperties::default();
         defined.set("zookeeper.maxCnxns", "9", Origin::CommandLine);
-        Settings::of_file(Path::new("zoo.cfg"), text.as_bytes(), defined).expect("readable")
+        Settings::from_file(Path::new("zoo.cfg"), text.as_bytes(), defined).expect("readable")
     }
 
     fn warnings(settings: Settings) -> Vec<String> {
@@ -305,10 +307,10 @@ mod tests {
     }
 
     #[test]
-    fn what_java_replaces_is_replaced_with_a_warning() {
+    fn invalid_values_fall_back_like_java_with_a_warning() {
         let mut settings = settings("maxCnxns=lots\ndigest.enabled=yes\nmaxBatchSize=0");
         assert_eq!(settings.number("zookeeper.maxCnxns"), None);
-        assert!(!settings.switch("zookeeper.digest.enabled", true));
+        assert!(!settings.flag("zookeeper.digest.enabled", true));
         assert_eq!(settings.at_least(1, "zookeeper.maxBatchSize", 1_000), 1);
         assert_eq!(
             warnings(settings),
@@ -321,8 +323,8 @@ mod tests {
     }
 
     #[test]
-    fn a_number_parsed_by_name_must_be_one() {
-        let error = Settings::of_file(
+    fn invalid_number_in_a_file_key_is_an_error() {
+        let error = Settings::from_file(
             Path::new("zoo.cfg"),
             b"a=1\nclientPort=1 # x",
             SystemProperties::default(),
@@ -336,13 +338,14 @@ mod tests {
     #[test]
     fn utf16_is_named_as_the_cause() {
         for bytes in [&b"\xff\xfea\0=\x001\0"[..], b"\xfe\xff\0a", b"a\0=\x001\0"] {
-            let read = Settings::of_file(Path::new("zoo.cfg"), bytes, SystemProperties::default());
+            let read =
+                Settings::from_file(Path::new("zoo.cfg"), bytes, SystemProperties::default());
             assert!(read.unwrap_err().to_string().contains("saved as UTF-16"), "{bytes:?}");
         }
     }
 
     #[test]
-    fn a_key_given_twice_is_named() {
+    fn duplicate_key_gets_a_warning() {
         assert_eq!(
             warnings(settings("tickTime=1\ntickTime=2")),
             ["zoo.cfg, line 1: tickTime is given again further down, and the last line counts"]

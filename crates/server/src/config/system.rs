@@ -40,7 +40,7 @@ impl SystemProperties {
 
 /// What one word of a JVM's command line is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum JvmWord<'a> {
+pub enum JvmArg<'a> {
     /// `-Dname=value`; `-Dname` alone sets the empty text.
     Define {
         /// The name.
@@ -92,13 +92,13 @@ const FLAGS_WITH_VALUE: [&str; 11] = [
 
 /// Says what a word is.
 #[must_use]
-pub fn jvm_word(word: &str) -> JvmWord<'_> {
+pub fn parse_jvm_arg(word: &str) -> JvmArg<'_> {
     if let Some(definition) = word.strip_prefix("-D") {
         let (name, value) = definition.split_once('=').unwrap_or((definition, ""));
-        return JvmWord::Define { name, value };
+        return JvmArg::Define { name, value };
     }
     if FLAGS_WITH_VALUE.contains(&word) {
-        return JvmWord::FlagWithValue(word);
+        return JvmArg::FlagWithValue(word);
     }
     let stem = word.split('=').next().unwrap_or(word);
     if FLAGS_WITH_VALUE.contains(&stem)
@@ -106,19 +106,19 @@ pub fn jvm_word(word: &str) -> JvmWord<'_> {
         || word.starts_with("--enable-native-access")
         || word.starts_with("--illegal-access")
     {
-        return JvmWord::Flag(word);
+        return JvmArg::Flag(word);
     }
     // A lone number is an argument that went wrong: its own message is the better one.
     if word.starts_with('-') && word.parse::<i64>().is_err() {
-        JvmWord::Unknown(word)
+        JvmArg::Unknown(word)
     } else {
-        JvmWord::Operand(word)
+        JvmArg::Operand(word)
     }
 }
 
 /// Whether a property belongs to the Java platform or to its logging, and so means nothing here.
 #[must_use]
-pub fn is_of_the_jvm(name: &str) -> bool {
+pub fn is_jvm_property(name: &str) -> bool {
     const PREFIXES: [&str; 17] = [
         "java.",
         "javax.",
@@ -146,9 +146,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_of_a_jvm_are_told_apart() {
-        assert_eq!(jvm_word("-Da.b=c=d"), JvmWord::Define { name: "a.b", value: "c=d" });
-        assert_eq!(jvm_word("-Da.b"), JvmWord::Define { name: "a.b", value: "" });
+    fn classifies_jvm_arguments() {
+        assert_eq!(parse_jvm_arg("-Da.b=c=d"), JvmArg::Define { name: "a.b", value: "c=d" });
+        assert_eq!(parse_jvm_arg("-Da.b"), JvmArg::Define { name: "a.b", value: "" });
         for flag in [
             "-Xmx1g",
             "-XX:+UseG1GC",
@@ -157,15 +157,15 @@ mod tests {
             "-javaagent:/a.jar",
             "--add-opens=a/b=c",
         ] {
-            assert_eq!(jvm_word(flag), JvmWord::Flag(flag));
+            assert_eq!(parse_jvm_arg(flag), JvmArg::Flag(flag));
         }
-        assert_eq!(jvm_word("-cp"), JvmWord::FlagWithValue("-cp"));
-        assert_eq!(jvm_word("--frobnicate"), JvmWord::Unknown("--frobnicate"));
-        assert_eq!(jvm_word("zoo.cfg"), JvmWord::Operand("zoo.cfg"));
+        assert_eq!(parse_jvm_arg("-cp"), JvmArg::FlagWithValue("-cp"));
+        assert_eq!(parse_jvm_arg("--frobnicate"), JvmArg::Unknown("--frobnicate"));
+        assert_eq!(parse_jvm_arg("zoo.cfg"), JvmArg::Operand("zoo.cfg"));
     }
 
     #[test]
-    fn the_later_definition_counts() {
+    fn last_definition_wins() {
         let mut properties = SystemProperties::default();
         properties.set("zookeeper.snapCount", "5", Origin::Variable("JVMFLAGS"));
         properties.set("zookeeper.snapCount", "7", Origin::CommandLine);

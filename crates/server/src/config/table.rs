@@ -4,7 +4,7 @@
 //! state changes (a later version opens the TLS port, say) changes here and there at once.
 
 use Kind::{Bool, Int, Long, Text};
-use State::{Client, Ensemble, Ignored, Implemented, Refused, Unsupported};
+use Support::{Client, Ensemble, Ignored, Implemented, Refused, Unsupported};
 
 /// A key and what is made of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -13,14 +13,14 @@ pub struct Key {
     /// ending.
     pub name: &'static str,
     /// How it is given.
-    pub how: How,
+    pub scope: Scope,
     /// What this server does with it.
-    pub state: State,
+    pub support: Support,
 }
 
 /// How a key is given.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum How {
+pub enum Scope {
     /// In `zoo.cfg` only, where its value is checked.
     File(Kind),
     /// In `zoo.cfg`, or as `-Dzookeeper.<name>`; the file counts when both are there.
@@ -44,7 +44,7 @@ pub enum Kind {
 
 /// What this server does with a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum State {
+pub enum Support {
     /// As in ZooKeeper.
     Implemented,
     /// As in ZooKeeper, where it matters to the members of an ensemble only.
@@ -63,60 +63,61 @@ pub enum State {
 /// Looks up a key by its name in `zoo.cfg`.
 #[must_use]
 pub fn find(name: &str) -> Option<&'static Key> {
-    find_where(name, |key| key.how != How::Define)
+    find_where(name, |key| key.scope != Scope::Define)
 }
 
 /// Looks up a key by the full name of a system property (`zookeeper.snapCount`, `jute.maxbuffer`).
 #[must_use]
 pub fn find_property(full_name: &str) -> Option<&'static Key> {
-    find_where(full_name, |key| key.how == How::Define).or_else(|| {
+    find_where(full_name, |key| key.scope == Scope::Define).or_else(|| {
         let name = full_name.strip_prefix("zookeeper.")?;
-        find_where(name, |key| key.how == How::Property)
+        find_where(name, |key| key.scope == Scope::Property)
     })
 }
 
-fn find_where(name: &str, admits: impl Fn(&Key) -> bool) -> Option<&'static Key> {
-    let exact = KEYS.iter().find(|key| key.name == name && admits(key));
-    exact.or_else(|| KEYS.iter().find(|key| key.is_pattern_of(name) && admits(key)))
+fn find_where(name: &str, filter: impl Fn(&Key) -> bool) -> Option<&'static Key> {
+    let exact = KEYS.iter().find(|key| key.name == name && filter(key));
+    exact.or_else(|| KEYS.iter().find(|key| key.matches_pattern(name) && filter(key)))
 }
 
 impl Key {
-    fn is_pattern_of(&self, name: &str) -> bool {
+    fn matches_pattern(&self, name: &str) -> bool {
         self.name.strip_suffix('*').is_some_and(|stem| name.starts_with(stem))
     }
 }
 
-const fn file(name: &'static str, kind: Kind, state: State) -> Key {
-    Key { name, how: How::File(kind), state }
+const fn file(name: &'static str, kind: Kind, support: Support) -> Key {
+    Key { name, scope: Scope::File(kind), support }
 }
 
-const fn property(name: &'static str, state: State) -> Key {
-    Key { name, how: How::Property, state }
+const fn property(name: &'static str, support: Support) -> Key {
+    Key { name, scope: Scope::Property, support }
 }
 
-const fn define(name: &'static str, state: State) -> Key {
-    Key { name, how: How::Define, state }
+const fn define(name: &'static str, support: Support) -> Key {
+    Key { name, scope: Scope::Define, support }
 }
 
-const LATER: State = Unsupported("this version does not implement it for ensembles");
-const TLS: State = Unsupported("this version has no TLS, no TLS port is opened");
-const SASL: State = Unsupported("this version has no SASL");
-const ADMIN: State = Unsupported("this version has no admin server, no HTTP port is opened");
-const METRICS: State =
+const NOT_FOR_ENSEMBLES: Support = Unsupported("this version does not implement it for ensembles");
+const TLS: Support = Unsupported("this version has no TLS, no TLS port is opened");
+const SASL: Support = Unsupported("this version has no SASL");
+const ADMIN: Support = Unsupported("this version has no admin server, no HTTP port is opened");
+const METRICS: Support =
     Unsupported("this version has no metrics port; the word mntr answers with all metrics");
-const AUDIT: State = Unsupported("this version writes no audit log");
-const LOGS: State = Ignored(
+const AUDIT: Support = Unsupported("this version writes no audit log");
+const LOGS: Support = Ignored(
     "lines go to the file that --log-file names, or else to standard error; RUST_LOG chooses them",
 );
-const INSIDE: State = Ignored("it tunes a part of the Java server that does not exist here");
-const CACHE: State =
+const JAVA_INTERNAL: Support =
+    Ignored("it tunes a part of the Java server that does not exist here");
+const CACHE: Support =
     Ignored("replies are encoded as fast as a cache answers; long lists of children are kept");
-const WATCHES: State = Ignored("there is one watch manager, and it knows every kind of watch");
-const JVM: State = Ignored("there is no JVM that could pause");
-const GROUPS: State = Ignored(
+const WATCHES: Support = Ignored("there is one watch manager, and it knows every kind of watch");
+const JVM: Support = Ignored("there is no JVM that could pause");
+const GROUP_COMMIT: Support = Ignored(
     "transactions are written in groups, as they come while the disk is busy; whether waiting for more pays the server finds out by itself",
 );
-const TESTS: State = Ignored("it belongs to ZooKeeper's own tests");
+const TESTS: Support = Ignored("it belongs to ZooKeeper's own tests");
 
 /// Every key. Order: as ZooKeeper's administrators meet them.
 pub const KEYS: &[Key] = &[
@@ -139,20 +140,20 @@ pub const KEYS: &[Key] = &[
     file("weight*", Text, Ensemble),
     file("initLimit", Int, Ensemble),
     file("syncLimit", Int, Ensemble),
-    file("connectToLearnerMasterLimit", Int, LATER),
+    file("connectToLearnerMasterLimit", Int, NOT_FOR_ENSEMBLES),
     file("peerType", Text, Ensemble),
-    file("syncEnabled", Bool, LATER),
+    file("syncEnabled", Bool, NOT_FOR_ENSEMBLES),
     file("electionAlg", Int, Ensemble),
     file("quorumListenOnAllIPs", Bool, Ensemble),
-    file("observerMasterPort", Int, LATER),
+    file("observerMasterPort", Int, NOT_FOR_ENSEMBLES),
     file("reconfigEnabled", Bool, Implemented),
     file("localSessionsEnabled", Bool, Ensemble),
     file("localSessionsUpgradingEnabled", Bool, Ensemble),
-    file("quorum.cnxn.threads.size", Int, INSIDE),
-    file("multiAddress.enabled", Bool, LATER),
-    file("multiAddress.reachabilityCheckEnabled", Bool, LATER),
-    file("multiAddress.reachabilityCheckTimeoutMs", Int, LATER),
-    file("oraclePath", Text, LATER),
+    file("quorum.cnxn.threads.size", Int, JAVA_INTERNAL),
+    file("multiAddress.enabled", Bool, NOT_FOR_ENSEMBLES),
+    file("multiAddress.reachabilityCheckEnabled", Bool, NOT_FOR_ENSEMBLES),
+    file("multiAddress.reachabilityCheckTimeoutMs", Int, NOT_FOR_ENSEMBLES),
+    file("oraclePath", Text, NOT_FOR_ENSEMBLES),
     file("secureClientPort", Int, TLS),
     file("secureClientPortAddress", Text, TLS),
     file("sslQuorum", Bool, Refused("this version has no TLS between servers")),
@@ -212,8 +213,8 @@ pub const KEYS: &[Key] = &[
     property("rookeeper.memoryLimit", Implemented),
     property("maxResponseCacheSize", CACHE),
     property("maxGetChildrenResponseCacheSize", CACHE),
-    property("intBufferStartingSizeBytes", INSIDE),
-    property("enableEagerACLCheck", LATER),
+    property("intBufferStartingSizeBytes", JAVA_INTERNAL),
+    property("enableEagerACLCheck", NOT_FOR_ENSEMBLES),
     property("skipACL", Implemented),
     property("enforceQuota", Implemented),
     property("extendedTypesEnabled", Implemented),
@@ -231,8 +232,8 @@ pub const KEYS: &[Key] = &[
     define("znode.container.maxPerMinute", Implemented),
     define("znode.container.maxNeverUsedIntervalMs", Implemented),
     property("pathStats.*", Unsupported("this version logs no statistics of paths")),
-    property("messageTracker.Enabled", INSIDE),
-    property("messageTracker.BufferSize", INSIDE),
+    property("messageTracker.Enabled", JAVA_INTERNAL),
+    property("messageTracker.BufferSize", JAVA_INTERNAL),
     // Network.
     property(
         "serverCnxnFactory",
@@ -240,26 +241,26 @@ pub const KEYS: &[Key] = &[
     ),
     property("nio.sessionlessCnxnTimeout", Implemented),
     property("nio.numSelectorThreads", Implemented),
-    property("nio.numWorkerThreads", INSIDE),
-    property("nio.directBufferBytes", INSIDE),
-    property("nio.shutdownTimeout", INSIDE),
+    property("nio.numWorkerThreads", JAVA_INTERNAL),
+    property("nio.directBufferBytes", JAVA_INTERNAL),
+    property("nio.shutdownTimeout", JAVA_INTERNAL),
     property("clientTcpKeepAlive", Implemented),
     property("tcpKeepAlive", Ignored("links between members always use TCP keepalive")),
-    property("netty.advancedFlowControl.enabled", INSIDE),
+    property("netty.advancedFlowControl.enabled", JAVA_INTERNAL),
     property("netty.server.outstandingHandshake.limit", TLS),
     property("netty.server.earlyDropSecureConnectionHandshakes", TLS),
     property("client.portUnification", TLS),
     property("client.certReload", TLS),
-    define("leader.nodelay", LATER),
-    define("follower.nodelay", LATER),
+    define("leader.nodelay", NOT_FOR_ENSEMBLES),
+    define("follower.nodelay", NOT_FOR_ENSEMBLES),
     // Pipeline and storage.
-    property("commitProcessor.numWorkerThreads", INSIDE),
-    property("commitProcessor.shutdownTimeout", INSIDE),
-    property("commitProcessor.maxReadBatchSize", INSIDE),
-    property("commitProcessor.maxCommitBatchSize", INSIDE),
-    property("flushDelay", GROUPS),
-    property("maxWriteQueuePollTime", GROUPS),
-    property("maxBatchSize", GROUPS),
+    property("commitProcessor.numWorkerThreads", JAVA_INTERNAL),
+    property("commitProcessor.shutdownTimeout", JAVA_INTERNAL),
+    property("commitProcessor.maxReadBatchSize", JAVA_INTERNAL),
+    property("commitProcessor.maxCommitBatchSize", JAVA_INTERNAL),
+    property("flushDelay", GROUP_COMMIT),
+    property("maxWriteQueuePollTime", GROUP_COMMIT),
+    property("maxBatchSize", GROUP_COMMIT),
     property("preAllocSize", Implemented),
     property("snapCount", Implemented),
     property("snapSizeLimitInKb", Implemented),
@@ -278,31 +279,31 @@ pub const KEYS: &[Key] = &[
     property("leaderServes", Ensemble),
     property("cnxTimeout", Ensemble),
     property("rookeeper.strictMembership", Ensemble),
-    property("quorumCnxnTimeoutMs", LATER),
+    property("quorumCnxnTimeoutMs", NOT_FOR_ENSEMBLES),
     property("electionPortBindRetry", Ensemble),
-    property("fastleader.minNotificationInterval", LATER),
-    property("fastleader.maxNotificationInterval", LATER),
-    property("leader.maxConcurrentSnapSyncs", LATER),
-    property("leader.maxConcurrentDiffSyncs", LATER),
-    property("leader.maxTimeToWaitForEpoch", LATER),
-    property("leader.ackLoggingFrequency", INSIDE),
-    property("leader.closeSocketAsync", INSIDE),
-    define("leader.closeSocketAsync", INSIDE),
-    property("learner.closeSocketAsync", INSIDE),
-    define("learner.closeSocketAsync", INSIDE),
-    property("learner.asyncSending", INSIDE),
-    define("learner.asyncSending", INSIDE),
-    property("leaderConnectDelayDuringRetryMs", LATER),
-    property("forceSnapshotSync", LATER),
-    property("follower.skipLearnerRequestToNextProcessor", INSIDE),
-    property("forward_learner_requests_to_commit_processor_disabled", INSIDE),
-    property("observer.syncEnabled", LATER),
-    property("observer.reconnectDelayMs", LATER),
-    property("observer.election.DelayMs", LATER),
-    property("observerMaster.sizeLimit", LATER),
-    property("multiAddress.enabled", LATER),
-    property("multiAddress.reachabilityCheckEnabled", LATER),
-    property("multiAddress.reachabilityCheckTimeoutMs", LATER),
+    property("fastleader.minNotificationInterval", NOT_FOR_ENSEMBLES),
+    property("fastleader.maxNotificationInterval", NOT_FOR_ENSEMBLES),
+    property("leader.maxConcurrentSnapSyncs", NOT_FOR_ENSEMBLES),
+    property("leader.maxConcurrentDiffSyncs", NOT_FOR_ENSEMBLES),
+    property("leader.maxTimeToWaitForEpoch", NOT_FOR_ENSEMBLES),
+    property("leader.ackLoggingFrequency", JAVA_INTERNAL),
+    property("leader.closeSocketAsync", JAVA_INTERNAL),
+    define("leader.closeSocketAsync", JAVA_INTERNAL),
+    property("learner.closeSocketAsync", JAVA_INTERNAL),
+    define("learner.closeSocketAsync", JAVA_INTERNAL),
+    property("learner.asyncSending", JAVA_INTERNAL),
+    define("learner.asyncSending", JAVA_INTERNAL),
+    property("leaderConnectDelayDuringRetryMs", NOT_FOR_ENSEMBLES),
+    property("forceSnapshotSync", NOT_FOR_ENSEMBLES),
+    property("follower.skipLearnerRequestToNextProcessor", JAVA_INTERNAL),
+    property("forward_learner_requests_to_commit_processor_disabled", JAVA_INTERNAL),
+    property("observer.syncEnabled", NOT_FOR_ENSEMBLES),
+    property("observer.reconnectDelayMs", NOT_FOR_ENSEMBLES),
+    property("observer.election.DelayMs", NOT_FOR_ENSEMBLES),
+    property("observerMaster.sizeLimit", NOT_FOR_ENSEMBLES),
+    property("multiAddress.enabled", NOT_FOR_ENSEMBLES),
+    property("multiAddress.reachabilityCheckEnabled", NOT_FOR_ENSEMBLES),
+    property("multiAddress.reachabilityCheckTimeoutMs", NOT_FOR_ENSEMBLES),
     property("kerberos.canonicalizeHostNames", SASL),
     property("test.allowDiscontinuousProposals", TESTS),
     property("testingonly.initialZxid", Ensemble),
@@ -372,17 +373,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_key_stands_twice() {
+    fn keys_are_unique() {
         for (index, key) in KEYS.iter().enumerate() {
-            let twin = KEYS[index + 1..]
+            let duplicate = KEYS[index + 1..]
                 .iter()
-                .find(|other| other.name == key.name && other.how == key.how);
-            assert_eq!(twin, None);
+                .find(|other| other.name == key.name && other.scope == key.scope);
+            assert_eq!(duplicate, None);
         }
     }
 
     #[test]
-    fn an_exact_name_goes_before_a_pattern() {
+    fn exact_name_takes_precedence_over_pattern() {
         assert_eq!(
             find("metricsProvider.className").map(|key| key.name),
             Some("metricsProvider.className")

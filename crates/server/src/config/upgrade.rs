@@ -1,23 +1,23 @@
 //! Keys whose effect has changed since the release at commit f674c75. `doctor` lists those in use.
 
 use super::server_config::ServerConfig;
-use super::settings::{Given, Settings};
+use super::settings::{Setting, Settings};
 
 const WAS_IGNORED: &str = "earlier releases ignored it";
 
 /// Returns one line for each such key that is set.
 pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> {
     let note = |(name, _): (&str, _)| {
-        let given = settings.property(name)?;
-        let change = describe_change(name.strip_prefix("zookeeper.")?, &given, config)?;
-        Some(format!("{}: {} {change}", given.origin, given.key))
+        let setting = settings.property(name)?;
+        let change = describe_change(name.strip_prefix("zookeeper.")?, &setting, config)?;
+        Some(format!("{}: {} {change}", setting.origin, setting.key))
     };
     settings.properties().iter().filter_map(note).collect()
 }
 
-fn describe_change(key: &str, given: &Given, config: &ServerConfig) -> Option<String> {
+fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Option<String> {
     let is_provider = |class: &str| {
-        let name = given.value.trim().strip_prefix("org.apache.zookeeper.server.auth.");
+        let name = setting.value.trim().strip_prefix("org.apache.zookeeper.server.auth.");
         key.starts_with("authProvider.") && name == Some(class)
     };
     let is_member = config.ensemble.is_some();
@@ -41,7 +41,7 @@ fn describe_change(key: &str, given: &Given, config: &ServerConfig) -> Option<St
 mod tests {
     use std::path::Path;
 
-    use crate::config::{CommandLine, Machine, ServerConfig};
+    use crate::config::{CommandLine, ServerConfig, SystemEnv};
 
     /// Reads the configuration of server `id` among four voters and the observer 5.
     fn read_member(id: u8, lines: &str) -> ServerConfig {
@@ -55,7 +55,7 @@ mod tests {
         );
         std::fs::write(&file, text).unwrap();
         std::fs::write(folder.path().join("myid"), id.to_string()).unwrap();
-        let machine = Machine::here().unwrap();
+        let machine = SystemEnv::current().unwrap();
         ServerConfig::from_file(Path::new(&file), &CommandLine::default(), &machine).unwrap()
     }
 

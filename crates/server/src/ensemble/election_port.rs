@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use base::ServerId;
 use node::zab::{Input, Notification};
-use node::{News, notification};
+use node::{PeerInput, decode_notification};
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -24,22 +24,22 @@ use wire::{
 };
 
 use super::dialer::{Host, configure};
+use super::pending_handshakes::{PendingHandshakes, is_disconnect};
 use super::setup::{Endpoint, UNLISTED_MAX};
-use super::strangers::{Strangers, has_left};
-use crate::foreign::Foreign;
-use crate::hub::Hub;
+use crate::driver::Driver;
 use crate::inbox::Message;
 use crate::server::Stage;
+use crate::wrong_protocol::WrongProtocol;
 
 /// How long a caller may take to say so.
-const GREETING_MS: u64 = 5_000;
+const HANDSHAKE_TIMEOUT_MS: u64 = 5_000;
 
 /// How long what was said may stay without a sign that it has come. After an outage of minutes the system would try again minutes later
 /// only; on a new connection it is said at once.
-const UNANSWERED_MS: u32 = 10_000;
+const TCP_USER_TIMEOUT_MS: u32 = 10_000;
 
 /// A callback request this soon after a connection was made is older than that connection.
-const CROSSING: Duration = Duration::from_millis(100);
+const CALLBACK_RACE_WINDOW: Duration = Duration::from_millis(100);
 
 /// A connection that ends sooner doubles the backoff. A proxy in front of a dead member accepts
 /// each connection and closes it.
@@ -57,21 +57,21 @@ const BACKOFF_MAX: Duration = Duration::from_secs(10);
 const UNLISTED_VOTE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Calls that wait for a peer's task.
-const CALLS_MAX: usize = 4;
+const INBOUND_MAX: usize = 4;
 
 type Votes = watch::Receiver<Option<Notification>>;
 
 /// A member calls.
-pub(super) enum Call {
+pub(super) enum Inbound {
     /// On a connection that is to be kept; with what it has said behind its greeting.
-    Kept(TcpStream, Vec<u8>),
+    Established(TcpStream, Vec<u8>),
     /// It wants to be called.
-    Back,
+    CallbackRequest,
 }
 
 /// What the tasks of the election port share.
 pub(super) struct ElectionPort {
-    pub(super) hub: Arc<Hub>,
+    pub(super) driver: Arc<Driver>,
     pub(super) me: ServerId,
     pub(super) own_address: String,
     /// The ensemble as text.
@@ -81,7 +81,7 @@ pub(super) struct ElectionPort {
     pub(super) connect_timeout: Duration,
     pub(super) stage: watch::Receiver<Stage>,
     /// The task of each peer, and whether a `server.N` line names the peer.
-    pub(super) peers: RefCell<BTreeMap<ServerId, (mpsc::Sender<Call>, bool)>>,
+    pub(super) peers: RefCell<BTreeMap<ServerId, (mpsc::Sender<Inbound>, bool)>>,
 }
 
 impl ElectionPort {
@@ -108,41 +108,50 @@ impl ElectionPort {
         vote: Votes,
         is_listed: bool,
     ) {
-        let (sender, calls) = mpsc::channel(CALLS_MAX);
+        let (sender, inbound) = mpsc::channel(INBOUND_MAX);
         self.peers.borrow_mut().insert(peer, (sender, is_listed));
         let (port, mut stage) = (self.clone(), self.stage.clone());
         let (unreachable, backoff) = (None, Duration::ZERO);
-        let mut talk =
-            Talk { port, peer, is_listed, host, election_port, vote, calls, unreachable, backoff };
+        let mut link = ElectionLink {
+            port,
+            peer,
+            is_listed,
+            host,
+            election_port,
+            vote,
+            inbound,
+            unreachable,
+            backoff,
+        };
         tokio::task::spawn_local(async move {
             tokio::select! {
                 // The last vote, which says that this server abstains, goes out before the end.
                 biased;
-                () = talk.run() => {}
+                () = link.run() => {}
                 _ = stage.wait_for(|stage| *stage >= Stage::Closing) => {}
             }
-            talk.port.peers.borrow_mut().remove(&peer);
-            talk.port.hub.links.iter().for_each(|links| links.remove_vote_receiver(peer));
+            link.port.peers.borrow_mut().remove(&peer);
+            link.port.driver.links.iter().for_each(|links| links.remove_vote_receiver(peer));
         });
     }
 
     async fn accept(self: Rc<Self>, listener: TcpListener) {
-        let (mut strangers, mut stage) = (Strangers::default(), self.stage.clone());
+        let (mut pending, mut stage) = (PendingHandshakes::default(), self.stage.clone());
         loop {
             let accepted = tokio::select! {
                 accepted = listener.accept() => accepted,
                 _ = stage.wait_for(|stage| *stage >= Stage::Closing) => return,
             };
             let Ok((mut socket, from)) = accepted else {
-                sleep(CROSSING).await;
+                sleep(CALLBACK_RACE_WINDOW).await;
                 continue;
             };
             let port = self.clone();
-            strangers.admit(&tokio::task::spawn_local(async move {
-                let limit = Duration::from_millis(GREETING_MS);
-                let admitted = match timeout(limit, greet(&mut socket)).await {
+            pending.push(&tokio::task::spawn_local(async move {
+                let limit = Duration::from_millis(HANDSHAKE_TIMEOUT_MS);
+                let admitted = match timeout(limit, read_handshake(&mut socket)).await {
                     Ok(Ok((greeting, rest))) => port.admit(&greeting, socket, rest),
-                    Ok(Err(error)) if has_left(&error) => Ok(()),
+                    Ok(Err(error)) if is_disconnect(&error) => Ok(()),
                     Ok(Err(error)) => Err(error.to_string()),
                     Err(_) => Err("it says nothing".to_owned()),
                 };
@@ -160,15 +169,19 @@ impl ElectionPort {
         socket: TcpStream,
         rest: Vec<u8>,
     ) -> Result<(), String> {
-        let caller = greeting.server;
-        if caller == self.me {
-            return Err(format!("its myid is {}, like this server's", caller.0));
+        let initiator = greeting.server;
+        if initiator == self.me {
+            return Err(format!("its myid is {}, like this server's", initiator.0));
         }
-        if !self.peers.borrow().contains_key(&caller) {
+        if !self.peers.borrow().contains_key(&initiator) {
             self.start_unlisted_peer(greeting)?;
         }
-        let call = if caller > self.me { Call::Kept(socket, rest) } else { Call::Back };
-        if let Some((task, _)) = self.peers.borrow().get(&caller) {
+        let call = if initiator > self.me {
+            Inbound::Established(socket, rest)
+        } else {
+            Inbound::CallbackRequest
+        };
+        if let Some((task, _)) = self.peers.borrow().get(&initiator) {
             // A full queue already holds a call from this server.
             let _ = task.try_send(call);
         }
@@ -185,14 +198,14 @@ impl ElectionPort {
         let address = greeting.addresses.first().and_then(|address| address.rsplit_once(':'));
         let address = address.and_then(|(host, port)| Some((host, port.parse().ok()?)));
         let (host, port) = address.ok_or("its greeting has no election address")?;
-        let links = self.hub.links.as_ref().ok_or("this server is standalone")?;
+        let links = self.driver.links.as_ref().ok_or("this server is standalone")?;
         let host = Host::new(host, self.connect_timeout);
         self.start_peer(id, (host, port), links.add_vote_receiver(id), false);
         Ok(())
     }
 }
 
-async fn greet(socket: &mut TcpStream) -> io::Result<(ElectionGreeting, Vec<u8>)> {
+async fn read_handshake(socket: &mut TcpStream) -> io::Result<(ElectionGreeting, Vec<u8>)> {
     let mut received = Vec::new();
     loop {
         if let Some((greeting, consumed)) =
@@ -203,14 +216,14 @@ async fn greet(socket: &mut TcpStream) -> io::Result<(ElectionGreeting, Vec<u8>)
         if socket.read_buf(&mut received).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        if let Some(foreign) = Foreign::of(&received) {
-            return Err(io::Error::other(foreign));
+        if let Some(protocol) = WrongProtocol::detect(&received) {
+            return Err(io::Error::other(protocol));
         }
     }
 }
 
 /// The exchange of votes with one peer.
-struct Talk {
+struct ElectionLink {
     port: Rc<ElectionPort>,
     peer: ServerId,
     /// False if no `server.N` line names the peer. The exchange then ends with its connection.
@@ -218,7 +231,7 @@ struct Talk {
     host: Rc<Host>,
     election_port: u16,
     vote: Votes,
-    calls: mpsc::Receiver<Call>,
+    inbound: mpsc::Receiver<Inbound>,
     /// The last connect error that was logged.
     unreachable: Option<String>,
     /// The delay before the last redial.
@@ -227,19 +240,19 @@ struct Talk {
 
 type Connection = (TcpStream, Vec<u8>);
 
-impl Talk {
+impl ElectionLink {
     async fn run(&mut self) {
         let mut connection = None;
         loop {
             connection = match connection {
-                Some((socket, received)) => self.converse(socket, received).await,
+                Some((socket, received)) => self.run_connection(socket, received).await,
                 None => tokio::select! {
-                    call = self.calls.recv() => match call {
-                        Some(call) => self.answer(call).await,
+                    call = self.inbound.recv() => match call {
+                        Some(call) => self.handle_inbound(call).await,
                         None => return,
                     },
                     changed = self.vote.changed() => match changed {
-                        Ok(()) => self.call().await,
+                        Ok(()) => self.connect().await,
                         Err(_) => return,
                     },
                 },
@@ -250,16 +263,16 @@ impl Talk {
         }
     }
 
-    async fn answer(&mut self, call: Call) -> Option<Connection> {
-        let Call::Kept(socket, received) = call else { return self.call().await };
+    async fn handle_inbound(&mut self, call: Inbound) -> Option<Connection> {
+        let Inbound::Established(socket, received) = call else { return self.connect().await };
         // The name may resolve only now that the peer runs, and may not when it is needed.
         self.host.refresh();
         Some((socket, received))
     }
 
     /// Calls the member. The connection is kept if this server's id is the greater one; otherwise the member calls back.
-    async fn call(&mut self) -> Option<Connection> {
-        match self.try_call().await {
+    async fn connect(&mut self) -> Option<Connection> {
+        match self.try_connect().await {
             Ok(socket) => {
                 if self.unreachable.take().is_some() {
                     tracing::info!(server = self.peer.0, "the member can be reached again");
@@ -273,13 +286,13 @@ impl Talk {
                     tracing::warn!(server = self.peer.0, address, %error, "a member cannot be reached on its election port");
                 }
                 self.unreachable = Some(why);
-                self.tell(Input::Unreachable(self.peer));
+                self.submit(Input::Unreachable(self.peer));
                 None
             }
         }
     }
 
-    async fn try_call(&self) -> io::Result<TcpStream> {
+    async fn try_connect(&self) -> io::Result<TcpStream> {
         let mut socket = self.host.connect(self.election_port).await?;
         let addresses = vec![self.port.own_address.clone()];
         let mut greeting = Vec::new();
@@ -288,13 +301,17 @@ impl Talk {
         Ok(socket)
     }
 
-    fn tell(&self, input: Input<node::Entry>) {
-        self.port.hub.tell([Message::News(News::Agreement(input))]);
+    fn submit(&self, input: Input<node::Entry>) {
+        self.port.driver.submit([Message::Peer(PeerInput::Zab(input))]);
     }
 
     /// Says and hears whatever comes. Returns the next connection, if there is one at once.
-    async fn converse(&mut self, mut socket: TcpStream, received: Vec<u8>) -> Option<Connection> {
-        let begun = Instant::now();
+    async fn run_connection(
+        &mut self,
+        mut socket: TcpStream,
+        received: Vec<u8>,
+    ) -> Option<Connection> {
+        let started = Instant::now();
         match self.exchange(&mut socket, received).await {
             Ok(next) => return next,
             Err(error) if error.kind() == io::ErrorKind::Other => {
@@ -306,23 +323,23 @@ impl Talk {
         if !self.is_listed {
             return None;
         }
-        self.backoff = match begun.elapsed() < SHORT_LIVED {
+        self.backoff = match started.elapsed() < SHORT_LIVED {
             true => (2 * self.backoff).clamp(BACKOFF_MIN, BACKOFF_MAX),
             false if self.port.me < self.peer => BACKOFF_MIN,
             false => Duration::ZERO,
         };
-        let is_long = self.backoff > CROSSING;
+        let is_long = self.backoff > CALLBACK_RACE_WINDOW;
         if is_long {
-            self.tell(Input::Unreachable(self.peer));
+            self.submit(Input::Unreachable(self.peer));
         }
         tokio::select! {
             biased;
-            Some(call) = self.calls.recv() => return self.answer(call).await,
+            Some(call) = self.inbound.recv() => return self.handle_inbound(call).await,
             Ok(()) = self.vote.changed(), if is_long => {}
             () = sleep(self.backoff) => {}
         }
         // If the peer is gone, this tells the election not to wait for it.
-        self.call().await
+        self.connect().await
     }
 
     async fn exchange(
@@ -331,24 +348,24 @@ impl Talk {
         mut received: Vec<u8>,
     ) -> io::Result<Option<Connection>> {
         configure(socket)?;
-        set_tcp_user_timeout(&*socket, UNANSWERED_MS)?;
+        set_tcp_user_timeout(&*socket, TCP_USER_TIMEOUT_MS)?;
         // It may have forgotten what it was told on the last connection.
         self.vote.mark_changed();
-        let begun = Instant::now();
+        let started = Instant::now();
         loop {
-            self.hear(&mut received)?;
+            self.receive_votes(&mut received)?;
             tokio::select! {
                 biased;
-                call = self.calls.recv() => match call {
-                    Some(call @ Call::Kept(..)) => return Ok(self.answer(call).await),
+                call = self.inbound.recv() => match call {
+                    Some(call @ Inbound::Established(..)) => return Ok(self.handle_inbound(call).await),
                     // It has lost its end of this connection, unless it called before that was made.
-                    Some(Call::Back) if begun.elapsed() > CROSSING => return Ok(self.call().await),
-                    Some(Call::Back) => {}
+                    Some(Inbound::CallbackRequest) if started.elapsed() > CALLBACK_RACE_WINDOW => return Ok(self.connect().await),
+                    Some(Inbound::CallbackRequest) => {}
                     None => return Ok(None),
                 },
                 changed = self.vote.changed() => {
                     changed.map_err(io::Error::other)?;
-                    self.say(socket).await?;
+                    self.send_vote(socket).await?;
                     if !self.is_listed {
                         sleep(UNLISTED_VOTE_INTERVAL).await;
                     }
@@ -362,9 +379,9 @@ impl Talk {
         }
     }
 
-    async fn say(&mut self, socket: &mut TcpStream) -> io::Result<()> {
-        let Some(said) = *self.vote.borrow_and_update() else { return Ok(()) };
-        let Notification { state, vote, round } = said;
+    async fn send_vote(&mut self, socket: &mut TcpStream) -> io::Result<()> {
+        let Some(message) = *self.vote.borrow_and_update() else { return Ok(()) };
+        let Notification { state, vote, round } = message;
         let notification = ElectionNotification {
             state: state as i32,
             leader: vote.leader,
@@ -377,18 +394,22 @@ impl Talk {
         let start = begin_frame(&mut frame);
         notification.write(&mut frame);
         end_frame(&mut frame, start);
-        let patience = Duration::from_millis(GREETING_MS);
-        timeout(patience, socket.write_all(&frame)).await.map_err(io::Error::other)?
+        let write_timeout = Duration::from_millis(HANDSHAKE_TIMEOUT_MS);
+        timeout(write_timeout, socket.write_all(&frame)).await.map_err(io::Error::other)?
     }
 
     /// Takes the notifications that have come.
-    fn hear(&self, received: &mut Vec<u8>) -> io::Result<()> {
+    fn receive_votes(&self, received: &mut Vec<u8>) -> io::Result<()> {
         let mut frames = Frames::new(received, Limits::new(NOTIFICATION_BYTES_MAX, 0));
-        let unreadable =
-            |error| Foreign::of(received).map_or_else(|| io::Error::other(error), io::Error::other);
+        let unreadable = |error| {
+            WrongProtocol::detect(received)
+                .map_or_else(|| io::Error::other(error), io::Error::other)
+        };
         while let Some(payload) = frames.next_frame().map_err(unreadable)? {
             match ElectionNotification::read(payload) {
-                Ok(said) => self.tell(Input::Notified(self.peer, notification(&said))),
+                Ok(message) => {
+                    self.submit(Input::Notified(self.peer, decode_notification(&message)))
+                }
                 Err(error) => {
                     tracing::warn!(server = self.peer.0, %error, "a notification is left out");
                 }

@@ -4,20 +4,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::ServerId;
-use node::Ticket;
+use node::LogPosition;
 use parking_lot::{Condvar, Mutex};
 use rustix::net::{Shutdown, shutdown};
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
-use crate::memory::Part;
-use crate::unsent::Unsent;
+use crate::memory::MemoryBudget;
+use crate::send_buffer::SendBuffer;
 
 /// So much of a state is under way at most, in bytes.
-const STATE_BYTES_MAX: usize = 1 << 20;
+const SNAPSHOT_BUFFER_BYTES: usize = 1 << 20;
 
 /// Who takes nothing of a state for so long will not take the rest.
-const STATE_PATIENCE: Duration = Duration::from_secs(30);
+const SNAPSHOT_WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The connection between a leader and one who learns from it.
 ///
@@ -35,17 +35,17 @@ pub(crate) struct Link {
     /// There is more to be sent than the socket takes.
     blocked: Notify,
     /// Some of it was sent, or there is nobody to send it to.
-    moved: Condvar,
+    drained: Condvar,
     /// What is to be done with the state that comes next.
-    wanted: Mutex<Option<Ticket>>,
-    is_wanted: Notify,
+    snapshot_request: Mutex<Option<LogPosition>>,
+    snapshot_requested: Notify,
 }
 
 #[derive(Debug, Default)]
 struct Outbox {
-    unsent: Unsent,
+    buffer: SendBuffer,
     /// What comes behind a state that is being sent.
-    behind: Option<Vec<u8>>,
+    deferred: Option<Vec<u8>>,
     /// Bytes of the longest packet so far: `jute.maxbuffer` may allow more than a link is meant to hold.
     longest: usize,
     is_closed: bool,
@@ -60,9 +60,9 @@ impl Link {
             is_to_follower: AtomicBool::new(false),
             outbox: Mutex::default(),
             blocked: Notify::new(),
-            moved: Condvar::new(),
-            wanted: Mutex::default(),
-            is_wanted: Notify::new(),
+            drained: Condvar::new(),
+            snapshot_request: Mutex::default(),
+            snapshot_requested: Notify::new(),
         })
     }
 
@@ -85,18 +85,20 @@ impl Link {
     /// Appends something to be said.
     pub(crate) fn append(&self, write: impl FnOnce(&mut Vec<u8>)) {
         let mut outbox = self.outbox.lock();
-        let Outbox { unsent, behind, longest, is_closed } = &mut *outbox;
+        let Outbox { buffer, deferred, longest, is_closed } = &mut *outbox;
         if *is_closed {
             return;
         }
-        let out = behind.as_mut().unwrap_or(&mut unsent.bytes);
+        let out = deferred.as_mut().unwrap_or(&mut buffer.bytes);
         let before = out.len();
         write(out);
         *longest = (out.len() - before).max(*longest);
         // While it takes a state it cannot take what follows.
-        if unsent.len().max(behind.as_ref().map_or(0, Vec::len)) > Part::LINK.bytes() + *longest {
+        if buffer.len().max(deferred.as_ref().map_or(0, Vec::len))
+            > MemoryBudget::LINK.bytes() + *longest
+        {
             tracing::warn!(server = self.peer.0, "it does not keep up: it has to connect again");
-            self.end(&mut outbox);
+            self.abort(&mut outbox);
         }
     }
 
@@ -106,26 +108,26 @@ impl Link {
     }
 
     fn send(&self, outbox: &mut Outbox) {
-        let before = outbox.unsent.len();
-        while outbox.unsent.len() > 0 && !outbox.is_closed {
-            match self.socket.try_write(outbox.unsent.rest()) {
-                Ok(n) if n > 0 => outbox.unsent.sent += n,
+        let before = outbox.buffer.len();
+        while outbox.buffer.len() > 0 && !outbox.is_closed {
+            match self.socket.try_write(outbox.buffer.unsent()) {
+                Ok(n) if n > 0 => outbox.buffer.sent += n,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     self.blocked.notify_one();
                     break;
                 }
-                Ok(_) | Err(_) => self.end(outbox),
+                Ok(_) | Err(_) => self.abort(outbox),
             }
         }
-        if outbox.unsent.len() < before {
-            self.moved.notify_all();
+        if outbox.buffer.len() < before {
+            self.drained.notify_all();
         }
-        outbox.unsent.forget_sent();
-        outbox.unsent.shrink(2 * STATE_BYTES_MAX);
+        outbox.buffer.compact();
+        outbox.buffer.shrink(2 * SNAPSHOT_BUFFER_BYTES);
     }
 
     /// Sends the rest whenever the socket takes more, as long as there is a link.
-    pub(crate) async fn keep_sending(&self) {
+    pub(crate) async fn run_writer(&self) {
         loop {
             self.blocked.notified().await;
             if self.is_closed() || self.socket.writable().await.is_err() {
@@ -143,13 +145,13 @@ impl Link {
     pub(crate) fn close(&self) {
         let mut outbox = self.outbox.lock();
         self.send(&mut outbox);
-        self.end(&mut outbox);
+        self.abort(&mut outbox);
     }
 
-    fn end(&self, outbox: &mut Outbox) {
+    fn abort(&self, outbox: &mut Outbox) {
         outbox.is_closed = true;
-        outbox.unsent = Unsent::default();
-        self.moved.notify_all();
+        outbox.buffer = SendBuffer::default();
+        self.drained.notify_all();
         self.blocked.notify_one();
         // Whoever reads from it finds its end. It may be over already.
         let _ = shutdown(&self.socket, Shutdown::Both);
@@ -158,23 +160,23 @@ impl Link {
     // --- states
 
     /// A state comes next: what is appended from now on is sent behind it.
-    pub(crate) fn begin_state(self: &Arc<Link>) -> StateWriter {
-        self.outbox.lock().behind.get_or_insert_default();
-        StateWriter(self.clone())
+    pub(crate) fn begin_sync(self: &Arc<Link>) -> SyncWriter {
+        self.outbox.lock().deferred.get_or_insert_default();
+        SyncWriter(self.clone())
     }
 
     /// The brain wants the state that comes next.
-    pub(crate) fn want_state(&self, ticket: Ticket) {
-        *self.wanted.lock() = Some(ticket);
-        self.is_wanted.notify_one();
+    pub(crate) fn request_snapshot(&self, position: LogPosition) {
+        *self.snapshot_request.lock() = Some(position);
+        self.snapshot_requested.notify_one();
     }
 
     /// Waits until the brain wants it.
-    pub(crate) async fn wanted_state(&self) -> Ticket {
+    pub(crate) async fn wait_for_snapshot_request(&self) -> LogPosition {
         loop {
-            self.is_wanted.notified().await;
-            if let Some(ticket) = self.wanted.lock().take() {
-                return ticket;
+            self.snapshot_requested.notified().await;
+            if let Some(position) = self.snapshot_request.lock().take() {
+                return position;
             }
         }
     }
@@ -182,9 +184,9 @@ impl Link {
 
 /// Sends a state on a link, no faster than that takes it. Unless it is [finished](StateWriter::finish), the link ends with it: what waits
 /// behind the state could not be told from it.
-pub(crate) struct StateWriter(Arc<Link>);
+pub(crate) struct SyncWriter(Arc<Link>);
 
-impl StateWriter {
+impl SyncWriter {
     pub(crate) fn link(&self) -> &Arc<Link> {
         &self.0
     }
@@ -192,25 +194,25 @@ impl StateWriter {
     /// All of the state is written: what waits behind it comes next.
     pub(crate) fn finish(self) {
         let mut outbox = self.0.outbox.lock();
-        let behind = outbox.behind.take().unwrap_or_default();
-        outbox.unsent.bytes.extend(behind);
+        let deferred = outbox.deferred.take().unwrap_or_default();
+        outbox.buffer.bytes.extend(deferred);
         self.0.send(&mut outbox);
     }
 }
 
-impl Write for StateWriter {
+impl Write for SyncWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let link = &self.0;
         let mut outbox = link.outbox.lock();
-        while outbox.unsent.len() > STATE_BYTES_MAX && !outbox.is_closed {
-            if link.moved.wait_for(&mut outbox, STATE_PATIENCE).timed_out() {
-                link.end(&mut outbox);
+        while outbox.buffer.len() > SNAPSHOT_BUFFER_BYTES && !outbox.is_closed {
+            if link.drained.wait_for(&mut outbox, SNAPSHOT_WRITE_TIMEOUT).timed_out() {
+                link.abort(&mut outbox);
             }
         }
         if outbox.is_closed {
             return Err(io::ErrorKind::BrokenPipe.into());
         }
-        outbox.unsent.bytes.extend_from_slice(bytes);
+        outbox.buffer.bytes.extend_from_slice(bytes);
         link.send(&mut outbox);
         Ok(bytes.len())
     }
@@ -220,11 +222,11 @@ impl Write for StateWriter {
     }
 }
 
-impl Drop for StateWriter {
+impl Drop for SyncWriter {
     fn drop(&mut self) {
         let mut outbox = self.0.outbox.lock();
-        if outbox.behind.is_some() {
-            self.0.end(&mut outbox);
+        if outbox.deferred.is_some() {
+            self.0.abort(&mut outbox);
         }
     }
 }
@@ -237,26 +239,26 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn last_words_are_heard() {
+    async fn close_flushes_buffered_packets() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let socket = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let link = Link::new(ServerId(1), socket);
         link.append(|out| out.extend_from_slice(b"commit"));
         link.close();
-        let mut heard = Vec::new();
-        listener.accept().await.unwrap().0.read_to_end(&mut heard).await.unwrap();
-        assert_eq!(heard, b"commit");
+        let mut received = Vec::new();
+        listener.accept().await.unwrap().0.read_to_end(&mut received).await.unwrap();
+        assert_eq!(received, b"commit");
     }
 
     #[tokio::test]
-    async fn what_a_member_does_not_take_does_not_pile_up() {
+    async fn full_send_buffer_closes_link() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let socket = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (link, packet) = (Link::new(ServerId(1), socket), vec![0; 1 << 20]);
-        for _ in 0..Part::LINK.bytes() / packet.len() + 2 {
+        for _ in 0..MemoryBudget::LINK.bytes() / packet.len() + 2 {
             assert!(!link.is_closed());
             link.append(|out| out.extend_from_slice(&packet));
         }
-        assert!(link.is_closed() && link.outbox.lock().unsent.len() == 0);
+        assert!(link.is_closed() && link.outbox.lock().buffer.len() == 0);
     }
 }

@@ -3,29 +3,29 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{ServerId, Zxid};
-use node::zab::{Departure, Ending, Input, Notification, Offence, Packet};
-use node::{Introduction, News, Order, Said, Standing, Ticket};
+use node::zab::{ElectionCause, Input, LeaderLostReason, Notification, Packet, PeerFault};
+use node::{LogPosition, MemberEffect, PeerIdentity, PeerInput, PeerMessage, ServerMode};
 use parking_lot::{Condvar, Mutex};
-use storage::Asides;
+use storage::StagingArea;
 use tokio::sync::{mpsc, watch};
 use tree::{Tree, View};
 
-use super::link::{Link, StateWriter};
+use super::link::{Link, SyncWriter};
 use crate::inbox::{Inbox, Message};
 
 /// What takes longer than a turn at the brain may.
-pub(crate) enum Errand {
+pub(crate) enum BackgroundJob {
     /// Opens a link to a leader.
     Connect(ServerId, Attempt),
     /// Brings a learner up to a state, or only lets go of that if there is nobody to take it.
-    Supply {
-        to: Option<StateWriter>,
+    SyncLearner {
+        to: Option<SyncWriter>,
         /// The last transaction that it has, perhaps.
         since: Option<Zxid>,
         view: View,
     },
     /// Frees a tree, which may be large.
-    Retire(Box<Tree>),
+    DropTree(Box<Tree>),
 }
 
 /// Which of the attempts to reach a leader it is: only the last counts.
@@ -35,44 +35,44 @@ pub(crate) type Attempt = u64;
 ///
 /// # Invariant
 /// Of a link that another between the same two has replaced, or that was ended from here, the brain hears nothing more.
-pub(crate) struct Links {
-    pub(crate) me: Introduction,
-    current: Mutex<Current>,
+pub(crate) struct PeerLinks {
+    pub(crate) me: PeerIdentity,
+    table: Mutex<LinkTable>,
     /// Rung when the server has left.
     left: Condvar,
     /// What each member is told of this server's vote: the last word counts.
     votes: Mutex<BTreeMap<ServerId, watch::Sender<Option<Notification>>>>,
     /// Bounded by what they are for: a link has one state on its way, and one attempt counts.
-    errands: mpsc::UnboundedSender<Errand>,
+    jobs: mpsc::UnboundedSender<BackgroundJob>,
     /// States that were taken, for the log's thread to go on with.
-    pub(crate) asides: Mutex<Asides<Ticket>>,
+    pub(crate) staging: Mutex<StagingArea<LogPosition>>,
     /// Held while a snapshot is received. The number names its staged files.
     pub(super) transfer: Arc<tokio::sync::Mutex<u64>>,
 }
 
 #[derive(Default)]
-struct Current {
+struct LinkTable {
     links: BTreeMap<ServerId, Arc<Link>>,
     /// Learners whose first word the brain has not taken in: what it says to them until then is for their last link.
-    arriving: BTreeMap<ServerId, Arc<Link>>,
+    pending: BTreeMap<ServerId, Arc<Link>>,
     attempt: Attempt,
     /// Whether the server ends, and has no connections any more.
-    is_over: bool,
+    is_shut_down: bool,
 }
 
-impl Links {
+impl PeerLinks {
     pub(crate) fn new(
-        me: Introduction,
+        me: PeerIdentity,
         votes: BTreeMap<ServerId, watch::Sender<Option<Notification>>>,
-        errands: mpsc::UnboundedSender<Errand>,
-    ) -> Links {
-        Links {
+        jobs: mpsc::UnboundedSender<BackgroundJob>,
+    ) -> PeerLinks {
+        PeerLinks {
             me,
-            current: Mutex::default(),
+            table: Mutex::default(),
             left: Condvar::new(),
             votes: Mutex::new(votes),
-            errands,
-            asides: Mutex::default(),
+            jobs,
+            staging: Mutex::default(),
             transfer: Arc::default(),
         }
     }
@@ -93,71 +93,71 @@ impl Links {
 
     /// The number of links, admitted or not, to the servers that `is_counted` selects.
     pub(super) fn count(&self, is_counted: impl Fn(ServerId) -> bool) -> usize {
-        let current = self.current.lock();
-        current.links.keys().chain(current.arriving.keys()).filter(|id| is_counted(**id)).count()
+        let table = self.table.lock();
+        table.links.keys().chain(table.pending.keys()).filter(|id| is_counted(**id)).count()
     }
 
     /// True if the server has connected to this leader as a follower, not as an observer.
     pub(crate) fn is_follower(&self, server: ServerId) -> bool {
-        self.to(server).is_some_and(|link| link.is_to_follower())
+        self.link_to(server).is_some_and(|link| link.is_to_follower())
     }
 
     /// Does what the brain wants of others. What concerns the disk is handed back.
-    pub(crate) fn carry_out(&self, order: Order) -> Option<node::Chore> {
-        match order {
-            Order::Notify(to, said) => {
+    pub(crate) fn execute(&self, effect: MemberEffect) -> Option<node::DiskOp> {
+        match effect {
+            MemberEffect::Notify(to, peer_message) => {
                 if let Some(vote) = self.votes.lock().get(&to) {
-                    vote.send_replace(Some(said));
+                    vote.send_replace(Some(peer_message));
                 }
             }
-            Order::Connect(leader) => {
-                let mut current = self.current.lock();
-                current.attempt += 1;
-                self.run(Errand::Connect(leader, current.attempt));
+            MemberEffect::Connect(leader) => {
+                let mut table = self.table.lock();
+                table.attempt += 1;
+                self.spawn_job(BackgroundJob::Connect(leader, table.attempt));
             }
-            Order::HangUp(on, why) => {
-                if let Some(link) = self.current.lock().links.remove(&on) {
+            MemberEffect::Disconnect(on, why) => {
+                if let Some(link) = self.table.lock().links.remove(&on) {
                     if let Some(why) = why {
                         tracing::warn!(
                             server = on.0,
                             "hung up on another member: {}",
-                            in_words(why)
+                            describe_fault(why)
                         );
                     }
                     link.close();
                 }
             }
-            Order::Tell(to, said) => self.tell(to, &said),
-            Order::SendState { to, since, view } => {
-                let to = self.to(to).map(|link| link.begin_state());
-                self.run(Errand::Supply { to, since, view });
+            MemberEffect::Send(to, peer_message) => self.send(to, &peer_message),
+            MemberEffect::SendSnapshot { to, since, view } => {
+                let to = self.link_to(to).map(|link| link.begin_sync());
+                self.spawn_job(BackgroundJob::SyncLearner { to, since, view });
             }
-            Order::TakeState(ticket) => {
-                let current = self.current.lock();
-                current.links.values().for_each(|link| link.want_state(ticket));
+            MemberEffect::ReceiveSnapshot(position) => {
+                let table = self.table.lock();
+                table.links.values().for_each(|link| link.request_snapshot(position));
             }
-            Order::Disk(chore) => return Some(chore),
-            Order::Look(why) => {
-                if why == Some(Ending::Left) {
+            MemberEffect::Disk(op) => return Some(op),
+            MemberEffect::StartElection(why) => {
+                if why == Some(ElectionCause::Shutdown) {
                     self.leave()
                 } else {
-                    self.end_all()
+                    self.close_all()
                 }
-                note_end(why);
+                log_looking(why);
             }
-            Order::Serve(standing, epoch) => note_begin(standing, epoch),
-            Order::Retire(tree) => self.run(Errand::Retire(tree)),
+            MemberEffect::StartServing(mode, epoch) => log_serving(mode, epoch),
+            MemberEffect::DropTree(tree) => self.spawn_job(BackgroundJob::DropTree(tree)),
         }
         None
     }
 
-    fn run(&self, errand: Errand) {
+    fn spawn_job(&self, job: BackgroundJob) {
         // Nobody runs errands any more when the server ends.
-        let _ = self.errands.send(errand);
+        let _ = self.jobs.send(job);
     }
 
-    fn tell(&self, to: ServerId, said: &Said) {
-        if let Said::Zab(Packet::Rejected(end)) = said {
+    fn send(&self, to: ServerId, peer_message: &PeerMessage) {
+        if let PeerMessage::Zab(Packet::Rejected(end)) = peer_message {
             tracing::error!(
                 server = to.0,
                 leader_zxid = %end,
@@ -166,75 +166,76 @@ impl Links {
                  or it may win a later election if it is not quarantined"
             );
         }
-        if *said == Said::Resync {
+        if *peer_message == PeerMessage::Resync {
             tracing::warn!(server = to.0, "told a member with a digest mismatch to resync");
         }
-        if let Some(link) = self.to(to).filter(|link| !said.is_extension() || link.has_extensions())
+        if let Some(link) =
+            self.link_to(to).filter(|link| !peer_message.is_extension() || link.has_extensions())
         {
-            link.append(|out| match said {
+            link.append(|out| match peer_message {
                 // A Java follower does not know INFORM, even if this leader gives it no vote.
-                Said::Zab(Packet::Inform(zxid, entry)) if link.is_to_follower() => {
-                    Said::Zab(Packet::Proposal(*zxid, entry.clone())).write(self.me, out);
-                    Said::Zab(Packet::Commit(*zxid)).write(self.me, out);
+                PeerMessage::Zab(Packet::Inform(zxid, entry)) if link.is_to_follower() => {
+                    PeerMessage::Zab(Packet::Proposal(*zxid, entry.clone())).write(self.me, out);
+                    PeerMessage::Zab(Packet::Commit(*zxid)).write(self.me, out);
                 }
-                _ => said.write(self.me, out),
+                _ => peer_message.write(self.me, out),
             });
         }
     }
 
-    fn to(&self, server: ServerId) -> Option<Arc<Link>> {
-        self.current.lock().links.get(&server).cloned()
+    fn link_to(&self, server: ServerId) -> Option<Arc<Link>> {
+        self.table.lock().links.get(&server).cloned()
     }
 
     /// Sends what was appended.
     pub(crate) fn flush(&self) {
-        let links: Vec<Arc<Link>> = self.current.lock().links.values().cloned().collect();
+        let links: Vec<Arc<Link>> = self.table.lock().links.values().cloned().collect();
         links.iter().for_each(|link| link.flush());
     }
 
-    fn end_all(&self) {
-        let mut current = self.current.lock();
-        current.attempt += 1;
-        std::mem::take(&mut current.links).into_values().for_each(|link| link.close());
+    fn close_all(&self) {
+        let mut table = self.table.lock();
+        table.attempt += 1;
+        std::mem::take(&mut table.links).into_values().for_each(|link| link.close());
     }
 
     /// Waits until the brain has left the ensemble, and leaves without it if that takes longer than so.
-    pub(crate) fn await_leaving(&self, patience: Duration) {
-        self.left.wait_while_for(&mut self.current.lock(), |current| !current.is_over, patience);
+    pub(crate) fn wait_until_left(&self, timeout: Duration) {
+        self.left.wait_while_for(&mut self.table.lock(), |table| !table.is_shut_down, timeout);
         self.leave();
     }
 
     /// The server ends: the others are to do without it from now on.
     fn leave(&self) {
-        self.end_all();
-        let mut current = self.current.lock();
-        current.is_over = true;
-        std::mem::take(&mut current.arriving).into_values().for_each(|link| link.close());
+        self.close_all();
+        let mut table = self.table.lock();
+        table.is_shut_down = true;
+        std::mem::take(&mut table.pending).into_values().for_each(|link| link.close());
         self.left.notify_all();
     }
 
     // --- what the brain hears
 
     /// A learner has come. What it said first is the brain's to hear.
-    pub(crate) fn welcome(&self, link: &Arc<Link>, said: Said, inbox: &Inbox) {
-        let mut current = self.current.lock();
-        if current.is_over {
+    pub(crate) fn add_pending(&self, link: &Arc<Link>, peer_message: PeerMessage, inbox: &Inbox) {
+        let mut table = self.table.lock();
+        if table.is_shut_down {
             return link.close();
         }
-        if let Some(old) = current.arriving.insert(link.peer, link.clone()) {
+        if let Some(old) = table.pending.insert(link.peer, link.clone()) {
             old.close();
         }
-        inbox.put([Message::Greeted(link.clone(), said)]);
+        inbox.put([Message::LearnerConnected(link.clone(), peer_message)]);
     }
 
     /// The brain is to take in a learner's first word now; false if the learner has come anew since, or has gone.
     pub(crate) fn admit(&self, link: &Arc<Link>) -> bool {
-        let mut current = self.current.lock();
-        let last = current.arriving.get(&link.peer);
+        let mut table = self.table.lock();
+        let last = table.pending.get(&link.peer);
         let is_last = last.is_some_and(|last| Arc::ptr_eq(last, link));
         if is_last
-            && let Some(arrived) = current.arriving.remove(&link.peer)
-            && let Some(old) = current.links.insert(link.peer, arrived)
+            && let Some(arrived) = table.pending.remove(&link.peer)
+            && let Some(old) = table.links.insert(link.peer, arrived)
         {
             old.close();
         }
@@ -242,53 +243,53 @@ impl Links {
     }
 
     /// A leader was reached, if that is still wanted.
-    pub(crate) fn connected(&self, link: &Arc<Link>, attempt: Attempt, inbox: &Inbox) -> bool {
-        let mut current = self.current.lock();
-        let is_wanted = current.attempt == attempt && !current.is_over;
+    pub(crate) fn on_connected(&self, link: &Arc<Link>, attempt: Attempt, inbox: &Inbox) -> bool {
+        let mut table = self.table.lock();
+        let is_wanted = table.attempt == attempt && !table.is_shut_down;
         if is_wanted {
-            if let Some(old) = current.links.insert(link.peer, link.clone()) {
+            if let Some(old) = table.links.insert(link.peer, link.clone()) {
                 old.close();
             }
             let connected = Input::Connected(link.peer);
-            inbox.put([Message::News(News::Agreement(connected))]);
+            inbox.put([Message::Peer(PeerInput::Zab(connected))]);
         }
         is_wanted
     }
 
     /// A leader cannot be reached.
-    pub(crate) fn not_connected(&self, leader: ServerId, attempt: Attempt, inbox: &Inbox) {
-        if self.current.lock().attempt == attempt {
+    pub(crate) fn on_connect_failed(&self, leader: ServerId, attempt: Attempt, inbox: &Inbox) {
+        if self.table.lock().attempt == attempt {
             let disconnected = Input::Disconnected(leader);
-            inbox.put([Message::News(News::Agreement(disconnected))]);
+            inbox.put([Message::Peer(PeerInput::Zab(disconnected))]);
         }
     }
 
-    pub(crate) fn is_wanted(&self, attempt: Attempt) -> bool {
-        self.current.lock().attempt == attempt
+    pub(crate) fn is_current_attempt(&self, attempt: Attempt) -> bool {
+        self.table.lock().attempt == attempt
     }
 
     /// Something has come on a link; false if nobody wants to hear of that link any more.
-    pub(crate) fn report(
+    pub(crate) fn submit(
         &self,
         link: &Arc<Link>,
-        news: impl IntoIterator<Item = News>,
+        inputs: impl IntoIterator<Item = PeerInput>,
         inbox: &Inbox,
     ) -> bool {
-        let current = self.current.lock();
-        let is_current = current.listens_to(link);
+        let table = self.table.lock();
+        let is_current = table.is_current(link);
         if is_current {
-            inbox.put(news.into_iter().map(Message::News));
+            inbox.put(inputs.into_iter().map(Message::Peer));
         }
         is_current
     }
 
     /// A link has ended from the other side.
-    pub(crate) fn ended(&self, link: &Arc<Link>, inbox: &Inbox) {
-        let mut current = self.current.lock();
-        if current.listens_to(link) {
+    pub(crate) fn on_closed(&self, link: &Arc<Link>, inbox: &Inbox) {
+        let mut table = self.table.lock();
+        if table.is_current(link) {
             let disconnected = Input::Disconnected(link.peer);
-            inbox.put([Message::News(News::Agreement(disconnected))]);
-            let Current { links, arriving, .. } = &mut *current;
+            inbox.put([Message::Peer(PeerInput::Zab(disconnected))]);
+            let LinkTable { links, pending: arriving, .. } = &mut *table;
             for links in [links, arriving] {
                 if links.get(&link.peer).is_some_and(|known| Arc::ptr_eq(known, link)) {
                     links.remove(&link.peer);
@@ -298,53 +299,55 @@ impl Links {
     }
 }
 
-impl Current {
+impl LinkTable {
     /// Whether the link is the last one of the two ends.
-    fn listens_to(&self, link: &Arc<Link>) -> bool {
-        let known = [&self.links, &self.arriving].map(|links| links.get(&link.peer));
+    fn is_current(&self, link: &Arc<Link>) -> bool {
+        let known = [&self.links, &self.pending].map(|links| links.get(&link.peer));
         known.into_iter().flatten().next_back().is_some_and(|known| Arc::ptr_eq(known, link))
     }
 }
 
-fn in_words(offence: Offence) -> &'static str {
-    match offence {
-        Offence::Stranger => "it has this server's id",
-        Offence::UnlikelyEpoch => "its acceptedEpoch cannot be of this ensemble",
-        Offence::OutOfTurn => "it speaks out of turn",
-        Offence::NoTransaction => "what it proposes is no transaction",
-        Offence::Silence => "it was silent for syncLimit, or for initLimit on its way in",
-        Offence::Stuck => "it has acknowledged nothing for syncLimit; does its disk stand still?",
+fn describe_fault(fault: PeerFault) -> &'static str {
+    match fault {
+        PeerFault::DuplicateId => "it has this server's id",
+        PeerFault::ImplausibleEpoch => "its acceptedEpoch cannot be of this ensemble",
+        PeerFault::UnexpectedPacket => "it speaks out of turn",
+        PeerFault::InvalidProposal => "what it proposes is no transaction",
+        PeerFault::Timeout => "it was silent for syncLimit, or for initLimit on its way in",
+        PeerFault::NotAcking => {
+            "it has acknowledged nothing for syncLimit; does its disk stand still?"
+        }
     }
 }
 
-fn note_end(why: Option<Ending>) {
+fn log_looking(why: Option<ElectionCause>) {
     match why {
         None => tracing::info!("looking for a leader"),
-        Some(Ending::Left) => tracing::info!("this server has left the ensemble"),
-        Some(Ending::Learned(Departure::Resync)) => tracing::warn!(
+        Some(ElectionCause::Shutdown) => tracing::info!("this server has left the ensemble"),
+        Some(ElectionCause::LeaderLost(LeaderLostReason::Resync)) => tracing::warn!(
             "resyncing by snapshot, because a quorum has confirmed the leader's digest; the old \
              files are kept as `replaced.*`"
         ),
-        Some(Ending::Learned(Departure::Gap)) => {
+        Some(ElectionCause::LeaderLost(LeaderLostReason::Gap)) => {
             tracing::warn!("the leader's DIFF skips a transaction; asking for a snapshot");
         }
         // Logged once the quarantine is durable.
-        Some(Ending::Learned(Departure::Ahead(_))) => {}
+        Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(_))) => {}
         Some(why) => tracing::warn!(?why, "looking for a leader again; clients have to wait"),
     }
 }
 
-fn note_begin(standing: Standing, epoch: i64) {
-    let what = match standing {
-        Standing::ReadOnly => {
+fn log_serving(mode: ServerMode, epoch: i64) {
+    let what = match mode {
+        ServerMode::ReadOnly => {
             return tracing::warn!(
                 "there is no leader: clients that only read are shown what is here"
             );
         }
-        Standing::Leading => "leads",
-        Standing::Following => "follows",
-        Standing::Observing => "observes",
-        Standing::Alone | Standing::Looking => return,
+        ServerMode::Leading => "leads",
+        ServerMode::Following => "follows",
+        ServerMode::Observing => "observes",
+        ServerMode::Standalone | ServerMode::Looking => return,
     };
     tracing::info!(epoch, "this server {what}, and serves clients");
 }
@@ -363,22 +366,24 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn of_greetings_that_wait_only_the_last_is_heard() {
-        let (errands, _) = mpsc::unbounded_channel();
-        let me = Introduction { server: ServerId(1), votes: true };
-        let links = Links::new(me, BTreeMap::new(), errands);
+    async fn only_the_newest_pending_link_is_admitted() {
+        let (jobs, _) = mpsc::unbounded_channel();
+        let me = PeerIdentity { server: ServerId(1), votes: true };
+        let links = PeerLinks::new(me, BTreeMap::new(), jobs);
         let (inbox, learner) = (Inbox::default(), ServerId(2));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let (old, new) = (link(&listener, learner).await, link(&listener, learner).await);
-        let greeting = || Said::Zab(Packet::Info { accepted: 0 });
-        links.welcome(&old, greeting(), &inbox);
-        links.welcome(&new, greeting(), &inbox);
+        let greeting = || PeerMessage::Zab(Packet::LearnerInfo { accepted: 0 });
+        links.add_pending(&old, greeting(), &inbox);
+        links.add_pending(&new, greeting(), &inbox);
         let mut waiting = Vec::new();
         inbox.take(&mut waiting);
-        let heard = waiting.iter().filter_map(|message| match message {
-            Message::Greeted(link, _) => Some((Arc::ptr_eq(link, &new), links.admit(link))),
+        let admitted = waiting.iter().filter_map(|message| match message {
+            Message::LearnerConnected(link, _) => {
+                Some((Arc::ptr_eq(link, &new), links.admit(link)))
+            }
             _ => None,
         });
-        assert_eq!(heard.collect::<Vec<_>>(), [(false, false), (true, true)]);
+        assert_eq!(admitted.collect::<Vec<_>>(), [(false, false), (true, true)]);
     }
 }

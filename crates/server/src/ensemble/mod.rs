@@ -1,22 +1,22 @@
 //! What a member of an ensemble has besides a server that stands alone: connections to the others, and a disk that does more than
 //! append.
 
-mod chores;
 mod dialer;
+mod disk_ops;
 mod election_port;
 mod link;
 mod links;
-mod measures;
+mod pending_handshakes;
+mod quorum_metrics;
 mod quorum_port;
 mod setup;
-mod state;
-mod strangers;
-mod supply;
+mod snapshot;
+mod sync;
 
-pub(crate) use chores::MemberDisk;
+pub(crate) use disk_ops::MemberDisk;
 pub(crate) use link::Link;
-pub(crate) use links::Links;
-pub(crate) use measures::Measures;
-pub use setup::is_spare;
-pub(crate) use setup::{Ports, TakingOptions, Tasks, membership, open_ports};
-pub(crate) use state::Live;
+pub(crate) use links::PeerLinks;
+pub(crate) use quorum_metrics::QuorumMetrics;
+pub use setup::has_quorum_without_me;
+pub(crate) use setup::{Ports, QuorumTasks, ReceiverOptions, open_ports, quorum_settings};
+pub(crate) use snapshot::LiveSnapshot;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use base::ServerId;
 use bytes::{Bytes, BytesMut};
-use node::zab::{Ensemble, Packet};
-use node::{News, Said};
+use node::zab::{Packet, QuorumConfig};
+use node::{PeerInput, PeerMessage};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
@@ -17,17 +17,17 @@ use wire::{DecodeError, LearnerInfo, Limits, PacketKind, Packets, QuorumPacket};
 
 use super::dialer::configure;
 use super::link::Link;
-use super::links::{Attempt, Errand};
+use super::links::{Attempt, BackgroundJob};
+use super::pending_handshakes::{PendingHandshakes, is_disconnect};
 use super::setup::{Endpoint, UNLISTED_MAX};
-use super::state::{Live, REPORT_INTERVAL, Taking};
-use super::strangers::{Strangers, has_left};
-use super::supply::Source;
-use crate::foreign::Foreign;
-use crate::hub::Hub;
+use super::snapshot::{LiveSnapshot, REPORT_INTERVAL, SnapshotReceiver};
+use super::sync::SyncSource;
+use crate::driver::Driver;
 use crate::server::Stage;
+use crate::wrong_protocol::WrongProtocol;
 
 /// How long a caller may take to say so.
-const GREETING_MS: u64 = 5_000;
+const HANDSHAKE_TIMEOUT_MS: u64 = 5_000;
 
 /// How much is read at once, in bytes.
 const READ_BYTES: usize = 64 << 10;
@@ -37,53 +37,53 @@ const READ_BYTES: usize = 64 << 10;
 const RETRIES_MS: [u64; 9] = [5, 20, 50, 100, 100, 100, 200, 400, 800];
 
 /// How long a link is read on that takes nothing more. A leader that has handed over has hung up right behind its last commits.
-const LAST_WORDS: Duration = Duration::from_millis(10);
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// Who is at the other end of a link.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Other {
+enum PeerRole {
     Learner,
     Leader,
 }
 
-impl Other {
-    fn said(self, packet: &QuorumPacket<'_>) -> Result<Said, DecodeError> {
+impl PeerRole {
+    fn message(self, packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
         match self {
-            Other::Learner => Said::of_learner(packet),
-            Other::Leader => Said::of_leader(packet),
+            PeerRole::Learner => PeerMessage::decode_from_learner(packet),
+            PeerRole::Leader => PeerMessage::decode_from_leader(packet),
         }
     }
 }
 
 /// What the tasks of all links share.
-pub(crate) struct Quorum {
-    pub(crate) hub: Arc<Hub>,
+pub(crate) struct QuorumContext {
+    pub(crate) driver: Arc<Driver>,
     pub(crate) me: ServerId,
-    pub(crate) ensemble: Ensemble,
+    pub(crate) ensemble: QuorumConfig,
     /// True if servers that no `server.N` line names are refused.
     pub(super) is_strict: bool,
     pub(super) endpoints: BTreeMap<ServerId, Endpoint>,
     pub(crate) limits: Limits,
-    pub(crate) taking: Arc<Taking>,
+    pub(crate) receiver: Arc<SnapshotReceiver>,
     /// See [`Source`].
     pub(crate) log_share: Option<u32>,
 }
 
-impl Quorum {
-    fn has_room_for_unlisted(&self, caller: ServerId) -> bool {
-        let is_unlisted = |server| server != caller && !self.ensemble.has(server);
-        let has_room = |links: &super::Links| links.count(is_unlisted) < UNLISTED_MAX;
-        !self.is_strict && self.hub.links.as_ref().is_some_and(has_room)
+impl QuorumContext {
+    fn has_room_for_unlisted(&self, peer: ServerId) -> bool {
+        let is_unlisted = |server| server != peer && !self.ensemble.contains(server);
+        let has_room = |links: &super::PeerLinks| links.count(is_unlisted) < UNLISTED_MAX;
+        !self.is_strict && self.driver.links.as_ref().is_some_and(has_room)
     }
 
     /// Whether a caller can be who it says.
-    fn check(&self, caller: ServerId, observes: bool) -> Result<(), String> {
-        let id = caller.0;
-        if caller == self.me {
+    fn check_learner(&self, peer: ServerId, is_observer: bool) -> Result<(), String> {
+        let id = peer.0;
+        if peer == self.me {
             Err(format!("its myid is {id}, like this server's"))
-        } else if !self.ensemble.has(caller) && !self.has_room_for_unlisted(caller) {
+        } else if !self.ensemble.contains(peer) && !self.has_room_for_unlisted(peer) {
             Err(format!("there is no line server.{id} here"))
-        } else if observes && self.ensemble.quorum.is_voter(caller) {
+        } else if is_observer && self.ensemble.quorum.is_voter(peer) {
             // Its promises would be counted, and it does not keep them.
             Err(format!("it observes, and the line server.{id} here says that it votes"))
         } else {
@@ -95,10 +95,10 @@ impl Quorum {
 /// Lets learners in until the server ends.
 pub(crate) async fn accept_learners(
     listener: TcpListener,
-    quorum: Rc<Quorum>,
+    quorum: Rc<QuorumContext>,
     mut stage: watch::Receiver<Stage>,
 ) {
-    let mut strangers = Strangers::default();
+    let mut pending = PendingHandshakes::default();
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -109,14 +109,15 @@ pub(crate) async fn accept_learners(
             continue;
         };
         let quorum = quorum.clone();
-        strangers.admit(&tokio::task::spawn_local(async move {
-            let patience = Duration::from_millis(GREETING_MS);
-            let greeted = timeout(patience, greet(&quorum, &socket)).await;
-            match greeted {
-                Ok(Ok(greeting)) => {
-                    tokio::task::spawn_local(teach(quorum, socket, greeting));
+        pending.push(&tokio::task::spawn_local(async move {
+            let handshake_timeout = Duration::from_millis(HANDSHAKE_TIMEOUT_MS);
+            let handshake_result =
+                timeout(handshake_timeout, read_handshake(&quorum, &socket)).await;
+            match handshake_result {
+                Ok(Ok(handshake)) => {
+                    tokio::task::spawn_local(serve_learner(quorum, socket, handshake));
                 }
-                Ok(Err(error)) if has_left(&error) => {}
+                Ok(Err(error)) if is_disconnect(&error) => {}
                 Ok(Err(error)) => tracing::warn!(%from, %error, "refused on the quorum port"),
                 Err(_) => tracing::warn!(%from, "refused on the quorum port: it says nothing"),
             }
@@ -125,8 +126,8 @@ pub(crate) async fn accept_learners(
 }
 
 /// Serves a learner until the link ends.
-async fn teach(quorum: Rc<Quorum>, socket: TcpStream, greeting: Greeting) {
-    let Greeting { learner, said, has_extensions, is_follower, behind } = greeting;
+async fn serve_learner(quorum: Rc<QuorumContext>, socket: TcpStream, handshake: LearnerHandshake) {
+    let LearnerHandshake { learner, message, has_extensions, is_follower, remainder } = handshake;
     let link = Link::new(learner, socket);
     if has_extensions {
         link.enable_extensions();
@@ -134,33 +135,36 @@ async fn teach(quorum: Rc<Quorum>, socket: TcpStream, greeting: Greeting) {
     if is_follower {
         link.mark_follower();
     }
-    if !quorum.ensemble.has(learner) {
+    if !quorum.ensemble.contains(learner) {
         tracing::info!(
             server = learner.0,
             "admitting a server that no server.N line names; it has no vote"
         );
     }
-    let Some(links) = &quorum.hub.links else { return };
-    links.welcome(&link, said, quorum.hub.inbox());
-    quorum.hub.attend_now();
-    serve(&quorum, link, Other::Learner, behind).await;
+    let Some(links) = &quorum.driver.links else { return };
+    links.add_pending(&link, message, quorum.driver.inbox());
+    quorum.driver.process_inbox();
+    serve(&quorum, link, PeerRole::Learner, remainder).await;
 }
 
 /// Who calls, and the first thing that it says; with what has come behind that.
-struct Greeting {
+struct LearnerHandshake {
     learner: ServerId,
-    said: Said,
+    message: PeerMessage,
     has_extensions: bool,
     is_follower: bool,
-    behind: BytesMut,
+    remainder: BytesMut,
 }
 
-async fn greet(quorum: &Quorum, socket: &TcpStream) -> io::Result<Greeting> {
+async fn read_handshake(
+    quorum: &QuorumContext,
+    socket: &TcpStream,
+) -> io::Result<LearnerHandshake> {
     configure(socket)?;
     let mut received = BytesMut::new();
     loop {
-        if let Some(foreign) = Foreign::of(&received) {
-            return Err(io::Error::other(foreign));
+        if let Some(wrong_protocol) = WrongProtocol::detect(&received) {
+            return Err(io::Error::other(wrong_protocol));
         }
         let run = Bytes::copy_from_slice(&received);
         let mut packets = Packets::new(&run, Limits::default());
@@ -175,11 +179,17 @@ async fn greet(quorum: &Quorum, socket: &TcpStream) -> io::Result<Greeting> {
                 return Err(io::Error::other("it is a ZooKeeper before 3.4, too old to join"));
             }
             let is_follower = kind == Some(PacketKind::FollowerInfo);
-            quorum.check(learner, !is_follower).map_err(io::Error::other)?;
-            let said = Said::of_learner(&packet).map_err(io::Error::other)?;
-            let behind = BytesMut::from(&run[packets.consumed()..]);
+            quorum.check_learner(learner, !is_follower).map_err(io::Error::other)?;
+            let message = PeerMessage::decode_from_learner(&packet).map_err(io::Error::other)?;
+            let remainder = BytesMut::from(&run[packets.consumed()..]);
             let has_extensions = packet.announces_extensions();
-            return Ok(Greeting { learner, said, has_extensions, is_follower, behind });
+            return Ok(LearnerHandshake {
+                learner,
+                message,
+                has_extensions,
+                is_follower,
+                remainder,
+            });
         }
         if received.len() > READ_BYTES {
             return Err(io::Error::other("it does not say who it is"));
@@ -202,18 +212,18 @@ async fn read_more(socket: &TcpStream, received: &mut BytesMut) -> io::Result<()
 }
 
 /// Reads from a link, and sends what it did not take at once, until it ends.
-async fn serve(quorum: &Quorum, link: Arc<Link>, other: Other, behind: BytesMut) {
+async fn serve(quorum: &QuorumContext, link: Arc<Link>, role: PeerRole, remainder: BytesMut) {
     let sending = async {
-        link.keep_sending().await;
-        sleep(LAST_WORDS).await;
+        link.run_writer().await;
+        sleep(DRAIN_TIMEOUT).await;
     };
     let ended = tokio::select! {
-        ended = read(quorum, &link, other, behind) => ended,
+        ended = read(quorum, &link, role, remainder) => ended,
         () = sending => Ok(()),
     };
-    if let Some(links) = &quorum.hub.links {
-        links.ended(&link, quorum.hub.inbox());
-        quorum.hub.attend_now();
+    if let Some(links) = &quorum.driver.links {
+        links.on_closed(&link, quorum.driver.inbox());
+        quorum.driver.process_inbox();
     }
     link.close();
     match ended {
@@ -228,7 +238,7 @@ async fn serve(quorum: &Quorum, link: Arc<Link>, other: Other, behind: BytesMut)
 }
 
 /// Says what to do about a packet that is too long for this server alone.
-fn unreadable(error: DecodeError) -> io::Error {
+fn decode_error(error: DecodeError) -> io::Error {
     match error {
         DecodeError::UnreasonableLength(length) => io::Error::other(format!(
             "a field of {length} bytes: jute.maxbuffer has to be as great here as it is there"
@@ -238,72 +248,75 @@ fn unreadable(error: DecodeError) -> io::Error {
 }
 
 async fn read(
-    quorum: &Quorum,
+    quorum: &QuorumContext,
     link: &Arc<Link>,
-    other: Other,
+    role: PeerRole,
     mut received: BytesMut,
 ) -> io::Result<()> {
     loop {
         let run = received.split().freeze();
         let mut packets = Packets::new(&run, quorum.limits);
-        let mut news = Vec::new();
-        let mut is_state_next = false;
-        while !is_state_next && let Some(packet) = packets.next_packet().map_err(unreadable)? {
-            let said = other.said(&packet).map_err(io::Error::other)?;
+        let mut inputs = Vec::new();
+        let mut is_snapshot_next = false;
+        while !is_snapshot_next && let Some(packet) = packets.next_packet().map_err(decode_error)? {
+            let message = role.message(&packet).map_err(io::Error::other)?;
             if packet.announces_extensions() {
                 link.enable_extensions();
             }
-            is_state_next = matches!(said, Said::Zab(Packet::Snap(_)));
-            news.push(News::Said(link.peer, said));
+            is_snapshot_next = matches!(message, PeerMessage::Zab(Packet::Snap(_)));
+            inputs.push(PeerInput::Message(link.peer, message));
         }
-        let behind = run.slice(packets.consumed()..);
-        if !news.is_empty() && !quorum.hub.hear(link, news) {
+        let remainder = run.slice(packets.consumed()..);
+        if !inputs.is_empty() && !quorum.driver.submit_from_link(link, inputs) {
             return Ok(());
         }
-        if is_state_next {
-            let ticket = link.wanted_state().await;
-            let behind = quorum.taking.clone().take(link, ticket, behind).await?;
-            received.extend_from_slice(&behind);
+        if is_snapshot_next {
+            let position = link.wait_for_snapshot_request().await;
+            let remainder = quorum.receiver.clone().receive(link, position, remainder).await?;
+            received.extend_from_slice(&remainder);
             if !received.is_empty() {
                 continue;
             }
         } else {
-            received.extend_from_slice(&behind);
+            received.extend_from_slice(&remainder);
         }
-        if other == Other::Leader {
+        if role == PeerRole::Leader {
             // Learners' acknowledgements have to be heard while this server's own disk is slow; what they pass on they bound themselves.
-            wait_for_disk(&quorum.hub, link).await;
+            wait_for_disk(&quorum.driver, link).await;
         }
         let more = read_more(&link.socket, &mut received).await;
-        more.map_err(|error| Foreign::of(&received).map_or(error, io::Error::other))?;
+        more.map_err(|error| WrongProtocol::detect(&received).map_or(error, io::Error::other))?;
     }
 }
 
 /// Waits until the log has room. Meanwhile the core is told that the leader's pings go unread.
-async fn wait_for_disk(hub: &Hub, link: &Arc<Link>) {
-    while !hub.log.has_room() && hub.hear(link, [News::Backpressure]) {
+async fn wait_for_disk(driver: &Driver, link: &Arc<Link>) {
+    while !driver.log.has_room() && driver.submit_from_link(link, [PeerInput::Backpressure]) {
         // A timeout only repeats the report.
-        let _ = timeout(REPORT_INTERVAL, hub.log.room()).await;
+        let _ = timeout(REPORT_INTERVAL, driver.log.wait_for_room()).await;
     }
 }
 
 /// Does what the brain has ordered and what takes longer.
-pub(crate) async fn run_errands(quorum: Rc<Quorum>, mut errands: mpsc::UnboundedReceiver<Errand>) {
-    while let Some(errand) = errands.recv().await {
-        let started = match errand {
-            Errand::Connect(leader, attempt) => {
+pub(crate) async fn run_jobs(
+    quorum: Rc<QuorumContext>,
+    mut jobs: mpsc::UnboundedReceiver<BackgroundJob>,
+) {
+    while let Some(job) = jobs.recv().await {
+        let started = match job {
+            BackgroundJob::Connect(leader, attempt) => {
                 tokio::task::spawn_local(follow(quorum.clone(), leader, attempt));
                 Ok(())
             }
-            Errand::Supply { to, since, view } => {
+            BackgroundJob::SyncLearner { to, since, view } => {
                 // Its view ends with it, even if there is no thread.
-                let state = Live::of(&quorum.hub, view);
-                let (directory, log_share) = (quorum.taking.directory.clone(), quorum.log_share);
+                let state = LiveSnapshot::from_view(&quorum.driver, view);
+                let (directory, log_share) = (quorum.receiver.directory.clone(), quorum.log_share);
                 in_background(move || {
-                    Source { directory: &directory, log_share }.supply(state, since, to);
+                    SyncSource { directory: &directory, log_share }.sync_learner(state, since, to);
                 })
             }
-            Errand::Retire(tree) => in_background(move || drop(tree)),
+            BackgroundJob::DropTree(tree) => in_background(move || drop(tree)),
         };
         if let Err(error) = started {
             tracing::error!(%error, "no thread for a state");
@@ -316,33 +329,35 @@ fn in_background(work: impl FnOnce() + Send + 'static) -> io::Result<()> {
 }
 
 /// Calls a leader, and learns from it until the link ends.
-async fn follow(quorum: Rc<Quorum>, leader: ServerId, attempt: Attempt) {
-    let hub = &quorum.hub;
-    let (Some(links), Some(endpoint)) = (&hub.links, quorum.endpoints.get(&leader)) else { return };
-    let mut why = None;
-    for rest_ms in RETRIES_MS {
-        if !links.is_wanted(attempt) {
+async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
+    let driver = &quorum.driver;
+    let (Some(links), Some(endpoint)) = (&driver.links, quorum.endpoints.get(&leader)) else {
+        return;
+    };
+    let mut last_error = None;
+    for backoff_ms in RETRIES_MS {
+        if !links.is_current_attempt(attempt) {
             return;
         }
         match endpoint.host.connect(endpoint.quorum_port).await {
             Ok(socket) => {
                 let link = Link::new(leader, socket);
-                if links.connected(&link, attempt, hub.inbox()) {
-                    hub.attend_now();
-                    serve(&quorum, link, Other::Leader, BytesMut::new()).await;
+                if links.on_connected(&link, attempt, driver.inbox()) {
+                    driver.process_inbox();
+                    serve(&quorum, link, PeerRole::Leader, BytesMut::new()).await;
                 }
                 return;
             }
             Err(error) => {
-                why = Some(error);
-                sleep(Duration::from_millis(rest_ms)).await;
+                last_error = Some(error);
+                sleep(Duration::from_millis(backoff_ms)).await;
             }
         }
     }
-    if let Some(error) = why {
+    if let Some(error) = last_error {
         let address = endpoint.host.with_port(endpoint.quorum_port);
         tracing::warn!(server = leader.0, address, %error, "the leader cannot be reached on its quorum port");
     }
-    links.not_connected(leader, attempt, hub.inbox());
-    hub.attend_now();
+    links.on_connect_failed(leader, attempt, driver.inbox());
+    driver.process_inbox();
 }

@@ -9,8 +9,10 @@ use std::sync::Arc;
 
 use base::{ServerId, Zxid};
 use bytes::Bytes;
-use node::zab::{self, History, Kept, Notification, Patience, Quorum as Voters, Timing};
-use node::{Introduction, Membership};
+use node::zab::{
+    self, ElectionTimeouts, History, Notification, Quorum as Voters, Retention, Timing,
+};
+use node::{PeerIdentity, QuorumSettings};
 use storage::{DataDirectory, Origin, Recovered, SnapshotOptions};
 use tokio::net::{TcpListener, lookup_host};
 use tokio::sync::{mpsc, watch};
@@ -18,20 +20,20 @@ use wire::Limits;
 
 use super::dialer::{Host, unbracketed};
 use super::election_port::ElectionPort;
-use super::links::{Errand, Links};
-use super::quorum_port::{Quorum, accept_learners, run_errands};
-use super::state::Taking;
+use super::links::{BackgroundJob, PeerLinks};
+use super::quorum_port::{QuorumContext, accept_learners, run_jobs};
+use super::snapshot::SnapshotReceiver;
 use crate::acceptor::listen_everywhere;
 use crate::config::{Ensemble, PeerAddress, ServerConfig};
-use crate::hub::Hub;
-use crate::memory::Part;
+use crate::driver::Driver;
+use crate::memory::MemoryBudget;
 use crate::server::Stage;
 
 /// The longest rest after attempts in vain to lead or to learn, in milliseconds.
-const REST_MS_MAX: i64 = 1_000;
+const BACKOFF_MS_MAX: i64 = 1_000;
 
 /// A server does not show its state to clients that only read before it was without a leader for so long, in milliseconds, or a tick.
-const SHOWS_AFTER_MS_MIN: i64 = 2_000;
+const READ_ONLY_DELAY_MS_MIN: i64 = 2_000;
 
 /// Length of the accept queue of each port.
 const BACKLOG: u32 = 1024;
@@ -89,17 +91,18 @@ async fn listen_at(host: &str, port: u16) -> io::Result<TcpListener> {
     TcpListener::bind(&addresses[..]).await
 }
 
-fn members(ensemble: &Ensemble) -> zab::Ensemble {
+fn quorum_config(ensemble: &Ensemble) -> zab::QuorumConfig {
     let voters = || ensemble.servers.iter().filter(|(_, peer)| peer.votes);
     let observers = ensemble.servers.iter().filter(|(_, peer)| !peer.votes);
-    zab::Ensemble {
+    zab::QuorumConfig {
         quorum: match &ensemble.groups {
             None => Voters::Majority(voters().map(|(id, _)| ServerId(*id)).collect()),
             Some(shares) => Voters::Hierarchical(
                 shares
                     .iter()
                     .map(|(id, share)| {
-                        let member = zab::Member { group: share.group, weight: share.weight };
+                        let member =
+                            zab::WeightedVoter { group: share.group, weight: share.weight };
                         (ServerId(*id), member)
                     })
                     .collect(),
@@ -111,76 +114,81 @@ fn members(ensemble: &Ensemble) -> zab::Ensemble {
 
 /// Whether the others can decide without this server.
 #[must_use]
-pub fn is_spare(ensemble: &Ensemble) -> bool {
+pub fn has_quorum_without_me(ensemble: &Ensemble) -> bool {
     let me = ServerId(ensemble.my_id);
-    members(ensemble).quorum.is_met(|server| server != me)
+    quorum_config(ensemble).quorum.is_met(|server| server != me)
 }
 
 /// What the brain of a member is told at its birth.
-pub(crate) fn membership(
+pub(crate) fn quorum_settings(
     ensemble: &Ensemble,
     config: &ServerConfig,
     recovered: &mut Recovered,
     is_quarantined: bool,
-) -> Membership {
+) -> QuorumSettings {
     let tick_ms = i64::from(config.sessions.tick_time_ms);
     let epochs = recovered.epochs;
-    let kept = std::mem::take(&mut recovered.kept);
-    let entries = kept.entries.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
-    let kept_most =
-        Kept { count: ensemble.transactions_kept as usize, bytes: Part::HISTORY.bytes() };
+    let log_tail = std::mem::take(&mut recovered.log_tail);
+    let entries = log_tail.entries.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
+    let retention = Retention {
+        count: ensemble.commit_log_count as usize,
+        bytes: MemoryBudget::HISTORY.bytes(),
+    };
     let ticks = |count: u32| tick_ms * i64::from(count);
-    Membership {
+    QuorumSettings {
         me: ServerId(ensemble.my_id),
-        ensemble: members(ensemble),
+        ensemble: quorum_config(ensemble),
         timing: Timing {
             tick_ms,
             init_ms: ticks(ensemble.init_limit),
             sync_ms: ticks(ensemble.sync_limit),
-            rest_ms_max: REST_MS_MAX,
-            election: Patience::default(),
+            backoff_ms_max: BACKOFF_MS_MAX,
+            election: ElectionTimeouts::default(),
             epoch_txns_max: ensemble.epoch_txns_max,
         },
         leader_serves: ensemble.leader_serves,
         local_sessions: ensemble.local_sessions,
         members: ensemble.to_text(),
         is_quarantined,
-        shows_after_ms: config.features.read_only_mode.then(|| tick_ms.max(SHOWS_AFTER_MS_MIN)),
+        read_only_after_ms: config
+            .features
+            .read_only_mode
+            .then(|| tick_ms.max(READ_ONLY_DELAY_MS_MIN)),
         epochs: zab::Epochs {
             accepted: epochs.accepted.unwrap_or(0),
             current: epochs.current.unwrap_or(0),
         },
         history: match recovered.origin {
-            Origin::Unformatted => History::lost(kept_most),
+            Origin::Unformatted => History::lost(retention),
             Origin::Snapshot(_) | Origin::FirstStart | Origin::LogOnly => {
-                History::recovered(kept.base, entries, Zxid::ZERO, kept_most)
+                History::recovered(log_tail.base, entries, Zxid::ZERO, retention)
             }
         },
     }
 }
 
 /// The ends of all that connects the hub with the tasks of the ensemble.
-pub(crate) struct Tasks {
+pub(crate) struct QuorumTasks {
     ensemble: Ensemble,
     ports: Ports,
     votes: BTreeMap<ServerId, watch::Receiver<Option<Notification>>>,
-    errands: mpsc::UnboundedReceiver<Errand>,
+    jobs: mpsc::UnboundedReceiver<BackgroundJob>,
 }
 
 /// What a state is taken with.
-pub(crate) struct TakingOptions {
+pub(crate) struct ReceiverOptions {
     pub(crate) directory: Arc<DataDirectory>,
     pub(crate) snapshot: SnapshotOptions,
     pub(crate) tree: tree::Options,
     pub(crate) limits: Limits,
 }
 
-impl Tasks {
+impl QuorumTasks {
     /// What the hub needs of them, and what they begin with.
-    pub(crate) fn new(ensemble: &Ensemble, ports: Ports) -> (Links, Tasks) {
+    pub(crate) fn new(ensemble: &Ensemble, ports: Ports) -> (PeerLinks, QuorumTasks) {
         let me = ServerId(ensemble.my_id);
         let votes = ensemble.servers.get(&ensemble.my_id).is_some_and(|peer| peer.votes);
-        let introduction = Introduction { server: me, votes };
+        let identity = PeerIdentity { server: me, votes };
         let others = ensemble.servers.keys().map(|id| ServerId(*id)).filter(|id| *id != me);
         let (mut senders, mut receivers) = (BTreeMap::new(), BTreeMap::new());
         for other in others {
@@ -188,23 +196,26 @@ impl Tasks {
             senders.insert(other, sender);
             receivers.insert(other, receiver);
         }
-        let (errands, to_run) = mpsc::unbounded_channel();
-        let links = Links::new(introduction, senders, errands);
-        (links, Tasks { ensemble: ensemble.clone(), ports, votes: receivers, errands: to_run })
+        let (jobs, job_receiver) = mpsc::unbounded_channel();
+        let links = PeerLinks::new(identity, senders, jobs);
+        (
+            links,
+            QuorumTasks { ensemble: ensemble.clone(), ports, votes: receivers, jobs: job_receiver },
+        )
     }
 
     /// Starts them, on the present thread's local set.
-    pub(crate) async fn begin(
+    pub(crate) async fn spawn(
         self,
-        hub: Arc<Hub>,
-        with: TakingOptions,
+        driver: Arc<Driver>,
+        options: ReceiverOptions,
         stage: watch::Receiver<Stage>,
     ) {
-        let TakingOptions { directory, snapshot, tree, limits } = with;
+        let ReceiverOptions { directory, snapshot, tree, limits } = options;
         let (me, endpoints) = (ServerId(self.ensemble.my_id), endpoints(&self.ensemble));
         let own = endpoints.get(&me).map(|own| own.host.with_port(own.election_port));
         let election = ElectionPort {
-            hub: hub.clone(),
+            driver: driver.clone(),
             me,
             own_address: own.unwrap_or_default(),
             config: self.ensemble.to_text(),
@@ -214,18 +225,19 @@ impl Tasks {
             peers: RefCell::default(),
         };
         election.start(self.ports.election, &endpoints, self.votes);
-        let taking = Taking { hub: hub.clone(), directory, snapshot, tree };
-        let quorum = Rc::new(Quorum {
-            hub: hub.clone(),
+        let snapshot_receiver =
+            SnapshotReceiver { driver: driver.clone(), directory, snapshot, tree };
+        let quorum = Rc::new(QuorumContext {
+            driver: driver.clone(),
             me,
-            ensemble: members(&self.ensemble),
+            ensemble: quorum_config(&self.ensemble),
             is_strict: self.ensemble.strict_membership,
             endpoints,
             limits,
-            taking: Arc::new(taking),
-            log_share: self.ensemble.log_share,
+            receiver: Arc::new(snapshot_receiver),
+            log_share: self.ensemble.diff_limit_permille,
         });
         tokio::task::spawn_local(accept_learners(self.ports.quorum, quorum.clone(), stage.clone()));
-        tokio::task::spawn_local(run_errands(quorum, self.errands));
+        tokio::task::spawn_local(run_jobs(quorum, self.jobs));
     }
 }

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use tree::{Compaction, Tree};
 
-use super::Part;
-use crate::hub::Hub;
+use super::MemoryBudget;
+use crate::driver::Driver;
 
 /// About what a znode takes apart from its path and data, in bytes.
 const ZNODE_BYTES: usize = 64;
@@ -29,17 +29,17 @@ impl Compactor {
     }
 
     /// Call it regularly, with no lock held.
-    pub(crate) fn check(&mut self, hub: &Arc<Hub>) {
-        let bytes = size(&hub.replica.read().tree);
+    pub(crate) fn check(&mut self, driver: &Arc<Driver>) {
+        let bytes = size(&driver.replica.read().tree);
         self.peak_bytes = self.peak_bytes.max(bytes);
-        let has_shrunk = self.peak_bytes - bytes > Part::COMPACTION_GAIN.bytes();
+        let has_shrunk = self.peak_bytes - bytes > MemoryBudget::COMPACTION_GAIN.bytes();
         let is_idle = self.running.as_ref().is_none_or(JoinHandle::is_finished);
-        if !(hub.memory.is_short() && has_shrunk && is_idle) {
+        if !(driver.memory.is_short() && has_shrunk && is_idle) {
             return;
         }
         self.peak_bytes = bytes;
-        let hub = hub.clone();
-        match thread::Builder::new().name("compaction".into()).spawn(move || compact(&hub)) {
+        let driver = driver.clone();
+        match thread::Builder::new().name("compaction".into()).spawn(move || compact(&driver)) {
             Ok(running) => self.running = Some(running),
             Err(error) => tracing::error!(%error, "failed to spawn the compaction thread"),
         }
@@ -50,9 +50,9 @@ fn size(tree: &Tree) -> usize {
     tree.data_size() + tree.node_count() * ZNODE_BYTES
 }
 
-fn compact(hub: &Hub) {
+fn compact(driver: &Driver) {
     let (started, mut compaction) = (Instant::now(), Compaction::default());
-    while compaction.step(&mut hub.replica.write().tree, Part::COMPACTION_STEP.bytes()) {
+    while compaction.step(&mut driver.replica.write().tree, MemoryBudget::COMPACTION_STEP.bytes()) {
         thread::sleep(PAUSE);
     }
     tracing::info!(took_ms = started.elapsed().as_millis(), "compacted the tree's memory");

@@ -8,7 +8,7 @@ use std::sync::{LazyLock, OnceLock};
 use rustix::process::{Resource, getrlimit};
 
 /// The least of all limits, in bytes: of the machine, of each control group that the process is in, and of `ulimit`.
-pub(super) static LIMIT_BYTES: LazyLock<usize> = LazyLock::new(of_process);
+pub(super) static LIMIT_BYTES: LazyLock<usize> = LazyLock::new(process_limit);
 
 /// `rookeeper.memoryLimit`, in bytes.
 static CONFIGURED_BYTES: OnceLock<usize> = OnceLock::new();
@@ -20,19 +20,19 @@ pub(crate) fn configure(limit_bytes: usize) {
 
 /// True if the system limits this process to less than the machine's memory.
 pub(crate) fn is_limited() -> bool {
-    of_process() < of_machine().unwrap_or(usize::MAX)
+    process_limit() < machine_bytes().unwrap_or(usize::MAX)
 }
 
-fn of_machine() -> Option<usize> {
+fn machine_bytes() -> Option<usize> {
     size(&fs::read_to_string("/proc/meminfo").ok()?, "MemTotal:")
 }
 
-fn of_process() -> usize {
+fn process_limit() -> usize {
     let read = |path: &Path| fs::read_to_string(path).ok();
     // Linux does nothing about the first: it says what is wanted. The others count addresses, which allocators take well ahead.
     let own = [(Resource::Rss, 1), (Resource::Data, 2), (Resource::As, 2)];
     let own = own.map(|(resource, part)| usize::try_from(getrlimit(resource).current? / part).ok());
-    [of_machine(), of_control_groups(read), CONFIGURED_BYTES.get().copied()]
+    [machine_bytes(), cgroup_limit(read), CONFIGURED_BYTES.get().copied()]
         .into_iter()
         .chain(own)
         .flatten()
@@ -41,7 +41,7 @@ fn of_process() -> usize {
 }
 
 /// Of both versions. In a container the path is the host's, and the limit stands at the root.
-fn of_control_groups(read: impl Fn(&Path) -> Option<String>) -> Option<usize> {
+fn cgroup_limit(read: impl Fn(&Path) -> Option<String>) -> Option<usize> {
     let groups = read(Path::new("/proc/self/cgroup"))?;
     let limits = groups.lines().filter_map(|line| {
         let (controller, group) = line.split_once(':')?.1.split_once(":/")?;
@@ -66,11 +66,11 @@ fn size(table: &str, name: &str) -> Option<usize> {
 
 /// Tells what the process has. It keeps its file open: there may be none to be had when it is asked.
 #[derive(Debug)]
-pub(super) struct Gauge(Option<File>);
+pub(super) struct RssGauge(Option<File>);
 
-impl Gauge {
-    pub(super) fn open() -> Gauge {
-        Gauge(File::open("/proc/self/statm").ok())
+impl RssGauge {
+    pub(super) fn open() -> RssGauge {
+        RssGauge(File::open("/proc/self/statm").ok())
     }
 
     /// Resident bytes that the system cannot take back, as it can those of files; none where it does not tell.
@@ -93,11 +93,11 @@ mod tests {
             Ok(name) => files.iter().find(|it| name == Path::new(it.0)).map(|it| it.1.to_owned()),
             Err(_) => Some(groups.to_owned()),
         };
-        assert_eq!(of_control_groups(read), expect);
+        assert_eq!(cgroup_limit(read), expect);
     }
 
     #[test]
-    fn the_least_limit_of_all_groups_above_counts() {
+    fn smallest_limit_of_all_ancestor_cgroups_applies() {
         check("0::/\n", &[("memory.max", "max\n")], None);
         check("0::/\n", &[("memory.max", "5\n")], Some(5));
         check("0::/a/b\n", &[("a/b/memory.max", "9\n"), ("a/memory.max", "7\n")], Some(7));
@@ -112,7 +112,7 @@ mod tests {
             "/sys/fs/cgroup/a/memory.high" => Some("4096\n".to_owned()),
             _ => None,
         };
-        assert_eq!(of_control_groups(read), Some(4096));
+        assert_eq!(cgroup_limit(read), Some(4096));
     }
 
     #[test]

@@ -62,7 +62,7 @@ mod tests {
 
     /// Each line was printed by a Java 17 that averages and rounds as ZooKeeper does.
     #[test]
-    fn averages_are_those_of_java() {
+    fn averages_match_java() {
         check(0, 0, "0.0");
         check(0, 1, "0.0");
         check(1, 3, "0.3333");
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_has_java_s_names() {
+    fn non_finite_values_use_java_names() {
         assert_eq!(JavaDouble(f64::NAN).to_string(), "NaN");
         assert_eq!(JavaDouble(f64::INFINITY).to_string(), "Infinity");
         assert_eq!(JavaDouble(-f64::INFINITY).to_string(), "-Infinity");

@@ -54,8 +54,8 @@ impl QuorumGauges {
     fn entries(&self) -> Vec<Entry> {
         let mut named: Vec<(&str, Value)> = vec![("quorum_size", self.size.into())];
         if let Some(leader) = &self.leader {
-            let size = |place: usize| {
-                let bytes = leader.proposal_bytes.map(|bytes| bytes[place]);
+            let size = |index: usize| {
+                let bytes = leader.proposal_bytes.map(|bytes| bytes[index]);
                 bytes.map_or(Value::Integer(-1), Value::from)
             };
             named.extend([

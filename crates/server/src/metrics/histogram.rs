@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn every_value_lies_within_a_thirtysecond_of_its_bucket_s_middle() {
+    fn bucket_midpoint_error_is_at_most_one_in_32() {
         let mut value = 0_u64;
         while value < 1 << BITS_MAX {
             let off = middle(bucket(value)).abs_diff(value);
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn buckets_grow_with_their_values_and_the_greatest_fits() {
+    fn buckets_are_monotonic_and_cover_u64_max() {
         let mut last = 0;
         for bits in 0..64 {
             let at = bucket(1 << bits);

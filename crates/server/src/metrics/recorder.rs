@@ -81,7 +81,7 @@ impl Shard {
     }
 
     /// Whether what it holds was written since the last reset.
-    pub(super) fn is_of(&self, generation: u64) -> bool {
+    pub(super) fn has_generation(&self, generation: u64) -> bool {
         self.generation.load(Acquire) == generation
     }
 
@@ -152,7 +152,7 @@ impl Recorder {
         Self { registry, shard, keys: RefCell::new(keys) }
     }
 
-    pub(super) fn is_of(&self, registry: &Arc<Registry>) -> bool {
+    pub(super) fn belongs_to(&self, registry: &Arc<Registry>) -> bool {
         Arc::ptr_eq(&self.registry, registry)
     }
 
@@ -238,6 +238,6 @@ impl Recorder {
 
 impl Drop for Recorder {
     fn drop(&mut self) {
-        self.registry.give_back(Arc::clone(&self.shard));
+        self.registry.release_shard(Arc::clone(&self.shard));
     }
 }

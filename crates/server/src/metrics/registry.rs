@@ -81,7 +81,7 @@ impl Metrics {
                 return;
             };
             match &*local {
-                Some(recorder) if recorder.is_of(&self.0) => record(recorder),
+                Some(recorder) if recorder.belongs_to(&self.0) => record(recorder),
                 _ => record(local.insert(self.recorder())),
             }
         });
@@ -117,7 +117,7 @@ impl Registry {
         shard
     }
 
-    pub(super) fn give_back(&self, shard: Arc<Shard>) {
+    pub(super) fn release_shard(&self, shard: Arc<Shard>) {
         self.shards().free.push(shard);
     }
 

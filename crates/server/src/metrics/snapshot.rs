@@ -55,7 +55,7 @@ impl Snapshot {
     pub(super) fn of(shards: &[Arc<Shard>], generation: u64) -> Self {
         // The keys of sets outlive a reset, as in Apache ZooKeeper; their values do not.
         let (live, stale): (Vec<_>, Vec<_>) =
-            shards.iter().map(Arc::as_ref).partition(|shard| shard.is_of(generation));
+            shards.iter().map(Arc::as_ref).partition(|shard| shard.has_generation(generation));
         let mut sets = KeyedSums::default();
         stale.iter().for_each(|shard| shard.keyed().iter().for_each(|keyed| sets.add_empty(keyed)));
         live.iter().for_each(|shard| shard.keyed().iter().for_each(|keyed| sets.add(keyed)));

@@ -15,7 +15,7 @@ fn lines_with(metrics: &Metrics, part: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_standalone_server_has_the_very_keys_of_java() {
+fn standalone_keys_match_java() {
     let entries = Metrics::new().snapshot().entries(&GaugeValues::default());
     let ours: Vec<_> = entries.iter().map(|entry| format!("zk_{}", entry.key)).collect();
     let java: Vec<_> = JAVA_KEYS.lines().skip(2).collect();
@@ -23,7 +23,7 @@ fn a_standalone_server_has_the_very_keys_of_java() {
 }
 
 #[test]
-fn averages_are_decimal_and_all_else_is_whole() {
+fn averages_are_decimals_and_other_values_are_integers() {
     let entries = Metrics::new().snapshot().entries(&GaugeValues::default());
     for entry in entries {
         let decimal = entry.key.starts_with("avg_") || entry.key == "connection_drop_probability";
@@ -71,7 +71,7 @@ fn a_latency_shows_percentiles_too() {
 }
 
 #[test]
-fn a_percentile_is_never_outside_of_what_was_sampled() {
+fn percentiles_stay_within_sampled_range() {
     let metrics = Metrics::new();
     metrics.sample(Summary::UpdateLatency, 1_000_003);
     let snapshot = metrics.snapshot();
@@ -172,7 +172,7 @@ fn a_reset_clears_all_but_the_keys_of_sets() {
 }
 
 #[test]
-fn all_threads_are_summed_up_also_those_that_ended() {
+fn snapshot_includes_exited_threads() {
     let metrics = Metrics::new();
     std::thread::scope(|scope| {
         for thread in 1..=4 {
@@ -203,7 +203,7 @@ fn two_registries_in_one_thread_do_not_mix() {
 }
 
 #[test]
-fn clients_cannot_fill_the_memory_with_names() {
+fn keys_per_set_are_bounded() {
     let metrics = Metrics::new();
     let recorder = metrics.recorder();
     for n in 0..SET_KEYS_MAX + 5 {

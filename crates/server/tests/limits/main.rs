@@ -1,7 +1,7 @@
 //! What a server does when there is too much of something: connections, requests, bytes.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-mod world;
+mod harness;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -9,46 +9,46 @@ use std::thread;
 use server::config::{ConnectionThrottle, RequestThrottle};
 use wire::{ErrorCode, OpCode, Record, WatchRequest};
 
-use world::{Client, World};
+use harness::{Client, TestServer};
 
 fn set_many(client: &mut Client, count: usize) {
     (0..count).for_each(|n| {
-        client.ask_set("/a", n.to_string().as_bytes());
+        client.queue_set("/a", n.to_string().as_bytes());
     });
     client.flush();
 }
 
 #[test]
-fn sessions_beyond_the_tokens_are_turned_away() {
-    let world = World::new(|config| {
+fn connection_throttle_rejects_sessions_without_tokens() {
+    let world = TestServer::new(|config| {
         config.connection_throttle =
             ConnectionThrottle { tokens: 2, fill_time_ms: 3_600_000, ..Default::default() };
     });
     let _clients = [world.client(), world.client()];
-    assert!(!world.open().shakes_hands());
+    assert!(!world.open().handshake());
     assert_eq!(world.metric("connection_rejected"), 1);
     assert_eq!(world.metric("connection_request_count"), 2);
     assert_eq!(world.metric("max_connection_token_deficit"), 2);
 }
 
 #[test]
-fn who_says_nothing_is_sent_away() {
-    let world = World::new(|config| config.listen.sessionless_cnxn_timeout_ms = 100);
+fn connection_without_handshake_times_out() {
+    let world = TestServer::new(|config| config.listen.sessionless_cnxn_timeout_ms = 100);
     let mut served = world.client();
     let mut silent = world.open();
     assert!(silent.reply().is_none());
     assert_eq!(world.metric("sessionless_connections_expired"), 1);
     // A session is another matter.
-    served.ask(OpCode::Ping, |_| {});
-    served.done();
+    served.queue(OpCode::Ping, |_| {});
+    served.expect_ok();
 }
 
 #[test]
-fn a_flood_of_writes_is_answered_in_order_whatever_the_limit() {
-    let world = World::new(|config| config.limits.global_outstanding_limit = 3);
+fn pipelined_writes_stay_ordered_under_outstanding_limit() {
+    let world = TestServer::new(|config| config.limits.global_outstanding_limit = 3);
     let mut client = world.client();
-    client.ask_create("/a", b"");
-    client.done();
+    client.queue_create("/a", b"");
+    client.expect_ok();
     set_many(&mut client, 5_000);
     for xid in 2..5_002 {
         let header = client.reply().unwrap().header;
@@ -58,16 +58,16 @@ fn a_flood_of_writes_is_answered_in_order_whatever_the_limit() {
 }
 
 #[test]
-fn in_a_crowd_everybody_comes_to_their_turn() {
-    let world = World::new(|config| config.limits.global_outstanding_limit = 0);
+fn no_client_starves_under_backpressure() {
+    let world = TestServer::new(|config| config.limits.global_outstanding_limit = 0);
     let mut clients: Vec<Client> = (0..8).map(|_| world.client()).collect();
-    clients[0].ask_create("/a", b"");
-    clients[0].done();
+    clients[0].queue_create("/a", b"");
+    clients[0].expect_ok();
     for client in &mut clients {
         (0..100).for_each(|_| {
-            client.ask_auth("user:password");
-            client.ask_data("/a");
-            client.ask_set("/a", &[0; 900]);
+            client.queue_auth("user:password");
+            client.queue_get("/a");
+            client.queue_set("/a", &[0; 900]);
         });
         client.flush();
     }
@@ -77,12 +77,12 @@ fn in_a_crowd_everybody_comes_to_their_turn() {
 }
 
 #[test]
-fn requests_wait_for_those_in_process() {
+fn request_throttle_holds_requests() {
     let throttle = RequestThrottle { max_requests: 1, ..Default::default() };
-    let world = World::new(|config| config.request_throttle = throttle);
+    let world = TestServer::new(|config| config.request_throttle = throttle);
     let mut clients = [world.client(), world.client()];
-    clients[0].ask_create("/a", b"");
-    clients[0].done();
+    clients[0].queue_create("/a", b"");
+    clients[0].expect_ok();
     clients.iter_mut().for_each(|client| set_many(client, 200));
     for client in &mut clients {
         (0..200).for_each(|_| assert_eq!(client.reply().unwrap().header.err, 0));
@@ -92,13 +92,13 @@ fn requests_wait_for_those_in_process() {
 }
 
 #[test]
-fn who_waits_too_long_is_refused_and_nothing_is_done() {
+fn throttled_requests_are_rejected_and_not_applied() {
     let throttle =
         RequestThrottle { max_requests: 1, throttled_op_wait_time_ms: 1, ..Default::default() };
-    let world = World::new(|config| config.request_throttle = throttle);
+    let world = TestServer::new(|config| config.request_throttle = throttle);
     let mut client = world.client();
-    client.ask_create("/a", b"");
-    client.done();
+    client.queue_create("/a", b"");
+    client.expect_ok();
     set_many(&mut client, 2_000);
     let errors: Vec<i32> = (0..2_000).map(|_| client.reply().unwrap().header.err).collect();
     let refused = errors.iter().filter(|err| **err == ErrorCode::ThrottledOp.code()).count();
@@ -106,48 +106,48 @@ fn who_waits_too_long_is_refused_and_nothing_is_done() {
         refused > 0 && errors.iter().all(|err| [0, ErrorCode::ThrottledOp.code()].contains(err))
     );
     assert_eq!(world.metric("throttled_ops"), i64::try_from(refused).unwrap());
-    client.ask_data("/a");
+    client.queue_get("/a");
     let last = errors.iter().rposition(|err| *err == 0).unwrap();
-    assert_eq!(client.done().data(), last.to_string().as_bytes());
+    assert_eq!(client.expect_ok().data(), last.to_string().as_bytes());
 }
 
 #[test]
-fn one_large_request_too_many_ends_its_connection() {
-    let world = World::new(|config| {
+fn exceeding_large_request_budget_closes_connection() {
+    let world = TestServer::new(|config| {
         config.limits.large_request_threshold_bytes = Some(1_000);
         config.limits.large_request_max_bytes = 5_000;
     });
     let mut client = world.client();
-    client.ask_create("/a", b"");
-    client.done();
+    client.queue_create("/a", b"");
+    client.expect_ok();
     // One after the other they all fit.
     for _ in 0..3 {
-        client.ask_set("/a", &[1; 4_000]);
-        client.done();
+        client.queue_set("/a", &[1; 4_000]);
+        client.expect_ok();
     }
-    client.ask_set("/a", &[2; 6_000]);
+    client.queue_set("/a", &[2; 6_000]);
     client.flush();
     assert!(client.reply().is_none());
     assert_eq!(world.metric("large_requests_rejected"), 1);
     let mut other = world.client();
-    other.ask_data("/a");
-    assert_eq!(other.done().data(), [1; 4_000]);
+    other.queue_get("/a");
+    assert_eq!(other.expect_ok().data(), [1; 4_000]);
 }
 
 #[test]
-fn a_client_that_does_not_listen_holds_back_itself() {
+fn client_that_does_not_read_is_backpressured() {
     const LARGE: usize = 1_000_000;
-    let world = World::new(|_| {});
+    let world = TestServer::new(|_| {});
     let mut client = world.client();
-    client.ask_create("/a", &vec![7; LARGE]);
-    client.done();
+    client.queue_create("/a", &vec![7; LARGE]);
+    client.expect_ok();
     let asked = 300;
     (0..asked).for_each(|_| {
-        client.ask_data("/a");
+        client.queue_get("/a");
     });
     client.flush();
     // It is not read any more, and what it asked for is not built.
-    let received: i32 = world.await_word("cons", |answer| {
+    let received: i32 = world.wait_for_word("cons", |answer| {
         let line = answer.lines().find(|line| line.contains("[4]"))?;
         line.split_once("recved=")?.1.split_once(',')?.0.parse().ok()
     });
@@ -159,19 +159,19 @@ fn a_client_that_does_not_listen_holds_back_itself() {
 }
 
 #[test]
-fn a_flood_of_reads_leaves_others_their_turn() {
+fn read_flood_does_not_starve_other_clients() {
     const FLOOD: usize = 400_000;
-    let world = World::new(|_| {});
+    let world = TestServer::new(|_| {});
     let mut other = world.client();
-    other.ask_create("/a", b"");
-    other.done();
+    other.queue_create("/a", b"");
+    other.expect_ok();
     let mut flooding = world.client();
-    let mut listening = flooding.twin();
+    let mut listening = flooding.duplicate();
     let answered = AtomicUsize::new(0);
     thread::scope(|scope| {
         scope.spawn(|| {
             (0..FLOOD).for_each(|_| {
-                flooding.ask_data("/a");
+                flooding.queue_get("/a");
             });
             flooding.flush();
         });
@@ -185,23 +185,23 @@ fn a_flood_of_reads_leaves_others_their_turn() {
             thread::yield_now();
         }
         for _ in 0..20 {
-            other.ask_set("/a", b"");
-            other.done();
+            other.queue_set("/a", b"");
+            other.expect_ok();
         }
         assert!(answered.load(Ordering::Relaxed) < FLOOD);
     });
 }
 
 #[test]
-fn reads_behind_writes_keep_their_order() {
-    let world = World::new(|_| {});
+fn reads_after_writes_keep_their_order() {
+    let world = TestServer::new(|_| {});
     let mut client = world.client();
-    client.ask_create("/a", b"");
-    client.done();
+    client.queue_create("/a", b"");
+    client.expect_ok();
     for round in 0..5u8 {
-        client.ask_set("/a", &[round]);
+        client.queue_set("/a", &[round]);
         (0..300).for_each(|_| {
-            client.ask_data("/a");
+            client.queue_get("/a");
         });
     }
     client.flush();
@@ -212,12 +212,12 @@ fn reads_behind_writes_keep_their_order() {
 }
 
 #[test]
-fn a_small_request_for_an_endless_reply_is_refused() {
-    let world = World::new(|_| {});
+fn multi_read_with_oversized_reply_is_rejected() {
+    let world = TestServer::new(|_| {});
     let mut client = world.client();
-    client.ask_create("/a", &[7; 1_000_000]);
-    client.done();
-    client.ask(OpCode::MultiRead, |out| {
+    client.queue_create("/a", &[7; 1_000_000]);
+    client.expect_ok();
+    client.queue(OpCode::MultiRead, |out| {
         for _ in 0..2_300 {
             (OpCode::GetData.code(), false, -1).write_header(out);
             WatchRequest { path: "/a".into(), watch: false }.write(out);
@@ -226,8 +226,8 @@ fn a_small_request_for_an_endless_reply_is_refused() {
     });
     client.flush();
     assert_eq!(client.reply().unwrap().header.err, ErrorCode::MarshallingError.code());
-    client.ask_data("/a");
-    assert_eq!(client.done().data().len(), 1_000_000);
+    client.queue_get("/a");
+    assert_eq!(client.expect_ok().data().len(), 1_000_000);
 }
 
 /// What stands before each part of a multi.
@@ -242,21 +242,21 @@ impl WriteHeader for (i32, bool, i32) {
 }
 
 #[test]
-fn an_ending_connection_does_not_wait_for_a_deaf_client() {
-    let world = World::new(|config| {
+fn closing_connection_does_not_wait_for_stalled_client() {
+    let world = TestServer::new(|config| {
         config.sessions.tick_time_ms = 200;
         config.sessions.min_session_timeout_ms = 200;
         config.sessions.max_session_timeout_ms = 400;
     });
-    let mut deaf = world.client();
-    deaf.ask_create("/a", &[7; 1_000_000]);
-    deaf.done();
+    let mut stalled = world.client();
+    stalled.queue_create("/a", &[7; 1_000_000]);
+    stalled.expect_ok();
     // A write, and reads behind it: all replies come at once, and nobody takes them.
-    deaf.ask_set("/a", &[8; 1_000_000]);
+    stalled.queue_set("/a", &[8; 1_000_000]);
     (0..100).for_each(|_| {
-        deaf.ask_data("/a");
+        stalled.queue_get("/a");
     });
-    deaf.flush();
+    stalled.flush();
     // Its session ends, and so does the connection: what remains is the one that asks.
-    world.await_word("srvr", |answer| answer.contains("Connections: 1\n").then_some(()));
+    world.wait_for_word("srvr", |answer| answer.contains("Connections: 1\n").then_some(()));
 }

@@ -3,38 +3,44 @@
 use std::collections::BTreeMap;
 
 use base::Zxid;
-use session::{Outcome, Reply, Ticket};
+use session::{Outcome, Reply, RequestId};
 use wire::{
     AclResponse, ChildrenResponse, DataResponse, ErrorCode, Limits, LogEntry, MultiResult, Reader,
     Stat, Text, read_results,
 };
 
 use super::Violation;
-use super::model::{Model, Node, Told, parent};
-use crate::ask::Ask;
-use crate::history::{Fact, History, Life};
+use super::model::{Model, Node, WriteResult, parent};
+use crate::history::{History, SessionEvent, SessionHistory};
+use crate::operation::Operation;
 
 /// An answer, with what it answers.
-struct Seen<'h> {
-    life: &'h Life,
-    ask: &'h Ask,
+struct Exchange<'h> {
+    session_history: &'h SessionHistory,
+    operation: &'h Operation,
     reply: &'h Reply,
 }
 
 /// The answers of a life, in their order.
-fn seen(life: &Life) -> Vec<Seen<'_>> {
-    let mut asked: BTreeMap<Ticket, &Ask> = BTreeMap::new();
+fn seen(session_history: &SessionHistory) -> Vec<Exchange<'_>> {
+    let mut pending: BTreeMap<RequestId, &Operation> = BTreeMap::new();
     let mut seen = Vec::new();
-    for (_, fact) in &life.facts {
-        match fact {
-            Fact::Asked(ticket, ask) => {
-                asked.insert(*ticket, ask);
+    for (_, event) in &session_history.events {
+        match event {
+            SessionEvent::Requested(request_id, operation) => {
+                pending.insert(*request_id, operation);
             }
-            Fact::Done(ticket, Outcome::Answered(reply)) => {
-                let ask = asked.remove(ticket);
-                seen.extend(ask.map(|ask| Seen { life, ask, reply }));
+            SessionEvent::Completed(request_id, Outcome::Answered(reply)) => {
+                let operation = pending.remove(request_id);
+                seen.extend(operation.map(|operation| Exchange {
+                    session_history,
+                    operation,
+                    reply,
+                }));
             }
-            Fact::Done(..) | Fact::Fired(_) | Fact::Changed(_) => {}
+            SessionEvent::Completed(..)
+            | SessionEvent::WatchFired(_)
+            | SessionEvent::StateChanged(_) => {}
         }
     }
     seen
@@ -42,13 +48,13 @@ fn seen(life: &Life) -> Vec<Seen<'_>> {
 
 /// The number of answers, and what the log has made.
 pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(usize, Model), Violation> {
-    let mut answers: Vec<Seen<'_>> = history.lives.iter().flat_map(seen).collect();
-    answers.sort_by_cached_key(|seen| (seen.reply.zxid, !seen.ask.is_write()));
-    let count = answers.len();
-    let mut answers = answers.into_iter().peekable();
+    let mut replies: Vec<Exchange<'_>> = history.sessions.iter().flat_map(seen).collect();
+    replies.sort_by_cached_key(|seen| (seen.reply.zxid, !seen.operation.is_write()));
+    let count = replies.len();
+    let mut replies = replies.into_iter().peekable();
     let mut model = Model::new();
-    while let Some(seen) = answers.next_if(|seen| seen.reply.zxid.0 == 0) {
-        judge_read(&model, &seen)?;
+    while let Some(seen) = replies.next_if(|seen| seen.reply.zxid.0 == 0) {
+        check_read(&model, &seen)?;
     }
     let mut last = Zxid::ZERO;
     for entry in log {
@@ -59,70 +65,75 @@ pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(usize, M
         last = next;
         let zxid = next.0;
         // The write that is this transaction comes first: see above.
-        let write = answers.peek().filter(|seen| seen.reply.zxid.0 == zxid && seen.ask.is_write());
-        let verdict = write.and_then(|seen| model.verdict(seen.ask, seen.life.is_friend));
-        let told = model.apply(entry)?;
-        if let Some((seen, verdict)) = answers.peek().zip(verdict)
-            && told.refusal() != verdict
+        let write =
+            replies.peek().filter(|seen| seen.reply.zxid.0 == zxid && seen.operation.is_write());
+        let expected_error = write.and_then(|seen| {
+            model.expected_error(seen.operation, seen.session_history.is_authenticated)
+        });
+        let actual = model.apply(entry)?;
+        if let Some((seen, expected_error)) = replies.peek().zip(expected_error)
+            && actual.error_code() != expected_error
         {
-            return Err(wrong(seen, &format!("{told:?}, which should be {verdict}")));
+            return Err(mismatch(seen, &format!("{actual:?}, which should be {expected_error}")));
         }
-        while let Some(seen) = answers.next_if(|seen| seen.reply.zxid.0 == zxid) {
-            if !seen.ask.is_write() {
-                judge_read(&model, &seen)?;
-            } else if seen.life.session() != Some(header.session) {
-                return Err(wrong(&seen, &format!("the write of {}", header.session)));
-            } else if answer_to_write(&seen).as_ref() != Some(&told) {
-                return Err(wrong(&seen, &format!("{told:?}")));
+        while let Some(seen) = replies.next_if(|seen| seen.reply.zxid.0 == zxid) {
+            if !seen.operation.is_write() {
+                check_read(&model, &seen)?;
+            } else if seen.session_history.session() != Some(header.session) {
+                return Err(mismatch(&seen, &format!("the write of {}", header.session)));
+            } else if decode_write_result(&seen).as_ref() != Some(&actual) {
+                return Err(mismatch(&seen, &format!("{actual:?}")));
             }
         }
     }
-    match answers.next() {
-        Some(seen) => Err(wrong(&seen, "a state that is lost")),
+    match replies.next() {
+        Some(seen) => Err(mismatch(&seen, "a state that is lost")),
         None => Ok((count, model)),
     }
 }
 
-fn wrong(seen: &Seen<'_>, expected: &str) -> Violation {
-    let Seen { ask, reply, .. } = seen;
-    let what = format!("{ask} was answered {reply:?}; the log says {expected}");
+fn mismatch(seen: &Exchange<'_>, expected: &str) -> Violation {
+    let Exchange { operation, reply, .. } = seen;
+    let what = format!("{operation} was answered {reply:?}; the log says {expected}");
     Violation::new("answers", what)
 }
 
-fn answer_to_write(seen: &Seen<'_>) -> Option<Told> {
+fn decode_write_result(seen: &Exchange<'_>) -> Option<WriteResult> {
     let Reply { err, body, .. } = seen.reply;
     if *err != 0 {
-        return Some(Told::Failed(*err));
+        return Some(WriteResult::Failed(*err));
     }
     let mut input = Reader::new(body, Limits::default());
-    Some(match seen.ask {
-        Ask::Create { .. } => {
+    Some(match seen.operation {
+        Operation::Create { .. } => {
             let path: Text<'_> = input.read().ok()?;
-            Told::Created(path.into_owned(), input.read().ok()?)
+            WriteResult::Created(path.into_owned(), input.read().ok()?)
         }
-        Ask::SetData { .. } | Ask::SetAcl { .. } => Told::Set(input.read().ok()?),
-        Ask::Delete { .. } => Told::Deleted,
-        Ask::Multi(_) => {
-            Told::Multi(read_results(&mut input).ok()?.iter().map(Told::part).collect())
+        Operation::SetData { .. } | Operation::SetAcl { .. } => {
+            WriteResult::Set(input.read().ok()?)
         }
+        Operation::Delete { .. } => WriteResult::Deleted,
+        Operation::Multi(_) => WriteResult::Multi(
+            read_results(&mut input).ok()?.iter().map(WriteResult::from_multi_result).collect(),
+        ),
         _ => return None,
     })
 }
 
 /// The names of a node's children, in order.
 fn names<'m>(model: &'m Model, path: &str) -> Vec<&'m str> {
-    let below = model.below(path).filter(|below| parent(below) == path);
+    let below = model.descendants(path).filter(|below| parent(below) == path);
     below.filter_map(|below| Some(below.rsplit_once('/')?.1)).collect()
 }
 
 /// What a part of a multiRead must be answered.
-fn part<'m>(model: &'m Model, ask: &Ask) -> MultiResult<'m> {
-    let found = match ask {
-        Ask::GetData { path, .. } => {
+fn part<'m>(model: &'m Model, operation: &Operation) -> MultiResult<'m> {
+    let found = match operation {
+        Operation::GetData { path, .. } => {
             let node = model.nodes.get(path);
             node.map(|node| MultiResult::Data(Some(&node.data), node.stat))
         }
-        Ask::GetChildren { path, .. } if model.nodes.contains_key(path) => {
+        Operation::GetChildren { path, .. } if model.nodes.contains_key(path) => {
             let names = names(model, path).into_iter().map(Text::from).collect();
             Some(MultiResult::Children(names))
         }
@@ -131,70 +142,74 @@ fn part<'m>(model: &'m Model, ask: &Ask) -> MultiResult<'m> {
     found.unwrap_or(MultiResult::Error(ErrorCode::NoNode.code()))
 }
 
-fn judge_multi_read(model: &Model, seen: &Seen<'_>, parts: &[Ask]) -> Result<(), Violation> {
+fn check_multi_read(
+    model: &Model,
+    seen: &Exchange<'_>,
+    parts: &[Operation],
+) -> Result<(), Violation> {
     let results = read_results(&mut Reader::new(&seen.reply.body, Limits::default()));
     let in_order = |result| match result {
         MultiResult::Children(names) => MultiResult::Children(sorted(names)),
         other => other,
     };
-    let told = results.map(|results| results.into_iter().map(in_order).collect());
-    let expected: Vec<_> = parts.iter().map(|ask| part(model, ask)).collect();
-    if seen.reply.err == 0 && told.as_ref() == Ok(&expected) {
+    let actual = results.map(|results| results.into_iter().map(in_order).collect());
+    let expected: Vec<_> = parts.iter().map(|operation| part(model, operation)).collect();
+    if seen.reply.err == 0 && actual.as_ref() == Ok(&expected) {
         return Ok(());
     }
-    Err(wrong(seen, &format!("{expected:?}")))
+    Err(mismatch(seen, &format!("{expected:?}")))
 }
 
 /// The session's own, in any order.
-fn judge_ephemerals(model: &Model, seen: &Seen<'_>, prefix: &str) -> Result<(), Violation> {
-    let session = seen.life.session();
+fn check_ephemerals(model: &Model, seen: &Exchange<'_>, prefix: &str) -> Result<(), Violation> {
+    let session = seen.session_history.session();
     let is_own =
         |(_, node): &(&String, &Node)| Some(node.stat.ephemeral_owner) == session.map(|id| id.0);
-    let own = model.beginning_with(prefix.to_owned()).filter(is_own);
+    let own = model.with_prefix(prefix.to_owned()).filter(is_own);
     let expected: Vec<&str> = own.map(|(path, _)| &**path).collect();
-    let told = Reader::new(&seen.reply.body, Limits::default()).read::<Vec<Text<'_>>>();
-    if seen.reply.err == 0 && told.map(sorted).is_ok_and(|told| told == expected) {
+    let actual = Reader::new(&seen.reply.body, Limits::default()).read::<Vec<Text<'_>>>();
+    if seen.reply.err == 0 && actual.map(sorted).is_ok_and(|actual| actual == expected) {
         return Ok(());
     }
-    Err(wrong(seen, &format!("{expected:?}")))
+    Err(mismatch(seen, &format!("{expected:?}")))
 }
 
-fn judge_read(model: &Model, seen: &Seen<'_>) -> Result<(), Violation> {
-    let path = match seen.ask {
-        Ask::Exists { path, .. }
-        | Ask::GetData { path, .. }
-        | Ask::GetChildren { path, .. }
-        | Ask::GetAcl { path }
-        | Ask::CountBelow { path } => path,
-        Ask::GetEphemerals { prefix } => return judge_ephemerals(model, seen, prefix),
-        Ask::MultiRead(parts) => return judge_multi_read(model, seen, parts),
+fn check_read(model: &Model, seen: &Exchange<'_>) -> Result<(), Violation> {
+    let path = match seen.operation {
+        Operation::Exists { path, .. }
+        | Operation::GetData { path, .. }
+        | Operation::GetChildren { path, .. }
+        | Operation::GetAcl { path }
+        | Operation::CountDescendants { path } => path,
+        Operation::GetEphemerals { prefix } => return check_ephemerals(model, seen, prefix),
+        Operation::MultiRead(parts) => return check_multi_read(model, seen, parts),
         _ => return Ok(()),
     };
     let Some(node) = model.nodes.get(path) else {
-        let is_right = seen.reply.err == ErrorCode::NoNode.code();
-        return if is_right { Ok(()) } else { Err(wrong(seen, "that there is no such node")) };
+        let is_correct = seen.reply.err == ErrorCode::NoNode.code();
+        return if is_correct { Ok(()) } else { Err(mismatch(seen, "that there is no such node")) };
     };
     let mut input = Reader::new(&seen.reply.body, Limits::default());
-    let told = match seen.ask {
-        Ask::Exists { .. } => input.read::<Stat>().ok() == Some(node.stat),
-        Ask::GetData { .. } => input.read::<DataResponse<'_>>().is_ok_and(|told| {
-            (told.data.unwrap_or_default(), told.stat) == (&node.data[..], node.stat)
+    let actual = match seen.operation {
+        Operation::Exists { .. } => input.read::<Stat>().ok() == Some(node.stat),
+        Operation::GetData { .. } => input.read::<DataResponse<'_>>().is_ok_and(|actual| {
+            (actual.data.unwrap_or_default(), actual.stat) == (&node.data[..], node.stat)
         }),
-        Ask::CountBelow { .. } => {
-            let count = model.below(path).count();
-            input.read::<i32>().ok().and_then(|told| usize::try_from(told).ok()) == Some(count)
+        Operation::CountDescendants { .. } => {
+            let count = model.descendants(path).count();
+            input.read::<i32>().ok().and_then(|actual| usize::try_from(actual).ok()) == Some(count)
         }
-        Ask::GetAcl { .. } => input
-            .read::<AclResponse<'_>>()
-            .is_ok_and(|told| (&told.acl[..], told.stat) == (&node.rights.acl()[..], node.stat)),
+        Operation::GetAcl { .. } => input.read::<AclResponse<'_>>().is_ok_and(|actual| {
+            (&actual.acl[..], actual.stat) == (&node.permissions.acl()[..], node.stat)
+        }),
         _ => {
             let children = input.read::<ChildrenResponse<'_>>().ok();
-            let told = children.map(|told| sorted(told.children));
-            told.is_some_and(|told| told == names(model, path))
+            let actual = children.map(|actual| sorted(actual.children));
+            actual.is_some_and(|actual| actual == names(model, path))
                 && input.read::<Stat>().ok() == Some(node.stat)
         }
     };
-    if told && seen.reply.err == 0 { Ok(()) } else { Err(wrong(seen, &format!("{node:?}"))) }
+    if actual && seen.reply.err == 0 { Ok(()) } else { Err(mismatch(seen, &format!("{node:?}"))) }
 }
 
 fn sorted(mut names: Vec<Text<'_>>) -> Vec<Text<'_>> {

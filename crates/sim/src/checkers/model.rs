@@ -10,41 +10,41 @@ use wire::{
 };
 
 use super::Violation;
-use crate::ask::{Ask, Rights};
+use crate::operation::{Operation, Permissions};
 
 /// What a part of a multi is told that another has failed behind it.
-const UNDONE: i32 = 0;
+const ROLLED_BACK: i32 = 0;
 
 /// What the writer of a transaction is told.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Told {
+pub(crate) enum WriteResult {
     Created(String, Stat),
     Deleted,
     Set(Stat),
     Checked,
     Failed(i32),
-    Multi(Vec<Told>),
+    Multi(Vec<WriteResult>),
     Nothing,
 }
 
-impl Told {
+impl WriteResult {
     /// The error that came instead; of a multi that of its first part.
-    pub(crate) fn refusal(&self) -> i32 {
+    pub(crate) fn error_code(&self) -> i32 {
         match self {
-            Told::Failed(code) => *code,
-            Told::Multi(parts) => parts.first().map_or(0, Told::refusal),
+            WriteResult::Failed(code) => *code,
+            WriteResult::Multi(parts) => parts.first().map_or(0, WriteResult::error_code),
             _ => 0,
         }
     }
 
     /// A part of the answer to a multi.
-    pub(crate) fn part(result: &MultiResult<'_>) -> Told {
+    pub(crate) fn from_multi_result(result: &MultiResult<'_>) -> WriteResult {
         match result {
-            MultiResult::Create2(path, stat) => Told::Created(path.to_string(), *stat),
-            MultiResult::Delete => Told::Deleted,
-            MultiResult::SetData(stat) => Told::Set(*stat),
-            MultiResult::Check => Told::Checked,
-            MultiResult::Error(code) => Told::Failed(*code),
+            MultiResult::Create2(path, stat) => WriteResult::Created(path.to_string(), *stat),
+            MultiResult::Delete => WriteResult::Deleted,
+            MultiResult::SetData(stat) => WriteResult::Set(*stat),
+            MultiResult::Check => WriteResult::Checked,
+            MultiResult::Error(code) => WriteResult::Failed(*code),
             other => unreachable!("{other:?} was not asked for"),
         }
     }
@@ -60,7 +60,7 @@ pub(crate) struct Change {
 
 /// What a node lasts for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lasts {
+pub(crate) enum Lifetime {
     Always,
     /// As long as its session.
     Session,
@@ -74,8 +74,8 @@ pub(crate) enum Lasts {
 pub(crate) struct Node {
     pub(crate) data: Vec<u8>,
     pub(crate) stat: Stat,
-    pub(crate) rights: Rights,
-    lasts: Lasts,
+    pub(crate) permissions: Permissions,
+    lifetime: Lifetime,
 }
 
 /// The tree after some transactions.
@@ -100,7 +100,12 @@ impl Model {
         let node = |children| {
             // What clients see counts from before the children that were always there.
             let stat = Stat { num_children: children, cversion: -children, ..Stat::default() };
-            Node { data: Vec::new(), stat, rights: Rights::ALL, lasts: Lasts::Always }
+            Node {
+                data: Vec::new(),
+                stat,
+                permissions: Permissions::ALL,
+                lifetime: Lifetime::Always,
+            }
         };
         let mut nodes = BTreeMap::from([("/".into(), node(1)), ("/zookeeper".into(), node(2))]);
         for child in ["/zookeeper/config", "/zookeeper/quota"] {
@@ -110,36 +115,36 @@ impl Model {
     }
 
     /// Carries out the next entry of the log.
-    pub(crate) fn apply(&mut self, entry: &LogEntry<'_>) -> Result<Told, Violation> {
-        self.carry_out(&entry.header, &entry.txn)
+    pub(crate) fn apply(&mut self, entry: &LogEntry<'_>) -> Result<WriteResult, Violation> {
+        self.apply_txn(&entry.header, &entry.txn)
     }
 
     /// The nodes whose paths begin so, in order.
-    pub(crate) fn beginning_with(&self, prefix: String) -> impl Iterator<Item = (&String, &Node)> {
+    pub(crate) fn with_prefix(&self, prefix: String) -> impl Iterator<Item = (&String, &Node)> {
         let from = self.nodes.range::<str, _>((Bound::Included(&*prefix), Bound::Unbounded));
         from.take_while(move |(path, _)| path.starts_with(&prefix))
     }
 
     /// The paths of all that is below a node, in order.
-    pub(crate) fn below<'m>(&'m self, path: &str) -> impl Iterator<Item = &'m str> + use<'m> {
-        let below = self.beginning_with([path.trim_end_matches('/'), "/"].concat());
+    pub(crate) fn descendants<'m>(&'m self, path: &str) -> impl Iterator<Item = &'m str> + use<'m> {
+        let below = self.with_prefix([path.trim_end_matches('/'), "/"].concat());
         below.map(|(path, _)| path.as_str()).filter(|path| *path != "/")
     }
 
-    fn carry_out(&mut self, header: &TxnHeader, txn: &Txn<'_>) -> Result<Told, Violation> {
+    fn apply_txn(&mut self, header: &TxnHeader, txn: &Txn<'_>) -> Result<WriteResult, Violation> {
         let zxid = header.zxid;
         Ok(match txn {
             Txn::Create(create) | Txn::Create2(create) => {
-                let lasts = if create.ephemeral { Lasts::Session } else { Lasts::Always };
-                self.create(header, &create.path, create.data, create.acl.as_deref(), lasts)?
+                let lifetime = if create.ephemeral { Lifetime::Session } else { Lifetime::Always };
+                self.create(header, &create.path, create.data, create.acl.as_deref(), lifetime)?
             }
             Txn::CreateContainer(create) => {
-                let lasts = Lasts::Children;
-                self.create(header, &create.path, create.data, create.acl.as_deref(), lasts)?
+                let lifetime = Lifetime::Children;
+                self.create(header, &create.path, create.data, create.acl.as_deref(), lifetime)?
             }
             Txn::CreateTtl(create) => {
-                let lasts = Lasts::Ttl(create.ttl_ms);
-                self.create(header, &create.path, create.data, create.acl.as_deref(), lasts)?
+                let lifetime = Lifetime::Ttl(create.ttl_ms);
+                self.create(header, &create.path, create.data, create.acl.as_deref(), lifetime)?
             }
             Txn::Delete(delete) => self.delete(zxid, &delete.path)?,
             Txn::DeleteContainer(delete) => {
@@ -149,12 +154,12 @@ impl Model {
             Txn::SetAcl(set) => {
                 let node = self.nodes.get_mut(&*set.path);
                 let node = node.ok_or_else(|| missing(zxid, &set.path))?;
-                node.rights = Rights::of(set.acl.as_deref());
+                node.permissions = Permissions::from_acl(set.acl.as_deref());
                 node.stat.aversion = set.version;
-                Told::Set(node.stat)
+                WriteResult::Set(node.stat)
             }
             Txn::SetData(set) => {
-                self.write(zxid, set.data)?;
+                self.record_write(zxid, set.data)?;
                 let node = self.nodes.get_mut(&*set.path);
                 let node = node.ok_or_else(|| missing(zxid, &set.path))?;
                 node.data = set.data.unwrap_or_default().to_vec();
@@ -162,23 +167,23 @@ impl Model {
                 (node.stat.version, node.stat.mzxid) = (set.version, zxid);
                 node.stat.mtime = header.time_ms;
                 let stat = node.stat;
-                self.note(zxid, EventType::NodeDataChanged, &set.path);
-                Told::Set(stat)
+                self.record_change(zxid, EventType::NodeDataChanged, &set.path);
+                WriteResult::Set(stat)
             }
-            Txn::Check(_) => Told::Checked,
+            Txn::Check(_) => WriteResult::Checked,
             Txn::CreateSession(_) => {
                 self.sessions.insert(header.session);
-                Told::Nothing
+                WriteResult::Nothing
             }
             Txn::CloseSession(closing) => {
                 for path in closing.iter().flat_map(|closing| &closing.paths) {
                     self.delete(zxid, path)?;
                 }
                 self.end_session(zxid, header.session)?;
-                Told::Nothing
+                WriteResult::Nothing
             }
-            Txn::Error(code) => Told::Failed(*code),
-            Txn::Multi(parts) => Told::Multi(self.multi(header, parts)?),
+            Txn::Error(code) => WriteResult::Failed(*code),
+            Txn::Multi(parts) => WriteResult::Multi(self.multi(header, parts)?),
             Txn::Reconfig(_) => {
                 return Err(Violation::new("log", format!("{txn:?} was not asked for")));
             }
@@ -186,7 +191,7 @@ impl Model {
     }
 
     /// Notes that data is written, which happens once, whatever became of its writer's connection.
-    fn write(&mut self, zxid: Zxid, data: Option<&[u8]>) -> Result<(), Violation> {
+    fn record_write(&mut self, zxid: Zxid, data: Option<&[u8]>) -> Result<(), Violation> {
         let data = data.unwrap_or_default();
         if self.written.insert(data.to_vec()) {
             return Ok(());
@@ -201,11 +206,12 @@ impl Model {
         path: &str,
         data: Option<&[u8]>,
         acl: Option<&[Acl<'_>]>,
-        lasts: Lasts,
-    ) -> Result<Told, Violation> {
+        lifetime: Lifetime,
+    ) -> Result<WriteResult, Violation> {
         let TxnHeader { zxid, time_ms, session, .. } = *header;
-        self.write(zxid, data)?;
-        let (data, is_ephemeral) = (data.unwrap_or_default().to_vec(), lasts == Lasts::Session);
+        self.record_write(zxid, data)?;
+        let (data, is_ephemeral) =
+            (data.unwrap_or_default().to_vec(), lifetime == Lifetime::Session);
         if is_ephemeral && !self.sessions.contains(&session) {
             let what = format!("{path} is created at {zxid} for {session}, which is over");
             return Err(Violation::new("ephemerals", what));
@@ -220,23 +226,23 @@ impl Model {
             data_length: i32::try_from(data.len()).unwrap_or(i32::MAX),
             ..Stat::default()
         };
-        let node = Node { data, stat, rights: Rights::of(acl), lasts };
+        let node = Node { data, stat, permissions: Permissions::from_acl(acl), lifetime };
         if self.nodes.insert(path.into(), node).is_some() {
             return Err(Violation::new("log", format!("{path} is there twice at {zxid}")));
         }
         self.count_child(zxid, path, 1)?;
-        self.note(zxid, EventType::NodeCreated, path);
-        self.note(zxid, EventType::NodeChildrenChanged, parent(path));
-        Ok(Told::Created(path.into(), stat))
+        self.record_change(zxid, EventType::NodeCreated, path);
+        self.record_change(zxid, EventType::NodeChildrenChanged, parent(path));
+        Ok(WriteResult::Created(path.into(), stat))
     }
 
     /// The server removes of its own accord what nobody needs, and nothing else.
     fn check_reaped(&self, header: &TxnHeader, path: &str) -> Result<(), Violation> {
         let node = self.nodes.get(path).ok_or_else(|| missing(header.zxid, path))?;
-        let is_due = match node.lasts {
-            Lasts::Always | Lasts::Session => false,
-            Lasts::Children => node.stat.cversion > 0,
-            Lasts::Ttl(ttl_ms) => header.time_ms - node.stat.mtime > ttl_ms,
+        let is_due = match node.lifetime {
+            Lifetime::Always | Lifetime::Session => false,
+            Lifetime::Children => node.stat.cversion > 0,
+            Lifetime::Ttl(ttl_ms) => header.time_ms - node.stat.mtime > ttl_ms,
         };
         if is_due {
             return Ok(());
@@ -247,38 +253,46 @@ impl Model {
 
     /// The error with which a write must be answered now, or the first part of a multi; 0 if it must be carried out.
     /// None of what is no write. Friends may do more than others.
-    pub(crate) fn verdict(&self, ask: &Ask, is_friend: bool) -> Option<i32> {
-        let demand = |path: &str, perms: i32| self.demand(path, perms, is_friend);
-        let refused = match ask {
-            Ask::Create { path, mode, .. } => {
+    pub(crate) fn expected_error(
+        &self,
+        operation: &Operation,
+        is_authenticated: bool,
+    ) -> Option<i32> {
+        let demand = |path: &str, perms: i32| self.check_access(path, perms, is_authenticated);
+        let refused = match operation {
+            Operation::Create { path, mode, .. } => {
                 // Names with a number are new.
                 let is_new = mode.is_sequential() || !self.nodes.contains_key(path);
-                demand(parent(path), Perms::CREATE).and_then(|above| match above.lasts {
-                    _ if !is_new => Err(ErrorCode::NodeExists),
-                    Lasts::Session => Err(ErrorCode::NoChildrenForEphemerals),
-                    Lasts::Always | Lasts::Children | Lasts::Ttl(_) => Ok(()),
+                demand(parent(path), Perms::CREATE).and_then(|parent_node| {
+                    match parent_node.lifetime {
+                        _ if !is_new => Err(ErrorCode::NodeExists),
+                        Lifetime::Session => Err(ErrorCode::NoChildrenForEphemerals),
+                        Lifetime::Always | Lifetime::Children | Lifetime::Ttl(_) => Ok(()),
+                    }
                 })
             }
-            Ask::Delete { path, version } => {
+            Operation::Delete { path, version } => {
                 let node = demand(parent(path), Perms::DELETE).and_then(|_| self.node(path));
                 node.and_then(|node| {
-                    expect(*version, node.stat.version)?;
+                    check_version(*version, node.stat.version)?;
                     if node.stat.num_children > 0 { Err(ErrorCode::NotEmpty) } else { Ok(()) }
                 })
             }
-            Ask::SetData { path, version, .. } => {
+            Operation::SetData { path, version, .. } => {
                 let node = demand(path, Perms::WRITE);
-                node.and_then(|node| expect(*version, node.stat.version))
+                node.and_then(|node| check_version(*version, node.stat.version))
             }
-            Ask::SetAcl { path, version, .. } => {
+            Operation::SetAcl { path, version, .. } => {
                 let node = demand(path, Perms::ADMIN);
-                node.and_then(|node| expect(*version, node.stat.aversion))
+                node.and_then(|node| check_version(*version, node.stat.aversion))
             }
-            Ask::Check { path, version } => {
+            Operation::Check { path, version } => {
                 let node = demand(path, Perms::READ);
-                node.and_then(|node| expect(*version, node.stat.version))
+                node.and_then(|node| check_version(*version, node.stat.version))
             }
-            Ask::Multi(parts) => return self.verdict(parts.first()?, is_friend),
+            Operation::Multi(parts) => {
+                return self.expected_error(parts.first()?, is_authenticated);
+            }
             _ => return None,
         };
         Some(refused.err().map_or(0, ErrorCode::code))
@@ -288,12 +302,21 @@ impl Model {
         self.nodes.get(path).ok_or(ErrorCode::NoNode)
     }
 
-    fn demand(&self, path: &str, perms: i32, is_friend: bool) -> Result<&Node, ErrorCode> {
+    fn check_access(
+        &self,
+        path: &str,
+        perms: i32,
+        is_authenticated: bool,
+    ) -> Result<&Node, ErrorCode> {
         let node = self.node(path)?;
-        if node.rights.allow(perms, is_friend) { Ok(node) } else { Err(ErrorCode::NoAuth) }
+        if node.permissions.allows(perms, is_authenticated) {
+            Ok(node)
+        } else {
+            Err(ErrorCode::NoAuth)
+        }
     }
 
-    fn delete(&mut self, zxid: Zxid, path: &str) -> Result<Told, Violation> {
+    fn delete(&mut self, zxid: Zxid, path: &str) -> Result<WriteResult, Violation> {
         let node = self.nodes.remove(path).ok_or_else(|| missing(zxid, path))?;
         if node.stat.num_children > 0 {
             return Err(Violation::new(
@@ -302,16 +325,17 @@ impl Model {
             ));
         }
         self.count_child(zxid, path, -1)?;
-        self.note(zxid, EventType::NodeDeleted, path);
-        self.note(zxid, EventType::NodeChildrenChanged, parent(path));
-        Ok(Told::Deleted)
+        self.record_change(zxid, EventType::NodeDeleted, path);
+        self.record_change(zxid, EventType::NodeChildrenChanged, parent(path));
+        Ok(WriteResult::Deleted)
     }
 
     fn count_child(&mut self, zxid: Zxid, path: &str, by: i32) -> Result<(), Violation> {
-        let above = self.nodes.get_mut(parent(path)).ok_or_else(|| missing(zxid, parent(path)))?;
-        above.stat.num_children += by;
-        above.stat.cversion += 1;
-        above.stat.pzxid = zxid;
+        let parent_node =
+            self.nodes.get_mut(parent(path)).ok_or_else(|| missing(zxid, parent(path)))?;
+        parent_node.stat.num_children += by;
+        parent_node.stat.cversion += 1;
+        parent_node.stat.pzxid = zxid;
         Ok(())
     }
 
@@ -326,27 +350,31 @@ impl Model {
         })
     }
 
-    fn multi(&mut self, header: &TxnHeader, parts: &[SubTxn<'_>]) -> Result<Vec<Told>, Violation> {
+    fn multi(
+        &mut self,
+        header: &TxnHeader,
+        parts: &[SubTxn<'_>],
+    ) -> Result<Vec<WriteResult>, Violation> {
         let has_failed = parts.iter().any(|part| part.op == OpCode::Error.code());
-        let carried_out = parts.iter().map(|part| {
+        let results = parts.iter().map(|part| {
             let txn = part.txn(Limits::default());
             let txn = txn.map_err(|error| Violation::new("log", error.to_string()))?;
             match txn {
-                Txn::Error(code) => Ok(Told::Failed(code)),
-                _ if has_failed => Ok(Told::Failed(UNDONE)),
-                txn => self.carry_out(header, &txn),
+                Txn::Error(code) => Ok(WriteResult::Failed(code)),
+                _ if has_failed => Ok(WriteResult::Failed(ROLLED_BACK)),
+                txn => self.apply_txn(header, &txn),
             }
         });
-        carried_out.collect()
+        results.collect()
     }
 
-    fn note(&mut self, zxid: Zxid, kind: EventType, path: &str) {
+    fn record_change(&mut self, zxid: Zxid, kind: EventType, path: &str) {
         self.changes.push(Change { zxid: zxid.0, kind, path: path.into() });
     }
 }
 
 /// Whether a version is the one that the writer expects; -1 is any.
-fn expect(expected: i32, version: i32) -> Result<(), ErrorCode> {
+fn check_version(expected: i32, version: i32) -> Result<(), ErrorCode> {
     if expected == -1 || expected == version { Ok(()) } else { Err(ErrorCode::BadVersion) }
 }
 

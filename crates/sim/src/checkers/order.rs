@@ -3,60 +3,62 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use session::{Outcome, Ticket};
+use session::{Outcome, RequestId};
 use wire::{LogEntry, Txn};
 
 use super::Violation;
-use crate::ask::Ask;
-use crate::history::{Fact, History};
+use crate::history::{History, SessionEvent};
+use crate::operation::Operation;
 
 pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(), Violation> {
-    for life in &history.lives {
+    for session in &history.sessions {
         let mut seen = 0;
-        for (_, fact) in &life.facts {
-            if let Fact::Done(ticket, Outcome::Answered(reply)) = fact {
+        for (_, event) in &session.events {
+            if let SessionEvent::Completed(request_id, Outcome::Answered(reply)) = event {
                 if reply.zxid.0 < seen {
-                    let what = format!("{ticket:?} shows {} after {seen:#x}", reply.zxid);
+                    let what = format!("{request_id:?} shows {} after {seen:#x}", reply.zxid);
                     return Err(Violation::new("order", what));
                 }
                 seen = reply.zxid.0;
             }
         }
     }
-    first_in_first_out(history, &written(log))?;
-    acknowledged(history)
+    check_fifo(history, &written(log))?;
+    check_acknowledged(history)
 }
 
 /// A write may be carried out although its answer was lost; then it comes before all that was asked for later.
-fn first_in_first_out(history: &History, written: &HashMap<&[u8], i64>) -> Result<(), Violation> {
-    for life in &history.lives {
-        let mut asked: BTreeMap<Ticket, &Ask> = BTreeMap::new();
+fn check_fifo(history: &History, written: &HashMap<&[u8], i64>) -> Result<(), Violation> {
+    for session in &history.sessions {
+        let mut pending: BTreeMap<RequestId, &Operation> = BTreeMap::new();
         // Of each lost write that was carried out: its ticket, and its transaction.
-        let mut lost: Vec<(Ticket, i64)> = Vec::new();
-        for (_, fact) in &life.facts {
-            match fact {
-                Fact::Asked(ticket, ask) => {
-                    asked.insert(*ticket, ask);
+        let mut lost: Vec<(RequestId, i64)> = Vec::new();
+        for (_, event) in &session.events {
+            match event {
+                SessionEvent::Requested(request_id, operation) => {
+                    pending.insert(*request_id, operation);
                 }
-                Fact::Done(ticket, Outcome::ConnectionLost) => {
-                    let data = asked.remove(ticket).and_then(Ask::data);
+                SessionEvent::Completed(request_id, Outcome::ConnectionLost) => {
+                    let data = pending.remove(request_id).and_then(Operation::data);
                     let zxid = data.and_then(|data| written.get(data.as_bytes()));
-                    lost.extend(zxid.map(|zxid| (*ticket, *zxid)));
+                    lost.extend(zxid.map(|zxid| (*request_id, *zxid)));
                 }
-                Fact::Done(ticket, Outcome::Answered(reply)) => {
-                    asked.remove(ticket);
+                SessionEvent::Completed(request_id, Outcome::Answered(reply)) => {
+                    pending.remove(request_id);
                     // Later answers show no less.
                     lost.retain(|(_, at)| *at > reply.zxid.0);
-                    let earlier = lost.iter().find(|(lost, _)| lost < ticket);
+                    let earlier = lost.iter().find(|(lost, _)| lost < request_id);
                     if let Some((lost, at)) = earlier {
                         let what = format!(
-                            "{ticket:?} shows {}, though {lost:?} was asked before, and done at {at:#x}",
+                            "{request_id:?} shows {}, though {lost:?} was asked before, and done at {at:#x}",
                             reply.zxid
                         );
                         return Err(Violation::new("order", what));
                     }
                 }
-                Fact::Done(..) | Fact::Fired(_) | Fact::Changed(_) => {}
+                SessionEvent::Completed(..)
+                | SessionEvent::WatchFired(_)
+                | SessionEvent::StateChanged(_) => {}
             }
         }
     }
@@ -78,38 +80,42 @@ fn written<'l>(log: &[LogEntry<'l>]) -> HashMap<&'l [u8], i64> {
     entries.collect()
 }
 
-fn acknowledged(history: &History) -> Result<(), Violation> {
-    let numbered = history.lives.iter().enumerate();
-    let mut facts: Vec<(u64, usize, &Fact)> = numbered
-        .flat_map(|(life, facts)| facts.facts.iter().map(move |(at, fact)| (*at, life, fact)))
+fn check_acknowledged(history: &History) -> Result<(), Violation> {
+    let numbered = history.sessions.iter().enumerate();
+    let mut facts: Vec<(u64, usize, &SessionEvent)> = numbered
+        .flat_map(|(session, facts)| {
+            facts.events.iter().map(move |(at, event)| (*at, session, event))
+        })
         .collect();
     facts.sort_by_key(|(at, ..)| *at);
     // The newest state that anybody had seen when each request was made.
-    let mut floors: BTreeMap<(usize, Ticket), i64> = BTreeMap::new();
+    let mut floors: BTreeMap<(usize, RequestId), i64> = BTreeMap::new();
     let (mut newest, mut newest_at) = (0, 0);
     let mut before = 0;
-    for (at, life, fact) in facts {
+    for (at, session, event) in facts {
         if at > newest_at {
             (before, newest_at) = (newest, at);
         }
-        match fact {
-            Fact::Asked(ticket, ask) => {
-                if history.is_alone || matches!(ask, Ask::Sync) {
-                    floors.insert((life, *ticket), before);
+        match event {
+            SessionEvent::Requested(request_id, operation) => {
+                if history.is_standalone || matches!(operation, Operation::Sync) {
+                    floors.insert((session, *request_id), before);
                 }
             }
-            Fact::Done(ticket, Outcome::Answered(reply)) => {
-                let floor = floors.remove(&(life, *ticket)).unwrap_or(0);
+            SessionEvent::Completed(request_id, Outcome::Answered(reply)) => {
+                let floor = floors.remove(&(session, *request_id)).unwrap_or(0);
                 if reply.zxid.0 < floor {
                     let what = format!(
-                        "{ticket:?} shows {}, though {floor:#x} was seen before it was made",
+                        "{request_id:?} shows {}, though {floor:#x} was seen before it was made",
                         reply.zxid
                     );
                     return Err(Violation::new("acknowledged", what));
                 }
                 newest = newest.max(reply.zxid.0);
             }
-            Fact::Done(..) | Fact::Fired(_) | Fact::Changed(_) => {}
+            SessionEvent::Completed(..)
+            | SessionEvent::WatchFired(_)
+            | SessionEvent::StateChanged(_) => {}
         }
     }
     Ok(())

@@ -5,28 +5,31 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use base::{SessionId, Zxid};
-use session::{Outcome, Reply, Ticket, WatchEvent};
+use session::{Outcome, Reply, RequestId, WatchEvent};
 use wire::{CloseSessionTxn, ErrorCode, EventType, Limits, LogEntry, Stat, Txn, TxnHeader};
 
 use super::{Violation, check};
-use crate::ask::Ask;
-use crate::history::{Fact, History, Life};
+use crate::history::{History, SessionEvent, SessionHistory};
+use crate::operation::Operation;
 use crate::plan::Plan;
-use crate::world;
+use crate::simulation;
 
 /// A history without faults in which everything happens.
 fn history() -> History {
-    let history = world::history(&Plan { faults: vec![], clients: 4, ..Plan::drawn(11) });
+    let history = simulation::history(&Plan { faults: vec![], clients: 4, ..Plan::from_seed(11) });
     assert!(check(&history).expect("it is true") > 1000);
     history
 }
 
 /// The first thing that clients saw of which `find` makes something.
-fn first<T>(history: &mut History, find: impl Fn(&mut Vec<(u64, Fact)>, usize) -> Option<T>) -> T {
-    for life in &mut history.lives {
+fn first<T>(
+    history: &mut History,
+    find: impl Fn(&mut Vec<(u64, SessionEvent)>, usize) -> Option<T>,
+) -> T {
+    for session_history in &mut history.sessions {
         // Not at the very beginning, where there is nothing before it.
-        for place in 20..life.facts.len() {
-            if let Some(found) = find(&mut life.facts, place) {
+        for index in 20..session_history.events.len() {
+            if let Some(found) = find(&mut session_history.events, index) {
                 return found;
             }
         }
@@ -35,30 +38,33 @@ fn first<T>(history: &mut History, find: impl Fn(&mut Vec<(u64, Fact)>, usize) -
 }
 
 /// The first answer to a request that `is_it`, for `change`.
-fn answer(history: &mut History, is_it: fn(&Ask) -> bool, change: fn(&mut Reply)) {
-    first(history, |facts, place| {
-        let Fact::Done(ticket, Outcome::Answered(reply)) = facts[place].1.clone() else {
+fn corrupt_reply(history: &mut History, is_match: fn(&Operation) -> bool, change: fn(&mut Reply)) {
+    first(history, |facts, index| {
+        let SessionEvent::Completed(request_id, Outcome::Answered(reply)) = facts[index].1.clone()
+        else {
             return None;
         };
         let asked = facts.iter().find_map(|(_, fact)| match fact {
-            Fact::Asked(other, ask) if *other == ticket => Some(ask.clone()),
+            SessionEvent::Requested(other, operation) if *other == request_id => {
+                Some(operation.clone())
+            }
             _ => None,
         })?;
-        if reply.err != 0 || !is_it(&asked) {
+        if reply.err != 0 || !is_match(&asked) {
             return None;
         }
         let mut reply = reply;
         change(&mut reply);
-        facts[place].1 = Fact::Done(ticket, Outcome::Answered(reply));
+        facts[index].1 = SessionEvent::Completed(request_id, Outcome::Answered(reply));
         Some(())
     });
 }
 
 /// The first event of a change that was seen as it happened, with its place.
-fn event(history: &mut History, change: fn(&mut Vec<(u64, Fact)>, usize, WatchEvent)) {
-    first(history, |facts, place| match facts[place].1.clone() {
-        Fact::Fired(event) if event.zxid.0 > 0 => {
-            change(facts, place, event);
+fn event(history: &mut History, change: fn(&mut Vec<(u64, SessionEvent)>, usize, WatchEvent)) {
+    first(history, |facts, index| match facts[index].1.clone() {
+        SessionEvent::WatchFired(event) if event.zxid.0 > 0 => {
+            change(facts, index, event);
             Some(())
         }
         _ => None,
@@ -70,84 +76,94 @@ fn entry(
     history: &mut History,
     change: impl for<'a> Fn(&LogEntry<'a>) -> Option<(TxnHeader, Txn<'a>)>,
 ) {
-    let found = history.log.iter().enumerate().skip(20).find_map(|(place, payload)| {
+    let found = history.log.iter().enumerate().skip(20).find_map(|(index, payload)| {
         let entry = LogEntry::decode(payload, Limits::default()).unwrap();
         let (header, txn) = change(&entry)?;
         let header = TxnHeader { op: txn.op().code(), ..header };
         let mut payload = Vec::new();
         LogEntry { header, txn, digest: None }.write(&mut payload);
-        Some((place, payload))
+        Some((index, payload))
     });
-    let (place, payload) = found.expect("the log has nothing of that kind");
-    history.log[place] = payload;
+    let (index, payload) = found.expect("the log has nothing of that kind");
+    history.log[index] = payload;
 }
 
 /// The answer at this place, if it is to a setData that was carried out.
-fn answered_set(facts: &[(u64, Fact)], place: usize) -> Option<(Ticket, Reply)> {
-    let Fact::Done(ticket, Outcome::Answered(reply)) = &facts[place].1 else { return None };
+fn successful_set_data(facts: &[(u64, SessionEvent)], index: usize) -> Option<(RequestId, Reply)> {
+    let SessionEvent::Completed(request_id, Outcome::Answered(reply)) = &facts[index].1 else {
+        return None;
+    };
     let is_set = facts.iter().any(
-        |(_, fact)| matches!(fact, Fact::Asked(other, Ask::SetData { .. }) if other == ticket),
+        |(_, fact)| matches!(fact, SessionEvent::Requested(other, Operation::SetData { .. }) if other == request_id),
     );
-    (is_set && reply.err == 0).then(|| (*ticket, reply.clone()))
+    (is_set && reply.err == 0).then(|| (*request_id, reply.clone()))
 }
 
-fn is_get(ask: &Ask) -> bool {
-    matches!(ask, Ask::GetData { .. })
+fn is_get(operation: &Operation) -> bool {
+    matches!(operation, Operation::GetData { .. })
 }
 
-fn is_set(ask: &Ask) -> bool {
-    matches!(ask, Ask::SetData { .. })
+fn is_set(operation: &Operation) -> bool {
+    matches!(operation, Operation::SetData { .. })
 }
 
-fn is_create(ask: &Ask) -> bool {
-    matches!(ask, Ask::Create { .. })
+fn is_create(operation: &Operation) -> bool {
+    matches!(operation, Operation::Create { .. })
 }
 
 /// A request alone in a session of its own, after everything else; its answer shows a very old state.
-fn latecomer(history: &mut History, ask: Ask, err: i32) {
+fn add_stale_reply(history: &mut History, operation: Operation, err: i32) {
     let reply = Reply { zxid: Zxid(1), err, body: vec![] };
     let facts = vec![
-        (u64::MAX - 1, Fact::Asked(Ticket(1), ask)),
-        (u64::MAX, Fact::Done(Ticket(1), Outcome::Answered(reply))),
+        (u64::MAX - 1, SessionEvent::Requested(RequestId(1), operation)),
+        (u64::MAX, SessionEvent::Completed(RequestId(1), Outcome::Answered(reply))),
     ];
-    history.lives.push(Life { is_friend: false, facts });
+    history.sessions.push(SessionHistory { is_authenticated: false, events: facts });
 }
 
-type Wrong = (&'static str, &'static str, fn(&mut History));
+type Corruption = (&'static str, &'static str, fn(&mut History));
 
-const WRONG: &[Wrong] = &[
+const CORRUPTIONS: &[Corruption] = &[
     ("answers", "other data is read than was written", |history| {
-        answer(history, is_get, |reply| reply.body[5] ^= 1);
+        corrupt_reply(history, is_get, |reply| reply.body[5] ^= 1);
     }),
     ("answers", "a stat is wrong", |history| {
-        answer(history, is_get, |reply| *reply.body.last_mut().unwrap() ^= 1);
+        corrupt_reply(history, is_get, |reply| *reply.body.last_mut().unwrap() ^= 1);
     }),
     ("answers", "a node is missing that is there", |history| {
-        answer(history, is_get, |reply| reply.err = ErrorCode::NoNode.code());
+        corrupt_reply(history, is_get, |reply| reply.err = ErrorCode::NoNode.code());
     }),
     ("answers", "a child is missing", |history| {
-        answer(history, |ask| matches!(ask, Ask::GetChildren { .. }), |reply| reply.body[3] ^= 1);
+        corrupt_reply(
+            history,
+            |operation| matches!(operation, Operation::GetChildren { .. }),
+            |reply| reply.body[3] ^= 1,
+        );
     }),
     ("answers", "an ephemeral of the session is not named", |history| {
-        let is_it = |ask: &Ask| matches!(ask, Ask::GetEphemerals { .. });
-        answer(history, is_it, |reply| reply.body = vec![0, 0, 0, 1, 0, 0, 0, 1, b'/']);
+        let is_match = |operation: &Operation| matches!(operation, Operation::GetEphemerals { .. });
+        corrupt_reply(history, is_match, |reply| reply.body = vec![0, 0, 0, 1, 0, 0, 0, 1, b'/']);
     }),
     ("answers", "more is below a node than there is", |history| {
-        answer(history, |ask| matches!(ask, Ask::CountBelow { .. }), |reply| reply.body[3] ^= 1);
+        corrupt_reply(
+            history,
+            |operation| matches!(operation, Operation::CountDescendants { .. }),
+            |reply| reply.body[3] ^= 1,
+        );
     }),
     ("answers", "one of several reads shows what never was", |history| {
-        let several = |ask: &Ask| matches!(ask, Ask::MultiRead(parts) if !parts.is_empty());
+        let several = |operation: &Operation| matches!(operation, Operation::MultiRead(parts) if !parts.is_empty());
         // Behind the first header: a length, or an error.
-        answer(history, several, |reply| reply.body[12] ^= 1);
+        corrupt_reply(history, several, |reply| reply.body[12] ^= 1);
     }),
     ("answers", "a write fails that was carried out", |history| {
-        answer(history, is_set, |reply| reply.err = ErrorCode::BadVersion.code());
+        corrupt_reply(history, is_set, |reply| reply.err = ErrorCode::BadVersion.code());
     }),
     ("answers", "a write has the answer of another", |history| {
-        answer(history, is_set, |reply| *reply.body.last_mut().unwrap() ^= 1);
+        corrupt_reply(history, is_set, |reply| *reply.body.last_mut().unwrap() ^= 1);
     }),
     ("answers", "a node has another name than its creator is told", |history| {
-        answer(history, is_create, |reply| reply.body[5] ^= 1);
+        corrupt_reply(history, is_create, |reply| reply.body[5] ^= 1);
     }),
     ("answers", "a write was acknowledged and is lost", |history| {
         entry(history, |entry| match &entry.txn {
@@ -168,14 +184,14 @@ const WRONG: &[Wrong] = &[
         history.log.truncate(half);
     }),
     ("order", "a session sees an older state than before", |history| {
-        answer(history, is_get, |reply| reply.zxid = Zxid(1));
+        corrupt_reply(history, is_get, |reply| reply.zxid = Zxid(1));
     }),
     ("answers", "a write is refused that nothing speaks against", |history| {
         let code = ErrorCode::BadVersion.code();
-        let zxid = first(history, |facts, place| {
-            let (ticket, reply) = answered_set(facts, place)?;
+        let zxid = first(history, |facts, index| {
+            let (request_id, reply) = successful_set_data(facts, index)?;
             let refused = Reply { err: code, body: vec![], ..reply };
-            facts[place].1 = Fact::Done(ticket, Outcome::Answered(refused));
+            facts[index].1 = SessionEvent::Completed(request_id, Outcome::Answered(refused));
             Some(reply.zxid)
         });
         entry(history, |entry| {
@@ -183,14 +199,14 @@ const WRONG: &[Wrong] = &[
         });
     }),
     ("order", "a write is carried out behind what was asked for later", |history| {
-        first(history, |facts, place| {
-            let (ticket, write) = answered_set(facts, place)?;
-            let next = facts[place + 1..].iter_mut().find_map(|(_, fact)| match fact {
-                Fact::Done(_, Outcome::Answered(reply)) => Some(reply),
+        first(history, |facts, index| {
+            let (request_id, write) = successful_set_data(facts, index)?;
+            let next = facts[index + 1..].iter_mut().find_map(|(_, fact)| match fact {
+                SessionEvent::Completed(_, Outcome::Answered(reply)) => Some(reply),
                 _ => None,
             })?;
             next.zxid = Zxid(write.zxid.0 - 1);
-            facts[place].1 = Fact::Done(ticket, Outcome::ConnectionLost);
+            facts[index].1 = SessionEvent::Completed(request_id, Outcome::ConnectionLost);
             Some(())
         });
     }),
@@ -201,44 +217,50 @@ const WRONG: &[Wrong] = &[
         });
     }),
     ("acknowledged", "a write was acknowledged, and a later read does not see it", |history| {
-        let ask = Ask::Exists { path: "/nothing".into(), watch: false };
-        latecomer(history, ask, ErrorCode::NoNode.code());
+        let operation = Operation::Exists { path: "/nothing".into(), watch: false };
+        add_stale_reply(history, operation, ErrorCode::NoNode.code());
     }),
     ("acknowledged", "a sync does not see what was acknowledged, of several servers", |history| {
-        history.is_alone = false;
-        latecomer(history, Ask::Sync, 0);
+        history.is_standalone = false;
+        add_stale_reply(history, Operation::Sync, 0);
     }),
     ("events", "an event never comes", |history| {
-        event(history, |facts, place, _| drop(facts.remove(place)));
+        event(history, |facts, index, _| drop(facts.remove(index)));
     }),
     ("events", "an event comes twice", |history| {
-        event(history, |facts, place, event| facts.insert(place, (0, Fact::Fired(event))));
+        event(history, |facts, index, event| {
+            facts.insert(index, (0, SessionEvent::WatchFired(event)))
+        });
     }),
     ("events", "an event comes after an answer that shows the change", |history| {
-        first(history, |facts, place| {
-            let Fact::Fired(event) = &facts[place].1 else { return None };
-            let shown = facts[place..].iter().position(|(_, fact)| match fact {
-                Fact::Done(_, Outcome::Answered(reply)) => reply.zxid >= event.zxid,
+        first(history, |facts, index| {
+            let SessionEvent::WatchFired(event) = &facts[index].1 else { return None };
+            let shown = facts[index..].iter().position(|(_, fact)| match fact {
+                SessionEvent::Completed(_, Outcome::Answered(reply)) => reply.zxid >= event.zxid,
                 _ => false,
             })?;
-            let late = facts.remove(place);
-            facts.insert(place + shown, late);
+            let late = facts.remove(index);
+            facts.insert(index + shown, late);
             Some(())
         });
     }),
     ("events", "an event is of another node", |history| {
-        event(history, |facts, place, event| {
-            facts[place].1 = Fact::Fired(WatchEvent { path: "/nothing".into(), ..event });
+        event(history, |facts, index, event| {
+            facts[index].1 =
+                SessionEvent::WatchFired(WatchEvent { path: "/nothing".into(), ..event });
         });
     }),
     ("events", "an event is of another transaction", |history| {
-        event(history, |facts, place, event| {
-            facts[place].1 = Fact::Fired(WatchEvent { zxid: event.zxid.next(), ..event });
+        event(history, |facts, index, event| {
+            facts[index].1 =
+                SessionEvent::WatchFired(WatchEvent { zxid: event.zxid.next(), ..event });
         });
     }),
     ("events", "something fires that nobody watches", |history| {
         let (kind, path) = (EventType::NodeCreated, "/nothing".into());
-        history.lives[0].facts.push((0, Fact::Fired(WatchEvent { kind, path, zxid: Zxid(-1) })));
+        history.sessions[0]
+            .events
+            .push((0, SessionEvent::WatchFired(WatchEvent { kind, path, zxid: Zxid(-1) })));
     }),
     ("ephemerals", "a session ends and a node of its stays", |history| {
         let owners = RefCell::new(BTreeSet::new());
@@ -290,15 +312,15 @@ const WRONG: &[Wrong] = &[
 ];
 
 #[test]
-fn every_wrong_history_is_rejected() {
+fn every_corrupted_history_is_rejected() {
     let history = history();
-    for (rule, what, make_wrong) in WRONG {
-        let mut wrong = history.clone();
-        make_wrong(&mut wrong);
-        match check(&wrong) {
+    for (rule, what, corrupt) in CORRUPTIONS {
+        let mut corrupted = history.clone();
+        corrupt(&mut corrupted);
+        match check(&corrupted) {
             Err(Violation { rule: found, .. }) if found == *rule => {}
             other => panic!("{what}: {other:?} instead of {rule}"),
         }
     }
-    assert!(WRONG.len() >= 20);
+    assert!(CORRUPTIONS.len() >= 20);
 }

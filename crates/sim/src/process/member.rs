@@ -2,18 +2,23 @@
 
 use base::{Now, Prng, ServerId, Zxid};
 use bytes::Bytes;
-use node::zab::{Ensemble, Epochs, History, Input as Fact, Kept, Member, Patience, Quorum, Timing};
-use node::{Brain, Chore, LocalSessions, Membership, News, Order, Reread, Ticket};
+use node::zab::{
+    ElectionTimeouts, Epochs, History, Input as ZabInput, Quorum, QuorumConfig, Retention, Timing,
+    WeightedVoter,
+};
+use node::{
+    DiskOp, LocalSessions, LogPosition, MemberEffect, PeerInput, QuorumSettings, Reload, ServerCore,
+};
 use storage::{
-    Aside, Asides, AtRest, EpochFile, Error, Logged, Old, Origin, Recovered, RecoveryOptions,
-    SnapshotOptions, receive_state,
+    EpochFile, Error, FrozenTree, LogRange, OldFiles, Origin, Recovered, RecoveryOptions,
+    SnapshotOptions, StagedSnapshot, StagingArea, receive_snapshot,
 };
 
-use super::{Deed, ENTRIES_KEPT, Heard, LOG, Process, settings};
+use super::{CoreInput, HostEffect, LOG, Process, RETAINED_ENTRIES, settings};
 
 /// A server's place in its ensemble.
 #[derive(Clone, Debug)]
-pub(crate) struct Place {
+pub(crate) struct Topology {
     pub(crate) me: ServerId,
     pub(crate) voters: i64,
     pub(crate) observers: i64,
@@ -23,11 +28,11 @@ pub(crate) struct Place {
 }
 
 /// Bytes of transactions that a server keeps for others.
-const KEPT_BYTES: usize = 1 << 20;
+const RETAINED_BYTES: usize = 1 << 20;
 
-impl Place {
+impl Topology {
     /// Whether these voters are enough, by their numbers. `zab` is not asked.
-    pub(crate) fn are_enough(&self, agrees: impl Fn(usize) -> bool) -> bool {
+    pub(crate) fn is_quorum(&self, agrees: impl Fn(usize) -> bool) -> bool {
         let voters = usize::try_from(self.voters).unwrap_or(0);
         let mut votes = (0..voters).map(agrees);
         if self.groups.is_empty() {
@@ -46,34 +51,39 @@ impl Place {
             return Quorum::Majority(voters.collect());
         }
         let members = (0..).zip(self.groups).flat_map(|(group, weights)| {
-            weights.iter().map(move |weight| Member { group, weight: *weight })
+            weights.iter().map(move |weight| WeightedVoter { group, weight: *weight })
         });
         Quorum::Hierarchical(voters.zip(members).collect())
     }
 
-    pub(super) fn brain(&self, recovered: &mut Recovered, is_quarantined: bool, now: Now) -> Brain {
+    pub(super) fn build_core(
+        &self,
+        recovered: &mut Recovered,
+        is_quarantined: bool,
+        now: Now,
+    ) -> ServerCore {
         let observers = (1..=self.observers).map(|number| ServerId(self.voters + number));
-        let ensemble = Ensemble { quorum: self.quorum(), observers: observers.collect() };
+        let ensemble = QuorumConfig { quorum: self.quorum(), observers: observers.collect() };
         let timing = Timing {
             tick_ms: 1000,
             init_ms: 5000,
             sync_ms: 3000,
-            rest_ms_max: 1000,
-            election: Patience::default(),
+            backoff_ms_max: 1000,
+            election: ElectionTimeouts::default(),
             epoch_txns_max: self.epoch_txns_max,
         };
-        let kept = std::mem::take(&mut recovered.kept);
+        let kept = std::mem::take(&mut recovered.log_tail);
         let entries = kept.entries.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
-        let limits = Kept { count: ENTRIES_KEPT, bytes: KEPT_BYTES };
-        let membership = Membership {
+        let limits = Retention { count: RETAINED_ENTRIES, bytes: RETAINED_BYTES };
+        let membership = QuorumSettings {
             is_quarantined,
             members: String::new(),
             me: self.me,
             ensemble,
             timing,
             leader_serves: true,
-            local_sessions: LocalSessions::Never,
-            shows_after_ms: None,
+            local_sessions: LocalSessions::Disabled,
+            read_only_after_ms: None,
             epochs: Epochs {
                 accepted: recovered.epochs.accepted.unwrap_or(0),
                 current: recovered.epochs.current.unwrap_or(0),
@@ -84,7 +94,7 @@ impl Place {
             },
         };
         let settings = node::Settings { server_id: self.me.0.to_le_bytes()[0], ..settings() };
-        Brain::member(settings, &mut recovered.tree, now, membership)
+        ServerCore::member(settings, &mut recovered.tree, now, membership)
     }
 }
 
@@ -93,138 +103,147 @@ impl Place {
 pub(crate) struct MemberDisk {
     pub(super) recovery: RecoveryOptions,
     /// States that were taken, and the one that the log continues.
-    pub(super) taken: Asides<Ticket>,
-    pub(super) aside: Option<Aside>,
-    pub(super) states: u64,
+    pub(super) staging: StagingArea<LogPosition>,
+    pub(super) staged: Option<StagedSnapshot>,
+    pub(super) snapshots_received: u64,
     /// Whether its files were damaged, and no leader's state has taken their place yet.
     pub(super) is_lost: bool,
     /// True if a quarantine is recorded in its files.
     pub(crate) is_quarantined: bool,
     /// Whether one has just done so.
-    pub(crate) is_healed: bool,
+    pub(crate) is_repaired: bool,
     /// Whether the tree is not what the files hold.
     pub(super) has_other_tree: bool,
     /// What the brain wants to have of the state that comes next.
-    pub(crate) wants: Option<Ticket>,
+    pub(crate) expected_snapshot: Option<LogPosition>,
 }
 
 impl Process {
-    pub(super) fn take_orders(&mut self, now: Now) {
-        while let Some(order) = self.brain.poll_order(now) {
-            match order {
-                Order::Disk(Chore::Append(append)) => self.log(append),
-                Order::Disk(chore) => self.log_queue.push_back(chore),
-                Order::TakeState(ticket) => self.member.wants = Some(ticket),
-                order => {
-                    if matches!(order, Order::Look(_)) {
-                        self.member.wants = None;
+    pub(super) fn drain_effects(&mut self, now: Now) {
+        while let Some(effect) = self.core.poll_effect(now) {
+            match effect {
+                MemberEffect::Disk(DiskOp::Append(append)) => self.log(append),
+                MemberEffect::Disk(disk_op) => self.log_queue.push_back(disk_op),
+                MemberEffect::ReceiveSnapshot(position) => {
+                    self.member.expected_snapshot = Some(position)
+                }
+                effect => {
+                    if matches!(effect, MemberEffect::StartElection(_)) {
+                        self.member.expected_snapshot = None;
                     }
-                    self.deeds.push_back(Deed::Order(order));
+                    self.effects.push_back(HostEffect::Core(effect));
                 }
             }
         }
     }
 
-    pub(crate) fn hear(&mut self, news: News) {
-        self.inbox.push_back(Heard::News(news));
+    pub(crate) fn push_input(&mut self, input: PeerInput) {
+        self.inbox.push_back(CoreInput::Peer(input));
     }
 
-    fn saved(&mut self, file: EpochFile, epoch: i64) {
-        self.deeds.push_back(Deed::Saved(file, epoch));
-        self.hear(News::Agreement(match file {
-            EpochFile::Accepted => Fact::AcceptedEpochSaved(epoch),
-            EpochFile::Current => Fact::CurrentEpochSaved(epoch),
+    fn on_epoch_saved(&mut self, file: EpochFile, epoch: i64) {
+        self.effects.push_back(HostEffect::EpochSaved(file, epoch));
+        self.push_input(PeerInput::Zab(match file {
+            EpochFile::Accepted => ZabInput::AcceptedEpochSaved(epoch),
+            EpochFile::Current => ZabInput::CurrentEpochSaved(epoch),
         }));
     }
 
     /// What the log still has of this, if the disk can say so.
-    pub(crate) fn logged_since(&self, since: Zxid, upto: Zxid) -> Option<Logged> {
-        self.directory.logged_since(since, upto, u64::MAX).ok().flatten()
+    pub(crate) fn logged_since(&self, since: Zxid, upto: Zxid) -> Option<LogRange> {
+        self.directory.read_log_range(since, upto, u64::MAX).ok().flatten()
     }
 
     /// A whole state has come.
     ///
     /// # Errors
     /// When the disk fails.
-    pub(crate) fn take_state(&mut self, bytes: &[u8], prng: &mut Prng) -> Result<(), Error> {
-        let Some(ticket) = self.member.wants.take() else { return Ok(()) };
+    pub(crate) fn on_snapshot_received(
+        &mut self,
+        bytes: &[u8],
+        prng: &mut Prng,
+    ) -> Result<(), Error> {
+        let Some(position) = self.member.expected_snapshot.take() else { return Ok(()) };
         let options = tree::Options { hash_seed: prng.bits(), ..self.member.recovery.tree };
-        let (mut tree, _) = receive_state(bytes, ticket.zxid, options)?;
-        self.member.states += 1;
-        let mut state = AtRest::new(&mut tree);
-        let aside =
-            self.directory.set_aside(self.member.states, &mut state, SnapshotOptions::default())?;
+        let (mut tree, _) = receive_snapshot(bytes, position.zxid, options)?;
+        self.member.snapshots_received += 1;
+        let mut state = FrozenTree::new(&mut tree);
+        let staged = self.directory.stage_snapshot(
+            self.member.snapshots_received,
+            &mut state,
+            SnapshotOptions::default(),
+        )?;
         drop(state);
-        self.member.taken.add(ticket, aside);
-        self.hear(News::StateTaken(ticket, Box::new(tree)));
+        self.member.staging.add(position, staged);
+        self.push_input(PeerInput::SnapshotReceived(position, Box::new(tree)));
         Ok(())
     }
 
     /// As `server`'s thread of the log does it.
-    pub(super) fn do_chore(
+    pub(super) fn run_disk_op(
         &mut self,
-        chore: Chore,
+        disk_op: DiskOp,
         now: Now,
         prng: &mut Prng,
     ) -> Result<(), Error> {
-        match chore {
-            Chore::Append(_) => {}
-            Chore::Truncate(to, reread) => {
-                self.end_snapshot();
+        match disk_op {
+            DiskOp::Append(_) => {}
+            DiskOp::Truncate(to, reload_mode) => {
+                self.abort_snapshot();
                 self.log.roll()?;
                 self.directory.truncate(to.zxid)?;
-                self.log = self.directory.log_writer(LOG).behind(to.zxid);
+                self.log = self.directory.log_writer(LOG).with_last_zxid(to.zxid);
                 (self.written, self.durable) = (to.zxid, to.zxid);
-                self.brain.persisted(now, to);
-                self.take_orders(now);
-                if reread == Reread::Wanted {
+                self.core.handle_persisted(now, to);
+                self.drain_effects(now);
+                if reload_mode == Reload::Required {
                     self.reload(prng)?;
                 }
             }
-            Chore::Reload => {
-                self.end_snapshot();
+            DiskOp::Reload => {
+                self.abort_snapshot();
                 self.log.roll()?;
-                self.log = self.directory.log_writer(LOG).behind(self.durable);
+                self.log = self.directory.log_writer(LOG).with_last_zxid(self.durable);
                 self.reload(prng)?;
             }
-            Chore::SaveAcceptedEpoch(epoch) => {
+            DiskOp::SaveAcceptedEpoch(epoch) => {
                 self.directory.save_epoch(EpochFile::Accepted, epoch)?;
-                self.saved(EpochFile::Accepted, epoch);
+                self.on_epoch_saved(EpochFile::Accepted, epoch);
             }
-            Chore::SaveCurrentEpoch(epoch) => {
+            DiskOp::SaveCurrentEpoch(epoch) => {
                 self.member.has_other_tree = false;
                 self.directory.save_epoch(EpochFile::Current, epoch)?;
-                self.saved(EpochFile::Current, epoch);
+                self.on_epoch_saved(EpochFile::Current, epoch);
             }
-            Chore::StepAside { state, .. } => {
-                self.member.aside = self.member.taken.choose(&state)?;
+            DiskOp::UseStaged { snapshot: state, .. } => {
+                self.member.staged = self.member.staging.select(&state)?;
                 self.written = state.zxid;
             }
-            Chore::Quarantine { .. } => {
+            DiskOp::Quarantine { .. } => {
                 self.directory.quarantine("ahead of the leader")?;
                 self.member.is_quarantined = true;
             }
             // Only strangers here say that there are other members.
-            Chore::Halt => {
+            DiskOp::Halt => {
                 let (path, what) = ("/data".into(), "there are other members".to_owned());
                 return Err(Error::Directory { path, what, remedy: "" });
             }
-            Chore::Discard(ticket) => self.member.taken.discard(&ticket)?,
-            Chore::StepBack => {
-                self.member.aside.take().map_or(Ok(()), Aside::discard)?;
+            DiskOp::DiscardStaged(position) => self.member.staging.discard(&position)?,
+            DiskOp::AbortStaged => {
+                self.member.staged.take().map_or(Ok(()), StagedSnapshot::discard)?;
                 self.written = self.durable;
             }
-            Chore::Adopt(epoch) => {
-                self.end_snapshot();
+            DiskOp::InstallSnapshot(epoch) => {
+                self.abort_snapshot();
                 self.log.roll()?;
-                let old = if self.member.is_lost { Old::Kept } else { Old::Removed };
-                self.member.aside.take().expect("it was taken").adopt(epoch, old)?;
-                self.member.is_healed |= std::mem::take(&mut self.member.is_lost);
+                let old = if self.member.is_lost { OldFiles::Kept } else { OldFiles::Removed };
+                self.member.staged.take().expect("it was taken").install(epoch, old)?;
+                self.member.is_repaired |= std::mem::take(&mut self.member.is_lost);
                 self.member.has_other_tree = false;
                 self.durable = self.written;
                 self.since_snapshot = (0, 0);
                 self.log = self.directory.log_writer(LOG);
-                self.saved(EpochFile::Current, epoch);
+                self.on_epoch_saved(EpochFile::Current, epoch);
             }
         }
         Ok(())
@@ -234,11 +253,11 @@ impl Process {
         self.member.recovery.tree.hash_seed = prng.bits();
         self.member.has_other_tree = true;
         let recovered = self.directory.recover(&self.member.recovery, &mut |_| {})?;
-        self.hear(News::Reread(Box::new(recovered.tree)));
+        self.push_input(PeerInput::Reloaded(Box::new(recovered.tree)));
         Ok(())
     }
 
-    fn end_snapshot(&mut self) {
+    fn abort_snapshot(&mut self) {
         if let Some(view) = self.snapshot.take()
             && view.is_of(&self.replica.tree)
         {

@@ -14,24 +14,24 @@ use std::time::Duration;
 
 use base::Zxid;
 use clap::ValueEnum;
-use rookeeper_client::{Client, Pending, Runtime};
+use rookeeper_client::{BoxFuture, Client, Runtime};
 use rookeeper_recipes::Sessions;
 use wire::Stat;
 
 use crate::checkers::Violation;
 use crate::client::TIMEOUT_MS;
-use crate::history::Life;
-use crate::library::{Change, Handle, Machine};
+use crate::executor::{Executor, Handle, SocketEvent};
+use crate::history::SessionHistory;
 use crate::network::LinkId;
 use crate::plan::Plan;
-use crate::user::{Happening, User, Wish};
-use crate::world::WALL_START_MS;
+use crate::sim_client::{ClientAction, ClientEvent, SimClient};
+use crate::simulation::WALL_START_MS;
 
 /// So long before the end programs begin nothing new, and what they leave behind goes.
-const CLEARING: Duration = Duration::from_secs(15);
+const CLEANUP_PERIOD: Duration = Duration::from_secs(15);
 
 /// So long it may take in quiet times until everybody has had its turn.
-const PATIENCE: Duration = Duration::from_secs(12);
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// What programs do together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -63,20 +63,20 @@ pub enum Recipe {
 }
 
 impl Recipe {
-    fn begin(self, part: Part) -> Pending<'static, ()> {
+    fn start(self, participant: Participant) -> BoxFuture<'static, ()> {
         match self {
-            Recipe::Lock => Box::pin(exclusion::lock(part)),
-            Recipe::ReadWriteLock => Box::pin(exclusion::read_write(part)),
-            Recipe::Semaphore => Box::pin(exclusion::semaphore(part)),
-            Recipe::Election => Box::pin(exclusion::election(part)),
-            Recipe::Shards => Box::pin(exclusion::shards(part)),
-            Recipe::Queue => Box::pin(queues::queue(part)),
-            Recipe::Counter => Box::pin(numbers::counter(part)),
-            Recipe::DoubleBarrier => Box::pin(numbers::double_barrier(part)),
-            Recipe::Protected => Box::pin(views::protected(part)),
-            Recipe::Cache => Box::pin(views::cache(part)),
-            Recipe::Jobs => Box::pin(queues::jobs(part)),
-            Recipe::Members => Box::pin(views::members(part)),
+            Recipe::Lock => Box::pin(exclusion::lock(participant)),
+            Recipe::ReadWriteLock => Box::pin(exclusion::read_write(participant)),
+            Recipe::Semaphore => Box::pin(exclusion::semaphore(participant)),
+            Recipe::Election => Box::pin(exclusion::election(participant)),
+            Recipe::Shards => Box::pin(exclusion::shards(participant)),
+            Recipe::Queue => Box::pin(queues::queue(participant)),
+            Recipe::Counter => Box::pin(numbers::counter(participant)),
+            Recipe::DoubleBarrier => Box::pin(numbers::double_barrier(participant)),
+            Recipe::Protected => Box::pin(views::protected(participant)),
+            Recipe::Cache => Box::pin(views::cache(participant)),
+            Recipe::Jobs => Box::pin(queues::jobs(participant)),
+            Recipe::Members => Box::pin(views::members(participant)),
         }
     }
 }
@@ -85,41 +85,41 @@ impl Recipe {
 type Tree = BTreeMap<String, (Vec<u8>, Stat)>;
 
 /// Where programs say what they believe.
-pub(crate) struct Truth {
+pub(crate) struct Oracle {
     recipe: Recipe,
     programs: usize,
     /// When programs stop.
     until: Duration,
-    facts: Mutex<Facts>,
+    state: Mutex<OracleState>,
 }
 
 #[derive(Default)]
-struct Facts {
+struct OracleState {
     lines: Vec<String>,
     violation: Option<Violation>,
     /// When each program wakes up.
-    asleep_until_us: BTreeMap<usize, u64>,
+    paused_until_us: BTreeMap<usize, u64>,
     /// Whether one may have been taken for dead.
-    was_one_silent: bool,
+    has_unresponsive_client: bool,
     /// When each has last come to an end with something.
     progress: BTreeMap<usize, Duration>,
     /// Who is where, and how many may be there.
-    inside: Vec<Inside>,
+    holders: Vec<Holder>,
     /// What was said about things by name: how often.
     counts: BTreeMap<(Claim, String), u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Inside {
-    place: String,
+struct Holder {
+    resource: String,
     program: usize,
-    share: Share,
-    fence: Zxid,
+    mode: AccessMode,
+    fencing_token: Zxid,
 }
 
 /// How many may be in a place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Share {
+enum AccessMode {
     /// One.
     Alone,
     /// All who read.
@@ -143,30 +143,30 @@ enum Claim {
     Went,
 }
 
-impl Truth {
-    pub(crate) fn new(recipe: Recipe, plan: &Plan) -> Arc<Truth> {
-        let until = Duration::from_secs(plan.seconds) - CLEARING;
-        Arc::new(Truth { recipe, programs: plan.clients, until, facts: Mutex::default() })
+impl Oracle {
+    pub(crate) fn new(recipe: Recipe, plan: &Plan) -> Arc<Oracle> {
+        let until = Duration::from_secs(plan.seconds) - CLEANUP_PERIOD;
+        Arc::new(Oracle { recipe, programs: plan.clients, until, state: Mutex::default() })
     }
 
-    fn facts(&self) -> MutexGuard<'_, Facts> {
-        self.facts.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, OracleState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// What has happened since this was asked last, for a person to read.
     pub(crate) fn take_lines(&self) -> Vec<String> {
-        std::mem::take(&mut self.facts().lines)
+        std::mem::take(&mut self.state().lines)
     }
 
     /// Whether all that programs believed fits together, and the tree in the end.
-    pub(crate) fn judge(&self, tree: &Tree) -> Result<(), Violation> {
-        let facts = self.facts();
-        if let Some(violation) = &facts.violation {
+    pub(crate) fn check(&self, tree: &Tree) -> Result<(), Violation> {
+        let state = self.state();
+        if let Some(violation) = &state.violation {
             return Err(violation.clone());
         }
         for program in 0..self.programs {
-            let last = facts.progress.get(&program).copied().unwrap_or_default();
-            if last + PATIENCE < self.until {
+            let last = state.progress.get(&program).copied().unwrap_or_default();
+            if last + PROGRESS_TIMEOUT < self.until {
                 let what = format!("program {program} has waited since {last:?}");
                 return Err(Violation::new("progress", what));
             }
@@ -176,17 +176,17 @@ impl Truth {
             | Recipe::ReadWriteLock
             | Recipe::Semaphore
             | Recipe::Election
-            | Recipe::Shards => exclusion::judge(tree),
-            Recipe::Queue | Recipe::Jobs => queues::judge(&facts, tree),
-            Recipe::Counter => numbers::judge(&facts, tree),
-            Recipe::Protected => views::judge(&facts, tree),
+            | Recipe::Shards => exclusion::check(tree),
+            Recipe::Queue | Recipe::Jobs => queues::check(&state, tree),
+            Recipe::Counter => numbers::check(&state, tree),
+            Recipe::Protected => views::check(&state, tree),
             Recipe::DoubleBarrier | Recipe::Cache | Recipe::Members => Ok(()),
         }
     }
 }
 
-impl Facts {
-    fn accuse(&mut self, rule: &'static str, what: String) {
+impl OracleState {
+    fn record_violation(&mut self, rule: &'static str, what: String) {
         self.lines.push(format!("{rule}: {what}"));
         self.violation.get_or_insert(Violation::new(rule, what));
     }
@@ -203,21 +203,21 @@ impl Facts {
 
 /// A program's part in what is done together.
 #[derive(Clone)]
-struct Part {
+struct Participant {
     number: usize,
     sessions: Sessions,
     runtime: Handle,
-    truth: Arc<Truth>,
+    oracle: Arc<Oracle>,
 }
 
-impl Part {
+impl Participant {
     /// Whether there is time for more.
-    fn goes_on(&self) -> bool {
-        self.runtime.now() < self.truth.until
+    fn has_time_left(&self) -> bool {
+        self.runtime.now() < self.oracle.until
     }
 
     /// Does nothing for up to so long.
-    async fn rest(&self, upto_ms: u64) {
+    async fn sleep_random(&self, upto_ms: u64) {
         let ms = self.runtime.random() % upto_ms.max(1);
         self.runtime.sleep(Duration::from_millis(ms + 1)).await;
     }
@@ -231,81 +231,91 @@ impl Part {
         self.sessions.client()
     }
 
-    fn say(&self, what: &str) {
-        self.truth.facts().lines.push(format!("program {} {what}", self.number));
+    fn log(&self, what: &str) {
+        self.oracle.state().lines.push(format!("program {} {what}", self.number));
     }
 
     /// It has come to an end with something.
-    fn proceeds(&self) {
+    fn record_progress(&self) {
         let now = self.runtime.now();
-        self.truth.facts().progress.insert(self.number, now);
+        self.oracle.state().progress.insert(self.number, now);
     }
 
     fn claim(&self, claim: Claim, name: &str) {
-        self.say(&format!("claims {claim:?} {name}"));
-        let mut facts = self.truth.facts();
-        let count = facts.counts.entry((claim, name.to_owned())).or_default();
+        self.log(&format!("claims {claim:?} {name}"));
+        let mut state = self.oracle.state();
+        let count = state.counts.entry((claim, name.to_owned())).or_default();
         *count += 1;
         if *count > 1 && claim == Claim::Finished {
-            facts.accuse("once", format!("{name} was finished twice"));
+            state.record_violation("once", format!("{name} was finished twice"));
         }
     }
 
     /// It believes to be in a place, until what is returned is dropped.
-    fn enter(&self, place: &str, share: Share, fence: Zxid) -> Visit {
-        self.say(&format!("enters {place}, {share:?}, {fence}"));
-        let me = Inside { place: place.to_owned(), program: self.number, share, fence };
+    fn enter(&self, resource: &str, mode: AccessMode, fencing_token: Zxid) -> HolderGuard {
+        self.log(&format!("enters {resource}, {mode:?}, {fencing_token}"));
+        let me =
+            Holder { resource: resource.to_owned(), program: self.number, mode, fencing_token };
         let now_us = u64::try_from(self.runtime.now().as_micros()).unwrap_or(u64::MAX);
-        let mut facts = self.truth.facts();
+        let mut state = self.oracle.state();
         let is_awake = |program: &usize| {
-            facts.asleep_until_us.get(program).is_none_or(|until_us| *until_us < now_us)
+            state.paused_until_us.get(program).is_none_or(|until_us| *until_us < now_us)
         };
-        let others = facts.inside.iter().filter(|it| it.place == place && is_awake(&it.program));
-        let others: Vec<Inside> = others.cloned().collect();
+        let others =
+            state.holders.iter().filter(|it| it.resource == resource && is_awake(&it.program));
+        let others: Vec<Holder> = others.cloned().collect();
         let has_just_woken = !is_awake(&self.number);
-        let is_full = match share {
-            Share::Alone => !others.is_empty(),
-            Share::Reading => others.iter().any(|other| other.share != Share::Reading),
-            Share::OneOf(most) => others.len() >= most,
+        let is_full = match mode {
+            AccessMode::Alone => !others.is_empty(),
+            AccessMode::Reading => others.iter().any(|other| other.mode != AccessMode::Reading),
+            AccessMode::OneOf(most) => others.len() >= most,
         };
-        let later = others.iter().find(|other| other.fence > fence && share == Share::Alone);
+        let later = others
+            .iter()
+            .find(|other| other.fencing_token > fencing_token && mode == AccessMode::Alone);
         let wrong = if is_full {
             Some(("exclusion", format!("{me:?} beside {others:?}")))
         } else {
             later.map(|later| ("fence", format!("{me:?} behind {later:?}")))
         };
         // Whoever wakes up at this very moment need not know yet what it has lost, but has to find out before any time passes.
-        let excused = wrong.clone().filter(|_| has_just_woken).map(|wrong| (now_us, wrong));
+        let deferred_violation =
+            wrong.clone().filter(|_| has_just_woken).map(|wrong| (now_us, wrong));
         if let Some((rule, what)) = wrong.filter(|_| !has_just_woken) {
-            facts.accuse(rule, what);
+            state.record_violation(rule, what);
         }
-        facts.inside.push(me.clone());
-        Visit { truth: self.truth.clone(), runtime: self.runtime.clone(), me, excused }
+        state.holders.push(me.clone());
+        HolderGuard {
+            oracle: self.oracle.clone(),
+            runtime: self.runtime.clone(),
+            me,
+            deferred_violation,
+        }
     }
 }
 
 /// Somebody believes to be in a place.
-struct Visit {
-    truth: Arc<Truth>,
+struct HolderGuard {
+    oracle: Arc<Oracle>,
     runtime: Handle,
-    me: Inside,
+    me: Holder,
     /// What is wrong with it unless it ends at the moment at which it has begun, in microseconds.
-    excused: Option<(u64, (&'static str, String))>,
+    deferred_violation: Option<(u64, (&'static str, String))>,
 }
 
-impl Drop for Visit {
+impl Drop for HolderGuard {
     fn drop(&mut self) {
-        let Inside { place, program, .. } = &self.me;
+        let Holder { resource, program, .. } = &self.me;
         let now_us = u64::try_from(self.runtime.now().as_micros()).unwrap_or(u64::MAX);
-        let mut facts = self.truth.facts();
+        let mut state = self.oracle.state();
         if let Some((_, (rule, what))) =
-            self.excused.take().filter(|(begun_us, _)| *begun_us < now_us)
+            self.deferred_violation.take().filter(|(begun_us, _)| *begun_us < now_us)
         {
-            facts.accuse(rule, what);
+            state.record_violation(rule, what);
         }
-        facts.lines.push(format!("program {program} leaves {place}"));
-        if let Some(found) = facts.inside.iter().position(|it| *it == self.me) {
-            facts.inside.swap_remove(found);
+        state.lines.push(format!("program {program} leaves {resource}"));
+        if let Some(found) = state.holders.iter().position(|it| *it == self.me) {
+            state.holders.swap_remove(found);
         }
     }
 }
@@ -313,14 +323,14 @@ impl Drop for Visit {
 /// A program on the client library.
 pub(crate) struct Program {
     number: usize,
-    machine: Arc<Machine>,
-    truth: Arc<Truth>,
+    executor: Arc<Executor>,
+    oracle: Arc<Oracle>,
 }
 
 impl Program {
-    pub(crate) fn new(number: usize, servers: usize, seed: u64, truth: Arc<Truth>) -> Program {
-        let machine = Arc::new(Machine::new(seed, u64::try_from(WALL_START_MS).unwrap_or(0)));
-        let runtime = Handle(machine.clone());
+    pub(crate) fn new(number: usize, servers: usize, seed: u64, oracle: Arc<Oracle>) -> Program {
+        let executor = Arc::new(Executor::new(seed, u64::try_from(WALL_START_MS).unwrap_or(0)));
+        let runtime = Handle(executor.clone());
         let names: Vec<String> = (0..servers).map(|server| server.to_string()).collect();
         let connect = Client::connect(&names.join(","))
             .session_timeout(Duration::from_millis(TIMEOUT_MS.unsigned_abs().into()))
@@ -328,71 +338,78 @@ impl Program {
         // Numbers are names of hosts.
         if let Ok(sessions) = Sessions::start(connect) {
             let sessions = sessions.named(&format!("program {number}"));
-            let part = Part { number, sessions, runtime: runtime.clone(), truth: truth.clone() };
-            runtime.spawn(truth.recipe.begin(part));
+            let participant =
+                Participant { number, sessions, runtime: runtime.clone(), oracle: oracle.clone() };
+            runtime.spawn(oracle.recipe.start(participant));
         }
-        Program { number, machine, truth }
+        Program { number, executor, oracle }
     }
 }
 
 impl Drop for Program {
     fn drop(&mut self) {
-        self.machine.end();
+        self.executor.shut_down();
     }
 }
 
-impl User for Program {
-    fn next_wish(&mut self, _: u64) -> Option<Wish> {
-        self.machine.next_wish()
+impl SimClient for Program {
+    fn poll_action(&mut self, _: u64) -> Option<ClientAction> {
+        self.executor.poll_action()
     }
 
-    fn connects(&mut self, link: LinkId) {
-        self.machine.connects(link);
+    fn on_link_assigned(&mut self, link: LinkId) {
+        self.executor.on_link_assigned(link);
     }
 
     fn links(&self) -> Vec<LinkId> {
-        self.machine.links()
+        self.executor.links()
     }
 
-    fn has(&self, link: LinkId) -> bool {
-        self.machine.links().contains(&link)
+    fn has_link(&self, link: LinkId) -> bool {
+        self.executor.links().contains(&link)
     }
 
-    fn handle(&mut self, now_us: u64, happening: Happening<'_>) {
-        match happening {
-            Happening::Connected(link) => self.machine.change(link, Change::Opened),
-            Happening::Received(link, bytes) => self.machine.change(link, Change::Received(bytes)),
-            Happening::Disconnected(link) => self.machine.change(link, Change::Broken),
-            Happening::TimePassed => {}
+    fn handle(&mut self, now_us: u64, event: ClientEvent<'_>) {
+        match event {
+            ClientEvent::Connected(link) => {
+                self.executor.on_socket_event(link, SocketEvent::Opened)
+            }
+            ClientEvent::Received(link, bytes) => {
+                self.executor.on_socket_event(link, SocketEvent::Received(bytes))
+            }
+            ClientEvent::Disconnected(link) => {
+                self.executor.on_socket_event(link, SocketEvent::Broken)
+            }
+            ClientEvent::TimePassed => {}
         }
-        self.machine.run(now_us);
+        self.executor.run(now_us);
     }
 
     fn due_us(&self) -> Option<u64> {
-        self.machine.due_us()
+        self.executor.due_us()
     }
 
     fn zxid(&self) -> Zxid {
         Zxid::ZERO
     }
 
-    fn ask(&mut self, _: u64) {}
+    fn issue_request(&mut self, _: u64) {}
 
-    fn leave(&mut self, _: u64) {}
+    fn close_session(&mut self, _: u64) {}
 
-    fn fall_asleep(&mut self, until_us: u64) {
-        self.truth.facts().asleep_until_us.insert(self.number, until_us);
+    fn on_pause(&mut self, until_us: u64) {
+        self.oracle.state().paused_until_us.insert(self.number, until_us);
     }
 
-    fn fall_silent(&mut self) {
-        self.truth.facts().was_one_silent = true;
+    fn on_unresponsive(&mut self) {
+        self.oracle.state().has_unresponsive_client = true;
     }
 
-    fn complaint(&self, _: u64, _: u64) -> Option<(&'static str, String)> {
+    fn final_violation(&self, _: u64, _: u64) -> Option<(&'static str, String)> {
         None
     }
 
-    fn take_lives(&mut self) -> Vec<Life> {
+    fn take_histories(&mut self) -> Vec<SessionHistory> {
         Vec::new()
     }
 }

@@ -1,88 +1,88 @@
 //! Numbers, and people who are counted.
 
-use rookeeper_client::Failure;
+use rookeeper_client::RequestError;
 use rookeeper_recipes::{Counter, DoubleBarrier, Error};
 
-use super::{Claim, Facts, Part, Tree};
+use super::{Claim, OracleState, Participant, Tree};
 use crate::checkers::Violation;
 
 const COUNTER: &str = "/counter";
 
-pub(super) async fn counter(part: Part) {
-    let counter = Counter::long(&part.sessions, COUNTER);
-    while part.goes_on() {
+pub(super) async fn counter(participant: Participant) {
+    let counter = Counter::long(&participant.sessions, COUNTER);
+    while participant.has_time_left() {
         match counter.add(1).await {
             // Nobody else may have got this number.
             Ok(number) => {
-                part.claim(Claim::Finished, &number.to_string());
-                part.claim(Claim::Done, COUNTER);
-                part.proceeds();
+                participant.claim(Claim::Finished, &number.to_string());
+                participant.claim(Claim::Done, COUNTER);
+                participant.record_progress();
             }
-            Err(Error::Failed { failure: Failure::ConnectionLost, .. }) => {
-                part.claim(Claim::Perhaps, COUNTER);
+            Err(Error::Failed { failure: RequestError::ConnectionLost, .. }) => {
+                participant.claim(Claim::Perhaps, COUNTER);
             }
             Err(_) => {}
         }
-        part.rest(200).await;
+        participant.sleep_random(200).await;
     }
 }
 
 /// What was added is there, and nothing else but what may have been.
-pub(super) fn judge(facts: &Facts, tree: &Tree) -> Result<(), Violation> {
+pub(super) fn check(state: &OracleState, tree: &Tree) -> Result<(), Violation> {
     let data = tree.get(COUNTER).and_then(|(data, _)| data.first_chunk());
     let value = data.map_or(0, |bytes| u64::from_be_bytes(*bytes));
-    let done = facts.count(Claim::Done, COUNTER);
-    let perhaps = facts.count(Claim::Perhaps, COUNTER);
-    if (done..=done + perhaps).contains(&value) {
+    let done = state.count(Claim::Done, COUNTER);
+    let uncertain = state.count(Claim::Perhaps, COUNTER);
+    if (done..=done + uncertain).contains(&value) {
         return Ok(());
     }
-    let what = format!("{value}, but {done} were added, and {perhaps} perhaps");
+    let what = format!("{value}, but {done} were added, and {uncertain} perhaps");
     Err(Violation::new("count", what))
 }
 
-pub(super) async fn double_barrier(part: Part) {
-    let (id, all) = (part.number.to_string(), part.truth.programs);
+pub(super) async fn double_barrier(participant: Participant) {
+    let (id, all) = (participant.number.to_string(), participant.oracle.programs);
     for round in 0.. {
-        if !part.goes_on() {
+        if !participant.has_time_left() {
             return;
         }
         let path = format!("/barrier/{round}");
-        let barrier = DoubleBarrier::new(&part.sessions, &path, all);
-        part.claim(Claim::Came, &path);
-        let inside = loop {
+        let barrier = DoubleBarrier::new(&participant.sessions, &path, all);
+        participant.claim(Claim::Came, &path);
+        let guard = loop {
             match barrier.enter(&id).await {
-                Ok(inside) => break Some(inside),
-                Err(error) => part.say(&format!("does not enter: {error}")),
+                Ok(guard) => break Some(guard),
+                Err(error) => participant.log(&format!("does not enter: {error}")),
             }
             // It was counted, and then taken for dead: the others have gone on.
-            if part.truth.facts().count(Claim::Went, &path) > 0 {
+            if participant.oracle.state().count(Claim::Went, &path) > 0 {
                 break None;
             }
-            part.rest(100).await;
+            participant.sleep_random(100).await;
         };
-        let Some(inside) = inside else { continue };
-        expect_all(&part, Claim::Came, &path);
+        let Some(guard) = guard else { continue };
+        expect_all(&participant, Claim::Came, &path);
         // The others are right to go on without one that they do not hear any more.
         tokio::select! {
             biased;
-            () = inside.lost() => {}
-            () = part.rest(300) => {}
+            () = guard.lost() => {}
+            () = participant.sleep_random(300) => {}
         }
-        part.claim(Claim::Went, &path);
-        match inside.leave().await {
-            Ok(()) => expect_all(&part, Claim::Went, &path),
-            Err(error) => part.say(&format!("does not leave: {error}")),
+        participant.claim(Claim::Went, &path);
+        match guard.leave().await {
+            Ok(()) => expect_all(&participant, Claim::Went, &path),
+            Err(error) => participant.log(&format!("does not leave: {error}")),
         }
-        part.proceeds();
+        participant.record_progress();
     }
 }
 
-fn expect_all(part: &Part, claim: Claim, path: &str) {
-    let mut facts = part.truth.facts();
+fn expect_all(participant: &Participant, claim: Claim, path: &str) {
+    let mut state = participant.oracle.state();
     // Whoever was given up need not know it yet.
-    let is_excused = facts.was_one_silent && claim == Claim::Went;
-    let count = facts.count(claim, path);
-    if count < part.truth.programs as u64 && !is_excused {
-        facts.accuse("together", format!("{path}: {claim:?} only {count}"));
+    let is_excused = state.has_unresponsive_client && claim == Claim::Went;
+    let count = state.count(claim, path);
+    if count < participant.oracle.programs as u64 && !is_excused {
+        state.record_violation("together", format!("{path}: {claim:?} only {count}"));
     }
 }

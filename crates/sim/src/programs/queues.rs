@@ -1,109 +1,109 @@
 //! Items that are put and taken, and jobs that are handed out and done.
 
-use rookeeper_client::Failure;
+use rookeeper_client::RequestError;
 use rookeeper_recipes::{Error, Jobs, Queue};
 
-use super::{Claim, Facts, Part, Share, Tree};
+use super::{AccessMode, Claim, OracleState, Participant, Tree};
 use crate::checkers::Violation;
 
-pub(super) async fn queue(part: Part) {
-    let queue = Queue::new(&part.sessions, "/queue");
+pub(super) async fn queue(participant: Participant) {
+    let queue = Queue::new(&participant.sessions, "/queue");
     let mut count = 0;
     // Some go on taking until all is taken.
-    while part.goes_on() || part.number == 0 {
-        if part.goes_on() && part.one_in(3) {
+    while participant.has_time_left() || participant.number == 0 {
+        if participant.has_time_left() && participant.one_in(3) {
             count += 1;
-            let item = format!("{}:{count}", part.number);
-            note_put(&part, &item, queue.put(item.as_bytes()).await);
+            let item = format!("{}:{count}", participant.number);
+            record_put(&participant, &item, queue.put(item.as_bytes()).await);
         }
-        take(&part, &queue).await;
-        part.proceeds();
-        part.rest(100).await;
+        take(&participant, &queue).await;
+        participant.record_progress();
+        participant.sleep_random(100).await;
     }
 }
 
-async fn take(part: &Part, queue: &Queue) {
+async fn take(participant: &Participant, queue: &Queue) {
     let taken = tokio::select! {
         biased;
         taken = queue.take() => taken,
-        () = part.rest(1000) => return,
+        () = participant.sleep_random(1000) => return,
     };
     let Ok(taken) = taken else { return };
     let item = String::from_utf8_lossy(&taken.items()[0]).into_owned();
-    part.say(&format!("takes {item}"));
-    part.rest(100).await;
-    if part.one_in(8) {
+    participant.log(&format!("takes {item}"));
+    participant.sleep_random(100).await;
+    if participant.one_in(8) {
         return drop(taken);
     }
     let path = taken.path().to_owned();
-    note_done(part, &path, &item, taken.done().await);
+    record_done(participant, &path, &item, taken.done().await);
 }
 
 /// Something was handed out, or may have been.
-fn note_put(part: &Part, item: &str, put: Result<(), Error>) {
+fn record_put(participant: &Participant, item: &str, put: Result<(), Error>) {
     match put {
-        Ok(()) => part.claim(Claim::Done, item),
-        Err(Error::Failed { failure: Failure::ConnectionLost, .. }) => {
-            part.claim(Claim::Perhaps, item);
+        Ok(()) => participant.claim(Claim::Done, item),
+        Err(Error::Failed { failure: RequestError::ConnectionLost, .. }) => {
+            participant.claim(Claim::Perhaps, item);
         }
         Err(_) => {}
     }
 }
 
 /// An item was taken out, or may have been; `name` is that of one time that it was put.
-fn note_done(part: &Part, name: &str, item: &str, done: Result<(), Error>) {
+fn record_done(participant: &Participant, name: &str, item: &str, done: Result<(), Error>) {
     match done {
-        Ok(()) => part.claim(Claim::Finished, name),
-        Err(Error::Failed { failure: Failure::ConnectionLost, .. }) => {}
+        Ok(()) => participant.claim(Claim::Finished, name),
+        Err(Error::Failed { failure: RequestError::ConnectionLost, .. }) => {}
         Err(_) => return,
     }
-    part.claim(Claim::Came, item);
+    participant.claim(Claim::Came, item);
 }
 
-pub(super) async fn jobs(part: Part) {
-    let jobs = Jobs::new(&part.sessions, "/jobs");
+pub(super) async fn jobs(participant: Participant) {
+    let jobs = Jobs::new(&participant.sessions, "/jobs");
     let mut count = 0;
-    while part.goes_on() || part.number == 0 {
-        if part.goes_on() && part.one_in(3) {
+    while participant.has_time_left() || participant.number == 0 {
+        if participant.has_time_left() && participant.one_in(3) {
             count += 1;
-            let id = format!("{}-{count}", part.number);
-            note_put(&part, &id, jobs.assign(&id, b"").await.map(drop));
+            let id = format!("{}-{count}", participant.number);
+            record_put(&participant, &id, jobs.assign(&id, b"").await.map(drop));
         }
-        work(&part, &jobs).await;
-        part.proceeds();
-        part.rest(100).await;
+        work(&participant, &jobs).await;
+        participant.record_progress();
+        participant.sleep_random(100).await;
     }
 }
 
-async fn work(part: &Part, jobs: &Jobs) {
+async fn work(participant: &Participant, jobs: &Jobs) {
     let job = tokio::select! {
         biased;
         job = jobs.take() => job,
-        () = part.rest(1000) => return,
+        () = participant.sleep_random(1000) => return,
     };
     let Ok(job) = job else { return };
     let id = job.id().to_owned();
-    let visit = part.enter(&id, Share::Alone, job.fence());
+    let holder = participant.enter(&id, AccessMode::Alone, job.fencing_token());
     let is_done = tokio::select! {
         biased;
         () = job.lost() => false,
-        () = part.rest(200) => !part.one_in(8),
+        () = participant.sleep_random(200) => !participant.one_in(8),
     };
-    drop(visit);
+    drop(holder);
     if !is_done {
         return;
     }
-    note_done(part, &id, &id, job.done("").await);
+    record_done(participant, &id, &id, job.done("").await);
 }
 
 /// What was put was done, once for each time that it was put.
-pub(super) fn judge(facts: &Facts, tree: &Tree) -> Result<(), Violation> {
+pub(super) fn check(state: &OracleState, tree: &Tree) -> Result<(), Violation> {
     let folders = ["/queue/", "/queue-claims/", "/jobs/waiting/", "/jobs/taken/"];
     if let Some(left) = tree.keys().find(|path| folders.iter().any(|it| path.starts_with(it))) {
         return Err(Violation::new("orphan", format!("{left} is still there")));
     }
-    for item in facts.names(Claim::Done) {
-        if facts.count(Claim::Came, item) == 0 {
+    for item in state.names(Claim::Done) {
+        if state.count(Claim::Came, item) == 0 {
             return Err(Violation::new("loss", format!("{item} was put, and never done")));
         }
     }

@@ -6,19 +6,19 @@ use std::time::Duration;
 use rookeeper_client::{Client, Retry, Runtime};
 use rookeeper_recipes::{Cache, Member};
 
-use super::{Claim, Facts, Part, Tree};
+use super::{Claim, OracleState, Participant, Tree};
 use crate::checkers::Violation;
 
 /// So long after the last change everybody knows it.
-const SETTLING: Duration = Duration::from_secs(10);
+const CONVERGENCE_TIME: Duration = Duration::from_secs(10);
 
-pub(super) async fn protected(part: Part) {
-    let mut last = part.client();
-    while part.goes_on() {
-        let client = part.client();
+pub(super) async fn protected(participant: Participant) {
+    let mut last = participant.client();
+    while participant.has_time_left() {
+        let client = participant.client();
         if last.status().session != client.status().session {
             // Whatever it has left behind nobody could delete any more.
-            part.claim(Claim::Went, &session(&last));
+            participant.claim(Claim::Went, &session(&last));
         }
         last = client.clone();
         let _ = Retry::exponential().run(&client, || client.create("/made", b"")).await;
@@ -28,13 +28,13 @@ pub(super) async fn protected(part: Part) {
             biased;
             created = create => created,
             // Now and then nobody waits for it.
-            () = part.rest(5000) => continue,
+            () = participant.sleep_random(5000) => continue,
         };
         if let Ok(created) = created {
-            part.claim(Claim::Done, &created.path);
-            part.proceeds();
+            participant.claim(Claim::Done, &created.path);
+            participant.record_progress();
         }
-        part.rest(200).await;
+        participant.sleep_random(200).await;
     }
 }
 
@@ -43,86 +43,89 @@ fn session(client: &Client) -> String {
 }
 
 /// There is what was created, and nothing else but what was under way when a session ended.
-pub(super) fn judge(facts: &Facts, tree: &Tree) -> Result<(), Violation> {
-    let there: BTreeSet<&str> =
+pub(super) fn check(state: &OracleState, tree: &Tree) -> Result<(), Violation> {
+    let existing: BTreeSet<&str> =
         tree.keys().map(String::as_str).filter(|path| path.starts_with("/made/")).collect();
-    let created: BTreeSet<&str> = facts.names(Claim::Done).collect();
-    if let Some(path) = created.difference(&there).next() {
+    let created: BTreeSet<&str> = state.names(Claim::Done).collect();
+    if let Some(path) = created.difference(&existing).next() {
         return Err(Violation::new("loss", format!("{path} is gone")));
     }
     let is_excused = |path: &str| {
         let (data, _) = &tree[path];
-        facts.count(Claim::Went, &String::from_utf8_lossy(data)) > 0
+        state.count(Claim::Went, &String::from_utf8_lossy(data)) > 0
     };
-    match there.difference(&created).find(|path| !is_excused(path)) {
+    match existing.difference(&created).find(|path| !is_excused(path)) {
         Some(path) => Err(Violation::new("orphan", format!("{path} was created for nobody"))),
         None => Ok(()),
     }
 }
 
-pub(super) async fn cache(part: Part) {
-    let cache = Cache::tree(&part.sessions, "/seen");
-    while part.goes_on() {
-        let client = part.client();
+pub(super) async fn cache(participant: Participant) {
+    let cache = Cache::tree(&participant.sessions, "/seen");
+    while participant.has_time_left() {
+        let client = participant.client();
         // What was changed while nobody told of it is not changed again later.
-        let period = part.runtime.now().as_secs() / 4;
-        let path = format!("/seen/{period}-{}", part.runtime.random() % 3);
-        let below = format!("{path}/{}", part.runtime.random() % 3);
-        let data = part.runtime.random().to_string();
+        let period = participant.runtime.now().as_secs() / 4;
+        let path = format!("/seen/{period}-{}", participant.runtime.random() % 3);
+        let below = format!("{path}/{}", participant.runtime.random() % 3);
+        let data = participant.runtime.random().to_string();
         let _ = client.create("/seen", b"").await;
-        let _ = match part.runtime.random() % 6 {
+        let _ = match participant.runtime.random() % 6 {
             0 | 1 => client.create(&path, data.as_bytes()).await.is_ok(),
             2 => client.create(&below, data.as_bytes()).await.is_ok(),
             3 => client.set(&path, data.as_bytes()).await.is_ok(),
             4 => client.delete(&below).await.is_ok(),
             _ => client.delete(&path).await.is_ok(),
         };
-        part.proceeds();
-        part.rest(300).await;
+        participant.record_progress();
+        participant.sleep_random(300).await;
     }
     // Now that nothing changes any more, all see the same.
-    part.runtime.sleep(SETTLING).await;
+    participant.runtime.sleep(CONVERGENCE_TIME).await;
     let seen: BTreeMap<String, Vec<u8>> =
         cache.entries().iter().map(|entry| (entry.path.clone(), entry.data.clone())).collect();
-    expect_one_view(&part, &format!("{seen:?}"));
+    expect_one_view(&participant, &format!("{seen:?}"));
 }
 
-pub(super) async fn members(part: Part) {
-    let id = part.number.to_string();
+pub(super) async fn members(participant: Participant) {
+    let id = participant.number.to_string();
     let mut member = None;
-    while part.goes_on() {
+    while participant.has_time_left() {
         // It leaves, and comes back at once.
         drop(member.take());
-        if part.one_in(2) {
-            part.rest(300).await;
+        if participant.one_in(2) {
+            participant.sleep_random(300).await;
         }
-        member = Member::create(&part.sessions, "/group", &id, b"").await.ok();
+        member = Member::create(&participant.sessions, "/group", &id, b"").await.ok();
         if member.is_some() {
-            part.proceeds();
+            participant.record_progress();
         }
-        part.rest(4000).await;
+        participant.sleep_random(4000).await;
     }
     let member = loop {
         match member.take() {
             Some(member) => break member,
-            None => member = Member::create(&part.sessions, "/group", &id, b"").await.ok(),
+            None => member = Member::create(&participant.sessions, "/group", &id, b"").await.ok(),
         }
     };
-    part.runtime.sleep(SETTLING).await;
+    participant.runtime.sleep(CONVERGENCE_TIME).await;
     let all = member.members().into_keys().collect::<Vec<_>>();
-    if all.len() != part.truth.programs {
-        part.truth.facts().accuse("view", format!("program {id} knows only {all:?}"));
+    if all.len() != participant.oracle.programs {
+        participant
+            .oracle
+            .state()
+            .record_violation("view", format!("program {id} knows only {all:?}"));
     }
-    expect_one_view(&part, &format!("{all:?}"));
-    part.runtime.sleep(SETTLING).await;
+    expect_one_view(&participant, &format!("{all:?}"));
+    participant.runtime.sleep(CONVERGENCE_TIME).await;
 }
 
 /// In the end all see the same.
-fn expect_one_view(part: &Part, view: &str) {
-    part.claim(Claim::Came, view);
-    let mut facts = part.truth.facts();
-    let views: Vec<String> = facts.names(Claim::Came).map(str::to_owned).collect();
+fn expect_one_view(participant: &Participant, view: &str) {
+    participant.claim(Claim::Came, view);
+    let mut state = participant.oracle.state();
+    let views: Vec<String> = state.names(Claim::Came).map(str::to_owned).collect();
     if views.len() > 1 {
-        facts.accuse("view", format!("they differ: {views:?}"));
+        state.record_violation("view", format!("they differ: {views:?}"));
     }
 }

@@ -6,7 +6,7 @@ use base::Zxid;
 use crate::disk::{Access, Disk};
 use crate::error::Error;
 use crate::file_name::FileName;
-use crate::log::{log_names, name_log, remove_mark};
+use crate::log::{list_logs, record_log_name, remove_watermark};
 
 /// Every file of the formats that this crate writes lies in a directory of this name.
 const VERSION_DIR: &str = "version-2";
@@ -45,43 +45,51 @@ impl Layout {
             match disk.list(dir) {
                 Ok(_) => {}
                 Err(e) if e.kind() == io::ErrorKind::NotFound && autocreate => {
-                    disk.create_dir(dir).map_err(|e| unusable("create", dir, e))?;
+                    disk.create_dir(dir).map_err(|e| unusable_error("create", dir, e))?;
                 }
-                Err(e) => return Err(unusable("read", dir, e)),
+                Err(e) => return Err(unusable_error("read", dir, e)),
             }
         }
-        self.refuse_exchanged(disk)
+        self.check_not_swapped(disk)
     }
 
     /// A log where snapshots belong would be missed by recovery, and the other way round.
-    fn refuse_exchanged(&self, disk: &dyn Disk) -> Result<(), Error> {
+    fn check_not_swapped(&self, disk: &dyn Disk) -> Result<(), Error> {
         if self.snap_dir == self.log_dir {
             return Ok(());
         }
         for entry in disk.list(&self.log_dir).map_err(Error::io("list", &self.log_dir))? {
             if let Some(FileName::Snapshot(..)) = FileName::parse(&entry.name) {
-                return Err(exchanged(&self.log_dir, &entry.name, "log directory has snapshot"));
+                return Err(swapped_error(
+                    &self.log_dir,
+                    &entry.name,
+                    "log directory has snapshot",
+                ));
             }
         }
         for entry in disk.list(&self.snap_dir).map_err(Error::io("list", &self.snap_dir))? {
             if let Some(FileName::Log(_)) = FileName::parse(&entry.name) {
-                return Err(exchanged(&self.snap_dir, &entry.name, "snapshot directory has log"));
+                return Err(swapped_error(
+                    &self.snap_dir,
+                    &entry.name,
+                    "snapshot directory has log",
+                ));
             }
         }
         Ok(())
     }
 
     /// Takes away what tells how much of the log is durable, before that is no longer so.
-    pub(crate) fn remove_marks(&self, disk: &dyn Disk) -> Result<(), Error> {
-        self.dirs().try_for_each(|dir| remove_mark(disk, dir))
+    pub(crate) fn remove_watermarks(&self, disk: &dyn Disk) -> Result<(), Error> {
+        self.dirs().try_for_each(|dir| remove_watermark(disk, dir))
     }
 
     /// Where logs have a directory of their own, the newest is named beside the snapshots: see [`name_log`]. Nothing depends on that but
     /// that somebody who forgets to mount a disk is told.
-    pub(crate) fn name_newest_log(&self, disk: &dyn Disk) {
+    pub(crate) fn record_newest_log(&self, disk: &dyn Disk) {
         if self.log_dir != self.snap_dir {
-            let newest = log_names(disk, &self.log_dir).map(|names| names.last().copied());
-            let _ = newest.and_then(|newest| name_log(disk, &self.snap_dir, newest));
+            let newest = list_logs(disk, &self.log_dir).map(|names| names.last().copied());
+            let _ = newest.and_then(|newest| record_log_name(disk, &self.snap_dir, newest));
         }
     }
 
@@ -104,7 +112,7 @@ impl Layout {
     }
 }
 
-fn exchanged(dir: &Path, name: &str, what: &str) -> Error {
+fn swapped_error(dir: &Path, name: &str, what: &str) -> Error {
     Error::Directory {
         path: dir.join(name),
         what: format!("{what} files"),
@@ -112,7 +120,7 @@ fn exchanged(dir: &Path, name: &str, what: &str) -> Error {
     }
 }
 
-fn unusable(action: &'static str, dir: &Path, source: io::Error) -> Error {
+fn unusable_error(action: &'static str, dir: &Path, source: io::Error) -> Error {
     let (what, remedy) = match source.kind() {
         io::ErrorKind::NotFound => (
             "the data directory is missing",

@@ -28,14 +28,14 @@ pub(super) struct Lock {
 }
 
 impl Lock {
-    pub(super) fn take(dir: &Path) -> Result<Lock, Error> {
+    pub(super) fn acquire(dir: &Path) -> Result<Lock, Error> {
         let path = dir.join(LOCK_FILE);
         let (file, is_new) = lock_file(dir, &path)?;
         let mut lock = Lock { file, directory: None, path, is_tentative: AtomicBool::new(is_new) };
         if let Ok(directory) = File::open(dir) {
             match directory.try_lock() {
                 Ok(()) => lock.directory = Some(directory),
-                Err(TryLockError::WouldBlock) => return Err(held(dir, None)),
+                Err(TryLockError::WouldBlock) => return Err(in_use_error(dir, None)),
                 // NFS locks only what is open for writing.
                 Err(TryLockError::Error(_)) => {}
             }
@@ -53,7 +53,7 @@ impl Lock {
     }
 
     /// The directory is ours.
-    pub(super) fn keep(&self) {
+    pub(super) fn keep_file(&self) {
         self.is_tentative.store(false, Ordering::Relaxed);
     }
 }
@@ -77,7 +77,7 @@ fn lock_file(dir: &Path, path: &Path) -> Result<(Option<File>, bool), Error> {
             Err(e) if e.kind() == io::ErrorKind::PermissionDenied && path.exists() => {
                 // An older server locks only the file.
                 return if is_in_lock_table(path) {
-                    Err(held(dir, None))
+                    Err(in_use_error(dir, None))
                 } else {
                     Ok((None, false))
                 };
@@ -91,9 +91,9 @@ fn lock_file(dir: &Path, path: &Path) -> Result<(Option<File>, bool), Error> {
         });
         match locked {
             Ok(()) => {}
-            Err(TryLockError::WouldBlock) => return Err(held(dir, Some(&file))),
+            Err(TryLockError::WouldBlock) => return Err(in_use_error(dir, Some(&file))),
             Err(TryLockError::Error(_)) if is_in_lock_table(path) => {
-                return Err(held(dir, Some(&file)));
+                return Err(in_use_error(dir, Some(&file)));
             }
             Err(TryLockError::Error(_)) => return Ok((None, is_new)),
         }
@@ -138,7 +138,7 @@ fn is_at(file: &File, path: &Path) -> io::Result<bool> {
     }
 }
 
-fn held(dir: &Path, file: Option<&File>) -> Error {
+fn in_use_error(dir: &Path, file: Option<&File>) -> Error {
     let mut text = String::new();
     // Only to name the holder; without it the message is still right.
     let _ = file.map(|mut file| file.read_to_string(&mut text));

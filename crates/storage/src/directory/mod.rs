@@ -1,9 +1,9 @@
 //! The directories of a server: where they are, that they are fit for use, and that nobody else
 //! uses them.
 
+mod java_process;
 mod layout;
 mod lock;
-mod occupant;
 mod quarantine;
 
 use std::path::{Path, PathBuf};
@@ -16,17 +16,17 @@ pub(crate) use lock::LOCK_FILE;
 use lock::Lock;
 pub(crate) use quarantine::QUARANTINE_FILE;
 
-use crate::aside::{Aside, remove};
 use crate::disk::{Disk, RealDisk};
 use crate::epochs::EpochFile;
 use crate::error::Error;
-use crate::log::{LogOptions, LogWriter, Logged, missing, truncate_log};
+use crate::log::{LogOptions, LogRange, LogWriter, read_range, truncate_log};
 use crate::purge::purge;
-use crate::recovery::{Progress, Recovered, RecoveryOptions, begin_without, recover};
+use crate::recovery::{Progress, Recovered, RecoveryOptions, recover, start_empty};
 use crate::snapshot::{
-    Candidate, Pace, SnapshotFile, SnapshotOptions, State, candidates, valid_snapshots,
-    write_snapshot,
+    Candidate, SnapshotFile, SnapshotOptions, SnapshotSource, Throttle, candidates,
+    valid_snapshots, write_snapshot,
 };
+use crate::staging::{StagedSnapshot, remove_if_exists};
 
 /// Which directories, and whether they may be made.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,10 +56,10 @@ impl DataDirectory {
     /// When they are missing, not writable, mixed up, or in use. Nothing in them was changed then.
     pub fn open(options: &DirectoryOptions) -> Result<DataDirectory, Error> {
         let layout = Layout::new(&options.data_dir, &options.data_log_dir);
-        occupant::look(&layout, options)?;
-        layout.prepare(&RealDisk, options.autocreate).map_err(Error::of_directory)?;
-        let locks: Result<_, _> = layout.dirs().map(Lock::take).collect();
-        let locks = locks.map_err(Error::of_directory)?;
+        java_process::check_not_in_use(&layout, options)?;
+        layout.prepare(&RealDisk, options.autocreate).map_err(Error::into_directory_error)?;
+        let locks: Result<_, _> = layout.dirs().map(Lock::acquire).collect();
+        let locks = locks.map_err(Error::into_directory_error)?;
         Ok(DataDirectory { disk: Arc::new(RealDisk), layout, locks })
     }
 
@@ -98,7 +98,7 @@ impl DataDirectory {
         progress: &mut dyn FnMut(Progress),
     ) -> Result<Recovered, Error> {
         let recovered = recover(&*self.disk, &self.layout, options, progress)?;
-        self.locks.iter().for_each(Lock::keep);
+        self.locks.iter().for_each(Lock::keep_file);
         Ok(recovered)
     }
 
@@ -107,9 +107,9 @@ impl DataDirectory {
     ///
     /// # Errors
     /// When the disk fails.
-    pub fn begin_without(&self, tree: tree::Options) -> Result<Recovered, Error> {
-        let begun = begin_without(&*self.disk, &self.layout, tree)?;
-        self.locks.iter().for_each(Lock::keep);
+    pub fn start_empty(&self, tree: tree::Options) -> Result<Recovered, Error> {
+        let begun = start_empty(&*self.disk, &self.layout, tree)?;
+        self.locks.iter().for_each(Lock::keep_file);
         Ok(begun)
     }
 
@@ -118,7 +118,7 @@ impl DataDirectory {
     pub fn log_writer(&self, options: LogOptions) -> LogWriter {
         let Layout { snap_dir, log_dir } = &self.layout;
         let writer = LogWriter::new(self.disk.clone(), log_dir, options);
-        if snap_dir == log_dir { writer } else { writer.named_in(snap_dir) }
+        if snap_dir == log_dir { writer } else { writer.record_name_in(snap_dir) }
     }
 
     /// [`write_snapshot`] into these directories; any thread may do it, one at a time.
@@ -127,11 +127,11 @@ impl DataDirectory {
     /// As [`write_snapshot`].
     pub fn write_snapshot(
         &self,
-        state: &mut dyn State,
+        source: &mut dyn SnapshotSource,
         options: SnapshotOptions,
-        pace: &mut dyn Pace,
+        throttle: &mut dyn Throttle,
     ) -> Result<SnapshotFile, Error> {
-        write_snapshot(&*self.disk, &self.layout.snap_dir, state, options, pace)
+        write_snapshot(&*self.disk, &self.layout.snap_dir, source, options, throttle)
     }
 
     /// [`purge`] of these directories.
@@ -147,13 +147,13 @@ impl DataDirectory {
     ///
     /// # Errors
     /// When the log cannot be read.
-    pub fn logged_since(
+    pub fn read_log_range(
         &self,
         since: Zxid,
         upto: Zxid,
         bytes_max: u64,
-    ) -> Result<Option<Logged>, Error> {
-        missing(&*self.disk, &self.layout.log_dir, since, upto, bytes_max)
+    ) -> Result<Option<LogRange>, Error> {
+        read_range(&*self.disk, &self.layout.log_dir, since, upto, bytes_max)
     }
 
     /// The length of the newest snapshot, in bytes; 0 if there is none.
@@ -175,7 +175,7 @@ impl DataDirectory {
         let (later, earlier): (Vec<Candidate>, Vec<Candidate>) = candidates(&*self.disk, dir)?
             .into_iter()
             .partition(|candidate| candidate.file.zxid > upto);
-        if !earlier.iter().any(|candidate| candidate.whole) {
+        if !earlier.iter().any(|candidate| candidate.looks_valid) {
             return Err(Error::Directory {
                 path: dir.clone(),
                 what: format!(
@@ -187,12 +187,12 @@ impl DataDirectory {
         let mut removed: Vec<PathBuf> =
             later.into_iter().map(|candidate| candidate.file.path).collect();
         for path in &removed {
-            remove(&*self.disk, path)?;
+            remove_if_exists(&*self.disk, path)?;
             self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         }
-        self.layout.remove_marks(&*self.disk)?;
+        self.layout.remove_watermarks(&*self.disk)?;
         removed.extend(truncate_log(&*self.disk, &self.layout.log_dir, upto)?);
-        self.layout.name_newest_log(&*self.disk);
+        self.layout.record_newest_log(&*self.disk);
         Ok(removed)
     }
 
@@ -209,7 +209,7 @@ impl DataDirectory {
     ///
     /// # Errors
     /// When the disk refuses.
-    pub fn renew_epochs(&self, last: Zxid) -> Result<(), Error> {
+    pub fn advance_epochs(&self, last: Zxid) -> Result<(), Error> {
         let epoch = i64::from(last.epoch().0);
         for file in [EpochFile::Accepted, EpochFile::Current] {
             // One that cannot be read is for the next start to judge.
@@ -225,13 +225,13 @@ impl DataDirectory {
     ///
     /// # Errors
     /// When the disk refuses. The other files are untouched.
-    pub fn set_aside(
+    pub fn stage_snapshot(
         &self,
         number: u64,
-        state: &mut dyn State,
+        source: &mut dyn SnapshotSource,
         options: SnapshotOptions,
-    ) -> Result<Aside, Error> {
-        Aside::write(self.disk.clone(), &self.layout, number, state, options)
+    ) -> Result<StagedSnapshot, Error> {
+        StagedSnapshot::write(self.disk.clone(), &self.layout, number, source, options)
     }
 
     /// Total length of the files with a snapshot's or a log's name, in bytes, as `mntr` and `dirs`

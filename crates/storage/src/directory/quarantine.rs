@@ -7,11 +7,11 @@ use std::io;
 use std::path::PathBuf;
 
 use super::DataDirectory;
-use crate::aside::{Old, TAKEN, names, remove};
 use crate::disk::Access;
-use crate::epochs::write_whole;
+use crate::epochs::write_atomically;
 use crate::error::Error;
 use crate::file_name::FileName;
+use crate::staging::{OldFiles, STAGED_PREFIX, names, remove_if_exists};
 
 pub(crate) const QUARANTINE_FILE: &str = "rookeeper.quarantine";
 
@@ -31,8 +31,8 @@ impl DataDirectory {
     /// # Errors
     /// If the disk fails.
     pub fn quarantine(&self, reason: &str) -> Result<(), Error> {
-        let unfinished = self.layout.snap_dir.join(format!("{QUARANTINE_FILE}.tmp"));
-        write_whole(&*self.disk, &unfinished, &self.quarantine_path(), &format!("{reason}\n"))
+        let tmp_path = self.layout.snap_dir.join(format!("{QUARANTINE_FILE}.tmp"));
+        write_atomically(&*self.disk, &tmp_path, &self.quarantine_path(), &format!("{reason}\n"))
     }
 
     /// The reason for the quarantine, if there is one.
@@ -55,7 +55,7 @@ impl DataDirectory {
     /// # Errors
     /// If the disk fails.
     pub fn lift_quarantine(&self) -> Result<(), Error> {
-        remove(&*self.disk, &self.quarantine_path())?;
+        remove_if_exists(&*self.disk, &self.quarantine_path())?;
         let dir = &self.layout.snap_dir;
         self.disk.sync_dir(dir).map_err(Error::io("sync", dir))
     }
@@ -65,7 +65,7 @@ impl DataDirectory {
     /// # Errors
     /// If the disk fails.
     pub fn accept_restored_files(&self) -> Result<(), Error> {
-        self.layout.remove_marks(&*self.disk)
+        self.layout.remove_watermarks(&*self.disk)
     }
 
     /// Renames all snapshots and logs to `replaced.*` and ends any quarantine. The epoch files
@@ -74,21 +74,21 @@ impl DataDirectory {
     ///
     /// # Errors
     /// If the disk fails. The member is then quarantined, and the call can be repeated.
-    pub fn set_data_aside(&self) -> Result<usize, Error> {
+    pub fn archive_data(&self) -> Result<usize, Error> {
         // With half of its files gone, the member could otherwise vote with an older state.
         self.quarantine(Self::RESYNC_INTERRUPTED)?;
         let mut count = 0;
         for dir in self.layout.dirs() {
             let all = names(&*self.disk, dir)?;
             let is_data =
-                |name: &&String| FileName::parse(name).is_some() || name.starts_with(TAKEN);
+                |name: &&String| FileName::parse(name).is_some() || name.starts_with(STAGED_PREFIX);
             for name in all.iter().filter(is_data) {
-                Old::Kept.put_away(&*self.disk, dir, name, &all)?;
+                OldFiles::Kept.dispose(&*self.disk, dir, name, &all)?;
                 count += 1;
             }
             self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         }
-        self.layout.remove_marks(&*self.disk)?;
+        self.layout.remove_watermarks(&*self.disk)?;
         self.lift_quarantine()?;
         Ok(count)
     }

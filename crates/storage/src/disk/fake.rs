@@ -25,7 +25,7 @@ pub enum Fault {
 
 /// What really becomes of a write that a disk says it has done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lie {
+pub enum SilentFault {
     /// Nothing.
     Lost,
     /// It lands so many bytes further on.
@@ -48,9 +48,9 @@ struct State {
     durable: BTreeMap<PathBuf, usize>,
     dirs: Vec<PathBuf>,
     /// Files that may only be read.
-    protected: Vec<PathBuf>,
+    read_only: Vec<PathBuf>,
     /// What becomes of the next write, if the disk lies about it.
-    lie: Option<Lie>,
+    silent_fault: Option<SilentFault>,
     calls: u64,
     faults: BTreeMap<u64, Fault>,
     stopped: bool,
@@ -63,28 +63,28 @@ struct Content {
     /// What was done to `live` since the last sync, in order.
     unsynced: Vec<Change>,
     /// What an honest disk would hold, once this one has lied or lost a bit.
-    honest: Option<Vec<u8>>,
+    intact: Option<Vec<u8>>,
 }
 
 impl Content {
     fn make_durable(&mut self, change: &Change) {
         match change {
-            Change::Lied { offset, bytes, lie } => {
-                self.honest.get_or_insert_with(|| self.durable.clone());
-                if let Lie::Misdirected(by) = lie {
+            Change::FaultyWrite { offset, bytes, kind: lie } => {
+                self.intact.get_or_insert_with(|| self.durable.clone());
+                if let SilentFault::Misdirected(by) = lie {
                     let (offset, bytes) = (offset + by, bytes.clone());
                     Change::Write { offset, bytes }.apply(&mut self.durable);
                 }
             }
             Change::Write { .. } | Change::SetLen(_) => change.apply(&mut self.durable),
         }
-        if let Some(honest) = &mut self.honest {
+        if let Some(honest) = &mut self.intact {
             change.apply(honest);
         }
     }
 
     /// Of a change that was not synced each sector is there or not.
-    fn keep_some(&mut self, change: &Change, prng: &mut Prng) {
+    fn persist_random_sectors(&mut self, change: &Change, prng: &mut Prng) {
         let Change::Write { offset, bytes } = change else {
             if prng.one_in(2) {
                 self.make_durable(change);
@@ -108,13 +108,13 @@ impl Content {
 enum Change {
     Write { offset: usize, bytes: Vec<u8> },
     SetLen(usize),
-    Lied { offset: usize, bytes: Vec<u8>, lie: Lie },
+    FaultyWrite { offset: usize, bytes: Vec<u8>, kind: SilentFault },
 }
 
 impl Change {
     fn apply(&self, content: &mut Vec<u8>) {
         match self {
-            Change::Write { offset, bytes } | Change::Lied { offset, bytes, .. } => {
+            Change::Write { offset, bytes } | Change::FaultyWrite { offset, bytes, .. } => {
                 let end = offset + bytes.len();
                 content.resize(content.len().max(end), 0);
                 content[*offset..end].copy_from_slice(bytes);
@@ -161,7 +161,7 @@ impl FakeDisk {
         for file in &mut state.files {
             let unsynced = std::mem::take(&mut file.unsynced);
             if let Some(prng) = prng.as_deref_mut() {
-                unsynced.iter().for_each(|change| file.keep_some(change, prng));
+                unsynced.iter().for_each(|change| file.persist_random_sectors(change, prng));
             }
             file.live.clone_from(&file.durable);
         }
@@ -197,48 +197,48 @@ impl FakeDisk {
     }
 
     /// The disk will say that the next write is done, and do something else.
-    pub fn lie(&self, lie: Lie) {
-        self.state().lie = Some(lie);
+    pub fn inject_silent_fault(&self, lie: SilentFault) {
+        self.state().silent_fault = Some(lie);
     }
 
     /// A bit turns where nobody looks. Processes see it after a power cut. The smallest files are spared: an epoch is a
     /// digit or two, of which any is as good as another.
-    pub fn rot(&self, prng: &mut Prng) {
+    pub fn flip_random_bit(&self, prng: &mut Prng) {
         let mut state = self.state();
         let is_small = |file: &usize| state.files[*file].durable.len() < 32;
         let files: Vec<usize> =
             state.durable.values().copied().filter(|file| !is_small(file)).collect();
         let bytes: usize = files.iter().map(|file| state.files[*file].durable.len()).sum();
-        let mut place = usize::try_from(prng.below(bytes.max(1) as u64)).unwrap_or(0);
+        let mut position_left = usize::try_from(prng.below(bytes.max(1) as u64)).unwrap_or(0);
         for file in files {
             let content = &mut state.files[file];
-            if let Some(byte) = content.durable.get(place) {
-                let turned = byte ^ 1 << prng.below(8);
-                content.honest.get_or_insert_with(|| content.durable.clone());
-                content.durable[place] = turned;
+            if let Some(byte) = content.durable.get(position_left) {
+                let flipped = byte ^ 1 << prng.below(8);
+                content.intact.get_or_insert_with(|| content.durable.clone());
+                content.durable[position_left] = flipped;
                 return;
             }
-            place -= content.durable.len();
+            position_left -= content.durable.len();
         }
     }
 
     /// Whether the disk holds anything else than it was told to.
     #[must_use]
     pub fn is_damaged(&self) -> bool {
-        self.state().files.iter().any(|content| content.honest.is_some())
+        self.state().files.iter().any(|content| content.intact.is_some())
     }
 
     /// Whether the disk holds what it was told to, and will hold what it is told next.
     #[must_use]
-    pub fn is_honest(&self) -> bool {
+    pub fn is_healthy(&self) -> bool {
         let state = self.state();
-        state.lie.is_none() && state.files.iter().all(|content| content.honest.is_none())
+        state.silent_fault.is_none() && state.files.iter().all(|content| content.intact.is_none())
     }
 
     /// Brings back what the disk should hold, as from a copy of it.
-    pub fn mend(&self) {
+    pub fn repair(&self) {
         for content in &mut self.state().files {
-            if let Some(honest) = content.honest.take() {
+            if let Some(honest) = content.intact.take() {
                 (content.live, content.durable) = (honest.clone(), honest);
                 content.unsynced.clear();
             }
@@ -246,8 +246,8 @@ impl FakeDisk {
     }
 
     /// From now on the file may only be read.
-    pub fn protect(&self, path: &Path) {
-        self.state().protected.push(path.to_owned());
+    pub fn set_read_only(&self, path: &Path) {
+        self.state().read_only.push(path.to_owned());
     }
 
     /// All files, sorted by path.
@@ -280,7 +280,7 @@ impl State {
     }
 
     /// Counts a call that cannot be done by half.
-    fn whole_call(&mut self) -> io::Result<()> {
+    fn atomic_call(&mut self) -> io::Result<()> {
         match self.call()? {
             None => Ok(()),
             Some(_) => Err(eio()),
@@ -317,7 +317,7 @@ fn eio() -> io::Error {
 impl Disk for FakeDisk {
     fn list(&self, dir: &Path) -> io::Result<Vec<Entry>> {
         let mut state = self.state();
-        state.whole_call()?;
+        state.atomic_call()?;
         if !state.dirs.iter().any(|known| known == dir) {
             return Err(io::ErrorKind::NotFound.into());
         }
@@ -333,16 +333,16 @@ impl Disk for FakeDisk {
 
     fn create_dir(&self, dir: &Path) -> io::Result<()> {
         let mut state = self.state();
-        state.whole_call()?;
+        state.atomic_call()?;
         state.add_dir(dir);
         Ok(())
     }
 
     fn open(&self, path: &Path, access: Access) -> io::Result<Box<dyn DiskFile>> {
         let mut state = self.state();
-        state.whole_call()?;
+        state.atomic_call()?;
         let file = state.find(path)?;
-        if access == Access::Write && state.protected.iter().any(|protected| protected == path) {
+        if access == Access::Write && state.read_only.iter().any(|protected| protected == path) {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
         drop(state);
@@ -351,7 +351,7 @@ impl Disk for FakeDisk {
 
     fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
         let mut state = self.state();
-        state.whole_call()?;
+        state.atomic_call()?;
         let file = match state.live.get(path) {
             Some(file) => *file,
             None => state.add(path),
@@ -365,7 +365,7 @@ impl Disk for FakeDisk {
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let mut state = self.state();
-        state.whole_call()?;
+        state.atomic_call()?;
         let file = state.find(from)?;
         state.live.remove(from);
         state.live.insert(to.to_owned(), file);
@@ -374,7 +374,7 @@ impl Disk for FakeDisk {
 
     fn remove(&self, path: &Path) -> io::Result<()> {
         let mut state = self.state();
-        state.whole_call()?;
+        state.atomic_call()?;
         state.find(path)?;
         state.live.remove(path);
         Ok(())
@@ -382,7 +382,7 @@ impl Disk for FakeDisk {
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         let mut state = self.state();
-        state.whole_call()?;
+        state.atomic_call()?;
         let inside = |path: &Path| path.parent() == Some(dir);
         let live: Vec<_> = state.live.iter().map(|(p, f)| (p.clone(), *f)).collect();
         state.durable.retain(|path, _| !inside(path));
@@ -418,13 +418,13 @@ impl FakeFile {
 impl DiskFile for FakeFile {
     fn length(&self) -> io::Result<u64> {
         let mut state = self.disk.state();
-        state.whole_call()?;
+        state.atomic_call()?;
         Ok(state.files[self.file].live.len() as u64)
     }
 
     fn read_at(&self, into: &mut [u8], offset: u64) -> io::Result<usize> {
         let mut state = self.disk.state();
-        state.whole_call()?;
+        state.atomic_call()?;
         let content = &state.files[self.file].live;
         let start = position(offset)?.min(content.len());
         let taken = into.len().min(content.len() - start);
@@ -435,9 +435,9 @@ impl DiskFile for FakeFile {
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let offset = position(offset)?;
         let bytes = bytes.to_vec();
-        let lie = self.disk.state().lie.take();
+        let lie = self.disk.state().silent_fault.take();
         self.change(match lie {
-            Some(lie) => Change::Lied { offset, bytes, lie },
+            Some(lie) => Change::FaultyWrite { offset, bytes, kind: lie },
             None => Change::Write { offset, bytes },
         })
     }
@@ -448,7 +448,7 @@ impl DiskFile for FakeFile {
 
     fn sync_data(&self) -> io::Result<()> {
         let mut state = self.disk.state();
-        let called = state.whole_call();
+        let called = state.atomic_call();
         let content = &mut state.files[self.file];
         // After a failure too: the system takes the pages for written, and processes still see them.
         // No later sync brings them to the disk, unless they are written again.

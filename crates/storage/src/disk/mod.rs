@@ -6,15 +6,15 @@ use std::path::Path;
 
 #[cfg(any(test, feature = "fakes"))]
 pub mod fake;
+mod overlay;
 mod real;
 mod stream;
-mod untouched;
 #[cfg(target_os = "linux")]
 mod writeback;
 
+pub use overlay::OverlayDisk;
 pub use real::RealDisk;
 pub(crate) use stream::{FileSink, FileSource};
-pub use untouched::UntouchedDisk;
 
 /// One name in a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]

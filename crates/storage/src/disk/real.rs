@@ -77,7 +77,7 @@ impl DiskFile for RealFile {
         loop {
             match self.0.read_at(into, offset) {
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
-                answer => return answer,
+                result => return result,
             }
         }
     }

@@ -1,7 +1,7 @@
 use std::io::{self, Read, Write};
 
 use super::DiskFile;
-use crate::snapshot::Pace;
+use crate::snapshot::Throttle;
 
 /// A file read from its front.
 #[derive(Debug)]
@@ -18,9 +18,9 @@ impl FileSource {
 
 impl Read for FileSource {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let taken = self.file.read_at(into, self.position)?;
-        self.position += taken as u64;
-        Ok(taken)
+        let read_len = self.file.read_at(into, self.position)?;
+        self.position += read_len as u64;
+        Ok(read_len)
     }
 }
 
@@ -32,16 +32,16 @@ pub(crate) struct FileSink<'p> {
     file: Box<dyn DiskFile>,
     position: u64,
     /// Where the piece ends that is being written.
-    piece_end: u64,
+    chunk_end: u64,
     /// Up to where the disk was set to work.
-    begun: u64,
-    pace: &'p mut dyn Pace,
+    writeback_upto: u64,
+    throttle: &'p mut dyn Throttle,
 }
 
 impl<'p> FileSink<'p> {
-    pub(crate) fn new(file: Box<dyn DiskFile>, pace: &'p mut dyn Pace) -> FileSink<'p> {
-        let piece_end = pace.next_piece(0);
-        FileSink { file, position: 0, piece_end, begun: 0, pace }
+    pub(crate) fn new(file: Box<dyn DiskFile>, throttle: &'p mut dyn Throttle) -> FileSink<'p> {
+        let piece_end = throttle.next_chunk(0);
+        FileSink { file, position: 0, chunk_end: piece_end, writeback_upto: 0, throttle }
     }
 
     /// How many bytes were written.
@@ -59,13 +59,13 @@ impl Write for FileSink<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.file.write_at(bytes, self.position)?;
         self.position += bytes.len() as u64;
-        if self.position >= self.piece_end {
+        if self.position >= self.chunk_end {
             self.sync()?;
-            self.piece_end = self.position + self.pace.next_piece(self.position);
-            self.begun = self.position;
-        } else if self.position - self.begun >= WRITEBACK_BYTES {
+            self.chunk_end = self.position + self.throttle.next_chunk(self.position);
+            self.writeback_upto = self.position;
+        } else if self.position - self.writeback_upto >= WRITEBACK_BYTES {
             self.file.begin_writeback();
-            self.begun = self.position;
+            self.writeback_upto = self.position;
         }
         Ok(bytes.len())
     }

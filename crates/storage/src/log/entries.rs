@@ -1,10 +1,10 @@
 use super::{LogEntryBytes, LogReader, LogStep};
-use crate::ahead::{Ahead, read_ahead};
 use crate::error::Error;
+use crate::read_ahead::{ReadAhead, read_ahead};
 
 /// Some entries that follow each other in a file: their payloads one behind the other, and what of them is whose.
 #[derive(Default)]
-pub(crate) struct Entries {
+pub(crate) struct EntryBatch {
     payloads: Vec<u8>,
     entries: Vec<ReadEntry>,
 }
@@ -15,7 +15,7 @@ struct ReadEntry {
     sum: u64,
 }
 
-impl Entries {
+impl EntryBatch {
     /// Enough that passing them on costs nothing beside reading them, in bytes.
     const BYTES_MAX: usize = 256 << 10;
 
@@ -35,8 +35,8 @@ impl Entries {
     pub(crate) fn iter(&self) -> impl Iterator<Item = LogEntryBytes<'_>> + Clone {
         let mut rest = self.payloads.as_slice();
         self.entries.iter().map(move |entry| {
-            let (payload, behind) = rest.split_at(entry.len);
-            rest = behind;
+            let (payload, tail) = rest.split_at(entry.len);
+            rest = tail;
             LogEntryBytes { offset: entry.offset, payload, sum: entry.sum }
         })
     }
@@ -45,20 +45,20 @@ impl Entries {
 impl LogReader {
     /// Reads entries in a thread of its own and gives them to `take`, up to where there is no whole one: what is there,
     /// [`step`](Self::step) tells.
-    pub(crate) fn entries(
+    pub(crate) fn read_batches(
         &mut self,
-        take: impl FnMut(&Entries) -> Result<(), Error>,
+        consume: impl FnMut(&EntryBatch) -> Result<(), Error>,
     ) -> Result<(), Error> {
         let path = self.path().to_owned();
-        read_ahead(&path, |ahead| self.pass_on_entries(ahead), take)
+        read_ahead(&path, |ahead| self.send_batches(ahead), consume)
     }
 
-    fn pass_on_entries(&mut self, ahead: &Ahead<Entries>) {
+    fn send_batches(&mut self, ahead: &ReadAhead<EntryBatch>) {
         let mut has_more = true;
         while has_more {
-            let mut entries = Entries::default();
+            let mut entries = EntryBatch::default();
             has_more = entries.fill(self);
-            if ahead.pass_on(entries).is_err() {
+            if ahead.send(entries).is_err() {
                 return;
             }
         }

@@ -10,21 +10,23 @@
 //! The payload is a header, a transaction and mostly a digest ([`wire::LogEntry`]).
 
 mod entries;
-mod mark;
-mod missing;
+mod range;
 mod reader;
 mod truncate;
+mod watermark;
 mod writer;
 
-pub(crate) use entries::Entries;
-#[cfg(test)]
-pub(crate) use mark::opening;
-pub(crate) use mark::{MARK_FILE, Synced, name_log, opening_of, remove_mark};
-pub use missing::Logged;
-pub(crate) use missing::missing;
+pub(crate) use entries::EntryBatch;
+pub use range::LogRange;
+pub(crate) use range::read_range;
 pub use reader::{LogEnd, LogEntryBytes, LogReader, LogStep};
-pub(crate) use truncate::log_names;
+pub(crate) use truncate::list_logs;
 pub use truncate::truncate_log;
+#[cfg(test)]
+pub(crate) use watermark::fingerprint;
+pub(crate) use watermark::{
+    WATERMARK_FILE, Watermark, read_fingerprint, record_log_name, remove_watermark,
+};
 pub use writer::{LogOptions, LogWriter};
 
 use base::Zxid;
@@ -45,11 +47,11 @@ pub(crate) const UNSYNCED_BYTES_MAX: usize = 4 << 20;
 
 /// The first bytes of every log file.
 pub(crate) fn header() -> [u8; 16] {
-    header_behind(Zxid::ZERO)
+    header_after(Zxid::ZERO)
 }
 
 /// The same of one that begins with a new epoch, behind `last` (C-041).
-pub(crate) fn header_behind(last: Zxid) -> [u8; 16] {
+pub(crate) fn header_after(last: Zxid) -> [u8; 16] {
     let mut bytes = [0; 16];
     bytes[..4].copy_from_slice(&MAGIC);
     bytes[4..8].copy_from_slice(&VERSION);
@@ -88,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entry_is_checksum_length_payload_and_mark() {
+    fn entry_is_checksum_length_payload_and_end_marker() {
         let mut out = Vec::new();
         frame_entry(b"Wikipedia", &mut out);
         assert_eq!(out, b"\0\0\0\0\x11\xe6\x03\x98\0\0\0\x09WikipediaB");

@@ -9,15 +9,15 @@ use crate::error::Error;
 use crate::recovery::{Case, Finding};
 
 /// Read at once, in bytes.
-const WINDOW: u64 = 1 << 20;
+const WINDOW_BYTES: u64 = 1 << 20;
 
 /// A claimed length above this is damage even where the file ends before it: no request comes near
 /// it. Below it the write was cut short by the end of the file.
-const LENGTH_PLAUSIBLE: u64 = 64 << 20;
+const PLAUSIBLE_LENGTH_MAX: u64 = 64 << 20;
 
 /// How far behind the end of a log its padding is looked through: more than a group is long, less
 /// than the padding, which would take long.
-const LOOK_BEHIND: u64 = 4 << 20;
+const TAIL_SCAN_BYTES: u64 = 4 << 20;
 
 /// One whole entry, its checksum verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,9 +47,9 @@ pub enum LogEnd {
     /// Length 0: what is preallocated begins here.
     Padding,
     /// The file ends within an entry.
-    CutShort,
+    Truncated,
     /// The entry's closing mark is missing: it was not written as a whole.
-    Unclosed,
+    NoEndMarker,
 }
 
 /// What comes next in a file.
@@ -80,7 +80,7 @@ pub struct LogReader {
     window_at: u64,
     next: u64,
     last: Option<Zxid>,
-    before: Zxid,
+    prev_zxid: Zxid,
 }
 
 impl LogReader {
@@ -99,7 +99,7 @@ impl LogReader {
             window_at: 0,
             next: 0,
             last: None,
-            before: Zxid::ZERO,
+            prev_zxid: Zxid::ZERO,
         };
         reader.check_header()?;
         Ok(reader)
@@ -113,8 +113,8 @@ impl LogReader {
 
     /// The last transaction before this file, if it begins with a new epoch and says so; else 0.
     #[must_use]
-    pub fn before(&self) -> Zxid {
-        self.before
+    pub fn prev_zxid(&self) -> Zxid {
+        self.prev_zxid
     }
 
     /// The file's length in bytes.
@@ -133,15 +133,15 @@ impl LogReader {
             Ok(length) => length,
             Err(end) => return Ok(LogStep::End { offset, end }),
         };
-        let whole = PREFIX_LEN as u64 + length + 1;
-        if whole > self.len - offset {
-            return self.beyond_the_file(length, offset);
+        let entry_len = PREFIX_LEN as u64 + length + 1;
+        if entry_len > self.len - offset {
+            return self.entry_past_eof(length, offset);
         }
-        self.load(offset, whole)?;
-        let bytes = self.loaded(offset, whole);
-        let (&mark, bytes) = bytes.split_last().unwrap_or((&0, &[]));
-        if mark != END_OF_ENTRY {
-            let end = LogEnd::Unclosed;
+        self.load(offset, entry_len)?;
+        let bytes = self.loaded(offset, entry_len);
+        let (&end_marker, bytes) = bytes.split_last().unwrap_or((&0, &[]));
+        if end_marker != END_OF_ENTRY {
+            let end = LogEnd::NoEndMarker;
             return Ok(LogStep::End { offset, end });
         }
         let (written, payload) = (&bytes[..8], &bytes[PREFIX_LEN..]);
@@ -151,19 +151,19 @@ impl LogReader {
             return Err(self.finding(Case::LogChecksum, offset, what));
         }
         self.last = zxid_of(payload).or(self.last);
-        self.next = offset + whole;
-        let payload = &self.loaded(offset, whole)[PREFIX_LEN..][..bytes_len(length)];
+        self.next = offset + entry_len;
+        let payload = &self.loaded(offset, entry_len)[PREFIX_LEN..][..bytes_len(length)];
         Ok(LogStep::Entry(LogEntryBytes { offset, payload, sum }))
     }
 
     /// Goes on to the first entry behind `zxid`, or to where there is no whole one: what is there, [`step`](Self::step) tells.
     pub(crate) fn skip_through(&mut self, zxid: Zxid) {
         let is_skipped = |entry: LogEntryBytes<'_>| entry.zxid().is_some_and(|own| own <= zxid);
-        let mut place = (self.next, self.last);
+        let mut saved = (self.next, self.last);
         while matches!(self.step(), Ok(LogStep::Entry(entry)) if is_skipped(entry)) {
-            place = (self.next, self.last);
+            saved = (self.next, self.last);
         }
-        (self.next, self.last) = place;
+        (self.next, self.last) = saved;
     }
 
     /// Where the first byte other than zero lies behind the end that [`step`](Self::step) found;
@@ -172,20 +172,20 @@ impl LogReader {
     ///
     /// # Errors
     /// [`Error::Io`] when the file cannot be read.
-    pub fn data_behind_end(&mut self) -> Result<Option<u64>, Error> {
-        let upto = self.len.min(self.next + LOOK_BEHIND);
+    pub fn find_data_after_end(&mut self) -> Result<Option<u64>, Error> {
+        let upto = self.len.min(self.next + TAIL_SCAN_BYTES);
         self.first_data(self.next, upto)
     }
 
     /// Where the first byte other than zero lies from `offset` up to `upto`, which the file has.
     fn first_data(&mut self, mut offset: u64, upto: u64) -> Result<Option<u64>, Error> {
         while offset < upto {
-            let piece = (upto - offset).min(WINDOW);
-            self.load(offset, piece)?;
-            if let Some(at) = first_nonzero(self.loaded(offset, piece)) {
+            let chunk_len = (upto - offset).min(WINDOW_BYTES);
+            self.load(offset, chunk_len)?;
+            if let Some(at) = first_nonzero(self.loaded(offset, chunk_len)) {
                 return Ok(Some(offset + at as u64));
             }
-            offset += piece;
+            offset += chunk_len;
         }
         Ok(None)
     }
@@ -200,17 +200,17 @@ impl LogReader {
         let (magic, version) = (header[..4] == MAGIC, header[4..8] == VERSION);
         let before = header.last_chunk().map_or(0, |bytes| i64::from_be_bytes(*bytes));
         if !magic {
-            return Err(self.not_a_log()?);
+            return Err(self.bad_magic_error()?);
         }
         if !version {
             let what = "the version is not 2".to_owned();
             return Err(self.finding(Case::LogVersion, 4, what));
         }
-        (self.next, self.before) = (HEADER_LEN, Zxid(before));
+        (self.next, self.prev_zxid) = (HEADER_LEN, Zxid(before));
         Ok(())
     }
 
-    fn not_a_log(&mut self) -> Result<Error, Error> {
+    fn bad_magic_error(&mut self) -> Result<Error, Error> {
         Ok(match self.first_data(0, self.len)? {
             None => self.finding(Case::LogBlank, 0, "every byte is zero".to_owned()),
             Some(at) => {
@@ -241,18 +241,18 @@ impl LogReader {
 
     fn end_before_length(&mut self, offset: u64) -> Result<LogEnd, Error> {
         Ok(match self.first_data(offset, self.len)? {
-            Some(_) => LogEnd::CutShort,
+            Some(_) => LogEnd::Truncated,
             None if offset == self.len => LogEnd::Boundary,
             None => LogEnd::Padding,
         })
     }
 
-    fn beyond_the_file(&self, length: u64, offset: u64) -> Result<LogStep<'_>, Error> {
-        if length > LENGTH_PLAUSIBLE {
+    fn entry_past_eof(&self, length: u64, offset: u64) -> Result<LogStep<'_>, Error> {
+        if length > PLAUSIBLE_LENGTH_MAX {
             let what = format!("an entry claims {length} bytes, far more than the file has");
             return Err(self.finding(Case::LogLength, offset, what));
         }
-        let end = LogEnd::CutShort;
+        let end = LogEnd::Truncated;
         Ok(LogStep::End { offset, end })
     }
 
@@ -262,7 +262,7 @@ impl LogReader {
         if offset >= self.window_at && offset + bytes <= end {
             return Ok(());
         }
-        let wanted = bytes.max(WINDOW).min(self.len - offset);
+        let wanted = bytes.max(WINDOW_BYTES).min(self.len - offset);
         self.window.resize(bytes_len(wanted), 0);
         self.window_at = offset;
         let mut filled = 0;

@@ -2,7 +2,7 @@ use std::path::{Path, PathBuf};
 
 use base::{Mutant, Zxid, is_planted};
 
-use super::mark::remove_mark;
+use super::watermark::remove_watermark;
 use super::{LogReader, LogStep};
 use crate::disk::{Access, Disk};
 use crate::error::Error;
@@ -18,8 +18,8 @@ use crate::file_name::FileName;
 /// When a file cannot be read, removed or cut. The server must stop: a truncation half done and
 /// reported as done is how two leaders come to disagree (ZOOKEEPER-3701).
 pub fn truncate_log(disk: &dyn Disk, dir: &Path, upto: Zxid) -> Result<Vec<PathBuf>, Error> {
-    remove_mark(disk, dir)?;
-    let mut names = log_names(disk, dir)?;
+    remove_watermark(disk, dir)?;
+    let mut names = list_logs(disk, dir)?;
     let later = names.split_off(names.partition_point(|zxid| *zxid <= upto));
     let mut removed = Vec::new();
     for zxid in later.into_iter().rev() {
@@ -29,13 +29,13 @@ pub fn truncate_log(disk: &dyn Disk, dir: &Path, upto: Zxid) -> Result<Vec<PathB
         removed.push(path);
     }
     if let Some(zxid) = names.last() {
-        cut(disk, &dir.join(FileName::Log(*zxid).to_string()), upto)?;
+        truncate_file(disk, &dir.join(FileName::Log(*zxid).to_string()), upto)?;
     }
     Ok(removed)
 }
 
 /// The first zxids of the log files there are, ascending.
-pub(crate) fn log_names(disk: &dyn Disk, dir: &Path) -> Result<Vec<Zxid>, Error> {
+pub(crate) fn list_logs(disk: &dyn Disk, dir: &Path) -> Result<Vec<Zxid>, Error> {
     let entries = disk.list(dir).map_err(Error::io("list", dir))?;
     let mut names: Vec<Zxid> = entries
         .iter()
@@ -49,7 +49,7 @@ pub(crate) fn log_names(disk: &dyn Disk, dir: &Path) -> Result<Vec<Zxid>, Error>
     Ok(names)
 }
 
-fn cut(disk: &dyn Disk, path: &Path, upto: Zxid) -> Result<(), Error> {
+fn truncate_file(disk: &dyn Disk, path: &Path, upto: Zxid) -> Result<(), Error> {
     let mut reader = LogReader::open(disk, path)?;
     let length = loop {
         match reader.step()? {

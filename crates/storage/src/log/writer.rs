@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use base::{Mutant, Zxid, is_planted};
 
-use super::mark::{Mark, name_log};
-use super::{UNSYNCED_BYTES_MAX, header_behind};
+use super::watermark::{WatermarkFile, record_log_name};
+use super::{UNSYNCED_BYTES_MAX, header_after};
 use crate::disk::{Disk, DiskFile};
 use crate::error::Error;
 use crate::file_name::FileName;
@@ -27,15 +27,15 @@ impl Default for LogOptions {
 }
 
 /// Java grows the file when fewer than this many bytes are left of it.
-const ROOM_KEPT: u64 = 4096;
+const PREALLOCATE_MARGIN: u64 = 4096;
 
 /// How far ahead zeros are really written. Java only sets the length; the blocks are then found
 /// and entered in the file system's journal at each sync. Written zeros move that out of the way of
 /// small groups (4 KiB groups: 8.9k instead of 6.6k syncs a second on ext4).
-const ZEROS_AHEAD: u64 = 256 << 10;
+const ZERO_FILL_BYTES: u64 = 256 << 10;
 
 /// Groups larger than this gain nothing from zeros: they would only write everything twice.
-const SMALL_GROUP: usize = 32 << 10;
+const SMALL_BATCH_BYTES: usize = 32 << 10;
 
 /// Appends to the log. Owned by the one thread that writes it.
 ///
@@ -48,13 +48,13 @@ pub struct LogWriter {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     /// Where else the first log is named ([`name_log`]).
-    named_in: Option<PathBuf>,
+    record_name_in: Option<PathBuf>,
     options: LogOptions,
     /// The last transaction logged so far; 0 if that is not known.
     last: Zxid,
     open: Option<OpenLog>,
     /// Tells what is durable of the open log; none before there is one.
-    mark: Option<Mark>,
+    watermark: Option<WatermarkFile>,
     failed: Option<PathBuf>,
 }
 
@@ -78,21 +78,22 @@ impl LogWriter {
     /// A writer into `dir`, which holds nothing yet: the first append names the first file.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, dir: &Path, options: LogOptions) -> LogWriter {
-        let (dir, named_in, open, mark, failed) = (dir.to_owned(), None, None, None, None);
-        LogWriter { disk, dir, named_in, options, last: Zxid::ZERO, open, mark, failed }
+        let (dir, record_name_in, open, watermark, failed) =
+            (dir.to_owned(), None, None, None, None);
+        LogWriter { disk, dir, record_name_in, options, last: Zxid::ZERO, open, watermark, failed }
     }
 
     /// The same for a directory in which the log ends with `last`.
     #[must_use]
-    pub fn behind(self, last: Zxid) -> LogWriter {
+    pub fn with_last_zxid(self, last: Zxid) -> LogWriter {
         LogWriter { last, ..self }
     }
 
     /// The same for logs that have a directory of their own: the first that is written is named in `dir`, so that it is missed where its
     /// disk is.
     #[must_use]
-    pub fn named_in(self, dir: &Path) -> LogWriter {
-        LogWriter { named_in: Some(dir.to_owned()), ..self }
+    pub fn record_name_in(self, dir: &Path) -> LogWriter {
+        LogWriter { record_name_in: Some(dir.to_owned()), ..self }
     }
 
     /// Writes a run of entries, each made by [`frame_entry`](super::frame_entry), with the zxids of the
@@ -101,12 +102,12 @@ impl LogWriter {
     /// # Errors
     /// When the disk refuses. The writer is then of no more use.
     pub fn append(&mut self, zxids: RangeInclusive<Zxid>, entries: &[u8]) -> Result<(), Error> {
-        self.usable()?;
+        self.check_usable()?;
         if entries.is_empty() {
             return Ok(());
         }
-        let done = self.write(&zxids, entries);
-        self.remember_failure(done)
+        let result = self.write(&zxids, entries);
+        self.record_failure(result)
     }
 
     /// Makes durable what was appended.
@@ -115,20 +116,20 @@ impl LogWriter {
     /// When the disk refuses. The writer is then of no more use: after a failed sync the system
     /// may count lost pages as written.
     pub fn sync(&mut self) -> Result<(), Error> {
-        self.usable()?;
-        let done = match (&mut self.open, &mut self.mark) {
-            (Some(log), Some(mark)) if log.unsynced > 0 => {
-                log.sync().and_then(|()| mark.advance(log.position, log.last))
+        self.check_usable()?;
+        let result = match (&mut self.open, &mut self.watermark) {
+            (Some(log), Some(watermark)) if log.unsynced > 0 => {
+                log.sync().and_then(|()| watermark.advance(log.position, log.last))
             }
             _ => Ok(()),
         };
-        self.remember_failure(done)
+        self.record_failure(result)
     }
 
     /// Whether it is also durable how much is durable.
     #[must_use]
-    pub fn is_settled(&self) -> bool {
-        self.mark.as_ref().is_none_or(Mark::is_settled)
+    pub fn is_watermark_synced(&self) -> bool {
+        self.watermark.as_ref().is_none_or(WatermarkFile::is_synced)
     }
 
     /// Makes durable how much is durable, for damage to it to be told from a write that was cut short. It
@@ -136,10 +137,10 @@ impl LogWriter {
     ///
     /// # Errors
     /// As [`sync`](LogWriter::sync).
-    pub fn settle(&mut self) -> Result<(), Error> {
-        self.usable()?;
-        let done = self.mark.as_mut().map_or(Ok(()), Mark::settle);
-        self.remember_failure(done)
+    pub fn sync_watermark(&mut self) -> Result<(), Error> {
+        self.check_usable()?;
+        let result = self.watermark.as_mut().map_or(Ok(()), WatermarkFile::sync_if_dirty);
+        self.record_failure(result)
     }
 
     /// Ends the file: what was appended is made durable, and the next append opens a new one.
@@ -148,7 +149,7 @@ impl LogWriter {
     /// As [`sync`](LogWriter::sync).
     pub fn roll(&mut self) -> Result<(), Error> {
         self.sync()?;
-        self.settle()?;
+        self.sync_watermark()?;
         self.open = None;
         Ok(())
     }
@@ -167,64 +168,66 @@ impl LogWriter {
 
     fn write(&mut self, zxids: &RangeInclusive<Zxid>, entries: &[u8]) -> Result<(), Error> {
         if self.open.is_none() {
-            self.open = Some(self.begin(*zxids.start(), entries)?);
+            self.open = Some(self.start_file(*zxids.start(), entries)?);
         }
         let Some(log) = &mut self.open else { return Ok(()) };
-        log.make_room(entries.len() as u64, self.options.preallocate_bytes)?;
-        if self.options.preallocate_bytes > 0 && entries.len() <= SMALL_GROUP {
-            log.zero_ahead(entries.len() as u64)?;
+        log.preallocate(entries.len() as u64, self.options.preallocate_bytes)?;
+        if self.options.preallocate_bytes > 0 && entries.len() <= SMALL_BATCH_BYTES {
+            log.zero_fill(entries.len() as u64)?;
         }
-        for piece in entries.chunks(UNSYNCED_BYTES_MAX) {
-            if self.options.force_sync && log.unsynced + piece.len() > UNSYNCED_BYTES_MAX {
+        for chunk in entries.chunks(UNSYNCED_BYTES_MAX) {
+            if self.options.force_sync && log.unsynced + chunk.len() > UNSYNCED_BYTES_MAX {
                 log.sync()?;
             }
-            log.write(piece)?;
+            log.write(chunk)?;
         }
         (log.last, self.last) = (*zxids.end(), *zxids.end());
-        match &mut self.mark {
-            Some(mark) if is_planted(Mutant::MarkRunsAhead) => mark.advance(log.position, log.last),
+        match &mut self.watermark {
+            Some(watermark) if is_planted(Mutant::MarkRunsAhead) => {
+                watermark.advance(log.position, log.last)
+            }
             _ => Ok(()),
         }
     }
 
     /// A new file, and the mark that speaks of it.
-    fn begin(&mut self, first: Zxid, entries: &[u8]) -> Result<OpenLog, Error> {
+    fn start_file(&mut self, first: Zxid, entries: &[u8]) -> Result<OpenLog, Error> {
         let path = self.dir.join(FileName::Log(first).to_string());
         // Within an epoch the name says it already, and the begin of one is no transaction.
-        let is_told = first == self.last.next() || self.last.counter() == 0;
-        let before = if is_told { Zxid::ZERO } else { self.last };
+        let is_implied = first == self.last.next() || self.last.counter() == 0;
+        let before = if is_implied { Zxid::ZERO } else { self.last };
         let log = OpenLog::create(&*self.disk, path, before, self.options.preallocate_bytes)?;
         if self.options.force_sync {
-            let mark = match &mut self.mark {
-                Some(mark) => mark,
-                none => none.insert(Mark::open(&*self.disk, &self.dir)?),
+            let watermark = match &mut self.watermark {
+                Some(watermark) => watermark,
+                none => none.insert(WatermarkFile::open(&*self.disk, &self.dir)?),
             };
             log.sync_header(&*self.disk, &self.dir)?;
-            mark.begin(first, entries)?;
-            if let Some(dir) = self.named_in.take() {
+            watermark.begin_log(first, entries)?;
+            if let Some(dir) = self.record_name_in.take() {
                 // It may be full of snapshots, and the log goes on without them.
-                let _ = name_log(&*self.disk, &dir, Some(first));
+                let _ = record_log_name(&*self.disk, &dir, Some(first));
             }
         }
         Ok(log)
     }
 
-    fn usable(&self) -> Result<(), Error> {
+    fn check_usable(&self) -> Result<(), Error> {
         match &self.failed {
             None => Ok(()),
             Some(path) => Err(Error::LogFailed { path: path.clone() }),
         }
     }
 
-    fn remember_failure(&mut self, done: Result<(), Error>) -> Result<(), Error> {
+    fn record_failure(&mut self, result: Result<(), Error>) -> Result<(), Error> {
         if is_planted(Mutant::LogGoesOnAfterError) {
             return Ok(());
         }
-        if done.is_err() {
+        if result.is_err() {
             let file = self.open.take().map(|log| log.path);
             self.failed = Some(file.unwrap_or_else(|| self.dir.clone()));
         }
-        done
+        result
     }
 }
 
@@ -233,8 +236,8 @@ impl OpenLog {
         let file = disk.create(&path).map_err(Error::io("create", &path))?;
         let (position, allocated, zeroed, unsynced, last) = (0, 0, 0, 0, Zxid::ZERO);
         let mut log = OpenLog { file, path, position, allocated, zeroed, unsynced, last };
-        log.write(&header_behind(before))?;
-        log.make_room(0, step)?;
+        log.write(&header_after(before))?;
+        log.preallocate(0, step)?;
         Ok(log)
     }
 
@@ -251,8 +254,8 @@ impl OpenLog {
 
     /// Java's rule: grow by the whole step as soon as fewer than 4096 bytes are left. Here the step
     /// is taken before the group is written, so that a torn write always lies among zeros.
-    fn make_room(&mut self, bytes: u64, step: u64) -> Result<(), Error> {
-        let wanted = self.position + bytes + ROOM_KEPT;
+    fn preallocate(&mut self, bytes: u64, step: u64) -> Result<(), Error> {
+        let wanted = self.position + bytes + PREALLOCATE_MARGIN;
         if step == 0 || wanted < self.allocated {
             return Ok(());
         }
@@ -264,13 +267,13 @@ impl OpenLog {
         Ok(())
     }
 
-    fn zero_ahead(&mut self, bytes: u64) -> Result<(), Error> {
+    fn zero_fill(&mut self, bytes: u64) -> Result<(), Error> {
         let end = self.position + bytes;
         if end <= self.zeroed {
             return Ok(());
         }
         let from = self.zeroed.max(self.position);
-        let upto = self.allocated.min(from + ZEROS_AHEAD);
+        let upto = self.allocated.min(from + ZERO_FILL_BYTES);
         let zeros = vec![0; usize::try_from(upto - from).unwrap_or_default()];
         let filled = self.file.write_at(&zeros, from);
         filled.map_err(Error::io("preallocate", &self.path))?;

@@ -9,7 +9,7 @@ pub enum Verdict {
     /// The server starts; there is nothing to say.
     Start,
     /// The server starts and says what it found.
-    Say,
+    Warn,
     /// The server does not start: what was committed is in doubt.
     Refuse,
 }
@@ -70,9 +70,9 @@ cases! {
     FirstStartMarked "first-start-marked" Start
         "neither snapshot nor log, but the marker `initialize`: a new database";
         "snapshot.0 was written and the marker removed"
-    FirstStartAgain "first-start-again" Say
+    FirstStartAgain "first-start-again" Warn
         "a first start was cut short before it could log anything"; "it was done again"
-    Unformatted "unformatted" Say
+    Unformatted "unformatted" Warn
         "neither snapshot nor log, and db.autocreate is off: the data may be missing";
         "restore it, or make the file `initialize` in dataDir to begin a new database"
     OnlyEpochs "only-epochs" Refuse
@@ -85,9 +85,9 @@ cases! {
         "a snapshot, and no later transaction in the log"; "the snapshot was loaded"
     SnapshotAndLog "snapshot-and-log" Start
         "a snapshot, and later transactions in the log"; "the log was replayed"
-    SnapshotCutShort "snapshot-cut-short" Say
+    SnapshotCutShort "snapshot-cut-short" Warn
         "the snapshot is cut short"; "an older one was taken and the log replayed behind it"
-    SnapshotDamaged "snapshot-damaged" Say
+    SnapshotDamaged "snapshot-damaged" Warn
         "the snapshot is damaged"; "an older one was taken and the log replayed behind it"
     SnapshotBeyondLog "snapshot-beyond-log" Refuse
         "an unreadable snapshot holds transactions that the log does not";
@@ -100,15 +100,15 @@ cases! {
         "there is a log, but no snapshot to begin with";
         "restore the snapshot; if this log is known to begin with the very first transaction, \
          start once with snapshot.trust.empty=true"
-    TrustedEmpty "trusted-empty" Say
+    TrustedEmpty "trusted-empty" Warn
         "there is a log, but no snapshot, and snapshot.trust.empty is set";
         "the log was replayed from an empty tree; unset snapshot.trust.empty now"
 
     // How a log file begins (C-015).
-    LogHeaderShort "log-header-short" Say
+    LogHeaderShort "log-header-short" Warn
         "the newest log file is shorter than its header: nothing in it was ever acknowledged";
         "it was removed"
-    LogBlank "log-blank" Say
+    LogBlank "log-blank" Warn
         "the newest log file holds nothing but zeros: nothing in it was ever acknowledged";
         "it was removed"
     LogHeaderLost "log-header-lost" Refuse
@@ -119,9 +119,9 @@ cases! {
         "the log's format is of another version"; "restore it, or start the server that wrote it"
 
     // How a log file ends.
-    TornTail "torn-tail" Say
+    TornTail "torn-tail" Warn
         "the last write was cut short; it was never acknowledged"; "it was left out"
-    DataBehindEnd "data-behind-end" Say
+    DataBehindEnd "data-behind-end" Warn
         "there are bytes behind the end of the newest log: parts of a write that was cut short";
         "they were left out; if the server was not killed before, look for what damaged the file"
 
@@ -155,37 +155,37 @@ cases! {
         "an entry is there twice, or a failed one took the zxid of the one before";
         "it was applied once"
 
-    AclLost "acl-lost" Say
+    AclLost "acl-lost" Warn
         "a node's access control list is in neither snapshot nor log";
         "the node is closed to all but the super user, who can set it"
 
-    TtlOff "ttl-off" Say
+    TtlOff "ttl-off" Warn
         "znodes have a time to live, and this server is not told that there is such a thing: they stay, and look like ephemerals";
         "set zookeeper.extendedTypesEnabled=true, as on the server that created them, and start again"
 
     // Digests. Java writes some that do not fit, so they never stop a start.
-    LogDigest "log-digest" Say
+    LogDigest "log-digest" Warn
         "the tree does not have the digest that the log says";
         "compare this server's data with another's; servers before 3.9.5 are known to log such"
-    SnapshotDigest "snapshot-digest" Say
+    SnapshotDigest "snapshot-digest" Warn
         "the tree does not have the digest that the snapshot says";
         "compare this server's data with another's"
 
     // What else lies in the directory.
-    ForeignName "foreign-name" Say
+    ForeignName "foreign-name" Warn
         "this file is none of the server's"; "it was left alone"
-    Unfinished "unfinished" Say
+    Unfinished "unfinished" Warn
         "a snapshot was being written when the server stopped"; "it was removed"
-    Replaced "replaced" Say
+    Replaced "replaced" Warn
         "this file was damaged, or held what the ensemble did not know; what its leader sent has taken its place";
         "remove it when nobody wants to look at it any more"
-    EpochUnreadable "epoch-unreadable" Say
+    EpochUnreadable "epoch-unreadable" Warn
         "an epoch file holds no number"; "it is not needed as long as this server does not vote"
     EpochLost "epoch-lost" Refuse
         "an epoch file of this member holds no number";
         "into acceptedEpoch write the greatest number that it has on the other servers; currentEpoch comes from a leader, \
          and if the others are no quorum without this one, copy `version-2` from one that has everything"
-    EpochOrder "epoch-order" Say
+    EpochOrder "epoch-order" Warn
         "currentEpoch is above acceptedEpoch, or below the epoch of the last transaction";
         "a member of an ensemble goes by the greatest of them"
 }

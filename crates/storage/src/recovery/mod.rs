@@ -11,7 +11,7 @@
 
 mod case;
 mod replay;
-mod survey;
+mod scan;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -20,17 +20,17 @@ use base::{Mutant, SessionId, Zxid, is_planted};
 use tree::Tree;
 use wire::{OpCode, Txn, TxnHeader};
 
-use crate::aside::{finish_adoption, lies_aside};
 use crate::directory::Layout;
 use crate::disk::{Access, Disk, DiskFile};
 use crate::epochs::EpochFile;
 use crate::error::Error;
-use crate::log::{Synced, UNSYNCED_BYTES_MAX, opening_of};
-use crate::snapshot::{AtRest, FullSpeed, SnapshotOptions, load_snapshot, write_snapshot};
+use crate::log::{UNSYNCED_BYTES_MAX, Watermark, read_fingerprint};
+use crate::snapshot::{FrozenTree, SnapshotOptions, Unthrottled, load_snapshot, write_snapshot};
+use crate::staging::{finish_install, is_staged};
 pub use case::{Case, Finding, Verdict};
-pub use replay::KeptEntries;
-use replay::{Place, Replay};
-use survey::Survey;
+pub use replay::LogTail;
+use replay::{LogOrder, Replay};
+use scan::DirectoryScan;
 
 /// The timeout of a session of which nothing is known but that it owns something, in milliseconds.
 const UNKNOWN_TIMEOUT_MS: i32 = 10_000;
@@ -49,9 +49,9 @@ pub struct RecoveryOptions {
     /// Whether the server is a member of an ensemble, which votes by what its epoch files say.
     pub is_member: bool,
     /// How many of the last log entries are wanted, for the other members of an ensemble.
-    pub entries_kept: usize,
+    pub tail_entries_max: usize,
     /// How many bytes of them at most.
-    pub kept_bytes_max: usize,
+    pub tail_bytes_max: usize,
     /// Whether the server runs and reads its files once more: what lies aside may be a state that it is just taking.
     pub is_running: bool,
 }
@@ -64,8 +64,8 @@ impl Default for RecoveryOptions {
             trust_empty: false,
             db_autocreate: true,
             is_member: false,
-            entries_kept: 0,
-            kept_bytes_max: usize::MAX,
+            tail_entries_max: 0,
+            tail_bytes_max: usize::MAX,
             is_running: false,
         }
     }
@@ -126,16 +126,16 @@ pub struct Recovered {
     /// The epoch files.
     pub epochs: Epochs,
     /// The last entries of the log.
-    pub kept: KeptEntries,
+    pub log_tail: LogTail,
     /// All states of the table that were met; those to [say](Verdict::Say) belong in the log.
     pub findings: Vec<Finding>,
 }
 
 impl Recovered {
     /// What the operator should be told, a line each.
-    pub fn notes(&self) -> impl Iterator<Item = &Finding> {
-        let said = |finding: &&Finding| finding.case.verdict() == Verdict::Say;
-        self.findings.iter().filter(said)
+    pub fn warnings(&self) -> impl Iterator<Item = &Finding> {
+        let is_warning = |finding: &&Finding| finding.case.verdict() == Verdict::Warn;
+        self.findings.iter().filter(is_warning)
     }
 }
 
@@ -144,22 +144,22 @@ impl Recovered {
 ///
 /// # Errors
 /// When the disk fails.
-pub(crate) fn begin_without(
+pub(crate) fn start_empty(
     disk: &dyn Disk,
     layout: &Layout,
     tree: tree::Options,
 ) -> Result<Recovered, Error> {
-    for path in Survey::take(disk, layout)?.unfinished {
+    for path in DirectoryScan::run(disk, layout)?.unfinished {
         disk.remove(&path).map_err(Error::io("remove", &path))?;
     }
-    let (epochs, findings) = survey::epochs(disk, layout, Zxid::ZERO)?;
+    let (epochs, findings) = scan::epochs(disk, layout, Zxid::ZERO)?;
     Ok(Recovered {
         tree: Tree::new(tree),
         origin: Origin::Unformatted,
         replayed_txns: 0,
         replayed_bytes: 0,
         epochs,
-        kept: KeptEntries::default(),
+        log_tail: LogTail::default(),
         findings,
     })
 }
@@ -177,15 +177,15 @@ pub fn recover(
     options: &RecoveryOptions,
     progress: &mut dyn FnMut(Progress),
 ) -> Result<Recovered, Error> {
-    finish_adoption(disk, layout)?;
-    let mut survey = Survey::take(disk, layout)?;
+    finish_install(disk, layout)?;
+    let mut survey = DirectoryScan::run(disk, layout)?;
     if options.is_running {
-        survey.unfinished.retain(|path| !lies_aside(path));
+        survey.unfinished.retain(|path| !is_staged(path));
     }
-    survey.miss_log(disk, layout)?;
-    let synced = match survey.begins_anew() {
+    survey.check_log_present(disk, layout)?;
+    let synced = match survey.is_initialize_requested() {
         true => None,
-        false => Synced::read(disk, &layout.log_dir)?,
+        false => Watermark::read(disk, &layout.log_dir)?,
     };
     let mut recovery = Recovery {
         disk,
@@ -193,17 +193,17 @@ pub fn recover(
         options,
         findings: survey.findings.clone(),
         unreadable: None,
-        failed: None,
-        closed: Vec::new(),
+        io_error: None,
+        missing_acls: Vec::new(),
         loaded: None,
     };
-    let (tree, digest, origin) = recovery.begin(&survey, progress)?;
+    let (tree, digest, origin) = recovery.load_base(&survey, progress)?;
     let trusted = origin == Origin::LogOnly;
     let mut replay = Replay::new(tree, digest, trusted, options);
     let replayed = recovery.replay(&survey, synced, &mut replay, progress);
     // What seems to be missing may be in the snapshot that could not be read.
-    replayed.map_err(|error| recovery.failed.take().unwrap_or(error))?;
-    recovery.conclude(&survey, replay, origin)
+    replayed.map_err(|error| recovery.io_error.take().unwrap_or(error))?;
+    recovery.finish(&survey, replay, origin)
 }
 
 struct Recovery<'a> {
@@ -214,9 +214,9 @@ struct Recovery<'a> {
     /// The newest snapshot that could not be loaded.
     unreadable: Option<Finding>,
     /// What the disk said when a snapshot was read: the next attempt may do better than a start that has to do without.
-    failed: Option<Error>,
+    io_error: Option<Error>,
     /// Nodes that the loaded snapshot has no ACL for.
-    closed: Vec<String>,
+    missing_acls: Vec<String>,
     /// The snapshot that was loaded.
     loaded: Option<PathBuf>,
 }
@@ -226,15 +226,15 @@ type KnownDigest = Option<(Zxid, u64)>;
 
 impl Recovery<'_> {
     /// The state on which the log is replayed.
-    fn begin(
+    fn load_base(
         &mut self,
-        survey: &Survey,
+        survey: &DirectoryScan,
         progress: &mut dyn FnMut(Progress),
     ) -> Result<(Tree, KnownDigest, Origin), Error> {
         for candidate in &survey.snapshots {
             let file = &candidate.file;
-            if !candidate.whole {
-                self.skip(Case::SnapshotCutShort, &file.path, file.zxid, String::new());
+            if !candidate.looks_valid {
+                self.skip_snapshot(Case::SnapshotCutShort, &file.path, file.zxid, String::new());
                 continue;
             }
             let mut report = |read| {
@@ -243,34 +243,34 @@ impl Recovery<'_> {
             };
             match load_snapshot(self.disk, file, self.options.tree, &mut report) {
                 Ok(loaded) => {
-                    self.closed = loaded.closed;
+                    self.missing_acls = loaded.missing_acls;
                     self.loaded = Some(file.path.clone());
                     return Ok((loaded.tree, loaded.digest, Origin::Snapshot(file.zxid)));
                 }
                 Err(Error::DamagedSnapshot { offset, what, .. }) => {
                     let detail = format!("at offset {offset} of its content, {what}");
-                    self.skip(Case::SnapshotDamaged, &file.path, file.zxid, detail);
+                    self.skip_snapshot(Case::SnapshotDamaged, &file.path, file.zxid, detail);
                 }
                 Err(error @ Error::Io { .. }) => {
                     let detail = error.to_string();
-                    self.skip(Case::SnapshotDamaged, &file.path, file.zxid, detail);
-                    self.failed.get_or_insert(error);
+                    self.skip_snapshot(Case::SnapshotDamaged, &file.path, file.zxid, detail);
+                    self.io_error.get_or_insert(error);
                 }
                 Err(other) => return Err(other),
             }
         }
-        if let Some(error) = self.failed.take() {
+        if let Some(error) = self.io_error.take() {
             return Err(error);
         }
-        let origin = self.without_snapshot(survey)?;
+        let origin = self.origin_without_snapshot(survey)?;
         Ok((Tree::new(self.options.tree), None, origin))
     }
 
     /// Replays the log behind what was begun with.
     fn replay(
         &self,
-        survey: &Survey,
-        synced: Option<Synced>,
+        survey: &DirectoryScan,
+        synced: Option<Watermark>,
         replay: &mut Replay,
         progress: &mut dyn FnMut(Progress),
     ) -> Result<(), Error> {
@@ -278,24 +278,24 @@ impl Recovery<'_> {
         for log in survey.logs_from(replay.last()) {
             replay.files.push(*log);
             let path = layout.log(*log);
-            let place = match synced {
-                _ if !survey.is_newest(*log) => Place::Earlier,
-                Some(synced) if synced.log == *log && synced.speaks_of(disk, &path)? => {
-                    Place::Newest { synced: Some(synced.bytes) }
+            let position = match synced {
+                _ if !survey.is_newest(*log) => LogOrder::Earlier,
+                Some(synced) if synced.log == *log && synced.matches_log(disk, &path)? => {
+                    LogOrder::Newest { durable_bytes: Some(synced.bytes) }
                 }
-                _ => Place::Newest { synced: None },
+                _ => LogOrder::Newest { durable_bytes: None },
             };
-            replay.file(disk, &path, place, progress)?;
+            replay.replay_file(disk, &path, position, progress)?;
         }
         match synced.filter(|synced| synced.last > replay.last()) {
             Some(synced) if !is_planted(Mutant::LostEndOverlooked) => {
-                Err(replay.lost(&layout.log(synced.log), synced.last).into())
+                Err(replay.lost_finding(&layout.log(synced.log), synced.last).into())
             }
             _ => Ok(()),
         }
     }
 
-    fn skip(&mut self, case: Case, file: &Path, zxid: Zxid, detail: String) {
+    fn skip_snapshot(&mut self, case: Case, file: &Path, zxid: Zxid, detail: String) {
         let finding = Finding { case, file: file.to_owned(), offset: None, zxid: None, detail };
         self.findings.push(finding.clone());
         // Newest first: the first one skipped holds the most.
@@ -306,9 +306,9 @@ impl Recovery<'_> {
         });
     }
 
-    fn without_snapshot(&mut self, survey: &Survey) -> Result<Origin, Error> {
-        let began = survey.history_began(self.disk, self.layout)?;
-        let (case, origin) = match (&self.unreadable, began) {
+    fn origin_without_snapshot(&mut self, survey: &DirectoryScan) -> Result<Origin, Error> {
+        let has_history = survey.has_history(self.disk, self.layout)?;
+        let (case, origin) = match (&self.unreadable, has_history) {
             (Some(newest), _) if newest.zxid != Some(Zxid::ZERO) => {
                 (Case::NoValidSnapshot, Origin::FirstStart)
             }
@@ -323,12 +323,12 @@ impl Recovery<'_> {
             (None, false) if self.options.db_autocreate => (Case::FirstStart, Origin::FirstStart),
             (None, false) => (Case::Unformatted, Origin::Unformatted),
         };
-        self.meet(case, survey)?;
+        self.report_case(case, survey)?;
         Ok(origin)
     }
 
     /// Notes a state of the directory as a whole, or refuses because of it.
-    fn meet(&mut self, case: Case, survey: &Survey) -> Result<(), Error> {
+    fn report_case(&mut self, case: Case, survey: &DirectoryScan) -> Result<(), Error> {
         let log = survey.logs.last().map(|zxid| self.layout.log(*zxid));
         let snapshot = survey.snapshots.first().map(|c| c.file.path.clone());
         let finding = Finding {
@@ -349,20 +349,20 @@ impl Recovery<'_> {
         Ok(())
     }
 
-    fn conclude(
+    fn finish(
         mut self,
-        survey: &Survey,
+        survey: &DirectoryScan,
         mut replay: Replay,
         origin: Origin,
     ) -> Result<Recovered, Error> {
         if let Some(finding) = &self.unreadable
             && finding.zxid > Some(replay.last())
         {
-            return Err(self.failed.take().unwrap_or_else(|| finding.clone().into()));
+            return Err(self.io_error.take().unwrap_or_else(|| finding.clone().into()));
         }
-        let (mut epochs, found) = survey::epochs(self.disk, self.layout, replay.last())?;
+        let (mut epochs, found) = scan::epochs(self.disk, self.layout, replay.last())?;
         if self.options.is_member {
-            self.trust_epochs(survey, origin, &mut epochs, &found)?;
+            self.check_epochs(survey, origin, &mut epochs, &found)?;
         }
         self.findings.extend(found);
         if let Origin::Snapshot(_) = origin {
@@ -370,10 +370,10 @@ impl Recovery<'_> {
                 0 => Case::SnapshotOnly,
                 _ => Case::SnapshotAndLog,
             };
-            self.meet(case, survey)?;
+            self.report_case(case, survey)?;
         }
-        self.make_last(&replay)?;
-        self.tidy(survey, &replay)?;
+        self.make_durable(&replay)?;
+        self.remove_leftovers(survey, &replay)?;
         self.findings.extend(replay.findings());
         self.findings.extend(self.acl_lost(&replay.tree));
         self.findings.extend(self.ttl_off(&replay.tree));
@@ -382,21 +382,21 @@ impl Recovery<'_> {
             replayed_txns: replay.txns,
             replayed_bytes: replay.bytes,
             epochs,
-            kept: replay.kept,
+            log_tail: replay.log_tail,
             findings: self.findings,
             tree: replay.tree,
         };
-        restore_owners(&mut recovered.tree);
+        restore_missing_sessions(&mut recovered.tree);
         if origin == Origin::FirstStart {
-            self.layout.remove_marks(self.disk)?;
+            self.layout.remove_watermarks(self.disk)?;
         }
         // Without a snapshot Java refuses a log, and so do we: before the first exists, and where one was trusted for once.
         if matches!(origin, Origin::FirstStart | Origin::LogOnly) {
-            let mut state = AtRest::new(&mut recovered.tree);
+            let mut state = FrozenTree::new(&mut recovered.tree);
             let dir = &self.layout.snap_dir;
-            write_snapshot(self.disk, dir, &mut state, self.options.snapshot, &mut FullSpeed)?;
+            write_snapshot(self.disk, dir, &mut state, self.options.snapshot, &mut Unthrottled)?;
         }
-        self.layout.name_newest_log(self.disk);
+        self.layout.record_newest_log(self.disk);
         // The leave to begin anew holds until there is something.
         for marker in &survey.markers {
             self.disk.remove(marker).map_err(Error::io("remove", marker))?;
@@ -405,9 +405,9 @@ impl Recovery<'_> {
     }
 
     /// A vote goes by the epoch first. With one whose history is gone a member would win against all who have theirs, and empty them (C-044).
-    fn trust_epochs(
+    fn check_epochs(
         &mut self,
-        survey: &Survey,
+        survey: &DirectoryScan,
         origin: Origin,
         epochs: &mut Epochs,
         found: &[Finding],
@@ -417,7 +417,7 @@ impl Recovery<'_> {
         }
         if origin == Origin::FirstStart && epochs.current > Some(0) {
             if survey.markers.is_empty() {
-                return self.meet(Case::OnlyEpochs, survey);
+                return self.report_case(Case::OnlyEpochs, survey);
             }
             // It is to begin anew, which the others may not: it is a newcomer that keeps its promises.
             EpochFile::Current.write(self.disk, self.layout, 0)?;
@@ -430,7 +430,7 @@ impl Recovery<'_> {
     /// a process that was killed may not have synced it, and after a sync that failed the system shows
     /// what the disk does not hold. So what is not known to be durable is written again. (Rebello et al.,
     /// "Can applications recover from fsync failures?", 2020.)
-    fn make_last(&self, replay: &Replay) -> Result<(), Error> {
+    fn make_durable(&self, replay: &Replay) -> Result<(), Error> {
         if let Some(snapshot) = &self.loaded {
             // Java does not sync its first, and the name of ours may be younger than its content.
             self.sync(snapshot)?;
@@ -446,29 +446,30 @@ impl Recovery<'_> {
         let file = match self.disk.open(&path, Access::Write) {
             // Put there by somebody else, and so by no process that was killed; but it may be a copy that
             // is not on the disk yet.
-            Err(e) if e.kind() == io::ErrorKind::PermissionDenied && !replay.has_rest => {
+            Err(e) if e.kind() == io::ErrorKind::PermissionDenied && !replay.has_trailing_data => {
                 return self.sync(&path);
             }
             opened => opened.map_err(Error::io("open", &path))?,
         };
         let unknown = replay.end.saturating_sub(UNSYNCED_BYTES_MAX as u64);
-        let from = replay.synced.unwrap_or(unknown);
+        let from = replay.durable_bytes.unwrap_or(unknown);
         if !is_planted(Mutant::TailNotWrittenAgain) {
-            write_again(&*file, from, replay.end).map_err(Error::io("write", &path))?;
+            rewrite_range(&*file, from, replay.end).map_err(Error::io("write", &path))?;
         }
-        if replay.has_rest && replay.synced.is_some() {
+        if replay.has_trailing_data && replay.durable_bytes.is_some() {
             // A later start could not tell them from damage: the mark will speak of another log.
             let end = if is_planted(Mutant::TailCutAtMark) { from } else { replay.end };
             file.set_len(end).map_err(Error::io("truncate", &path))?;
         }
         file.sync_data().map_err(Error::io("sync", &path))?;
         // Where somebody else's bytes stay behind the end, the next start must not take them for ours.
-        let opening = match replay.has_rest && replay.synced.is_none() {
+        let fingerprint = match replay.has_trailing_data && replay.durable_bytes.is_none() {
             true => 0,
-            false => opening_of(&*file).map_err(Error::io("read", &path))?,
+            false => read_fingerprint(&*file).map_err(Error::io("read", &path))?,
         };
-        let synced = Synced { log: *newest, bytes: replay.end, last: replay.last(), opening };
-        synced.keep(self.disk, &self.layout.log_dir)
+        let synced =
+            Watermark { log: *newest, bytes: replay.end, last: replay.last(), fingerprint };
+        synced.save(self.disk, &self.layout.log_dir)
     }
 
     fn sync(&self, path: &Path) -> Result<(), Error> {
@@ -479,9 +480,10 @@ impl Recovery<'_> {
     /// Nodes that are closed because their ACL is in no file.
     fn acl_lost(&self, tree: &Tree) -> Option<Finding> {
         let is_closed = |path: &&String| {
-            tree.node(path).is_some_and(|node| node.acl()[..] == tree::closed_acl())
+            tree.node(path).is_some_and(|node| node.acl()[..] == tree::deny_all_acl())
         };
-        let lost: Vec<&str> = self.closed.iter().filter(is_closed).map(String::as_str).collect();
+        let lost: Vec<&str> =
+            self.missing_acls.iter().filter(is_closed).map(String::as_str).collect();
         let detail = match lost.as_slice() {
             [] => return None,
             [path] => (*path).to_owned(),
@@ -493,7 +495,7 @@ impl Recovery<'_> {
 
     /// Znodes whose owner is no session but a time to live, which this server does not read (C-033).
     fn ttl_off(&self, tree: &Tree) -> Option<Finding> {
-        let owners = tree.ephemeral_owners().filter(|owner| tree::marks_ttl(*owner));
+        let owners = tree.ephemeral_owners().filter(|owner| tree::is_ttl_owner(*owner));
         let paths: Vec<String> = owners.flat_map(|owner| tree.ephemerals(owner)).collect();
         let detail = match paths.as_slice() {
             [] => return None,
@@ -505,9 +507,9 @@ impl Recovery<'_> {
     }
 
     /// Removes what earlier runs left unfinished, now that the server is going to start.
-    fn tidy(&self, survey: &Survey, replay: &Replay) -> Result<(), Error> {
+    fn remove_leftovers(&self, survey: &DirectoryScan, replay: &Replay) -> Result<(), Error> {
         if !replay.empty_files.is_empty() {
-            self.layout.remove_marks(self.disk)?;
+            self.layout.remove_watermarks(self.disk)?;
         }
         for path in survey.unfinished.iter().chain(&replay.empty_files) {
             let removed = self.disk.remove(path);
@@ -522,16 +524,16 @@ impl Recovery<'_> {
 }
 
 /// Writes what the file holds between two places once more.
-fn write_again(file: &dyn DiskFile, mut from: u64, upto: u64) -> io::Result<()> {
-    let mut piece = Vec::new();
+fn rewrite_range(file: &dyn DiskFile, mut from: u64, upto: u64) -> io::Result<()> {
+    let mut buffer = Vec::new();
     while from < upto {
         let left = usize::try_from(upto - from).unwrap_or(usize::MAX);
-        piece.resize(left.min(UNSYNCED_BYTES_MAX), 0);
-        let read = file.read_at(&mut piece, from)?;
+        buffer.resize(left.min(UNSYNCED_BYTES_MAX), 0);
+        let read = file.read_at(&mut buffer, from)?;
         if read == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        file.write_at(&piece[..read], from)?;
+        file.write_at(&buffer[..read], from)?;
         from += read as u64;
     }
     Ok(())
@@ -540,8 +542,8 @@ fn write_again(file: &dyn DiskFile, mut from: u64, upto: u64) -> io::Result<()> 
 /// Ephemerals whose session is not known get it back, for it to end as sessions do, with a transaction that all members see. A fuzzy
 /// snapshot of Java's can hold such nodes, and a disk can lose the begin of a session together with the end of an epoch. Java's leader
 /// removes them and logs nothing: from then on its tree is another than its followers' (C-040). A time to live is no session (C-033).
-fn restore_owners(tree: &mut Tree) {
-    let is_unknown = |owner: &SessionId| !tree.has_session(*owner) && !tree::marks_ttl(*owner);
+fn restore_missing_sessions(tree: &mut Tree) {
+    let is_unknown = |owner: &SessionId| !tree.has_session(*owner) && !tree::is_ttl_owner(*owner);
     let unknown: Vec<SessionId> = tree.ephemeral_owners().filter(is_unknown).collect();
     for session in unknown {
         let (zxid, op) = (tree.last_zxid(), OpCode::CreateSession.code());

@@ -9,32 +9,32 @@ use super::{Case, Finding, KnownDigest, Progress, RecoveryOptions};
 use crate::disk::Disk;
 use crate::error::Error;
 use crate::file_name::FileName;
-use crate::log::{Entries, LogEnd, LogEntryBytes, LogReader, LogStep};
+use crate::log::{EntryBatch, LogEnd, LogEntryBytes, LogReader, LogStep};
 
 /// How many transactions pass between two reports of progress.
 const REPORT_EVERY: u64 = 65_536;
 
 /// The last entries of a log, as they are in it.
 #[derive(Clone, Debug, Default)]
-pub struct KeptEntries {
+pub struct LogTail {
     /// The transaction before the first of them.
     pub base: Zxid,
     /// With their zxids, in order.
     pub entries: VecDeque<(Zxid, Vec<u8>)>,
     bytes: usize,
-    most: usize,
+    entries_max: usize,
     bytes_max: usize,
 }
 
-impl KeptEntries {
+impl LogTail {
     fn push(&mut self, zxid: Zxid, payload: &[u8]) {
-        if self.most == 0 {
+        if self.entries_max == 0 {
             self.base = zxid;
             return;
         }
         let mut entry = Vec::new();
         self.bytes += payload.len();
-        while (self.entries.len() >= self.most || self.bytes > self.bytes_max)
+        while (self.entries.len() >= self.entries_max || self.bytes > self.bytes_max)
             && let Some((first, spare)) = self.entries.pop_front()
         {
             self.bytes -= spare.len();
@@ -63,18 +63,18 @@ pub(super) struct Replay {
     /// Where the entries of the last one end.
     pub(super) end: u64,
     /// How much of it is known to be durable.
-    pub(super) synced: Option<u64>,
+    pub(super) durable_bytes: Option<u64>,
     /// Whether anything but padding lies behind its end: where it is known how much is durable, parts of a write
     /// that was never acknowledged.
-    pub(super) has_rest: bool,
+    pub(super) has_trailing_data: bool,
     /// Log files that hold nothing and would be in the way.
     pub(super) empty_files: Vec<PathBuf>,
-    pub(super) kept: KeptEntries,
+    pub(super) log_tail: LogTail,
     /// Where the snapshot ended; what is not above it is skipped.
     start: Zxid,
     last: Zxid,
     /// Checksum of the last entry applied.
-    last_sum: u64,
+    last_checksum: u64,
     digest: KnownDigest,
     /// The first of the mismatches that the tree still has.
     mismatch: Option<Finding>,
@@ -84,13 +84,13 @@ pub(super) struct Replay {
 
 /// Which of the files it is that is replayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum LogOrder {
     /// There are later ones.
     Earlier,
     /// It is the newest.
     Newest {
         /// How much of it is known to be durable, in bytes.
-        synced: Option<u64>,
+        durable_bytes: Option<u64>,
     },
 }
 
@@ -109,18 +109,18 @@ impl Replay {
             findings: Vec::new(),
             files: Vec::new(),
             end: 0,
-            synced: None,
-            has_rest: false,
+            durable_bytes: None,
+            has_trailing_data: false,
             empty_files: Vec::new(),
-            kept: KeptEntries {
+            log_tail: LogTail {
                 base: start,
-                most: options.entries_kept,
-                bytes_max: options.kept_bytes_max,
-                ..KeptEntries::default()
+                entries_max: options.tail_entries_max,
+                bytes_max: options.tail_bytes_max,
+                ..LogTail::default()
             },
             start,
             last: start,
-            last_sum: 0,
+            last_checksum: 0,
             digest,
             mismatch: None,
             starts_anywhere,
@@ -140,86 +140,90 @@ impl Replay {
     }
 
     /// Replays one file.
-    pub(super) fn file(
+    pub(super) fn replay_file(
         &mut self,
         disk: &dyn Disk,
         path: &Path,
-        place: Place,
+        position: LogOrder,
         progress: &mut dyn FnMut(Progress),
     ) -> Result<(), Error> {
         let mut reader = match LogReader::open(disk, path) {
             Ok(reader) => reader,
-            Err(e) => match self.placed(e) {
-                Error::Refused(finding) => return self.no_header(*finding, place),
+            Err(e) => match self.with_last_zxid(e) {
+                Error::Refused(finding) => return self.handle_missing_header(*finding, position),
                 other => return Err(other),
             },
         };
-        self.follows(reader.before(), path)?;
-        self.has_rest = false;
-        if let Place::Newest { synced } = place {
-            self.synced = synced;
+        self.check_prev_zxid(reader.prev_zxid(), path)?;
+        self.has_trailing_data = false;
+        if let LogOrder::Newest { durable_bytes: synced } = position {
+            self.durable_bytes = synced;
         }
         if self.last == self.start {
             // The snapshot has these, which may be all of a long file: they are not passed from thread to thread.
             reader.skip_through(self.start);
         }
         loop {
-            reader.entries(|entries| self.entries(entries, path, progress))?;
+            reader.read_batches(|entries| self.replay_batch(entries, path, progress))?;
             match reader.step() {
-                Ok(LogStep::Entry(entry)) => self.entry(entry, path)?,
+                Ok(LogStep::Entry(entry)) => self.replay_entry(entry, path)?,
                 Ok(LogStep::End { offset, .. }) if self.ends_too_early(offset) => {
                     let detail = "the log ends here".to_owned();
                     return Err(self.finding(Case::SyncedLost, path, Some(offset), detail).into());
                 }
                 Ok(LogStep::End { offset, end }) => {
-                    self.follows_name(path)?;
+                    self.check_file_name(path)?;
                     self.end(offset, end, path);
                     break;
                 }
-                Err(Error::Refused(finding)) if self.is_scrap(&finding) => {
-                    self.follows_name(path)?;
-                    self.torn(finding.offset.unwrap_or_default(), path, finding.detail);
+                Err(Error::Refused(finding)) if self.is_torn_write(&finding) => {
+                    self.check_file_name(path)?;
+                    self.record_torn_tail(finding.offset.unwrap_or_default(), path, finding.detail);
                     break;
                 }
-                Err(other) => return Err(self.placed(other)),
+                Err(other) => return Err(self.with_last_zxid(other)),
             }
         }
-        match place {
-            Place::Newest { .. } => self.look_behind_end(&mut reader),
-            Place::Earlier => Ok(()),
+        match position {
+            LogOrder::Newest { .. } => self.check_trailing_data(&mut reader),
+            LogOrder::Earlier => Ok(()),
         }
     }
 
     /// Whether the log was longer, and that durable.
     fn ends_too_early(&self, offset: u64) -> bool {
-        let ends = self.synced.is_some_and(|synced| offset < synced);
+        let ends = self.durable_bytes.is_some_and(|synced| offset < synced);
         ends && !is_planted(Mutant::LostEndOverlooked)
     }
 
     /// Whether what looks like damage is a part of a write that was never acknowledged: it lies behind
     /// what is known to be durable.
-    fn is_scrap(&self, finding: &Finding) -> bool {
+    fn is_torn_write(&self, finding: &Finding) -> bool {
         let looks_torn = matches!(finding.case, Case::LogChecksum | Case::LogLength);
-        looks_torn && self.synced.is_some_and(|synced| finding.offset >= Some(synced))
+        looks_torn && self.durable_bytes.is_some_and(|synced| finding.offset >= Some(synced))
     }
 
     /// Transactions up to `last` were durable in the log at `path`, and are nowhere.
-    pub(super) fn lost(&self, path: &Path, last: Zxid) -> Finding {
+    pub(super) fn lost_finding(&self, path: &Path, last: Zxid) -> Finding {
         self.finding(Case::SyncedLost, path, None, format!("those up to {last} were there"))
     }
 
     /// A file without a header holds nothing that was ever acknowledged: no entry is synced before
     /// its header is. That is believed of the newest file only, and if no mark speaks of it.
-    fn no_header(&mut self, mut finding: Finding, place: Place) -> Result<(), Error> {
+    fn handle_missing_header(
+        &mut self,
+        mut finding: Finding,
+        position: LogOrder,
+    ) -> Result<(), Error> {
         let empty = matches!(finding.case, Case::LogHeaderShort | Case::LogBlank);
-        let newest = place == Place::Newest { synced: None };
+        let newest = position == LogOrder::Newest { durable_bytes: None };
         if empty && !newest {
             finding.case = Case::LogHeaderLost;
         }
         if !empty || !newest {
             return Err(finding.into());
         }
-        self.follows_name(&finding.file)?;
+        self.check_file_name(&finding.file)?;
         self.files.pop();
         self.empty_files.push(finding.file.clone());
         self.findings.push(finding);
@@ -227,10 +231,10 @@ impl Replay {
     }
 
     /// A file that begins with a new epoch says with which transaction the epoch before has ended: a disk may have lost those.
-    fn follows(&self, before: Zxid, path: &Path) -> Result<(), Error> {
+    fn check_prev_zxid(&self, before: Zxid, path: &Path) -> Result<(), Error> {
         let name = path.file_name().and_then(|name| name.to_str()).and_then(FileName::parse);
-        let is_there = before <= self.last || name.is_none_or(|name| before >= name.zxid());
-        if is_there || is_planted(Mutant::LostEndOverlooked) {
+        let is_present = before <= self.last || name.is_none_or(|name| before >= name.zxid());
+        if is_present || is_planted(Mutant::LostEndOverlooked) {
             return Ok(());
         }
         let detail =
@@ -240,7 +244,7 @@ impl Replay {
 
     /// A file's name says which transaction it begins with, so those before it were written. Where
     /// they are neither in the tree nor in this file, they are lost.
-    fn follows_name(&self, path: &Path) -> Result<(), Error> {
+    fn check_file_name(&self, path: &Path) -> Result<(), Error> {
         let name = path.file_name().and_then(|name| name.to_str());
         let Some(FileName::Log(first)) = name.and_then(FileName::parse) else {
             return Ok(());
@@ -252,18 +256,18 @@ impl Replay {
         Err(self.finding(Case::LogGap, path, None, detail).into())
     }
 
-    fn entries(
+    fn replay_batch(
         &mut self,
-        entries: &Entries,
+        entries: &EntryBatch,
         path: &Path,
         progress: &mut dyn FnMut(Progress),
     ) -> Result<(), Error> {
         let mut ahead = entries.iter().filter_map(|entry| LogEntry::leading_path(entry.payload));
-        for (place, entry) in entries.iter().enumerate() {
-            if place % Tree::WARM_MAX == 0 {
-                self.tree.warm(ahead.by_ref().take(Tree::WARM_MAX));
+        for (position, entry) in entries.iter().enumerate() {
+            if position % Tree::PREFETCH_MAX == 0 {
+                self.tree.prefetch(ahead.by_ref().take(Tree::PREFETCH_MAX));
             }
-            self.entry(entry, path)?;
+            self.replay_entry(entry, path)?;
             if self.txns % REPORT_EVERY == 1 {
                 let (txns, zxid) = (self.txns, self.last);
                 progress(Progress::Log { txns, zxid });
@@ -272,7 +276,7 @@ impl Replay {
         Ok(())
     }
 
-    fn entry(&mut self, entry: LogEntryBytes<'_>, path: &Path) -> Result<(), Error> {
+    fn replay_entry(&mut self, entry: LogEntryBytes<'_>, path: &Path) -> Result<(), Error> {
         let at = Some(entry.offset);
         let Some(zxid) = entry.zxid() else {
             let detail = "it is shorter than a transaction's header".to_owned();
@@ -293,7 +297,7 @@ impl Replay {
         // Its fields are bounded by the entry, which is in memory: nothing is gained by a limit.
         let unlimited = Limits::new(u32::MAX, 0);
         match LogEntry::decode(entry.payload, unlimited) {
-            Ok(decoded) if zxid == self.last => self.repeated(&decoded, entry, path),
+            Ok(decoded) if zxid == self.last => self.handle_duplicate(&decoded, entry, path),
             Ok(decoded) => {
                 self.apply(&decoded, entry, path);
                 Ok(())
@@ -307,19 +311,19 @@ impl Replay {
 
     fn continues_with(&self, zxid: Zxid) -> bool {
         // A server alone counts on across the end of an epoch.
-        let counts_on = zxid == self.last.next();
-        counts_on || zxid.follows(self.last) || self.starts_anywhere && self.last == self.start
+        let is_successor = zxid == self.last.next();
+        is_successor || zxid.follows(self.last) || self.starts_anywhere && self.last == self.start
     }
 
     /// Java answers a request that it cannot decode with an error transaction that takes the zxid
     /// of the one before; and a member may have logged the same proposal twice.
-    fn repeated(
+    fn handle_duplicate(
         &mut self,
         decoded: &LogEntry<'_>,
         entry: LogEntryBytes<'_>,
         path: &Path,
     ) -> Result<(), Error> {
-        let same = entry.sum == self.last_sum;
+        let same = entry.sum == self.last_checksum;
         let harmless = same || matches!(decoded.txn, Txn::Error(_));
         let case = match harmless {
             true => Case::LogRepeated,
@@ -329,7 +333,7 @@ impl Replay {
         if !harmless {
             return Err(finding.into());
         }
-        self.findings_once(finding);
+        self.report_once(finding);
         Ok(())
     }
 
@@ -351,8 +355,8 @@ impl Replay {
         self.txns += 1;
         self.bytes += entry.payload.len() as u64;
         self.last = decoded.header.zxid;
-        self.last_sum = entry.sum;
-        self.kept.push(self.last, entry.payload);
+        self.last_checksum = entry.sum;
+        self.log_tail.push(self.last, entry.payload);
         self.check_snapshot_digest();
     }
 
@@ -373,24 +377,26 @@ impl Replay {
     fn end(&mut self, offset: u64, end: LogEnd, path: &Path) {
         match end {
             LogEnd::Boundary | LogEnd::Padding => self.end = offset,
-            LogEnd::CutShort => self.torn(offset, path, "the file ends within an entry".into()),
-            LogEnd::Unclosed => {
-                self.torn(offset, path, "an entry's closing mark is missing".into())
+            LogEnd::Truncated => {
+                self.record_torn_tail(offset, path, "the file ends within an entry".into())
+            }
+            LogEnd::NoEndMarker => {
+                self.record_torn_tail(offset, path, "an entry's closing mark is missing".into())
             }
         }
     }
 
-    fn torn(&mut self, offset: u64, path: &Path, detail: String) {
-        (self.end, self.has_rest) = (offset, true);
+    fn record_torn_tail(&mut self, offset: u64, path: &Path, detail: String) {
+        (self.end, self.has_trailing_data) = (offset, true);
         self.findings.push(self.finding(Case::TornTail, path, Some(offset), detail));
     }
 
-    fn look_behind_end(&mut self, reader: &mut LogReader) -> Result<(), Error> {
-        if self.has_rest {
+    fn check_trailing_data(&mut self, reader: &mut LogReader) -> Result<(), Error> {
+        if self.has_trailing_data {
             return Ok(());
         }
-        if let Some(offset) = reader.data_behind_end()? {
-            self.has_rest = true;
+        if let Some(offset) = reader.find_data_after_end()? {
+            self.has_trailing_data = true;
             let path = reader.path().to_owned();
             let finding = self.finding(Case::DataBehindEnd, &path, Some(offset), String::new());
             self.findings.push(finding);
@@ -399,7 +405,7 @@ impl Replay {
     }
 
     /// The reader knows one file only; what is good before it is known here.
-    fn placed(&self, error: Error) -> Error {
+    fn with_last_zxid(&self, error: Error) -> Error {
         match error {
             Error::Refused(mut finding) => {
                 finding.zxid = Some(self.last);
@@ -410,7 +416,7 @@ impl Replay {
     }
 
     /// A log full of one thing is said once.
-    fn findings_once(&mut self, finding: Finding) {
+    fn report_once(&mut self, finding: Finding) {
         if self.findings.iter().all(|f| f.case != finding.case) {
             self.findings.push(finding);
         }

@@ -14,24 +14,24 @@
 //! Ours is written from an immutable view, so it holds exactly the transactions up to its zxid.
 //! One of Java's may hold later ones in part; replaying them again does no harm.
 
-mod pace;
-mod packing;
+mod compression;
+mod field_reader;
+mod files;
 mod parts;
 mod reader;
 mod snappy;
-mod source;
-mod state;
-mod survey;
+mod throttle;
+mod tree_source;
 mod writer;
 
-pub use pace::{FullSpeed, Pace, PieceDone, Shared, Step};
+pub(crate) use files::{Candidate, candidates};
+pub use files::{SnapshotFile, valid_snapshots};
 pub(crate) use reader::verify_snapshot;
-pub use reader::{SnapshotContent, load_snapshot, receive_state};
-pub use state::{AtRest, State};
-pub(crate) use survey::{Candidate, candidates};
-pub use survey::{SnapshotFile, valid_snapshots};
-pub(crate) use writer::write_snapshot_as;
-pub use writer::{SnapshotOptions, send_state, write_snapshot};
+pub use reader::{SnapshotContent, load_snapshot, receive_snapshot};
+pub use throttle::{ChunkSynced, SharedDiskThrottle, Throttle, ThrottleStep, Unthrottled};
+pub use tree_source::{FrozenTree, SnapshotSource};
+pub(crate) use writer::write_snapshot_with_prefix;
+pub use writer::{SnapshotOptions, send_snapshot, write_snapshot};
 
 /// `ZKSN`
 pub(crate) const MAGIC: [u8; 4] = *b"ZKSN";

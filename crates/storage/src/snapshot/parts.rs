@@ -8,26 +8,26 @@ use tree::{LoadError, Loader, NodeDigest};
 use wire::{Acl, Record, StatPersisted};
 
 use super::END;
-use super::source::{Source, Unreadable, damaged};
-use crate::ahead::{Ahead, Refused};
+use super::field_reader::{FieldReader, ReadError, damaged};
+use crate::read_ahead::{ReadAhead, ReceiverGone};
 
 /// A part, and the offset behind it.
 pub(super) type PartAt = (u64, Part);
 
-pub(super) fn pass_on<R: Read>(
-    ahead: &Ahead<PartAt>,
-    source: &Source<R>,
+pub(super) fn send_part<R: Read>(
+    ahead: &ReadAhead<PartAt>,
+    source: &FieldReader<R>,
     part: Part,
-) -> Result<(), Unreadable> {
-    let sent = ahead.pass_on((source.offset(), part));
-    sent.map_err(|Refused| Unreadable::Damaged("the content was refused".into()))
+) -> Result<(), ReadError> {
+    let sent = ahead.send((source.offset(), part));
+    sent.map_err(|ReceiverGone| ReadError::Damaged("the content was refused".into()))
 }
 
 /// A part of the content.
 pub(super) enum Part {
     Session(SessionId, i32),
     Acl(i64, Vec<Acl<'static>>),
-    Nodes(Nodes),
+    NodeBatch(NodeBatch),
 }
 
 impl Part {
@@ -35,14 +35,14 @@ impl Part {
         match self {
             Part::Session(session, timeout_ms) => loader.session(*session, *timeout_ms),
             Part::Acl(id, list) => loader.acl(*id, list),
-            Part::Nodes(nodes) => nodes.load(loader)?,
+            Part::NodeBatch(nodes) => nodes.load(loader)?,
         }
         Ok(())
     }
 }
 
 /// Some nodes: paths and data one behind the other, and what of them is whose.
-pub(super) struct Nodes {
+pub(super) struct NodeBatch {
     paths: String,
     data: Vec<u8>,
     nodes: Vec<ReadNode>,
@@ -56,17 +56,17 @@ struct ReadNode {
     digest: NodeDigest,
 }
 
-impl Nodes {
+impl NodeBatch {
     /// Enough that passing them on costs nothing beside reading them.
     const LEN_MAX: usize = 2048;
     const BYTES_MAX: usize = 256 << 10;
     /// What their paths usually take.
     const PATHS_BYTES: usize = 64 << 10;
 
-    pub(super) fn new() -> Nodes {
+    pub(super) fn new() -> NodeBatch {
         let (data, nodes) =
             (Vec::with_capacity(Self::BYTES_MAX), Vec::with_capacity(Self::LEN_MAX));
-        Nodes { paths: String::with_capacity(Self::PATHS_BYTES), data, nodes }
+        NodeBatch { paths: String::with_capacity(Self::PATHS_BYTES), data, nodes }
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -74,7 +74,7 @@ impl Nodes {
     }
 
     /// Reads one more; false if there are no more.
-    pub(super) fn read<R: Read>(&mut self, source: &mut Source<R>) -> Result<bool, Unreadable> {
+    pub(super) fn read<R: Read>(&mut self, source: &mut FieldReader<R>) -> Result<bool, ReadError> {
         let (path_at, data_at) = (self.paths.len(), self.data.len());
         match source.text()?.as_deref() {
             Some(END) => return Ok(false),
@@ -95,17 +95,23 @@ impl Nodes {
     fn load(&self, loader: &mut Loader) -> Result<(), LoadError> {
         let (mut paths, mut data) = (self.paths.as_str(), self.data.as_slice());
         for node in &self.nodes {
-            let (path, own);
+            let (path, node_data);
             (path, paths) = paths.split_at(node.path_len);
-            (own, data) = data.split_at(node.data_len.unwrap_or(0));
-            loader.node(path, node.data_len.map(|_| own), node.acl_id, node.stat, node.digest)?;
+            (node_data, data) = data.split_at(node.data_len.unwrap_or(0));
+            loader.node(
+                path,
+                node.data_len.map(|_| node_data),
+                node.acl_id,
+                node.stat,
+                node.digest,
+            )?;
         }
         Ok(())
     }
 }
 
-fn read_stat<R: Read>(source: &mut Source<R>) -> Result<StatPersisted, Unreadable> {
+fn read_stat<R: Read>(source: &mut FieldReader<R>) -> Result<StatPersisted, ReadError> {
     let bytes = source.array::<60>()?;
     let mut reader = wire::Reader::new(&bytes, wire::Limits::default());
-    StatPersisted::read(&mut reader).map_err(|e| Unreadable::Damaged(e.to_string()))
+    StatPersisted::read(&mut reader).map_err(|e| ReadError::Damaged(e.to_string()))
 }

@@ -5,14 +5,14 @@ use base::{SessionId, Zxid};
 use tree::{LoadError, Loader, Tree};
 use wire::{Acl, Id, Text};
 
-use super::packing::PackedSource;
-use super::parts::{Nodes, Part, PartAt, pass_on};
-use super::source::{Source, Unreadable, damaged};
+use super::compression::CompressedSource;
+use super::field_reader::{FieldReader, ReadError, damaged};
+use super::parts::{NodeBatch, Part, PartAt, send_part};
 use super::{DIGEST_VERSION, END, MAGIC, SIGNATURE, SnapshotFile, VERSION};
-use crate::ahead::{Ahead, read_ahead};
 use crate::disk::{Access, Disk, FileSource};
 use crate::error::Error;
 use crate::file_name::Compression;
+use crate::read_ahead::{ReadAhead, read_ahead};
 
 /// A loaded snapshot.
 pub struct SnapshotContent {
@@ -23,7 +23,7 @@ pub struct SnapshotContent {
     /// The last zxid as the content has it; only a restore by an administrator goes by it.
     pub last_zxid: Option<Zxid>,
     /// Nodes whose ACL it does not list: [closed](tree::closed_acl) unless the log has it.
-    pub closed: Vec<String>,
+    pub missing_acls: Vec<String>,
 }
 
 /// Length of `last zxid, seal`.
@@ -44,8 +44,8 @@ pub fn load_snapshot(
     let mut loader = Loader::new(options);
     let (trailer, end) = read_file(disk, snapshot, progress, |part| part.load(&mut loader))?;
     Ok(SnapshotContent {
-        closed: loader.closed().to_vec(),
-        tree: loader.finish(snapshot.zxid).map_err(no_tree(snapshot, end))?,
+        missing_acls: loader.missing_acls().to_vec(),
+        tree: loader.finish(snapshot.zxid).map_err(load_error(snapshot, end))?,
         digest: trailer.digest,
         last_zxid: trailer.last_zxid,
     })
@@ -55,7 +55,7 @@ pub fn load_snapshot(
 ///
 /// # Errors
 /// When `input` fails, or what it gives is no state.
-pub fn receive_state(
+pub fn receive_snapshot(
     input: impl Read + Send,
     zxid: Zxid,
     options: tree::Options,
@@ -67,19 +67,19 @@ pub fn receive_state(
         bytes: 0,
     };
     let mut loader = Loader::new(options);
-    let reading = |ahead: &Ahead<PartAt>| {
-        let mut source = Source::new(input);
-        let read = read_state(&mut source, ahead).and_then(|()| match source.text()?.as_deref() {
+    let reading = |ahead: &ReadAhead<PartAt>| {
+        let mut source = FieldReader::new(input);
+        let read = read_body(&mut source, ahead).and_then(|()| match source.text()?.as_deref() {
             Some(SIGNATURE) => Ok(()),
             _ => damaged("its signature is missing"),
         });
-        read.map_err(|why| unreadable(why, &origin, source.offset()))?;
-        Ok::<(u64, Vec<u8>), Error>((source.offset(), source.into_rest()))
+        read.map_err(|cause| read_error(cause, &origin, source.offset()))?;
+        Ok::<(u64, Vec<u8>), Error>((source.offset(), source.into_unread()))
     };
     let (end, rest) = read_ahead(&origin.path, reading, |(offset, part)| {
-        part.load(&mut loader).map_err(no_tree(&origin, *offset))
+        part.load(&mut loader).map_err(load_error(&origin, *offset))
     })??;
-    Ok((loader.finish(zxid).map_err(no_tree(&origin, end))?, rest))
+    Ok((loader.finish(zxid).map_err(load_error(&origin, end))?, rest))
 }
 
 /// Reads a snapshot to its end and verifies its checksums, without building the tree.
@@ -95,58 +95,58 @@ fn read_file(
     disk: &dyn Disk,
     snapshot: &SnapshotFile,
     progress: &mut dyn FnMut(u64),
-    mut take: impl FnMut(&Part) -> Result<(), LoadError>,
+    mut consume: impl FnMut(&Part) -> Result<(), LoadError>,
 ) -> Result<(Trailer, u64), Error> {
     let path = &snapshot.path;
     let file = disk.open(path, Access::Read).map_err(Error::io("open", path))?;
     let file_bytes = AtomicU64::new(0);
-    let counted = Counted { file: FileSource::new(file), read: &file_bytes };
-    let reading = |ahead: &Ahead<PartAt>| read_parts(counted, snapshot, ahead);
+    let counted = CountingReader { file: FileSource::new(file), read: &file_bytes };
+    let reading = |ahead: &ReadAhead<PartAt>| read_parts(counted, snapshot, ahead);
     read_ahead(path, reading, |(offset, part)| {
         progress(file_bytes.load(Ordering::Relaxed));
-        take(part).map_err(no_tree(snapshot, *offset))
+        consume(part).map_err(load_error(snapshot, *offset))
     })?
 }
 
 /// Reads to the end, or until nobody takes parts any more.
 fn read_parts(
-    file: Counted<'_>,
+    file: CountingReader<'_>,
     snapshot: &SnapshotFile,
-    ahead: &Ahead<PartAt>,
+    ahead: &ReadAhead<PartAt>,
 ) -> Result<(Trailer, u64), Error> {
-    let unpacked = match PackedSource::new(file, snapshot.compression) {
-        Ok(unpacked) => unpacked,
-        Err(e) => return Err(unreadable(e.into(), snapshot, 0)),
+    let decompressed = match CompressedSource::new(file, snapshot.compression) {
+        Ok(decompressed) => decompressed,
+        Err(e) => return Err(read_error(e.into(), snapshot, 0)),
     };
-    let mut source = Source::new(unpacked);
+    let mut source = FieldReader::new(decompressed);
     let content = read_content(&mut source, ahead);
     let end = source.offset();
-    content.map(|trailer| (trailer, end)).map_err(|why| unreadable(why, snapshot, end))
+    content.map(|trailer| (trailer, end)).map_err(|cause| read_error(cause, snapshot, end))
 }
 
-fn no_tree(snapshot: &SnapshotFile, offset: u64) -> impl Fn(LoadError) -> Error {
-    move |why| unreadable(Unreadable::Damaged(why.to_string()), snapshot, offset)
+fn load_error(snapshot: &SnapshotFile, offset: u64) -> impl Fn(LoadError) -> Error {
+    move |cause| read_error(ReadError::Damaged(cause.to_string()), snapshot, offset)
 }
 
-fn unreadable(why: Unreadable, snapshot: &SnapshotFile, offset: u64) -> Error {
+fn read_error(cause: ReadError, snapshot: &SnapshotFile, offset: u64) -> Error {
     let path = snapshot.path.clone();
-    match why {
-        Unreadable::Io(source) => Error::io("read", &path)(source),
-        Unreadable::Damaged(what) => Error::DamagedSnapshot { path, offset, what },
+    match cause {
+        ReadError::Io(source) => Error::io("read", &path)(source),
+        ReadError::Damaged(what) => Error::DamagedSnapshot { path, offset, what },
     }
 }
 
 /// Counts how much of a file has been read.
-struct Counted<'a> {
+struct CountingReader<'a> {
     file: FileSource,
     read: &'a AtomicU64,
 }
 
-impl Read for Counted<'_> {
+impl Read for CountingReader<'_> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let taken = self.file.read(into)?;
-        self.read.fetch_add(taken as u64, Ordering::Relaxed);
-        Ok(taken)
+        let read_len = self.file.read(into)?;
+        self.read.fetch_add(read_len as u64, Ordering::Relaxed);
+        Ok(read_len)
     }
 }
 
@@ -156,37 +156,40 @@ struct Trailer {
 }
 
 fn read_content<R: Read>(
-    source: &mut Source<R>,
-    ahead: &Ahead<PartAt>,
-) -> Result<Trailer, Unreadable> {
+    source: &mut FieldReader<R>,
+    ahead: &ReadAhead<PartAt>,
+) -> Result<Trailer, ReadError> {
     read_header(source)?;
-    read_state(source, ahead)?;
+    read_body(source, ahead)?;
     check_seal(source)?;
     read_trailer(source)
 }
 
 /// Sessions, ACLs and nodes: what servers send each other, too.
-fn read_state<R: Read>(source: &mut Source<R>, ahead: &Ahead<PartAt>) -> Result<(), Unreadable> {
+fn read_body<R: Read>(
+    source: &mut FieldReader<R>,
+    ahead: &ReadAhead<PartAt>,
+) -> Result<(), ReadError> {
     for _ in 0..source.int()? {
         let (session, timeout_ms) = (SessionId(source.long()?), source.int()?);
-        pass_on(ahead, source, Part::Session(session, timeout_ms))?;
+        send_part(ahead, source, Part::Session(session, timeout_ms))?;
     }
     for _ in 0..source.int()? {
         let (id, list) = (source.long()?, read_acl(source)?);
-        pass_on(ahead, source, Part::Acl(id, list))?;
+        send_part(ahead, source, Part::Acl(id, list))?;
     }
     let mut has_more = true;
     while has_more {
-        let mut nodes = Nodes::new();
+        let mut nodes = NodeBatch::new();
         while has_more && !nodes.is_full() {
             has_more = nodes.read(source)?;
         }
-        pass_on(ahead, source, Part::Nodes(nodes))?;
+        send_part(ahead, source, Part::NodeBatch(nodes))?;
     }
     Ok(())
 }
 
-fn read_header<R: Read>(source: &mut Source<R>) -> Result<(), Unreadable> {
+fn read_header<R: Read>(source: &mut FieldReader<R>) -> Result<(), ReadError> {
     if source.array::<4>()? != MAGIC {
         return damaged("the file does not start with ZKSN");
     }
@@ -197,7 +200,7 @@ fn read_header<R: Read>(source: &mut Source<R>) -> Result<(), Unreadable> {
     source.long().map(|_| ())
 }
 
-fn read_acl<R: Read>(source: &mut Source<R>) -> Result<Vec<Acl<'static>>, Unreadable> {
+fn read_acl<R: Read>(source: &mut FieldReader<R>) -> Result<Vec<Acl<'static>>, ReadError> {
     let count = source.int()?;
     let mut list = Vec::new();
     for _ in 0..count {
@@ -214,24 +217,24 @@ fn owned(text: Option<Text<'_>>) -> Option<Text<'static>> {
 }
 
 /// Both items are optional and nothing announces them but the bytes that are left.
-fn read_trailer<R: Read>(source: &mut Source<R>) -> Result<Trailer, Unreadable> {
+fn read_trailer<R: Read>(source: &mut FieldReader<R>) -> Result<Trailer, ReadError> {
     let mut trailer = Trailer { digest: None, last_zxid: None };
-    let left = source.rest(TRAILER_MAX)?;
+    let left = source.remaining(TRAILER_MAX)?;
     if left != 0 && left != ZXID_AND_SEAL {
         trailer.digest = read_digest(source)?;
         check_seal(source)?;
     }
-    if source.rest(TRAILER_MAX)? == ZXID_AND_SEAL {
+    if source.remaining(TRAILER_MAX)? == ZXID_AND_SEAL {
         trailer.last_zxid = Some(Zxid(source.long()?));
         check_seal(source)?;
     }
-    match source.rest(TRAILER_MAX)? {
+    match source.remaining(TRAILER_MAX)? {
         0 => Ok(trailer),
         _ => damaged("there are bytes behind the end"),
     }
 }
 
-fn read_digest<R: Read>(source: &mut Source<R>) -> Result<Option<(Zxid, u64)>, Unreadable> {
+fn read_digest<R: Read>(source: &mut FieldReader<R>) -> Result<Option<(Zxid, u64)>, ReadError> {
     let zxid = Zxid(source.long()?);
     match source.int()? {
         DIGEST_VERSION => {
@@ -245,7 +248,7 @@ fn read_digest<R: Read>(source: &mut Source<R>) -> Result<Option<(Zxid, u64)>, U
     }
 }
 
-fn check_seal<R: Read>(source: &mut Source<R>) -> Result<(), Unreadable> {
+fn check_seal<R: Read>(source: &mut FieldReader<R>) -> Result<(), ReadError> {
     let sum = i64::from(source.checksum());
     if source.long()? != sum {
         return damaged("the content does not fit its checksum");

@@ -34,11 +34,11 @@ impl<W: Write> SnappySink<W> {
         if self.chunk.is_empty() {
             return Ok(());
         }
-        let packed = self.encoder.compress_vec(&self.chunk)?;
-        let length = u32::try_from(packed.len()).map_err(io::Error::other)?;
+        let compressed = self.encoder.compress_vec(&self.chunk)?;
+        let length = u32::try_from(compressed.len()).map_err(io::Error::other)?;
         self.out.write_all(&length.to_be_bytes())?;
         self.chunk.clear();
-        self.out.write_all(&packed)
+        self.out.write_all(&compressed)
     }
 }
 
@@ -61,7 +61,7 @@ impl<W: Write> Write for SnappySink<W> {
 #[derive(Debug)]
 pub(crate) struct SnappySource<R> {
     input: R,
-    packed: Vec<u8>,
+    compressed: Vec<u8>,
     chunk: Vec<u8>,
     read: usize,
 }
@@ -73,7 +73,7 @@ impl<R: Read> SnappySource<R> {
         if header[..8] != MAGIC {
             return Err(damaged("no snappy header"));
         }
-        Ok(SnappySource { input, packed: Vec::new(), chunk: Vec::new(), read: 0 })
+        Ok(SnappySource { input, compressed: Vec::new(), chunk: Vec::new(), read: 0 })
     }
 
     /// Unpacks the next chunk; false at the end.
@@ -84,18 +84,18 @@ impl<R: Read> SnappySource<R> {
             _ => self.input.read_exact(&mut length[1..])?,
         }
         let length = u32::from_be_bytes(length);
-        self.packed.clear();
+        self.compressed.clear();
         let mut limited = self.input.by_ref().take(u64::from(length));
-        limited.read_to_end(&mut self.packed)?;
-        if self.packed.len() as u64 != u64::from(length) {
+        limited.read_to_end(&mut self.compressed)?;
+        if self.compressed.len() as u64 != u64::from(length) {
             return Err(damaged("the last chunk is cut short"));
         }
-        let unpacked = snap::raw::decompress_len(&self.packed)?;
-        if unpacked > self.packed.len().saturating_mul(RATIO_MAX) {
+        let decompressed = snap::raw::decompress_len(&self.compressed)?;
+        if decompressed > self.compressed.len().saturating_mul(RATIO_MAX) {
             return Err(damaged("a chunk claims more than it can hold"));
         }
-        self.chunk.resize(unpacked, 0);
-        snap::raw::Decoder::new().decompress(&self.packed, &mut self.chunk)?;
+        self.chunk.resize(decompressed, 0);
+        snap::raw::Decoder::new().decompress(&self.compressed, &mut self.chunk)?;
         self.read = 0;
         Ok(true)
     }
@@ -124,25 +124,25 @@ fn damaged(what: &str) -> io::Error {
 mod tests {
     use super::*;
 
-    fn pack(content: &[u8]) -> Vec<u8> {
+    fn compress(content: &[u8]) -> Vec<u8> {
         let mut sink = SnappySink::new(Vec::new()).unwrap();
         sink.write_all(content).unwrap();
         sink.finish().unwrap()
     }
 
     #[test]
-    fn what_is_packed_comes_back() {
+    fn snappy_round_trips() {
         let content: Vec<u8> = (0..100_000u32).flat_map(|n| (n / 7).to_be_bytes()).collect();
-        let packed = pack(&content);
-        let mut unpacked = Vec::new();
-        let mut source = SnappySource::new(packed.as_slice()).unwrap();
-        source.read_to_end(&mut unpacked).unwrap();
-        assert!(unpacked == content && packed.len() < content.len());
+        let compressed = compress(&content);
+        let mut decompressed = Vec::new();
+        let mut source = SnappySource::new(compressed.as_slice()).unwrap();
+        source.read_to_end(&mut decompressed).unwrap();
+        assert!(decompressed == content && compressed.len() < content.len());
     }
 
     #[test]
-    fn damage_is_an_error_and_takes_no_memory() {
-        let mut cut = pack(b"hello hello hello hello");
+    fn corruption_is_an_error_and_allocates_nothing() {
+        let mut cut = compress(b"hello hello hello hello");
         cut.pop();
         let claim = [&MAGIC[..], &VERSIONS, b"\0\0\0\x05\xff\xff\xff\xff\x0f"].concat();
         for bytes in [cut, claim] {

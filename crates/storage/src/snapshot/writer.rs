@@ -6,9 +6,9 @@ use simd_adler32::Adler32;
 use tree::{NodeView, View};
 use wire::{Acl, Record, Text};
 
-use super::pace::Pace;
-use super::packing::PackedSink;
-use super::state::State;
+use super::compression::CompressedSink;
+use super::throttle::Throttle;
+use super::tree_source::SnapshotSource;
 use super::{DIGEST_VERSION, END, MAGIC, SIGNATURE, SnapshotFile, VERSION};
 use crate::disk::{Disk, FileSink};
 use crate::error::Error;
@@ -43,27 +43,27 @@ const BUFFER: usize = 64 << 10;
 pub fn write_snapshot(
     disk: &dyn Disk,
     dir: &Path,
-    state: &mut dyn State,
+    source: &mut dyn SnapshotSource,
     options: SnapshotOptions,
-    pace: &mut dyn Pace,
+    throttle: &mut dyn Throttle,
 ) -> Result<SnapshotFile, Error> {
-    write_snapshot_as(disk, dir, "", state, options, pace)
+    write_snapshot_with_prefix(disk, dir, "", source, options, throttle)
 }
 
 /// The same, with something before its name, so that no server takes it for a snapshot yet.
-pub(crate) fn write_snapshot_as(
+pub(crate) fn write_snapshot_with_prefix(
     disk: &dyn Disk,
     dir: &Path,
     prefix: &str,
-    state: &mut dyn State,
+    source: &mut dyn SnapshotSource,
     options: SnapshotOptions,
-    pace: &mut dyn Pace,
+    throttle: &mut dyn Throttle,
 ) -> Result<SnapshotFile, Error> {
-    let zxid = state.view().last_zxid();
+    let zxid = source.view().last_zxid();
     let name = FileName::Snapshot(zxid, options.compression);
     // A state that lies aside and a snapshot of one's own may be of one transaction.
-    let unfinished = dir.join(format!("{prefix}{}", name.unfinished()));
-    let written = write_file(disk, &unfinished, state, options, pace);
+    let unfinished = dir.join(format!("{prefix}{}", name.unfinished_name()));
+    let written = write_file(disk, &unfinished, source, options, throttle);
     if written.is_err() {
         // Gives the room back at once. If it fails too, the next start removes the file.
         let _ = disk.remove(&unfinished);
@@ -78,18 +78,18 @@ pub(crate) fn write_snapshot_as(
 fn write_file(
     disk: &dyn Disk,
     path: &Path,
-    state: &mut dyn State,
+    source: &mut dyn SnapshotSource,
     options: SnapshotOptions,
-    pace: &mut dyn Pace,
+    throttle: &mut dyn Throttle,
 ) -> Result<u64, Error> {
     let file = disk.create(path).map_err(Error::io("create", path))?;
-    let packed = PackedSink::new(FileSink::new(file, pace), options.compression);
+    let compressed = CompressedSink::new(FileSink::new(file, throttle), options.compression);
     let mut sink = Sink {
-        out: packed.map_err(Error::io("write", path))?,
+        out: compressed.map_err(Error::io("write", path))?,
         buffer: Vec::with_capacity(2 * BUFFER),
         sum: Adler32::new(),
     };
-    write_content(&mut sink, state, options).map_err(Error::io("write", path))?;
+    write_content(&mut sink, source, options).map_err(Error::io("write", path))?;
     let file = sink.out.finish().map_err(Error::io("write", path))?;
     if !is_planted(Mutant::SnapshotNotSynced) {
         file.sync().map_err(Error::io("sync", path))?;
@@ -98,15 +98,15 @@ fn write_file(
 }
 
 fn write_content(
-    sink: &mut Sink<PackedSink<'_>>,
-    state: &mut dyn State,
+    sink: &mut Sink<CompressedSink<'_>>,
+    source: &mut dyn SnapshotSource,
     options: SnapshotOptions,
 ) -> io::Result<()> {
     sink.buffer.extend_from_slice(&MAGIC);
     sink.put(&VERSION);
     sink.put(&-1i64);
-    write_state(sink, state)?;
-    let view = state.view();
+    write_body(sink, source)?;
+    let view = source.view();
     sink.seal()?;
     if options.digest {
         // The digest of no transaction is none: Java writes 0 then, and compares nothing.
@@ -125,18 +125,18 @@ fn write_content(
 }
 
 /// Sessions, ACLs and nodes: what servers send each other, too.
-fn write_state<W: Write>(sink: &mut Sink<W>, state: &mut dyn State) -> io::Result<()> {
-    write_sessions(sink, state.view())?;
-    write_acls(sink, state.view())?;
+fn write_body<W: Write>(sink: &mut Sink<W>, source: &mut dyn SnapshotSource) -> io::Result<()> {
+    write_sessions(sink, source.view())?;
+    write_acls(sink, source.view())?;
     let mut has_more = true;
     while has_more {
-        has_more = state.show(&mut |node| {
+        has_more = source.visit(&mut |node| {
             write_node(sink, &node);
             !sink.is_full()
         });
         sink.drain_if_full()?;
     }
-    if !state.is_whole() {
+    if !source.is_complete() {
         return Err(io::Error::other(
             "the state has gone meanwhile: the server has another, or wants it no more",
         ));
@@ -149,9 +149,9 @@ fn write_state<W: Write>(sink: &mut Sink<W>, state: &mut dyn State) -> io::Resul
 ///
 /// # Errors
 /// When `out` refuses.
-pub fn send_state(state: &mut dyn State, out: &mut dyn Write) -> io::Result<()> {
+pub fn send_snapshot(source: &mut dyn SnapshotSource, out: &mut dyn Write) -> io::Result<()> {
     let mut sink = Sink { out, buffer: Vec::with_capacity(2 * BUFFER), sum: Adler32::new() };
-    write_state(&mut sink, state)?;
+    write_body(&mut sink, source)?;
     sink.put(&Text::from(SIGNATURE));
     sink.drain()
 }

@@ -7,15 +7,15 @@ use super::crash::{open, start};
 use super::{at, create, created, log, snapshot, tree_at, txn};
 use crate::disk::fake::{FakeDisk, Fault};
 use crate::{
-    Asides, AtRest, EpochFile, Error, LogOptions, Old, RecoveryOptions, SnapshotOptions,
-    receive_state, send_state,
+    EpochFile, Error, FrozenTree, LogOptions, OldFiles, RecoveryOptions, SnapshotOptions,
+    StagingArea, receive_snapshot, send_snapshot,
 };
 
 /// The first transaction of the next epoch.
 const NEXT: i64 = 1 << 32 | 1;
 
 /// A server with six transactions of which the ensemble knows two.
-fn astray() -> FakeDisk {
+fn diverged_disk() -> FakeDisk {
     let disk = FakeDisk::new();
     disk.put(&at("snapshot.0"), &snapshot(0));
     disk.put(&at("log.1"), &log((1..=4).map(create)));
@@ -29,13 +29,14 @@ fn next() -> Vec<u8> {
 }
 
 /// It takes the leader's state, logs one more transaction behind that, and takes part in epoch 1.
-fn adopt(disk: &FakeDisk, old: Old) -> Result<(), Error> {
-    let held = open(disk)?;
+fn install(disk: &FakeDisk, old: OldFiles) -> Result<(), Error> {
+    let directory = open(disk)?;
     let mut tree = tree_at(2);
-    let mut aside = held.set_aside(7, &mut AtRest::new(&mut tree), SnapshotOptions::default())?;
-    aside.append(Zxid(NEXT), &next())?;
-    aside.sync()?;
-    aside.adopt(1, old)
+    let mut staged =
+        directory.stage_snapshot(7, &mut FrozenTree::new(&mut tree), SnapshotOptions::default())?;
+    staged.append(Zxid(NEXT), &next())?;
+    staged.sync()?;
+    staged.install(1, old)
 }
 
 #[test]
@@ -45,9 +46,9 @@ fn fault_07_2872_a_crash_leaves_the_old_history_or_the_new_one_with_its_epoch() 
         let mut is_done = false;
         for (fault, seed) in [(Fault::Stop, 0), (Fault::Stop, 1), (Fault::Io, 2), (Fault::Torn, 3)]
         {
-            let disk = astray();
+            let disk = diverged_disk();
             disk.fail(call, fault);
-            is_done = adopt(&disk, Old::Removed).is_ok();
+            is_done = install(&disk, OldFiles::Removed).is_ok();
             match seed {
                 0 => disk.kill(),
                 seed => disk.power_cut((seed > 1).then_some(&mut Prng::new(call * 7 + seed))),
@@ -72,12 +73,12 @@ fn fault_07_2872_a_crash_leaves_the_old_history_or_the_new_one_with_its_epoch() 
 
 /// Java's server was started on files that ours was about to replace, and has told others what it holds.
 #[test]
-fn what_was_taken_is_dropped_once_somebody_else_has_written() {
+fn staged_snapshot_is_dropped_after_another_server_writes() {
     let mut tried = 0;
     for call in 0.. {
-        let disk = astray();
+        let disk = diverged_disk();
         disk.fail(call, Fault::Stop);
-        let is_done = adopt(&disk, Old::Removed).is_ok();
+        let is_done = install(&disk, OldFiles::Removed).is_ok();
         disk.kill();
         let is_there = |name: &str| disk.content(&at(name)).is_some();
         if is_there("taken.epoch") && is_there("snapshot.4") && is_there("log.5") {
@@ -94,12 +95,12 @@ fn what_was_taken_is_dropped_once_somebody_else_has_written() {
 }
 
 #[test]
-fn the_log_goes_on_behind_a_state_that_was_taken() {
-    let disk = astray();
-    adopt(&disk, Old::Removed).unwrap();
-    let held = open(&disk).unwrap();
-    held.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
-    let mut log = held.log_writer(LogOptions::default());
+fn log_continues_after_an_installed_snapshot() {
+    let disk = diverged_disk();
+    install(&disk, OldFiles::Removed).unwrap();
+    let directory = open(&disk).unwrap();
+    directory.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
+    let mut log = directory.log_writer(LogOptions::default());
     let entry = txn(NEXT + 1, Txn::Create(created("/more")), None);
     log.append(Zxid(NEXT + 1)..=Zxid(NEXT + 1), &entry).unwrap();
     log.sync().unwrap();
@@ -110,8 +111,8 @@ fn the_log_goes_on_behind_a_state_that_was_taken() {
 }
 
 #[test]
-fn what_was_taken_back_is_gone_from_snapshots_too() {
-    let disk = astray();
+fn truncation_removes_later_snapshots() {
+    let disk = diverged_disk();
     open(&disk).unwrap().truncate(Zxid(3)).unwrap();
     assert_eq!(start(&disk).unwrap().tree.last_zxid(), Zxid(3));
     disk.put(&at("snapshot.0"), b"damaged");
@@ -120,15 +121,15 @@ fn what_was_taken_back_is_gone_from_snapshots_too() {
 
 /// Whatever happens while an epoch is written down: the file says what it said, or the new one.
 #[test]
-fn an_epoch_is_written_as_a_whole() {
+fn epoch_file_is_written_atomically() {
     for (fault, seed) in [(Fault::Io, 0), (Fault::Torn, 1), (Fault::Stop, 2), (Fault::Stop, 3)] {
         let mut call = 0;
         loop {
-            let disk = astray();
-            let held = open(&disk).unwrap();
-            held.save_epoch(EpochFile::Accepted, 9).unwrap();
+            let disk = diverged_disk();
+            let directory = open(&disk).unwrap();
+            directory.save_epoch(EpochFile::Accepted, 9).unwrap();
             disk.fail(call, fault);
-            let is_done = held.save_epoch(EpochFile::Accepted, 10).is_ok();
+            let is_done = directory.save_epoch(EpochFile::Accepted, 10).is_ok();
             disk.power_cut((seed > 0).then_some(&mut Prng::new(call * 4 + seed)));
             let found = start(&disk).unwrap().epochs.accepted;
             assert!(
@@ -145,24 +146,24 @@ fn an_epoch_is_written_as_a_whole() {
 }
 
 #[test]
-fn a_state_arrives_as_it_was_sent() {
+fn snapshot_transfer_round_trips() {
     let mut sent = Vec::new();
-    send_state(&mut AtRest::new(&mut tree_at(9)), &mut sent).unwrap();
+    send_snapshot(&mut FrozenTree::new(&mut tree_at(9)), &mut sent).unwrap();
     let end = sent.len();
     sent.extend(b"what follows");
-    let (tree, rest) = receive_state(&sent[..], Zxid(9), tree::Options::default()).unwrap();
+    let (tree, rest) = receive_snapshot(&sent[..], Zxid(9), tree::Options::default()).unwrap();
     assert_eq!((tree.digest(), tree.last_zxid()), (tree_at(9).digest(), Zxid(9)));
     assert_eq!(rest, b"what follows");
     for at in [0, 7, end / 2, end - 1] {
-        assert!(receive_state(&sent[..at], Zxid(9), tree::Options::default()).is_err(), "{at}");
+        assert!(receive_snapshot(&sent[..at], Zxid(9), tree::Options::default()).is_err(), "{at}");
     }
 }
 
 #[test]
-fn damaged_files_are_kept_and_refused_until_a_state_takes_their_place() {
+fn corrupt_files_are_kept_and_refused_until_a_snapshot_is_installed() {
     let mut call = 0;
     loop {
-        let disk = astray();
+        let disk = diverged_disk();
         let damaged = &log((5..=6).map(create))[..90];
         disk.put(&at("log.5"), damaged);
         disk.put(&at("log.7"), &log([create(7)]));
@@ -170,7 +171,7 @@ fn damaged_files_are_kept_and_refused_until_a_state_takes_their_place() {
         let Err(Error::Refused(finding)) = start(&disk) else { panic!("it was damaged") };
         assert!(finding.case.is_loss(), "{finding}");
         disk.fail(call, Fault::Stop);
-        let is_done = adopt(&disk, Old::Kept).is_ok();
+        let is_done = install(&disk, OldFiles::Kept).is_ok();
         disk.power_cut(None);
         match start(&disk) {
             Ok(recovered) => {
@@ -190,30 +191,34 @@ fn damaged_files_are_kept_and_refused_until_a_state_takes_their_place() {
 
 /// A server may have to read its files once more while it takes a state from the next leader.
 #[test]
-fn a_state_that_lies_aside_outlives_a_second_reading() {
-    let disk = astray();
-    let held = open(&disk).unwrap();
+fn staged_snapshot_survives_a_reload() {
+    let disk = diverged_disk();
+    let directory = open(&disk).unwrap();
     let mut tree = tree_at(2);
-    let aside = held.set_aside(1, &mut AtRest::new(&mut tree), SnapshotOptions::default()).unwrap();
+    let staged = directory
+        .stage_snapshot(1, &mut FrozenTree::new(&mut tree), SnapshotOptions::default())
+        .unwrap();
     let again = RecoveryOptions { is_running: true, ..RecoveryOptions::default() };
-    held.recover(&again, &mut |_| {}).unwrap();
-    aside.adopt(1, Old::Removed).unwrap();
+    directory.recover(&again, &mut |_| {}).unwrap();
+    staged.install(1, OldFiles::Removed).unwrap();
     assert_eq!(start(&disk).unwrap().tree.last_zxid(), Zxid(2));
 }
 
 /// The disk did nothing for a while: the member has given up the first state by now, and taken another.
 #[test]
-fn a_state_that_came_later_stays_until_its_turn() {
-    let disk = astray();
-    let held = open(&disk).unwrap();
-    let take = |number| {
+fn selecting_a_staged_snapshot_keeps_newer_ones() {
+    let disk = diverged_disk();
+    let directory = open(&disk).unwrap();
+    let stage = |number| {
         let mut tree = tree_at(2);
-        held.set_aside(number, &mut AtRest::new(&mut tree), SnapshotOptions::default()).unwrap()
+        directory
+            .stage_snapshot(number, &mut FrozenTree::new(&mut tree), SnapshotOptions::default())
+            .unwrap()
     };
-    let mut asides = Asides::default();
-    (1..=3).for_each(|number| asides.add(number, take(number)));
-    asides.choose(&2).unwrap().unwrap().discard().unwrap();
-    assert!(asides.choose(&1).unwrap().is_none(), "nobody wants an older one");
-    asides.choose(&3).unwrap().unwrap().adopt(1, Old::Removed).unwrap();
+    let mut staging = StagingArea::default();
+    (1..=3).for_each(|number| staging.add(number, stage(number)));
+    staging.select(&2).unwrap().unwrap().discard().unwrap();
+    assert!(staging.select(&1).unwrap().is_none(), "nobody wants an older one");
+    staging.select(&3).unwrap().unwrap().install(1, OldFiles::Removed).unwrap();
     assert_eq!(start(&disk).unwrap().tree.last_zxid(), Zxid(2));
 }

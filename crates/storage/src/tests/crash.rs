@@ -9,8 +9,8 @@ use super::{create, layout, only, tree_at};
 use crate::disk::Disk;
 use crate::disk::fake::{FakeDisk, Fault};
 use crate::{
-    AtRest, DataDirectory, DirectoryOptions, EpochFile, Error, FullSpeed, LogOptions, Recovered,
-    RecoveryOptions, SnapshotOptions, truncate_log,
+    DataDirectory, DirectoryOptions, EpochFile, Error, FrozenTree, LogOptions, Recovered,
+    RecoveryOptions, SnapshotOptions, Unthrottled, truncate_log,
 };
 
 const FAULTS: [Fault; 4] = [Fault::Io, Fault::Full, Fault::Torn, Fault::Stop];
@@ -26,11 +26,11 @@ struct Reached {
 
 /// A server's life: it starts, writes `groups` groups, and takes a snapshot after every third, with
 /// a purge behind it. It ends at the first error, as a server does.
-fn live(disk: &FakeDisk, groups: i64, reached: &mut Reached) -> Result<(), Error> {
-    let held = open(disk)?;
-    let recovered = held.recover(&RecoveryOptions::default(), &mut |_| {})?;
+fn run_server(disk: &FakeDisk, groups: i64, reached: &mut Reached) -> Result<(), Error> {
+    let directory = open(disk)?;
+    let recovered = directory.recover(&RecoveryOptions::default(), &mut |_| {})?;
     let mut last = recovered.tree.last_zxid().0;
-    let mut log = held.log_writer(LogOptions { preallocate_bytes: 8192, force_sync: true });
+    let mut log = directory.log_writer(LogOptions { preallocate_bytes: 8192, force_sync: true });
     for group in 1..=groups {
         let size = 1 + group % 3;
         let entries: Vec<u8> = (1..=size).flat_map(|n| create(last + n)).collect();
@@ -41,12 +41,12 @@ fn live(disk: &FakeDisk, groups: i64, reached: &mut Reached) -> Result<(), Error
         reached.synced = last;
         if group % 3 == 0 {
             log.roll()?;
-            held.write_snapshot(
-                &mut AtRest::new(&mut tree_at(last)),
+            directory.write_snapshot(
+                &mut FrozenTree::new(&mut tree_at(last)),
                 SnapshotOptions::default(),
-                &mut FullSpeed,
+                &mut Unthrottled,
             )?;
-            held.purge(1)?;
+            directory.purge(1)?;
         }
     }
     Ok(())
@@ -76,12 +76,12 @@ fn check(disk: &FakeDisk, reached: Reached, what: &str) {
 
 fn calls_of(groups: i64, from: &FakeDisk) -> u64 {
     let before = from.calls();
-    live(from, groups, &mut Reached::default()).unwrap();
+    run_server(from, groups, &mut Reached::default()).unwrap();
     from.calls() - before
 }
 
 #[test]
-fn any_single_fault_leaves_all_that_was_synced() {
+fn any_single_fault_preserves_synced_txns() {
     let calls = calls_of(7, &FakeDisk::new());
     assert!(calls > 100);
     for call in 0..calls {
@@ -90,13 +90,13 @@ fn any_single_fault_leaves_all_that_was_synced() {
                 let disk = FakeDisk::new();
                 let mut reached = Reached::default();
                 disk.fail(call, fault);
-                let lived = live(&disk, 7, &mut reached);
-                assert!(lived.is_err(), "call {call} {fault:?} was overlooked");
+                let result = run_server(&disk, 7, &mut reached);
+                assert!(result.is_err(), "call {call} {fault:?} was overlooked");
                 let mut prng = Prng::new(call * 31 + seed);
                 disk.power_cut((seed > 0).then_some(&mut prng));
                 let what = format!("call {call} {fault:?} seed {seed}");
                 check(&disk, reached, &what);
-                live(&disk, 4, &mut reached).unwrap();
+                run_server(&disk, 4, &mut reached).unwrap();
                 check(&disk, reached, &what);
             }
         }
@@ -104,7 +104,7 @@ fn any_single_fault_leaves_all_that_was_synced() {
 }
 
 #[test]
-fn a_second_fault_during_the_next_start_does_no_more_harm() {
+fn second_fault_during_recovery_preserves_synced_txns() {
     let calls = calls_of(4, &FakeDisk::new());
     for first in 0..calls {
         let mut second = 0;
@@ -112,10 +112,10 @@ fn a_second_fault_during_the_next_start_does_no_more_harm() {
             let disk = FakeDisk::new();
             let mut reached = Reached::default();
             disk.fail(first, Fault::Stop);
-            assert!(live(&disk, 4, &mut reached).is_err());
+            assert!(run_server(&disk, 4, &mut reached).is_err());
             disk.power_cut(None);
             disk.fail(second, Fault::Stop);
-            let again = live(&disk, 1, &mut reached);
+            let again = run_server(&disk, 1, &mut reached);
             match second % 3 {
                 0 => disk.power_cut(None),
                 1 => disk.power_cut(Some(&mut Prng::new(first * 1000 + second))),
@@ -132,22 +132,22 @@ fn a_second_fault_during_the_next_start_does_no_more_harm() {
 
 /// A member promises to keep to an epoch and takes part in it; `saved` is what it may have told others.
 fn enter_epoch(disk: &FakeDisk, epoch: i64, saved: &mut [i64; 2]) -> Result<(), Error> {
-    let held = open(disk)?;
-    let found = held.recover(&RecoveryOptions::default(), &mut |_| {})?.epochs;
+    let directory = open(disk)?;
+    let found = directory.recover(&RecoveryOptions::default(), &mut |_| {})?.epochs;
     let found = [found.accepted, found.current].map(Option::unwrap_or_default);
     assert!(saved[0] <= found[0] && saved[1] <= found[1], "{found:?} behind {saved:?}");
     assert!(found[1] <= found[0] && found[0] < epoch, "{found:?} before {epoch}");
     // It votes with what it has found.
     *saved = found;
     for (file, saved) in [EpochFile::Accepted, EpochFile::Current].into_iter().zip(saved) {
-        held.save_epoch(file, epoch)?;
+        directory.save_epoch(file, epoch)?;
         *saved = epoch;
     }
     Ok(())
 }
 
 #[test]
-fn no_two_faults_take_an_epoch_back() {
+fn epochs_never_regress_under_two_faults() {
     // From one digit to two: half a write is a number as well.
     let begin = || {
         let (disk, mut saved) = (FakeDisk::new(), [0; 2]);
@@ -178,13 +178,13 @@ fn no_two_faults_take_an_epoch_back() {
 /// A killed process may have written what it did not sync. The next one reads it, and all that it
 /// makes durable stands on it.
 #[test]
-fn what_a_killed_process_left_unsynced_lasts_once_it_is_built_on() {
+fn recovery_makes_an_unsynced_tail_durable() {
     let disk = FakeDisk::new();
     let write = |from: i64, synced: bool| {
-        let held = open(&disk).unwrap();
-        let recovered = held.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
+        let directory = open(&disk).unwrap();
+        let recovered = directory.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
         assert_eq!(recovered.tree.last_zxid(), Zxid(from - 1));
-        let mut log = held.log_writer(LogOptions::default());
+        let mut log = directory.log_writer(LogOptions::default());
         log.append(only(from), &create(from)).unwrap();
         if synced {
             log.sync().unwrap();
@@ -199,32 +199,32 @@ fn what_a_killed_process_left_unsynced_lasts_once_it_is_built_on() {
 
 /// Java begins a file before the last one is synced, and so do we where nothing is (`forceSync=no`).
 #[test]
-fn every_file_that_is_built_on_lasts() {
+fn recovery_makes_every_replayed_log_durable() {
     let disk = FakeDisk::new();
-    let held = open(&disk).unwrap();
-    held.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
-    let mut log = held.log_writer(LogOptions { force_sync: false, ..LogOptions::default() });
+    let directory = open(&disk).unwrap();
+    directory.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
+    let mut log = directory.log_writer(LogOptions { force_sync: false, ..LogOptions::default() });
     for zxid in 1..=3 {
         log.append(only(zxid), &create(zxid)).unwrap();
         log.roll().unwrap();
     }
     disk.kill();
     let mut reached = Reached { synced: 3, appended: 3 };
-    live(&disk, 1, &mut reached).unwrap();
+    run_server(&disk, 1, &mut reached).unwrap();
     disk.power_cut(None);
     check(&disk, reached, "unsynced files, then without power");
 }
 
 /// A copy made by somebody else, say, who had no time to sync it.
 #[test]
-fn a_log_that_may_only_be_read_lasts() {
+fn recovery_makes_a_read_only_log_durable() {
     let disk = FakeDisk::new();
     disk.put(&super::at("snapshot.0"), &super::snapshot(0));
     let (path, bytes) = (super::at("log.1"), super::log([create(1)]));
     disk.create(&path).unwrap().write_at(&bytes, 0).unwrap();
-    disk.protect(&path);
+    disk.set_read_only(&path);
     let mut reached = Reached { synced: 1, appended: 1 };
-    live(&disk, 1, &mut reached).unwrap();
+    run_server(&disk, 1, &mut reached).unwrap();
     disk.power_cut(None);
     check(&disk, reached, "a log to be read only, then without power");
 }
@@ -232,24 +232,24 @@ fn a_log_that_may_only_be_read_lasts() {
 /// After a failed sync the system takes the pages for written: the next process reads what the disk
 /// does not hold, and no sync brings it there.
 #[test]
-fn what_a_failed_sync_has_lost_is_not_built_on() {
+fn recovery_rewrites_the_tail_after_a_failed_fsync() {
     let disk = FakeDisk::new();
-    let held = open(&disk).unwrap();
-    held.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
-    let mut log = held.log_writer(LogOptions::default());
+    let directory = open(&disk).unwrap();
+    directory.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
+    let mut log = directory.log_writer(LogOptions::default());
     log.append(only(1), &create(1)).unwrap();
     disk.fail(0, Fault::Io);
     assert!(log.sync().is_err());
     disk.kill();
     let mut reached = Reached { synced: 0, appended: 1 };
-    live(&disk, 1, &mut reached).unwrap();
+    run_server(&disk, 1, &mut reached).unwrap();
     disk.power_cut(None);
     check(&disk, reached, "a failed sync, then without power");
 }
 
 /// 2247, 3701: Java lived on with half a log.
 #[test]
-fn a_failed_log_takes_nothing_more() {
+fn failed_log_rejects_further_writes() {
     for fault in [Fault::Io, Fault::Full, Fault::Torn] {
         let disk = FakeDisk::new();
         disk.put(Path::new("/data/version-2/x"), b"");
@@ -279,7 +279,7 @@ fn three_logs() -> FakeDisk {
 }
 
 #[test]
-fn a_truncation_stopped_anywhere_leaves_no_hole_and_can_be_done_again() {
+fn interrupted_truncation_leaves_no_gap_and_can_be_repeated() {
     for upto in 1..6 {
         let mut stopped = true;
         for call in 0.. {

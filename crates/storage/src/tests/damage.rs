@@ -8,11 +8,11 @@ use base::{Prng, Zxid};
 use super::crash::{open, start};
 use super::{create, only, tree_at};
 use crate::disk::fake::FakeDisk;
-use crate::{AtRest, Error, FullSpeed, LogOptions, RecoveryOptions, SnapshotOptions};
+use crate::{Error, FrozenTree, LogOptions, RecoveryOptions, SnapshotOptions, Unthrottled};
 
 /// A number from the environment, or the usual one.
-fn number(variable: &str, usual: u64) -> u64 {
-    std::env::var(variable).map_or(usual, |text| text.parse().expect("a number"))
+fn env_number(variable: &str, default_value: u64) -> u64 {
+    std::env::var(variable).map_or(default_value, |text| text.parse().expect("a number"))
 }
 
 /// Transactions in the directory, all durable.
@@ -21,9 +21,9 @@ const TXNS: i64 = 240;
 /// The files of a server that has logged [`TXNS`] transactions, in a log for each 60, and has a snapshot of the first.
 fn files() -> Vec<(PathBuf, Vec<u8>)> {
     let disk = FakeDisk::new();
-    let held = open(&disk).unwrap();
-    held.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
-    let mut log = held.log_writer(LogOptions { preallocate_bytes: 8192, force_sync: true });
+    let directory = open(&disk).unwrap();
+    directory.recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
+    let mut log = directory.log_writer(LogOptions { preallocate_bytes: 8192, force_sync: true });
     for zxid in 1..=TXNS {
         log.append(only(zxid), &create(zxid)).unwrap();
         log.sync().unwrap();
@@ -32,21 +32,23 @@ fn files() -> Vec<(PathBuf, Vec<u8>)> {
         }
         if zxid == 60 {
             let (mut tree, options) = (tree_at(zxid), SnapshotOptions::default());
-            held.write_snapshot(&mut AtRest::new(&mut tree), options, &mut FullSpeed).unwrap();
+            directory
+                .write_snapshot(&mut FrozenTree::new(&mut tree), options, &mut Unthrottled)
+                .unwrap();
         }
     }
-    log.settle().unwrap();
+    log.sync_watermark().unwrap();
     let paths = disk.paths().into_iter();
     paths.map(|path| (path.clone(), disk.content(&path).unwrap())).collect()
 }
 
-fn place(prng: &mut Prng, length: usize) -> usize {
+fn random_index(prng: &mut Prng, length: usize) -> usize {
     usize::try_from(prng.below(length as u64)).unwrap()
 }
 
 /// Does something to a file; what, in words.
 fn damage(content: &mut Vec<u8>, prng: &mut Prng) -> String {
-    let at = place(prng, content.len());
+    let at = random_index(prng, content.len());
     let start = at / 512 * 512;
     let end = content.len().min(start + (512 << prng.below(4)));
     match prng.below(5) {
@@ -70,16 +72,16 @@ fn damage(content: &mut Vec<u8>, prng: &mut Prng) -> String {
 }
 
 #[test]
-fn damage_is_told_and_loses_nothing() {
+fn corruption_is_reported_or_loses_nothing() {
     let files = files();
     let whole = (Zxid(TXNS), tree_at(TXNS).digest());
     let damageable: Vec<&PathBuf> =
         files.iter().filter(|(_, content)| !content.is_empty()).map(|(path, _)| path).collect();
-    let (mut prng, mut refused) = (Prng::new(number("ROOKEEPER_SEED", 5)), 0);
-    let cases = number("ROOKEEPER_CASES", 2000);
+    let (mut prng, mut refused) = (Prng::new(env_number("ROOKEEPER_SEED", 5)), 0);
+    let cases = env_number("ROOKEEPER_CASES", 2000);
     for case in 0..cases {
         let disk = FakeDisk::new();
-        let damaged = damageable[place(&mut prng, damageable.len())];
+        let damaged = damageable[random_index(&mut prng, damageable.len())];
         let mut what = String::new();
         for (path, content) in &files {
             let mut content = content.clone();

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use super::{DIR, at, create, only};
 use crate::disk::fake::FakeDisk;
-use crate::log::missing;
+use crate::log::read_range;
 use crate::{Disk, LogEnd, LogOptions, LogReader, LogStep, LogWriter, frame_entry, truncate_log};
 
 fn writer(disk: &FakeDisk, preallocate_bytes: u64) -> LogWriter {
@@ -36,7 +36,7 @@ fn zxids(disk: &FakeDisk, name: &str) -> Vec<i64> {
 }
 
 #[test]
-fn a_file_is_named_by_its_first_transaction_and_begins_as_javas_does() {
+fn file_name_and_header_match_java() {
     let disk = FakeDisk::new();
     let mut log = writer(&disk, 0);
     log.append(only(0xa), &create(0xa)).unwrap();
@@ -51,7 +51,7 @@ fn a_file_is_named_by_its_first_transaction_and_begins_as_javas_does() {
 }
 
 #[test]
-fn files_grow_in_steps_as_javas_do() {
+fn preallocation_matches_java() {
     let disk = FakeDisk::new();
     let mut log = writer(&disk, 65_536);
     let length = || disk.content(&at("log.1")).unwrap().len();
@@ -80,7 +80,7 @@ fn an_entry_larger_than_a_step_fits() {
 }
 
 #[test]
-fn without_force_sync_nothing_waits_for_the_disk() {
+fn no_fsync_without_force_sync() {
     let disk = FakeDisk::new();
     disk.create_dir(Path::new(DIR)).unwrap();
     let options = LogOptions { preallocate_bytes: 0, force_sync: false };
@@ -92,7 +92,7 @@ fn without_force_sync_nothing_waits_for_the_disk() {
 }
 
 #[test]
-fn truncating_keeps_what_is_at_most_the_given_zxid() {
+fn truncation_keeps_entries_up_to_the_zxid() {
     for upto in 0..=8 {
         let disk = FakeDisk::new();
         let mut log = writer(&disk, 8192);
@@ -154,13 +154,13 @@ proptest! {
             steps += 1;
             prop_assert!(steps <= bytes.len() / 14);
         }
-        prop_assert!(reader.data_behind_end().is_ok());
+        prop_assert!(reader.find_data_after_end().is_ok());
     }
 }
 
 /// A log of three files, the last of them with padding behind its end.
 #[test]
-fn what_was_logged_since_is_there_as_long_as_there_is_no_hole() {
+fn log_range_is_returned_only_without_gaps() {
     let disk = FakeDisk::new();
     let mut log = writer(&disk, 65_536);
     let next = 1 << 32;
@@ -171,7 +171,7 @@ fn what_was_logged_since_is_there_as_long_as_there_is_no_hole() {
         }
     }
     let since = |since, upto, bytes| {
-        let found = missing(&disk, Path::new(DIR), Zxid(since), Zxid(upto), bytes).unwrap();
+        let found = read_range(&disk, Path::new(DIR), Zxid(since), Zxid(upto), bytes).unwrap();
         found.map(|found| found.into_iter().map(|(zxid, _)| zxid.0).collect::<Vec<_>>())
     };
     assert_eq!(since(3, 7, u64::MAX), Some(vec![4, 5, 6, 7]));
@@ -189,7 +189,7 @@ fn what_was_logged_since_is_there_as_long_as_there_is_no_hole() {
 }
 
 #[test]
-fn the_lost_end_of_an_epoch_is_a_hole() {
+fn lost_end_of_an_epoch_is_a_gap() {
     let disk = FakeDisk::new();
     let mut log = writer(&disk, 65_536);
     let next = 1 << 32 | 1;
@@ -197,7 +197,7 @@ fn the_lost_end_of_an_epoch_is_a_hole() {
         log.append(only(zxid), &create(zxid)).unwrap();
         log.roll().unwrap();
     }
-    let found = || missing(&disk, Path::new(DIR), Zxid(3), Zxid(next), u64::MAX).unwrap();
+    let found = || read_range(&disk, Path::new(DIR), Zxid(3), Zxid(next), u64::MAX).unwrap();
     assert_eq!(found().map(|found| found.len()), Some(2));
     disk.remove(&at("log.4")).unwrap();
     assert_eq!(found(), None);

@@ -17,7 +17,7 @@ use wire::{CreateTxn, LogEntry, Txn, TxnDigest, TxnHeader};
 
 use crate::disk::fake::FakeDisk;
 use crate::log::{frame_entry, header};
-use crate::{AtRest, FullSpeed, Layout, SnapshotOptions, write_snapshot};
+use crate::{FrozenTree, Layout, SnapshotOptions, Unthrottled, write_snapshot};
 
 const DIR: &str = "/data/version-2";
 
@@ -96,9 +96,9 @@ fn snapshot(last: i64) -> Vec<u8> {
     let file = write_snapshot(
         &disk,
         Path::new(DIR),
-        &mut AtRest::new(&mut tree_at(last)),
+        &mut FrozenTree::new(&mut tree_at(last)),
         options,
-        &mut FullSpeed,
+        &mut Unthrottled,
     )
     .unwrap();
     disk.content(&file.path).unwrap()

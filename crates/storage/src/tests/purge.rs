@@ -23,7 +23,7 @@ fn removed(disk: &FakeDisk, retain: usize) -> Vec<String> {
 }
 
 #[test]
-fn what_the_kept_snapshots_do_not_need_goes() {
+fn removes_files_that_retained_snapshots_do_not_need() {
     let disk = disk(&[0, 5, 9, 20, 30], &[1, 6, 8, 10, 21, 31]);
     disk.put(&at("log.2.bak"), b"");
     disk.put(&at("currentEpoch"), b"0");
@@ -34,7 +34,7 @@ fn what_the_kept_snapshots_do_not_need_goes() {
 }
 
 #[test]
-fn snapshots_cut_short_do_not_count() {
+fn truncated_snapshots_do_not_count() {
     let disk = disk(&[0, 5, 9], &[1, 6, 10]);
     disk.put(&at("snapshot.14"), b"ZKSN");
     assert_eq!(removed(&disk, 2), ["snapshot.0"]);
@@ -42,7 +42,7 @@ fn snapshots_cut_short_do_not_count() {
 
 /// 2325: purging took the last good one.
 #[test]
-fn nothing_goes_when_no_kept_snapshot_is_whole() {
+fn removes_nothing_if_no_retained_snapshot_is_valid() {
     let disk = disk(&[0], &[1, 6]);
     disk.put(&at("snapshot.5"), &flip(snapshot(5), 100));
     let before = disk.paths();
@@ -51,6 +51,6 @@ fn nothing_goes_when_no_kept_snapshot_is_whole() {
 }
 
 #[test]
-fn nothing_goes_without_a_snapshot() {
+fn removes_nothing_without_a_snapshot() {
     assert!(removed(&disk(&[], &[1, 6]), 3).is_empty());
 }

@@ -9,7 +9,7 @@ use wire::{Acl, CreateTtlTxn, CreateTxn, OpCode, Perms, Txn};
 use super::{at, create, created, cut, flip, layout, log, only, padded, snapshot, tree_at, txn};
 use crate::disk::Disk;
 use crate::disk::fake::{FakeDisk, Fault};
-use crate::log::{Synced, checksum, frame_entry, header, opening};
+use crate::log::{Watermark, checksum, fingerprint, frame_entry, header};
 use crate::{
     Case, DataDirectory, DirectoryOptions, Error, Finding, Layout, LogOptions, LogWriter,
     Recovered, RecoveryOptions, Verdict, recover,
@@ -103,9 +103,10 @@ fn fixture(case: Case) -> Fixture {
         Case::LogVersion => two_logs(0, whole(), ("log.3", flip(log([]), 7))),
         Case::TornTail => one_log(2, padded(cut(log([create(1), create(2), create(3)]), 20))),
         Case::DataBehindEnd => one_log(2, [whole(), create(4)].concat()),
-        Case::SyncedLost => one_log(0, whole()).and("rookeeper.synced", mark(60, 3)),
+        Case::SyncedLost => one_log(0, whole()).and("rookeeper.synced", watermark(60, 3)),
         Case::LogAbsent => {
-            let beside = files(0, [("snapshot.0", snapshot(0)), ("rookeeper.synced", mark(16, 0))]);
+            let beside =
+                files(0, [("snapshot.0", snapshot(0)), ("rookeeper.synced", watermark(16, 0))]);
             Fixture { log_dir: "/logs", ..beside }
         }
         // Scenario 32: a torn tail is passed over, damage is not.
@@ -125,7 +126,7 @@ fn fixture(case: Case) -> Fixture {
             one_log(3, log([create(1), create(2), failed, create(3), create(3)]))
         }
         Case::AclLost => files(2, [("snapshot.2", without_acl(snapshot(2)))]),
-        Case::TtlOff => one_log(1, log([txn(1, Txn::CreateTtl(lasting("/ttl")), None)])),
+        Case::TtlOff => one_log(1, log([txn(1, Txn::CreateTtl(ttl_txn("/ttl")), None)])),
         Case::LogDigest => one_log(1, log([txn(1, Txn::Create(created("/n1")), Some(1))])),
         Case::SnapshotDigest => files(2, [("snapshot.2", with_digest(snapshot(2), 77))]),
         // 31b: Java replays `log.1.bak` as if it were `log.1`.
@@ -139,7 +140,7 @@ fn fixture(case: Case) -> Fixture {
     }
 }
 
-fn lasting(path: &str) -> CreateTtlTxn<'_> {
+fn ttl_txn(path: &str) -> CreateTtlTxn<'_> {
     let (data, acl) = (None, Some(vec![Acl::world(Perms::ALL)]));
     CreateTtlTxn { path: path.into(), data, acl, parent_cversion: 1, ttl_ms: 60_000 }
 }
@@ -151,9 +152,10 @@ fn with_snapshots(newest: Vec<u8>) -> Fixture {
 }
 
 /// A mark that says how much of `log.1` is durable, and up to which transaction.
-fn mark(bytes: usize, last: i64) -> Vec<u8> {
-    let opening = opening(&create(1));
-    let synced = Synced { log: Zxid(1), bytes: bytes as u64, last: Zxid(last), opening };
+fn watermark(bytes: usize, last: i64) -> Vec<u8> {
+    let opening = fingerprint(&create(1));
+    let synced =
+        Watermark { log: Zxid(1), bytes: bytes as u64, last: Zxid(last), fingerprint: opening };
     synced.to_slot(1).to_vec()
 }
 
@@ -207,7 +209,7 @@ fn image(disk: &FakeDisk) -> Vec<(PathBuf, Option<Vec<u8>>)> {
 }
 
 #[test]
-fn every_row_of_the_table_leads_where_it_says() {
+fn every_case_has_its_documented_verdict() {
     for case in Case::ALL {
         let fixture = fixture(*case);
         let disk = fixture.disk();
@@ -217,12 +219,12 @@ fn every_row_of_the_table_leads_where_it_says() {
                 assert_eq!(finding.case, *case, "{finding}");
                 assert!(image(&disk) == before, "{case:?} changed files");
             }
-            (Verdict::Start | Verdict::Say, Ok(recovered)) => {
+            (Verdict::Start | Verdict::Warn, Ok(recovered)) => {
                 let met: Vec<Case> = recovered.findings.iter().map(|f| f.case).collect();
                 assert!(met.contains(case), "{case:?} not among {met:?}");
                 assert_eq!(recovered.tree.last_zxid(), Zxid(fixture.last), "{case:?}");
-                let said = recovered.notes().any(|note| note.case == *case);
-                assert_eq!(said, case.verdict() == Verdict::Say);
+                let reported = recovered.warnings().any(|note| note.case == *case);
+                assert_eq!(reported, case.verdict() == Verdict::Warn);
             }
             (_, Ok(_)) => panic!("{case:?}: started"),
             (_, Err(e)) => panic!("{case:?}: {e}"),
@@ -231,7 +233,7 @@ fn every_row_of_the_table_leads_where_it_says() {
 }
 
 #[test]
-fn what_starts_once_starts_again_with_the_same_tree() {
+fn recovery_is_idempotent() {
     for case in Case::ALL {
         let fixture = fixture(*case);
         let disk = fixture.disk();
@@ -246,7 +248,7 @@ fn what_starts_once_starts_again_with_the_same_tree() {
 }
 
 #[test]
-fn a_member_that_is_told_to_begin_anew_keeps_its_promise_and_not_its_epoch() {
+fn initialize_keeps_accepted_epoch_and_resets_current_epoch() {
     let fixture = fixture(Case::OnlyEpochs)
         .and("acceptedEpoch", b"3".into())
         .and("/data/initialize", Vec::new());
@@ -265,29 +267,29 @@ fn labels_are_unique_and_refusals_name_file_and_remedy() {
     labels.dedup();
     assert_eq!(labels.len(), Case::ALL.len());
     let refused = start(&fixture(Case::LogChecksum).disk(), &RecoveryOptions::default());
-    let said = refused.map(|_| ()).unwrap_err().to_string();
+    let reported = refused.map(|_| ()).unwrap_err().to_string();
     for part in ["/data/version-2/log.1", "offset 16", "zxid 0x0", "restore", "[log-checksum]"] {
-        assert!(said.contains(part), "{said}");
+        assert!(reported.contains(part), "{reported}");
     }
 }
 
 /// Scenario 32, where the mark tells: what looks like damage was never acknowledged if it lies behind
 /// what was durable. It is gone then, for later starts to have nothing to wonder at.
 #[test]
-fn damage_is_told_from_a_write_that_was_cut_short() {
+fn watermark_distinguishes_corruption_from_a_torn_write() {
     let end_of_first = 16 + create(1).len();
     for damaged in [end_of_first + 40, end_of_first + 8] {
         let bytes = flip_sign(padded(log([create(1), create(2)])), damaged);
-        let with_mark = |bytes_synced, last| {
-            one_log(0, bytes.clone()).and("rookeeper.synced", mark(bytes_synced, last)).disk()
+        let with_watermark = |bytes_synced, last| {
+            one_log(0, bytes.clone()).and("rookeeper.synced", watermark(bytes_synced, last)).disk()
         };
-        let disk = with_mark(end_of_first, 1);
+        let disk = with_watermark(end_of_first, 1);
         let recovered = start(&disk, &RecoveryOptions::default()).unwrap();
         assert_eq!(recovered.tree.last_zxid(), Zxid(1));
-        assert_eq!(recovered.notes().map(|f| f.case).collect::<Vec<_>>(), [Case::TornTail]);
+        assert_eq!(recovered.warnings().map(|f| f.case).collect::<Vec<_>>(), [Case::TornTail]);
         assert_eq!(disk.content(&at("log.1")).unwrap(), log([create(1)]));
 
-        let disk = with_mark(end_of_first + create(2).len(), 2);
+        let disk = with_watermark(end_of_first + create(2).len(), 2);
         let Err(Error::Refused(finding)) = start(&disk, &RecoveryOptions::default()) else {
             panic!("damage was passed over");
         };
@@ -297,9 +299,9 @@ fn damage_is_told_from_a_write_that_was_cut_short() {
 
 /// A log of the same name that a Java server wrote later is not judged by what ours once had synced.
 #[test]
-fn a_mark_speaks_of_its_own_log_alone() {
+fn watermark_applies_only_to_its_own_log() {
     let theirs = flip(padded(log([create(1), create(2), create(3)])), 16 + create(1).len() + 40);
-    let another = Synced { log: Zxid(1), bytes: 16, last: Zxid(0), opening: 7 };
+    let another = Watermark { log: Zxid(1), bytes: 16, last: Zxid(0), fingerprint: 7 };
     let disk = one_log(0, theirs).and("rookeeper.synced", another.to_slot(1).to_vec()).disk();
     let before = image(&disk);
     let refused = start(&disk, &RecoveryOptions::default()).err();
@@ -309,12 +311,12 @@ fn a_mark_speaks_of_its_own_log_alone() {
 
 /// The end of a log is missing that a snapshot makes good: what is left of it is not cut off.
 #[test]
-fn nothing_durable_is_cut_off() {
+fn durable_entries_are_never_truncated() {
     let whole = log([create(1), create(2), create(3)]);
-    let mark_place = (16 + create(1).len()) + create(2).len() - 1;
-    let disk = one_log(0, flip(whole.clone(), mark_place))
+    let end_marker_at = (16 + create(1).len()) + create(2).len() - 1;
+    let disk = one_log(0, flip(whole.clone(), end_marker_at))
         .and("snapshot.3", snapshot(3))
-        .and("rookeeper.synced", mark(whole.len(), 3))
+        .and("rookeeper.synced", watermark(whole.len(), 3))
         .disk();
     let refused = start(&disk, &RecoveryOptions::default()).err();
     assert!(matches!(refused, Some(Error::Refused(f)) if f.case == Case::SyncedLost));
@@ -322,7 +324,7 @@ fn nothing_durable_is_cut_off() {
 
 /// One bad sector in the newest snapshot, and everything is there without it. Where it is not, the next start may read it.
 #[test]
-fn a_snapshot_that_cannot_be_read_is_done_without() {
+fn unreadable_snapshot_is_skipped() {
     let (mut without, mut failed) = (0, 0);
     for logs in [log([create(1), create(2), create(3)]), log([create(1)])] {
         for call in 0..40 {
@@ -332,7 +334,7 @@ fn a_snapshot_that_cannot_be_read_is_done_without() {
                 Ok(recovered) => {
                     assert!(recovered.tree.last_zxid() >= Zxid(2), "call {call}");
                     let skipped = |note: &Finding| note.case == Case::SnapshotDamaged;
-                    without += usize::from(recovered.notes().any(skipped));
+                    without += usize::from(recovered.warnings().any(skipped));
                 }
                 Err(Error::Io { .. }) => failed += 1,
                 Err(other) => panic!("call {call}: {other}"),
@@ -344,7 +346,7 @@ fn a_snapshot_that_cannot_be_read_is_done_without() {
 
 /// A disk that fails while a long log is read is not the end of that log.
 #[test]
-fn a_read_that_fails_ends_no_log() {
+fn read_error_is_not_end_of_log() {
     let data = vec![1; 100_000];
     let create = |zxid: i64| {
         txn(
@@ -369,7 +371,7 @@ fn a_read_that_fails_ends_no_log() {
 
 /// The disk of `dataLogDir` is not mounted: what was acknowledged is on it, and a start without it would forget that in silence.
 #[test]
-fn a_log_on_a_disk_that_is_not_mounted_is_missed() {
+fn unmounted_log_disk_is_detected() {
     let disk = FakeDisk::new();
     let options = DirectoryOptions {
         data_dir: "/data".into(),
@@ -399,8 +401,8 @@ fn a_log_on_a_disk_that_is_not_mounted_is_missed() {
 
 /// An operator who wants a new database gets one, whatever was durable in the old one.
 #[test]
-fn a_new_database_has_no_past() {
-    let old = mark(1000, 5000);
+fn initialize_ignores_an_old_watermark() {
+    let old = watermark(1000, 5000);
     let fixture = files(0, [("rookeeper.synced", old), ("/data/initialize", Vec::new())]);
     let disk = fixture.disk();
     for _ in 0..2 {
@@ -423,7 +425,7 @@ fn a_new_epoch_may_begin_anywhere_but_only_with_its_first_transaction() {
 
 /// Zxids begin anew with each epoch: without a word of its own nobody could tell that the end of the one before is gone.
 #[test]
-fn an_epoch_whose_end_is_lost_is_missed() {
+fn lost_end_of_an_epoch_is_detected() {
     let disk = one_log(0, log([])).disk();
     let next = 1 << 32 | 1;
     let mut writer =
@@ -442,7 +444,7 @@ fn an_epoch_whose_end_is_lost_is_missed() {
 }
 
 #[test]
-fn a_file_name_tells_of_transactions_that_are_lost() {
+fn file_name_reveals_lost_transactions() {
     for empty in [Vec::new(), log([]), vec![0; 100]] {
         let disk = two_logs(0, log([create(1)]), ("log.5", empty)).disk();
         let refused = start(&disk, &RecoveryOptions::default()).map(|_| ());
@@ -455,7 +457,7 @@ fn a_file_name_tells_of_transactions_that_are_lost() {
 
 /// It ends when nobody is heard of it, and that is logged: removed by one member alone, its ephemerals would be there with the others.
 #[test]
-fn a_session_that_is_not_known_and_owns_something_is_there_again() {
+fn unknown_owner_of_an_ephemeral_is_restored() {
     let ephemeral = CreateTxn { ephemeral: true, ..created("/e") };
     let disk = one_log(1, log([txn(1, Txn::Create(ephemeral), None)])).disk();
     let recovered = start(&disk, &RecoveryOptions::default()).unwrap();
@@ -465,7 +467,7 @@ fn a_session_that_is_not_known_and_owns_something_is_there_again() {
 /// What a Java server logs for createTTL with a flag of another kind and a negative ttl, and for a
 /// multi whose failed part carries no readable record. Neither may end the server (33b).
 #[test]
-fn poisonous_transactions_do_not_end_the_server() {
+fn malformed_transactions_do_not_stop_recovery() {
     let ttl = Txn::CreateTtl(wire::CreateTtlTxn {
         path: "/ttl".into(),
         data: None,
@@ -486,7 +488,7 @@ fn poisonous_transactions_do_not_end_the_server() {
 /// A session that owned very many ephemerals closes with one transaction far beyond
 /// `jute.maxbuffer` (4306).
 #[test]
-fn what_was_written_can_be_read_however_long_it_is() {
+fn entries_of_any_length_can_be_read() {
     let paths: Vec<String> = (0..200_000).map(|n| format!("/ephemeral-{n:010}")).collect();
     let close = Txn::CloseSession(Some(wire::CloseSessionTxn {
         paths: paths.iter().map(|path| path.as_str().into()).collect(),
@@ -498,7 +500,7 @@ fn what_was_written_can_be_read_however_long_it_is() {
 }
 
 #[test]
-fn a_log_cut_anywhere_gives_a_beginning_of_the_history() {
+fn truncated_log_recovers_a_prefix_of_the_history() {
     let entries = [create(1), create(2), create(3)];
     let bytes = log(entries.clone());
     let ends: Vec<usize> = (1..=3).map(|n| 16 + entries[..n].concat().len()).collect();
@@ -536,8 +538,8 @@ fn a_bit_flipped_anywhere_never_adds_or_changes_a_transaction() {
 /// A snapshot of Java's written under load can hold a part of the transaction behind the one that
 /// its digest is of. What the log says of the whole tree later is what counts.
 #[test]
-fn a_digest_that_fits_later_answers_for_the_snapshots() {
-    let is_said = |digest: Option<u64>| {
+fn later_matching_digest_clears_a_snapshot_mismatch() {
+    let is_reported = |digest: Option<u64>| {
         let third = txn(3, Txn::Create(created("/n3")), digest);
         let files = files(
             3,
@@ -546,7 +548,7 @@ fn a_digest_that_fits_later_answers_for_the_snapshots() {
         let recovered = start(&files.disk(), &RecoveryOptions::default()).unwrap();
         recovered.findings.iter().any(|finding| finding.case == Case::SnapshotDigest)
     };
-    assert!(!is_said(Some(tree_at(3).digest())));
-    assert!(is_said(None));
-    assert!(is_said(Some(78)));
+    assert!(!is_reported(Some(tree_at(3).digest())));
+    assert!(is_reported(None));
+    assert!(is_reported(Some(78)));
 }

@@ -9,15 +9,16 @@ use wire::{LogEntry, Txn};
 use super::{DIR, at, created, snapshot, tree_at, txn};
 use crate::disk::fake::{FakeDisk, Fault};
 use crate::{
-    AtRest, Compression, Disk, Error, FileName, FullSpeed, SnapshotFile, SnapshotOptions,
+    Compression, Disk, Error, FileName, FrozenTree, SnapshotFile, SnapshotOptions, Unthrottled,
     load_snapshot, valid_snapshots, write_snapshot,
 };
 
-const PACKINGS: [Compression; 3] = [Compression::None, Compression::Gzip, Compression::Snappy];
+const COMPRESSIONS: [Compression; 3] = [Compression::None, Compression::Gzip, Compression::Snappy];
 
 fn write(disk: &FakeDisk, tree: &mut Tree, options: SnapshotOptions) -> SnapshotFile {
     disk.create_dir(Path::new(DIR)).unwrap();
-    write_snapshot(disk, Path::new(DIR), &mut AtRest::new(tree), options, &mut FullSpeed).unwrap()
+    write_snapshot(disk, Path::new(DIR), &mut FrozenTree::new(tree), options, &mut Unthrottled)
+        .unwrap()
 }
 
 fn load(disk: &FakeDisk, file: &SnapshotFile) -> Result<Tree, Error> {
@@ -61,9 +62,9 @@ fn rich_tree() -> Tree {
 }
 
 #[test]
-fn a_tree_comes_back_from_every_packing() {
+fn tree_round_trips_with_every_compression() {
     let mut tree = rich_tree();
-    for compression in PACKINGS {
+    for compression in COMPRESSIONS {
         let disk = FakeDisk::new();
         let options = SnapshotOptions { compression, ..SnapshotOptions::default() };
         let file = write(&disk, &mut tree, options);
@@ -81,7 +82,7 @@ fn a_tree_comes_back_from_every_packing() {
 
 /// `snapshot.0` of Java has 457 bytes without the last item, 478 with it.
 #[test]
-fn an_empty_tree_takes_as_many_bytes_as_javas() {
+fn empty_snapshot_size_matches_java() {
     for (last_zxid, digest, bytes) in [(false, true, 457), (true, true, 478), (true, false, 445)] {
         let options = SnapshotOptions { last_zxid, digest, ..SnapshotOptions::default() };
         let disk = FakeDisk::new();
@@ -92,7 +93,7 @@ fn an_empty_tree_takes_as_many_bytes_as_javas() {
 }
 
 #[test]
-fn the_newest_comes_first_and_one_cut_short_not_at_all() {
+fn valid_snapshots_are_newest_first_and_exclude_truncated_ones() {
     let disk = FakeDisk::new();
     for zxid in [3, 10, 2] {
         disk.put(&at(&format!("snapshot.{zxid:x}")), &snapshot(zxid));
@@ -109,7 +110,7 @@ fn the_newest_comes_first_and_one_cut_short_not_at_all() {
 }
 
 #[test]
-fn any_bit_flipped_is_noticed() {
+fn any_bit_flip_is_detected() {
     let disk = FakeDisk::new();
     let file = write(&disk, &mut tree_at(2), SnapshotOptions::default());
     let bytes = disk.content(&file.path).unwrap();
@@ -122,8 +123,8 @@ fn any_bit_flipped_is_noticed() {
 }
 
 #[test]
-fn any_cut_is_noticed_but_behind_a_seal() {
-    for compression in PACKINGS {
+fn truncation_is_detected_except_after_a_seal() {
+    for compression in COMPRESSIONS {
         let disk = FakeDisk::new();
         let options = SnapshotOptions { compression, ..SnapshotOptions::default() };
         let file = write(&disk, &mut tree_at(2), options);
@@ -149,9 +150,9 @@ fn a_snapshot_that_fails_leaves_no_trace() {
             let written = write_snapshot(
                 &disk,
                 Path::new(DIR),
-                &mut AtRest::new(&mut tree),
+                &mut FrozenTree::new(&mut tree),
                 SnapshotOptions::default(),
-                &mut FullSpeed,
+                &mut Unthrottled,
             );
             if written.is_err() && call < 3 {
                 assert_eq!(disk.paths(), [at("snapshot.0")], "{fault:?} {call}");

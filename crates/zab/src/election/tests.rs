@@ -4,10 +4,10 @@ use std::vec::Vec;
 use base::{Prng, ServerId, Zxid};
 
 use super::*;
-use crate::quorum::{Member, Quorum};
+use crate::quorum::{Quorum, WeightedVoter};
 
-fn ensemble(voters: i64, observers: i64) -> Ensemble {
-    Ensemble {
+fn ensemble(voters: i64, observers: i64) -> QuorumConfig {
+    QuorumConfig {
         quorum: Quorum::Majority((1..=voters).map(ServerId).collect()),
         observers: (voters + 1..=voters + observers).map(ServerId).collect(),
     }
@@ -22,7 +22,7 @@ struct Net {
     now_ms: i64,
     prng: Prng,
     servers: BTreeMap<ServerId, Election>,
-    under_way: BTreeMap<(ServerId, ServerId), Notification>,
+    in_flight: BTreeMap<(ServerId, ServerId), Notification>,
     elected: BTreeMap<ServerId, ServerId>,
 }
 
@@ -32,25 +32,28 @@ impl Net {
             now_ms: 0,
             prng: Prng::new(seed),
             servers: BTreeMap::new(),
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             elected: BTreeMap::new(),
         }
     }
 
-    fn start(&mut self, ensemble: &Ensemble, own: Vote, me: i64) {
-        let mut election = Election::new(ServerId(me), ensemble.clone(), Patience::default());
-        election.look(self.now_ms, own);
+    fn start(&mut self, ensemble: &QuorumConfig, own: Vote, me: i64) {
+        let mut election =
+            Election::new(ServerId(me), ensemble.clone(), ElectionTimeouts::default());
+        election.start(self.now_ms, own);
         self.servers.insert(ServerId(me), election);
-        self.carry(ServerId(me));
+        self.drain_effects(ServerId(me));
     }
 
     /// Does what a server asks for.
-    fn carry(&mut self, me: ServerId) {
+    fn drain_effects(&mut self, me: ServerId) {
         while let Some(effect) = self.servers.get_mut(&me).and_then(Election::poll_effect) {
             match effect {
-                Effect::Notify(to, said) => drop(self.under_way.insert((me, to), said)),
+                Effect::Notify(to, notification) => {
+                    drop(self.in_flight.insert((me, to), notification))
+                }
                 Effect::Elected(leader) => drop(self.elected.insert(me, leader)),
-                Effect::Dissolved => {}
+                Effect::Abandoned => {}
             }
         }
     }
@@ -59,23 +62,28 @@ impl Net {
         let server = ServerId(server);
         self.servers.remove(&server);
         self.elected.remove(&server);
-        self.under_way.retain(|(from, to), _| *from != server && *to != server);
+        self.in_flight.retain(|(from, to), _| *from != server && *to != server);
         for (me, election) in &mut self.servers {
             if *me != server {
-                election.lose(self.now_ms, server);
+                election.handle_unreachable(self.now_ms, server);
             }
         }
-        self.servers.keys().copied().collect::<Vec<_>>().into_iter().for_each(|me| self.carry(me));
+        self.servers
+            .keys()
+            .copied()
+            .collect::<Vec<_>>()
+            .into_iter()
+            .for_each(|me| self.drain_effects(me));
     }
 
     /// Any message arrives; whether there was one.
     fn deliver(&mut self) -> bool {
-        let place = usize::try_from(self.prng.below(self.under_way.len() as u64)).unwrap();
-        let Some((from, to)) = self.under_way.keys().nth(place).copied() else { return false };
-        let said = self.under_way.remove(&(from, to)).unwrap();
+        let index = usize::try_from(self.prng.below(self.in_flight.len() as u64)).unwrap();
+        let Some((from, to)) = self.in_flight.keys().nth(index).copied() else { return false };
+        let notification = self.in_flight.remove(&(from, to)).unwrap();
         if let Some(election) = self.servers.get_mut(&to) {
-            election.receive(self.now_ms, from, said);
-            self.carry(to);
+            election.receive(self.now_ms, from, notification);
+            self.drain_effects(to);
         }
         true
     }
@@ -91,7 +99,7 @@ impl Net {
             let Some((due_ms, me)) = due else { return };
             self.now_ms = self.now_ms.max(due_ms);
             self.servers.get_mut(&me).unwrap().tick(self.now_ms);
-            self.carry(me);
+            self.drain_effects(me);
         }
         panic!("no end: {:?}", self.elected);
     }
@@ -106,7 +114,7 @@ impl Net {
 }
 
 #[test]
-fn the_best_vote_wins_whatever_comes_first() {
+fn best_vote_wins_in_any_delivery_order() {
     for seed in 0..3000 {
         let mut net = Net::new(seed);
         let voters = 1 + i64::try_from(net.prng.below(5)).unwrap();
@@ -121,7 +129,7 @@ fn the_best_vote_wins_whatever_comes_first() {
 }
 
 #[test]
-fn who_comes_late_follows_whom_the_others_follow() {
+fn late_server_follows_the_established_leader() {
     for seed in 0..300 {
         let (mut net, all) = (Net::new(seed), ensemble(3, 0));
         net.start(&all, vote(1, 5, 1), 1);
@@ -129,7 +137,7 @@ fn who_comes_late_follows_whom_the_others_follow() {
         net.run();
         assert_eq!(net.leader(), 2);
         for me in [1, 2] {
-            net.servers.get_mut(&ServerId(me)).unwrap().established(2);
+            net.servers.get_mut(&ServerId(me)).unwrap().handle_established(2);
         }
         net.start(&all, vote(1, 9, 3), 3);
         net.run();
@@ -138,51 +146,51 @@ fn who_comes_late_follows_whom_the_others_follow() {
 }
 
 #[test]
-fn the_others_elect_another_when_the_leader_is_gone() {
+fn survivors_elect_a_new_leader() {
     for seed in 0..300 {
         let (mut net, all) = (Net::new(seed), ensemble(3, 0));
         (1..=3).for_each(|me| net.start(&all, vote(1, 5, me), me));
         net.run();
         assert_eq!(net.leader(), 3);
-        let begun_ms = net.now_ms;
+        let start_ms = net.now_ms;
         net.kill(3);
         for me in [1, 2] {
-            net.servers.get_mut(&ServerId(me)).unwrap().look(begun_ms, vote(2, 7, me));
-            net.carry(ServerId(me));
+            net.servers.get_mut(&ServerId(me)).unwrap().start(start_ms, vote(2, 7, me));
+            net.drain_effects(ServerId(me));
         }
         net.run();
         assert_eq!(net.leader(), 2);
-        assert_eq!(net.now_ms, begun_ms, "nobody waits for the dead");
+        assert_eq!(net.now_ms, start_ms, "nobody waits for the dead");
     }
 }
 
 #[test]
-fn who_notices_later_that_the_leader_is_gone_is_told_again() {
+fn vote_is_resent_to_a_server_that_starts_looking_later() {
     for (seed, [first, second]) in (0..100).zip([[1, 2], [2, 1]].into_iter().cycle()) {
         let (mut net, all) = (Net::new(seed), ensemble(3, 0));
         (1..=3).for_each(|me| net.start(&all, vote(1, 5, me), me));
         net.run();
-        net.servers.values_mut().for_each(|election| election.established(2));
-        let begun_ms = net.now_ms;
+        net.servers.values_mut().for_each(|election| election.handle_established(2));
+        let start_ms = net.now_ms;
         net.kill(3);
         for me in [first, second] {
-            net.servers.get_mut(&ServerId(me)).unwrap().look(begun_ms, vote(2, 7, me));
-            net.carry(ServerId(me));
+            net.servers.get_mut(&ServerId(me)).unwrap().start(start_ms, vote(2, 7, me));
+            net.drain_effects(ServerId(me));
             while net.deliver() {}
         }
         net.run();
-        assert_eq!((net.leader(), net.now_ms), (2, begun_ms), "seed {seed}");
+        assert_eq!((net.leader(), net.now_ms), (2, start_ms), "seed {seed}");
     }
 }
 
 /// It has the greatest id, and votes like the others.
 #[test]
-fn nobody_waits_for_who_may_not_lead() {
+fn zero_weight_voter_does_not_delay_the_election() {
     for seed in 0..300 {
         let mut net = Net::new(seed);
         let members =
-            (1..=4).map(|id| (ServerId(id), Member { group: 1, weight: u32::from(id < 4) }));
-        let all = Ensemble {
+            (1..=4).map(|id| (ServerId(id), WeightedVoter { group: 1, weight: u32::from(id < 4) }));
+        let all = QuorumConfig {
             quorum: Quorum::Hierarchical(members.collect()),
             observers: BTreeSet::new(),
         };
@@ -193,10 +201,10 @@ fn nobody_waits_for_who_may_not_lead() {
 }
 
 #[test]
-fn less_than_a_quorum_elects_nobody() {
-    let mut election = Election::new(ServerId(1), ensemble(3, 0), Patience::default());
-    election.look(0, vote(0, 0, 1));
-    (2..=3).for_each(|server| election.lose(0, ServerId(server)));
+fn minority_elects_no_leader() {
+    let mut election = Election::new(ServerId(1), ensemble(3, 0), ElectionTimeouts::default());
+    election.start(0, vote(0, 0, 1));
+    (2..=3).for_each(|server| election.handle_unreachable(0, ServerId(server)));
     for _ in 0..20 {
         election.tick(election.poll_timeout().unwrap());
     }
@@ -206,7 +214,7 @@ fn less_than_a_quorum_elects_nobody() {
 }
 
 #[test]
-fn a_server_without_a_database_has_no_say() {
+fn server_without_a_database_does_not_vote() {
     for seed in 0..300 {
         let (mut net, all) = (Net::new(seed), ensemble(3, 0));
         net.start(&all, vote(0, -1, 3), 3);
@@ -219,14 +227,14 @@ fn a_server_without_a_database_has_no_say() {
 
 /// Nobody but a voter is listened to, whatever it says.
 #[test]
-fn strangers_change_nothing() {
-    let mut election = Election::new(ServerId(1), ensemble(3, 0), Patience::default());
-    election.look(0, vote(0, 0, 1));
+fn non_voters_are_ignored() {
+    let mut election = Election::new(ServerId(1), ensemble(3, 0), ElectionTimeouts::default());
+    election.start(0, vote(0, 0, 1));
     let before = election.clone();
     for state in [State::Following, State::Leading, State::Observing] {
-        let said = Notification { state, vote: vote(9, 9, 9), round: 9 };
-        election.receive(0, ServerId(9), said);
-        election.receive(0, ServerId(2), said);
+        let notification = Notification { state, vote: vote(9, 9, 9), round: 9 };
+        election.receive(0, ServerId(9), notification);
+        election.receive(0, ServerId(2), notification);
     }
     assert_eq!(election, before);
 }

@@ -5,17 +5,17 @@ use std::vec::Vec;
 
 use base::{ServerId, Zxid};
 
-use super::marked::mark;
-use super::world::{Action, World};
-use crate::{Patience, Timing};
+use super::cluster::{Action, Cluster};
+use super::fingerprint::fingerprint;
+use crate::{ElectionTimeouts, Timing};
 
 /// Nobody has any patience: whatever waits for time may be told at any moment that it has come.
 const TIMING: Timing = Timing {
     tick_ms: 0,
     init_ms: 0,
     sync_ms: 0,
-    rest_ms_max: 0,
-    election: Patience { settle_ms: 0, resend_ms_min: 0, resend_ms_max: 0 },
+    backoff_ms_max: 0,
+    election: ElectionTimeouts { settle_ms: 0, resend_ms_min: 0, resend_ms_max: 0 },
     epoch_txns_max: u32::MAX,
 };
 
@@ -28,13 +28,13 @@ struct Budget {
     timeouts: u8,
     proposals: u8,
     /// How often something under way may get on before its turn; none is at any time.
-    overtakings: Option<u8>,
+    reorderings: Option<u8>,
 }
 
 impl Budget {
     /// Nothing goes wrong, in every order.
     const NOTHING: Budget =
-        Budget { crashes: 0, losses: 0, timeouts: 0, proposals: 0, overtakings: None };
+        Budget { crashes: 0, losses: 0, timeouts: 0, proposals: 0, reorderings: None };
 
     /// What is left once this has happened; none if it may not.
     fn after(mut self, action: Action, is_its_turn: bool) -> Option<Budget> {
@@ -45,7 +45,7 @@ impl Budget {
             Action::PassTime(_) => &mut self.timeouts,
             Action::Propose(_) => &mut self.proposals,
             Action::Start(_) | Action::Write(_) | Action::Deliver(..) | Action::Notify(..) => {
-                let Some(left) = &mut self.overtakings else { return Some(self) };
+                let Some(left) = &mut self.reorderings else { return Some(self) };
                 left
             }
         };
@@ -55,25 +55,25 @@ impl Budget {
 }
 
 /// Visits every state that can be reached, and counts them. The world itself looks whether a promise is broken.
-fn explore(world: World, budget: Budget) -> usize {
-    let mut seen = HashSet::from([mark(&(mark(&world), budget))]);
-    let mut next = Vec::from([(world, budget)]);
-    while let Some((world, budget)) = next.pop() {
-        let (mut due, mishaps) = (world.under_way(), world.mishaps());
+fn explore(cluster: Cluster, budget: Budget) -> usize {
+    let mut seen = HashSet::from([fingerprint(&(fingerprint(&cluster), budget))]);
+    let mut next = Vec::from([(cluster, budget)]);
+    while let Some((cluster, budget)) = next.pop() {
+        let (mut due, faults) = (cluster.in_flight(), cluster.possible_faults());
         due.extend(
-            world
+            cluster
                 .servers
                 .iter()
                 .filter(|(_, it)| it.peer.is_none())
                 .map(|(id, _)| Action::Start(*id)),
         );
-        let before = mark(&world);
-        for action in due.iter().chain(&mishaps) {
+        let before = fingerprint(&cluster);
+        for action in due.iter().chain(&faults) {
             let Some(budget) = budget.after(*action, due.first() == Some(action)) else { continue };
-            let mut after = world.clone();
+            let mut after = cluster.clone();
             after.act(*action);
-            let marked = mark(&after);
-            if marked != before && seen.insert(mark(&(marked, budget))) {
+            let after_hash = fingerprint(&after);
+            if after_hash != before && seen.insert(fingerprint(&(after_hash, budget))) {
                 next.push((after, budget));
             }
         }
@@ -81,21 +81,21 @@ fn explore(world: World, budget: Budget) -> usize {
     seen.len()
 }
 
-fn started(voters: i64) -> World {
-    let mut world = World::new(voters, 0, TIMING);
-    (1..=voters).for_each(|id| world.act(Action::Start(ServerId(id))));
-    world
+fn started(voters: i64) -> Cluster {
+    let mut cluster = Cluster::new(voters, 0, TIMING);
+    (1..=voters).for_each(|id| cluster.act(Action::Start(ServerId(id))));
+    cluster
 }
 
 #[test]
-fn two_servers_keep_their_promises_in_every_order() {
-    let budget = Budget { crashes: 1, losses: 1, timeouts: 1, proposals: 1, overtakings: None };
+fn two_servers_are_safe_in_every_order() {
+    let budget = Budget { crashes: 1, losses: 1, timeouts: 1, proposals: 1, reorderings: None };
     let states = explore(started(2), budget);
     assert!(states > 10_000, "{states}");
 }
 
 #[test]
-fn three_servers_begin_an_epoch_in_every_order() {
+fn three_servers_establish_an_epoch_in_every_order() {
     let budget = Budget { timeouts: 1, ..Budget::NOTHING };
     let states = explore(started(3), budget);
     assert!(states > 50_000, "{states}");
@@ -104,57 +104,57 @@ fn three_servers_begin_an_epoch_in_every_order() {
 /// One has led and logged what nobody else has, one has missed an epoch.
 #[test]
 fn three_servers_whose_logs_differ_agree_in_every_order() {
-    let mut world = World::new(3, 0, TIMING);
-    world.remember(1, 2, &[(1, 1), (2, 1)]);
-    world.remember(2, 2, &[(1, 1)]);
-    world.remember(3, 1, &[(1, 1), (1, 2)]);
-    world.decided = Vec::from([(Zxid(1 << 32 | 1), 1)]);
-    (1..=3).for_each(|id| world.act(Action::Start(ServerId(id))));
+    let mut cluster = Cluster::new(3, 0, TIMING);
+    cluster.set_disk(1, 2, &[(1, 1), (2, 1)]);
+    cluster.set_disk(2, 2, &[(1, 1)]);
+    cluster.set_disk(3, 1, &[(1, 1), (1, 2)]);
+    cluster.committed = Vec::from([(Zxid(1 << 32 | 1), 1)]);
+    (1..=3).for_each(|id| cluster.act(Action::Start(ServerId(id))));
     let budget = Budget { timeouts: 1, ..Budget::NOTHING };
-    let states = explore(world, budget);
+    let states = explore(cluster, budget);
     assert!(states > 10_000, "{states}");
 }
 
 /// A leader whom the others follow, with nothing under way.
-fn established() -> World {
-    let mut world = started(3);
-    let settle = |world: &mut World| {
-        while let Some(next) = world.under_way().first().copied() {
-            world.act(next);
+fn established() -> Cluster {
+    let mut cluster = started(3);
+    let settle = |cluster: &mut Cluster| {
+        while let Some(next) = cluster.in_flight().first().copied() {
+            cluster.act(next);
         }
     };
-    settle(&mut world);
-    while world.leaders.is_empty() {
+    settle(&mut cluster);
+    while cluster.leaders.is_empty() {
         // Whoever waits for a better candidate has waited long enough.
-        world.act(Action::PassTime(ServerId(3)));
-        settle(&mut world);
+        cluster.act(Action::PassTime(ServerId(3)));
+        settle(&mut cluster);
     }
-    world
+    cluster
 }
 
 /// The same with a transaction that is decided everywhere, and one behind it that the leader alone has logged.
-fn half_decided() -> World {
-    let mut world = established();
-    let leader = world.leaders.values().next().copied().expect("it is established");
-    world.act(Action::Propose(leader));
-    while let Some(next) = world.under_way().first().copied() {
-        world.act(next);
+fn half_committed() -> Cluster {
+    let mut cluster = established();
+    let leader = cluster.leaders.values().next().copied().expect("it is established");
+    cluster.act(Action::Propose(leader));
+    while let Some(next) = cluster.in_flight().first().copied() {
+        cluster.act(next);
     }
-    world.act(Action::Propose(leader));
-    world.act(Action::Write(leader));
-    world
+    cluster.act(Action::Propose(leader));
+    cluster.act(Action::Write(leader));
+    cluster
 }
 
 #[test]
-fn an_ensemble_lives_through_a_crash_in_every_order() {
+fn an_ensemble_survives_a_crash_in_every_order() {
     let budget = Budget { crashes: 1, ..Budget::NOTHING };
     let states = explore(established(), budget);
     assert!(states > 20_000, "{states}");
 }
 
 #[test]
-fn half_a_decision_is_made_whole_in_every_order() {
-    let states = explore(half_decided(), Budget { losses: 1, ..Budget::NOTHING });
+fn a_partly_replicated_proposal_is_safe_in_every_order() {
+    let states = explore(half_committed(), Budget { losses: 1, ..Budget::NOTHING });
     assert!(states > 5_000, "{states}");
 }
 
@@ -162,12 +162,12 @@ fn half_a_decision_is_made_whole_in_every_order() {
 /// many: what is under way keeps its turn but for a few times (Emmi, Qadeer and Rakamaric, "Delay-Bounded Scheduling", POPL 2011).
 /// `ROOKEEPER_ORDERS` widens the bound, in one direction after the other.
 #[test]
-fn writes_crashes_and_losses_come_at_every_moment() {
-    let one = Budget { crashes: 1, losses: 1, proposals: 1, timeouts: 0, overtakings: Some(1) };
+fn writes_crashes_and_losses_are_safe_at_every_step() {
+    let one = Budget { crashes: 1, losses: 1, proposals: 1, timeouts: 0, reorderings: Some(1) };
     let wider = [
-        Budget { crashes: 2, losses: 2, proposals: 2, timeouts: 0, overtakings: Some(0) },
+        Budget { crashes: 2, losses: 2, proposals: 2, timeouts: 0, reorderings: Some(0) },
         Budget { timeouts: 1, ..one },
-        Budget { overtakings: Some(2), ..one },
+        Budget { reorderings: Some(2), ..one },
     ];
     let budgets: &[Budget] =
         if std::env::var("ROOKEEPER_ORDERS").is_ok() { &wider } else { &[one] };

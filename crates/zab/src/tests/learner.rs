@@ -11,11 +11,11 @@ const LEADER: ServerId = ServerId(3);
 
 /// A server that has found its leader, which knows everything up to `last`.
 fn learner(last: Zxid) -> Peer<u32> {
-    let ensemble = Ensemble {
+    let ensemble = QuorumConfig {
         quorum: Quorum::Majority((1..=3).map(ServerId).collect()),
         observers: [].into(),
     };
-    let history = History::recovered(last, [], Zxid::ZERO, Kept { count: 9, bytes: 99 });
+    let history = History::recovered(last, [], Zxid::ZERO, Retention { count: 9, bytes: 99 });
     let epochs = Epochs { accepted: 5, current: 5 };
     let mut peer = Peer::new(ServerId(1), ensemble, TIMING, epochs, history, 0);
     join(&mut peer);
@@ -26,12 +26,12 @@ fn learner(last: Zxid) -> Peer<u32> {
 fn join(peer: &mut Peer<u32>) {
     let vote = Vote { epoch: 6, zxid: Zxid(6 << 32), leader: LEADER };
     for (from, state) in [(ServerId(2), State::Following), (LEADER, State::Leading)] {
-        tell(peer, Input::Notified(from, Notification { state, vote, round: 9 }));
+        handle(peer, Input::Notified(from, Notification { state, vote, round: 9 }));
     }
 }
 
 /// Has the peer hear something, with a disk that appends when it is told to, and does all else at once.
-fn tell(peer: &mut Peer<u32>, input: Input<u32>) -> Vec<Effect<u32>> {
+fn handle(peer: &mut Peer<u32>, input: Input<u32>) -> Vec<Effect<u32>> {
     peer.handle(1, input);
     let mut effects = Vec::new();
     while let Some(effect) = peer.poll_effect() {
@@ -47,17 +47,17 @@ fn tell(peer: &mut Peer<u32>, input: Input<u32>) -> Vec<Effect<u32>> {
     effects
 }
 
-fn hear(peer: &mut Peer<u32>, packet: Packet<u32>) -> Vec<Effect<u32>> {
-    tell(peer, Input::Received(LEADER, packet))
+fn receive(peer: &mut Peer<u32>, packet: Packet<u32>) -> Vec<Effect<u32>> {
+    handle(peer, Input::Received(LEADER, packet))
 }
 
 /// What was to be appended is durable.
 fn persist(peer: &mut Peer<u32>, effects: &[Effect<u32>]) -> Vec<Effect<u32>> {
     let appended = effects.iter().filter_map(|effect| match effect {
-        Effect::Append(ticket, _) => Some(*ticket),
+        Effect::Append(position, _) => Some(*position),
         _ => None,
     });
-    appended.flat_map(|ticket| tell(peer, Input::Persisted(ticket))).collect()
+    appended.flat_map(|position| handle(peer, Input::Persisted(position))).collect()
 }
 
 /// A leader that has decided nothing in its epoch, and remembers nothing of earlier ones, names its epoch as the last transaction.
@@ -66,16 +66,16 @@ fn a_leader_that_is_idle_can_be_joined() {
     for missing in [0, 2] {
         let last = 5 << 32 | 12;
         let mut peer = learner(Zxid(last));
-        let mut said = Vec::from([Packet::NewEpoch(6), Packet::Diff(Zxid(6 << 32))]);
+        let mut packets = Vec::from([Packet::LeaderInfo(6), Packet::Diff(Zxid(6 << 32))]);
         for zxid in (1..=missing).map(|more| Zxid(last + more)) {
-            said.extend([Packet::Proposal(zxid, 7), Packet::Commit(zxid)]);
+            packets.extend([Packet::Proposal(zxid, 7), Packet::Commit(zxid)]);
         }
-        said.extend([Packet::NewLeader(6), Packet::UpToDate]);
-        for packet in said {
-            let effects = hear(&mut peer, packet);
+        packets.extend([Packet::NewLeader(6), Packet::UpToDate]);
+        for packet in packets {
+            let effects = receive(&mut peer, packet);
             persist(&mut peer, &effects);
         }
-        assert_eq!(peer.follows(), Some(LEADER));
+        assert_eq!(peer.followed_leader(), Some(LEADER));
         assert_eq!(peer.history().committed(), Zxid(last + missing));
     }
 }
@@ -84,14 +84,14 @@ fn a_leader_that_is_idle_can_be_joined() {
 fn a_gap_in_a_diff_makes_the_learner_ask_for_a_snapshot() {
     let last = 5 << 32 | 12;
     let mut peer = learner(Zxid(last));
-    hear(&mut peer, Packet::NewEpoch(6));
-    hear(&mut peer, Packet::Diff(Zxid(last + 2)));
-    hear(&mut peer, Packet::Proposal(Zxid(last + 2), 7));
+    receive(&mut peer, Packet::LeaderInfo(6));
+    receive(&mut peer, Packet::Diff(Zxid(last + 2)));
+    receive(&mut peer, Packet::Proposal(Zxid(last + 2), 7));
     join(&mut peer);
-    peer.handle(TIMING.rest_ms_max + 1, Input::TimePassed);
-    tell(&mut peer, Input::Connected(LEADER));
-    let empty = Packet::Promise { current: None, last: Zxid::NONE };
-    assert_eq!(hear(&mut peer, Packet::NewEpoch(6)), [Effect::Send(LEADER, empty)]);
+    peer.handle(TIMING.backoff_ms_max + 1, Input::Tick);
+    handle(&mut peer, Input::Connected(LEADER));
+    let empty = Packet::AckEpoch { current: None, last: Zxid::NONE };
+    assert_eq!(receive(&mut peer, Packet::LeaderInfo(6)), [Effect::Send(LEADER, empty)]);
 }
 
 /// Proposals may come faster than a disk syncs: what is there when the history ends is what has to be durable.
@@ -99,19 +99,19 @@ fn a_gap_in_a_diff_makes_the_learner_ask_for_a_snapshot() {
 fn a_learner_need_not_catch_up_with_the_load() {
     let last = 5 << 32 | 12;
     let mut peer = learner(Zxid(last));
-    let propose = |peer: &mut _, more| hear(peer, Packet::Proposal(Zxid(last + more), 7));
-    hear(&mut peer, Packet::NewEpoch(6));
-    hear(&mut peer, Packet::Diff(Zxid(last + 1)));
+    let propose = |peer: &mut _, more| receive(peer, Packet::Proposal(Zxid(last + more), 7));
+    receive(&mut peer, Packet::LeaderInfo(6));
+    receive(&mut peer, Packet::Diff(Zxid(last + 1)));
     let missing = propose(&mut peer, 1);
-    hear(&mut peer, Packet::Commit(Zxid(last + 1)));
-    hear(&mut peer, Packet::NewLeader(6));
+    receive(&mut peer, Packet::Commit(Zxid(last + 1)));
+    receive(&mut peer, Packet::NewLeader(6));
     let load = propose(&mut peer, 2);
     let effects = persist(&mut peer, &missing);
     let ack = Packet::Ack(Zxid(6 << 32));
     assert!(effects.contains(&Effect::SaveCurrentEpoch(6)), "{effects:?}");
     assert!(effects.contains(&Effect::Send(LEADER, ack)), "{effects:?}");
     // What came later is acknowledged behind the history, once it is durable.
-    assert!(!sends_ack(&hear(&mut peer, Packet::UpToDate)));
+    assert!(!sends_ack(&receive(&mut peer, Packet::UpToDate)));
     assert!(sends_ack(&persist(&mut peer, &load)));
 }
 
@@ -121,10 +121,12 @@ fn sends_ack(effects: &[Effect<u32>]) -> bool {
 
 /// They have heard of different elections: nobody has done wrong.
 #[test]
-fn two_that_turn_to_each_other_look_again() {
-    let effects = hear(&mut learner(Zxid(5 << 32 | 1)), Packet::Info { accepted: 5 });
+fn servers_that_follow_each_other_restart_the_election() {
+    let effects = receive(&mut learner(Zxid(5 << 32 | 1)), Packet::LearnerInfo { accepted: 5 });
     assert!(
-        effects.contains(&Effect::Looking(Some(Ending::Learned(Departure::Lost)))),
+        effects.contains(&Effect::Looking(Some(ElectionCause::LeaderLost(
+            LeaderLostReason::Disconnected
+        )))),
         "{effects:?}"
     );
 }

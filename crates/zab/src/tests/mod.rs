@@ -4,10 +4,10 @@
     reason = "a test looks at some packets, whatever else there is"
 )]
 
+mod cluster;
 mod exhaustive;
+mod fingerprint;
 mod known_faults;
 mod learner;
-mod marked;
 mod random;
 mod restores;
-mod world;

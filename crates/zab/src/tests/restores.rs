@@ -2,35 +2,35 @@
 
 use base::ServerId;
 
+use super::cluster::Action;
 use super::known_faults::in_any_order;
 use super::random::Run;
-use super::world::Action;
 
 const STALE: ServerId = ServerId(3);
 
 impl Run {
     /// Servers 1 and 2 start from a copy of epoch 1, and commit one transaction in epoch 2.
     fn restore_majority(&mut self) -> ServerId {
-        self.world.was_restored = true;
-        [1, 2].into_iter().for_each(|id| self.world.remember(id, 1, &[(1, 1)]));
+        self.cluster.was_restored = true;
+        [1, 2].into_iter().for_each(|id| self.cluster.set_disk(id, 1, &[(1, 1)]));
         self.start(&[1, 2]);
-        self.agree();
-        self.decide(1);
-        self.agree()
+        self.await_leader();
+        self.commit(1);
+        self.await_leader()
     }
 
     fn pass_ms(&mut self, ms: i64) {
-        let end_ms = self.world.now_ms + ms;
-        self.go_on_without(|_| false, |run| run.world.now_ms > end_ms);
+        let end_ms = self.cluster.now_ms + ms;
+        self.run_holding_back(|_| false, |run| run.cluster.now_ms > end_ms);
     }
 
     fn assert_stays_out(&mut self, current: i64, log: &[(i64, i64)]) {
         let leader = self.restore_majority();
-        self.world.remember(STALE.0, current, log);
-        let kept = self.world.logged(STALE);
+        self.cluster.set_disk(STALE.0, current, log);
+        let kept = self.cluster.logged(STALE);
         self.start(&[STALE.0]);
-        self.go_on_without(|_| false, |run| run.world.servers[&STALE].is_quarantined);
-        assert!(self.leads(leader) && self.world.leaders.len() == 1, "the leader was deposed");
+        self.run_holding_back(|_| false, |run| run.cluster.servers[&STALE].is_quarantined);
+        assert!(self.leads(leader) && self.cluster.leaders.len() == 1, "the leader was deposed");
 
         // The remaining voter and the quarantined one must not form a quorum, even after a restart.
         self.crash(leader);
@@ -38,14 +38,14 @@ impl Run {
         self.crash(STALE);
         self.start(&[STALE.0]);
         self.pass_ms(super::random::TIMING.sync_ms);
-        assert_eq!(self.world.leaders.len(), 1);
+        assert_eq!(self.cluster.leaders.len(), 1);
 
         self.start(&[leader.0]);
-        self.go_on_without(|_| false, |run| run.world.leaders.len() == 2);
+        self.run_holding_back(|_| false, |run| run.cluster.leaders.len() == 2);
         self.pass_ms(super::random::TIMING.sync_ms);
-        let peer = self.world.servers[&STALE].peer.as_ref().unwrap();
-        assert!(peer.follows().is_none() && peer.leads().is_none());
-        assert_eq!(self.world.logged(STALE), kept);
+        let peer = self.cluster.servers[&STALE].peer.as_ref().unwrap();
+        assert!(peer.followed_leader().is_none() && peer.leading_epoch().is_none());
+        assert_eq!(self.cluster.logged(STALE), kept);
     }
 }
 
@@ -64,10 +64,10 @@ fn a_member_with_more_of_the_same_epoch_number_stays_out() {
 fn a_member_that_only_accepted_a_later_epoch_gets_back_in() {
     in_any_order(|run| {
         run.restore_majority();
-        run.world.remember(STALE.0, 1, &[(1, 1), (1, 2)]);
-        run.world.accept(STALE.0, 7);
+        run.cluster.set_disk(STALE.0, 1, &[(1, 1), (1, 2)]);
+        run.cluster.accept(STALE.0, 7);
         run.start(&[STALE.0]);
-        run.see_that_all_are_equal();
+        run.assert_converged();
     });
 }
 
@@ -75,10 +75,10 @@ fn a_member_that_only_accepted_a_later_epoch_gets_back_in() {
 fn a_leader_that_no_quorum_confirms_quarantines_no_member() {
     in_any_order(|run| {
         let leader = run.restore_majority();
-        run.world.remember(STALE.0, 4, &[(1, 1), (2, 1), (4, 1)]);
+        run.cluster.set_disk(STALE.0, 4, &[(1, 1), (2, 1), (4, 1)]);
         run.start(&[STALE.0]);
         let from_follower = |action: &Action| matches!(action, Action::Deliver(from, to) if *to == leader && *from != STALE);
-        run.go_on_without(from_follower, |run| !run.leads(leader));
-        assert!(!run.world.servers[&STALE].is_quarantined);
+        run.run_holding_back(from_follower, |run| !run.leads(leader));
+        assert!(!run.cluster.servers[&STALE].is_quarantined);
     });
 }

@@ -10,8 +10,8 @@ macro_rules! define_tests {
         #[test]
         fn $name() -> Result<()> {
             let folder = tempfile::tempdir()?;
-            let mut scene = cases::Scene::start(&[Kind::under_test()], folder.path())?;
-            scene.run($root, cases::$module::$name)
+            let mut fixture = cases::Fixture::start(&[Kind::under_test()], folder.path())?;
+            fixture.run($root, cases::$module::$name)
         }
     )*};
 }

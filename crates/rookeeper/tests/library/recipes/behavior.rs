@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, Perms};
 use rookeeper_recipes::{
-    Cache, Change, Configuration, Counter, DoubleBarrier, Error, InstanceChange, JobState, Jobs,
-    LeaderSelector, Member, MemberChange, Monitor, Mutex, Names, Numbers, OUT_OF_SERVICE,
+    Cache, Change, Configuration, Counter, DoubleBarrier, Error, IdAllocator, InstanceChange,
+    JobState, Jobs, LeaderSelector, Member, MemberChange, Monitor, Mutex, Names, OUT_OF_SERVICE,
     PersistentNode, Queue, ServiceInstance, Services, Sessions, Shards, Strategy, Target, TtlNode,
     acquire_all,
 };
@@ -108,11 +108,11 @@ async fn locks(sessions: &Sessions, other: &Sessions) -> Result<()> {
     expect("participants", &mine.participants().await?, &vec![again.path().to_owned()])?;
     theirs.revoke(again.path()).await?;
     within("the wish to have it back", again.revoked()).await?;
-    let first = again.fence();
+    let first = again.fencing_token();
     again.release().await?;
     let held = theirs.try_acquire().await?;
     let held = held.ok_or_else(|| anyhow::anyhow!("it was not given back"))?;
-    ensure!(held.fence() > first, "{} behind {first}", held.fence());
+    ensure!(held.fencing_token() > first, "{} behind {first}", held.fencing_token());
     // An operator takes it away.
     let deletion = async {
         sessions.client().delete(held.path()).await?;
@@ -133,15 +133,18 @@ async fn elections(sessions: &Sessions) -> Result<()> {
     let candidate =
         |id, priority| LeaderSelector::new(sessions, "/offices/a", id).priority(priority);
     let (first, low, high) = (candidate("first", 0), candidate("low", 1), candidate("high", 2));
-    let office = first.win().await?;
+    let leadership = first.acquire().await?;
     let leaders = std::sync::Mutex::new(Vec::new());
-    let note = async |id| leaders.lock().map(|mut leaders| leaders.push(id)).is_ok();
+    let record_leader = async |id| leaders.lock().map(|mut leaders| leaders.push(id)).is_ok();
     let resign = async {
         while first.candidates().await?.len() < 3 {}
-        office.release().await
+        leadership.release().await
     };
-    let (resigned, low, high) =
-        tokio::join!(resign, low.lead(|_| note("low")), high.lead(|_| note("high")));
+    let (resigned, low, high) = tokio::join!(
+        resign,
+        low.lead(|_| record_leader("low")),
+        high.lead(|_| record_leader("high"))
+    );
     ensure!(low? && high?, "nobody leads");
     resigned?;
     expect("leaders", &leaders.into_inner().unwrap_or_default(), &["high", "low"])
@@ -156,18 +159,18 @@ async fn queues(sessions: &Sessions, other: &Sessions) -> Result<()> {
     }
     // Whoever comes while somebody has it gets the next one, and leaves it where it is.
     let client = sessions.client();
-    let given_back = async {
+    let claim_released = async {
         while !client.children("/letters-claims").await?.names.is_empty() {}
         Ok::<(), anyhow::Error>(())
     };
-    within("the letter back", given_back).await??;
+    within("the letter back", claim_released).await??;
     // Now it is put aside, and the next one comes.
     queue.put(b"good").await?;
     let taken = within("the next letter", queue.take()).await??;
     expect("taken", &taken.items()[0], b"good")?;
     taken.done().await?;
-    let aside = Queue::new(other, "/letters-aside");
-    expect("aside", &within("what was put aside", aside.take()).await??.items()[0], b"bad")?;
+    let dead_letters = Queue::new(other, "/letters-aside");
+    expect("aside", &within("what was put aside", dead_letters.take()).await??.items()[0], b"bad")?;
 
     queue.put(b"1").await?;
     queue.put(b"2").await?;
@@ -241,7 +244,7 @@ async fn names(sessions: &Sessions) -> Result<()> {
     for expected in 1..=3 {
         expect("number", &names.next_number("orders").await?, &expected)?;
     }
-    let ids = Numbers::new(Counter::long(sessions, "/ids"), 100);
+    let ids = IdAllocator::new(Counter::long(sessions, "/ids"), 100);
     for expected in 1..=150 {
         expect("id", &ids.next().await?, &expected)?;
     }
@@ -250,8 +253,8 @@ async fn names(sessions: &Sessions) -> Result<()> {
 
 async fn members(sessions: &Sessions, other: Sessions) -> Result<()> {
     let mut monitor = Monitor::new(sessions, "/workers", Duration::from_secs(2));
-    let beat = Duration::from_millis(200);
-    let beating = Member::join(&other, "/workers", "a", b"1").beating(beat);
+    let interval = Duration::from_millis(200);
+    let heartbeating = Member::join(&other, "/workers", "a", b"1").heartbeat(interval);
     let joined = within("a", monitor.next()).await?;
     expect("change", &joined, &Some(MemberChange::Joined("a".into(), b"1".to_vec())))?;
     let silent = Member::join(&other, "/workers", "b", b"");
@@ -268,14 +271,14 @@ async fn members(sessions: &Sessions, other: Sessions) -> Result<()> {
     }
     let all = BTreeMap::from([("a".into(), b"1".to_vec()), ("b".into(), b"here".to_vec())]);
     let seen = async {
-        while beating.members() != all {
+        while heartbeating.members() != all {
             tokio::task::yield_now().await
         }
     };
     within("the same members", seen).await?;
     // A program that ends takes its members with it.
     other.close().await;
-    drop((beating, silent));
+    drop((heartbeating, silent));
     let mut left =
         [within("an end", monitor.next()).await?, within("an end", monitor.next()).await?];
     left.sort_by_key(|change| format!("{change:?}"));
@@ -315,12 +318,12 @@ async fn shards(sessions: &Sessions) -> Result<()> {
         mine.extend(within("a shard", first.next()).await?);
     }
     let mut second = Shards::join(sessions, "/partitions", "two", &names);
-    let wanted = async {
+    let release_requests = async {
         for shard in mine.extract_if(.., |shard| ["b", "d"].contains(&shard.name())) {
-            shard.wanted_back().await;
+            shard.release_requested().await;
         }
     };
-    within("a wish for half of them", wanted).await?;
+    within("a wish for half of them", release_requests).await?;
     let (b, d) = (within("a shard", second.next()).await?, within("a shard", second.next()).await?);
     let mut theirs = [b, d].map(|shard| shard.map(|shard| shard.name().to_owned()));
     theirs.sort();
@@ -343,7 +346,7 @@ async fn cache(sessions: &Sessions) -> Result<()> {
 
 /// What is too long for the client costs the connection once, and not again and again.
 #[test]
-fn a_cache_leaves_out_what_is_too_long() -> Result<()> {
+fn a_cache_skips_oversized_znodes() -> Result<()> {
     let (_folder, server) = start()?;
     block_on(async {
         let other = sessions(&server).await?.client();
@@ -354,23 +357,23 @@ fn a_cache_leaves_out_what_is_too_long() -> Result<()> {
         let cache = Cache::tree(&sessions, "/app");
         within("the rest", cache.wait_until_complete()).await??;
         let client = sessions.client();
-        let comes = async |path: &str| {
+        let wait_until_cached = async |path: &str| {
             while cache.get(path).is_none() {
                 tokio::task::yield_now().await;
             }
         };
         other.create("/app/short", b"").await?;
-        within("what is short", comes("/app/short")).await?;
+        within("what is short", wait_until_cached("/app/short")).await?;
         for _ in 0..500 {
             client.get("/app/short").await?;
         }
         ensure!(cache.get("/app/long").is_none(), "it cannot be known");
         other.set("/app/long", b"short by now").await?;
-        within("what is short by now", comes("/app/long")).await?;
+        within("what is short by now", wait_until_cached("/app/long")).await?;
         other.set("/app/long", &vec![b'x'; 100_000]).await?;
         other.delete("/app/long").await?;
         other.create("/app/long", b"short from the start").await?;
-        within("what is made anew", comes("/app/long")).await
+        within("what is made anew", wait_until_cached("/app/long")).await
     })
 }
 
@@ -411,7 +414,7 @@ async fn services(sessions: &Sessions) -> Result<()> {
 }
 
 async fn configuration(sessions: &Sessions, file: &std::path::Path) -> Result<()> {
-    let settings = Configuration::new(sessions, "orders", &["dev"]).kept_in(file);
+    let settings = Configuration::new(sessions, "orders", &["dev"]).cache_file(file);
     let contexts =
         ["/config/orders,dev", "/config/orders", "/config/application,dev", "/config/application"];
     expect("contexts", &settings.contexts(), &contexts)?;
@@ -433,7 +436,8 @@ async fn configuration(sessions: &Sessions, file: &std::path::Path) -> Result<()
     }
     let version = settings.load().await?.version();
     settings.publish("orders", &[("pool.size", None)]).await?;
-    let late = settings.clone().since(version).publish("orders", &[("pool.size", Some("8"))]).await;
+    let late =
+        settings.clone().if_version(version).publish("orders", &[("pool.size", Some("8"))]).await;
     ensure!(matches!(late, Err(Error::Changed { .. })), "{late:?}");
     let back = async {
         while settings.load().await?.get("pool.size") != Some("5") {}
@@ -441,9 +445,9 @@ async fn configuration(sessions: &Sessions, file: &std::path::Path) -> Result<()
     };
     within("the one for all", back).await??;
     // Without servers there is what was last.
-    let nobody = Client::connect("127.0.0.1:1").patience(Duration::from_millis(50));
-    let nobody = Sessions::start(nobody)?;
-    let kept = Configuration::new(&nobody, "orders", &["dev"]).kept_in(file).load().await?;
-    ensure!(kept.is_stale() && kept.get("left") == Some("19"), "{kept:?}");
+    let offline = Client::connect("127.0.0.1:1").connect_timeout(Duration::from_millis(50));
+    let offline = Sessions::start(offline)?;
+    let cached = Configuration::new(&offline, "orders", &["dev"]).cache_file(file).load().await?;
+    ensure!(cached.is_stale() && cached.get("left") == Some("19"), "{cached:?}");
     Ok(())
 }

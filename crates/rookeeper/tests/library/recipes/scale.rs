@@ -11,7 +11,7 @@ use rookeeper_recipes::{ByPriority, Cache, Queue, Sessions};
 use super::support::{block_on, expect, sessions, start, within};
 
 fn metric(server: &Server, name: &str) -> Result<usize> {
-    let metrics = server.word("mntr")?;
+    let metrics = server.four_letter("mntr")?;
     let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('\t'));
     Ok(value.with_context(|| format!("no metric {name}"))?.parse()?)
 }

@@ -30,10 +30,8 @@ pub fn block_on<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
 
 /// Waits for something that comes by itself.
 pub async fn within<T>(what: &str, future: impl Future<Output = T>) -> Result<T> {
-    let patience = std::time::Duration::from_secs(30);
-    tokio::time::timeout(patience, future)
-        .await
-        .with_context(|| format!("{what}: it does not come"))
+    let limit = std::time::Duration::from_secs(30);
+    tokio::time::timeout(limit, future).await.with_context(|| format!("{what}: it does not come"))
 }
 
 /// What must be.

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::knife::{Cut, Knife};
-use rookeeper_client::{Client, Create, Failure, ReadError, Retry, Set, State};
+use compat::connection_cutter::{ConnectionCutter, Cut};
+use rookeeper_client::{Client, Create, ReadError, RequestError, Retry, Set, State};
 use rustix::process::Signal;
 
-use super::{Scene, block_on, expect, within};
+use super::{Fixture, block_on, expect, within};
 
 /// A request of so many bytes, and a reply: longer than either is here.
 const BYTES: usize = 160;
@@ -31,7 +31,7 @@ impl Write {
         Ok(())
     }
 
-    async fn ask(self, client: &Client, path: &str) -> Result<(), Failure> {
+    async fn send(self, client: &Client, path: &str) -> Result<(), RequestError> {
         match self {
             Write::Create => client.create(path, b"data").await.map(drop)?,
             Write::Set => client.set(path, b"data").version(0).await.map(drop)?,
@@ -46,7 +46,7 @@ impl Write {
         Ok(())
     }
 
-    async fn was_carried_out(self, other: &Client, path: &str) -> Result<bool> {
+    async fn was_applied(self, other: &Client, path: &str) -> Result<bool> {
         let found = other.exists(path).await?;
         match self {
             Write::Create => Ok(found.is_some()),
@@ -62,36 +62,36 @@ impl Write {
 }
 
 /// Whatever it says of a write is true.
-pub fn a_cut_anywhere_is_told_truly(scene: &mut Scene) -> Result<()> {
+pub fn write_outcome_is_accurate_after_any_disconnect(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
-        let (client, knife) = connect(scene).await?;
-        let other = scene.connect().await?;
+        let (client, cutter) = connect(fixture).await?;
+        let other = fixture.connect().await?;
         for write in [Write::Create, Write::Set, Write::Delete, Write::Multi] {
             let mut outcomes = [0; 3];
             let cuts = (0..BYTES).flat_map(|count| [Cut::Written(count), Cut::Read(count)]);
             for (number, cut) in cuts.enumerate() {
                 let path = format!("/{write:?}{number:03}");
                 write.prepare(&other, &path).await?;
-                knife.cut(cut);
-                let outcome = write.ask(&client, &path).await;
-                knife.rest();
+                cutter.cut(cut);
+                let outcome = write.send(&client, &path).await;
+                cutter.disarm();
                 // Whoever was not answered may be carried out late, but not behind a sync of the same session.
                 Retry::exponential().run(&client, || client.sync("/")).await?;
                 other.sync("/").await?;
-                let is_done = write.was_carried_out(&other, &path).await?;
-                let what = match &outcome {
+                let is_done = write.was_applied(&other, &path).await?;
+                let outcome_index = match &outcome {
                     Ok(()) => 0,
-                    Err(Failure::ConnectionLost) => 1,
-                    Err(Failure::Unreachable) => 2,
+                    Err(RequestError::ConnectionLost) => 1,
+                    Err(RequestError::Unreachable) => 2,
                     Err(error) => bail!("{write:?}, {cut:?}: {error:?}"),
                 };
-                outcomes[what] += 1;
+                outcomes[outcome_index] += 1;
                 ensure!(
-                    is_done || what > 0,
+                    is_done || outcome_index > 0,
                     "{write:?}, {cut:?}: it is said to be done, and is not"
                 );
                 ensure!(
-                    !is_done || what < 2,
+                    !is_done || outcome_index < 2,
                     "{write:?}, {cut:?}: it is said not to be sent, and is"
                 );
             }
@@ -101,36 +101,37 @@ pub fn a_cut_anywhere_is_told_truly(scene: &mut Scene) -> Result<()> {
     })
 }
 
-async fn connect(scene: &Scene) -> Result<(rookeeper_client::Client, Knife)> {
-    let knife = Knife::default();
-    Ok((scene.connect().runtime(Arc::new(knife.clone())).await?, knife))
+async fn connect(fixture: &Fixture) -> Result<(rookeeper_client::Client, ConnectionCutter)> {
+    let cutter = ConnectionCutter::default();
+    Ok((fixture.connect().runtime(Arc::new(cutter.clone())).await?, cutter))
 }
 
-pub fn a_protected_create_creates_once(scene: &mut Scene) -> Result<()> {
+pub fn a_protected_create_creates_once(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
-        let (client, knife) = connect(scene).await?;
+        let (client, cutter) = connect(fixture).await?;
         for number in 0..BYTES {
             let cut = if number % 2 == 0 { Cut::Read(number) } else { Cut::Written(number) };
-            knife.cut(cut);
+            cutter.cut(cut);
             let created = client.create("/n-", b"").sequential().ephemeral().protected().await?;
-            knife.rest();
+            cutter.disarm();
             ensure!(created.path.contains("-n-00"), "{created:?}");
             let names = client.children("/").await?.names;
             ensure!(names.len() == 1 && created.path.ends_with(&names[0]), "{cut:?}: {names:?}");
             client.delete(&created.path).await?;
         }
         // One that nobody waits for any more leaves nothing.
-        knife.cut(Cut::Read(0));
+        cutter.cut(Cut::Read(0));
         let create = client.create("/n-", b"").sequential().protected();
-        let given_up = tokio::time::timeout(Duration::from_micros(200), create.into_future()).await;
-        if given_up.is_err() {
-            within("what was given up is deleted", until_nothing_is_left(&client)).await??;
+        let timed_out =
+            tokio::time::timeout(Duration::from_micros(200), create.into_future()).await;
+        if timed_out.is_err() {
+            within("what was given up is deleted", wait_until_empty(&client)).await??;
         }
         Ok(())
     })
 }
 
-async fn until_nothing_is_left(client: &Client) -> Result<()> {
+async fn wait_until_empty(client: &Client) -> Result<()> {
     loop {
         let (children, mut change) = client.children_and_watch("/").await?;
         if children.names.is_empty() {
@@ -140,10 +141,10 @@ async fn until_nothing_is_left(client: &Client) -> Result<()> {
     }
 }
 
-pub fn what_was_not_sent_never_is(scene: &mut Scene) -> Result<()> {
+pub fn dropped_unsent_request_is_never_sent(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
-        let (client, knife) = connect(scene).await?;
-        knife.cut(Cut::Read(0));
+        let (client, cutter) = connect(fixture).await?;
+        cutter.cut(Cut::Read(0));
         within("it is noticed", client.status_watch().wait_for(|it| it.state == State::Suspended))
             .await?;
         // Asked once, and dropped.
@@ -158,8 +159,8 @@ pub fn what_was_not_sent_never_is(scene: &mut Scene) -> Result<()> {
     })
 }
 
-pub fn a_session_survives_a_restart(scene: &mut Scene) -> Result<()> {
-    let client = scene.connect().session_timeout(Duration::from_secs(30));
+pub fn a_session_survives_a_restart(fixture: &mut Fixture) -> Result<()> {
+    let client = fixture.connect().session_timeout(Duration::from_secs(30));
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let (client, session) = runtime.block_on(async {
@@ -168,12 +169,12 @@ pub fn a_session_survives_a_restart(scene: &mut Scene) -> Result<()> {
         let session = client.status().session;
         anyhow::Ok((client, session))
     })?;
-    for number in 0..scene.ensemble.servers.len() {
-        scene.server(number).kill9()?;
-        scene.server(number).begin_again()?;
-        scene.ensemble.wait_until_serving()?;
+    for number in 0..fixture.ensemble.servers.len() {
+        fixture.server(number).kill9()?;
+        fixture.server(number).respawn()?;
+        fixture.ensemble.wait_until_serving()?;
         runtime.block_on(async {
-            let retry = Retry::exponential().within(Duration::from_secs(30));
+            let retry = Retry::exponential().max_elapsed(Duration::from_secs(30));
             let mine = retry.run(&client, || client.exists("/mine")).await?;
             ensure!(mine.is_some(), "the session was given up");
             expect(&client.status().session, &session)
@@ -184,38 +185,38 @@ pub fn a_session_survives_a_restart(scene: &mut Scene) -> Result<()> {
 }
 
 /// A server that stands still is left; where there is no other, the session is called lost no later than the servers may end it.
-pub fn silence_is_told_in_time(scene: &mut Scene) -> Result<()> {
+pub fn session_loss_is_reported_in_time(fixture: &mut Fixture) -> Result<()> {
     const TIMEOUT: Duration = Duration::from_secs(2);
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let client = scene.connect().session_timeout(TIMEOUT);
+    let client = fixture.connect().session_timeout(TIMEOUT);
     let client = runtime.block_on(client.into_future())?;
-    for server in &mut scene.ensemble.servers {
+    for server in &mut fixture.ensemble.servers {
         server.signal(Signal::STOP)?;
     }
-    let begun = Instant::now();
+    let started = Instant::now();
     let lost = runtime.block_on(within(
         "it is lost",
         client.status_watch().wait_for(|status| status.state == State::Lost),
     ));
-    let took = begun.elapsed();
-    for server in &mut scene.ensemble.servers {
+    let took = started.elapsed();
+    for server in &mut fixture.ensemble.servers {
         server.signal(Signal::CONT)?;
     }
     lost?;
     // Its clock counts from the last thing that a server can have heard.
     ensure!(took < 2 * TIMEOUT, "only after {took:?}");
     runtime.block_on(client.close());
-    scene.ensemble.wait_until_serving()
+    fixture.ensemble.wait_until_serving()
 }
 
 /// It is sent, and then there is nobody to say what has become of it.
-pub fn a_protected_create_ends_without_servers(scene: &mut Scene) -> Result<()> {
-    let servers = &mut scene.ensemble.servers;
+pub fn a_protected_create_ends_without_servers(fixture: &mut Fixture) -> Result<()> {
+    let servers = &mut fixture.ensemble.servers;
     let client = Client::connect(&servers[0].addr().to_string());
     let created = block_on(async {
         let client =
-            client.session_timeout(Duration::from_secs(2)).patience(Duration::from_secs(2));
+            client.session_timeout(Duration::from_secs(2)).connect_timeout(Duration::from_secs(2));
         let client = client.await?;
         for server in &mut *servers {
             server.signal(Signal::STOP)?;
@@ -226,18 +227,18 @@ pub fn a_protected_create_ends_without_servers(scene: &mut Scene) -> Result<()> 
     for server in servers {
         server.signal(Signal::CONT)?;
     }
-    expect(&created?.map(drop), &Err(Failure::ConnectionLost.into()))?;
-    scene.ensemble.wait_until_serving()
+    expect(&created?.map(drop), &Err(RequestError::ConnectionLost.into()))?;
+    fixture.ensemble.wait_until_serving()
 }
 
 /// What is too long for one side is told as that, or as unknown, and does not go on for ever.
-pub fn what_is_too_long_is_told(scene: &mut Scene) -> Result<()> {
+pub fn oversized_messages_fail(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
-        let client = scene.connect().await?;
+        let client = fixture.connect().await?;
         client.create("/long", &vec![b'x'; 100_000]).await?;
-        let narrow = scene.connect().response_bytes_max(10_000).await?;
+        let narrow = fixture.connect().response_bytes_max(10_000).await?;
         let read = Retry::exponential().run(&narrow, || narrow.get("/long")).await;
-        expect(&read, &Err(Failure::TooLong.into()))?;
+        expect(&read, &Err(RequestError::TooLong.into()))?;
         let reply = narrow.take_oversized_reply().map(|it| (it.path, it.bytes, it.bytes_max));
         expect(&reply, &Some((Some("/long".to_owned()), 100_088, 10_000)))?;
         expect(&narrow.exists("/long").await?.map(|stat| stat.data_length), &Some(100_000))?;
@@ -245,20 +246,20 @@ pub fn what_is_too_long_is_told(scene: &mut Scene) -> Result<()> {
         let data = vec![b'x'; 2 << 20];
         let create = client.create("/longer", &data).protected().into_future();
         let created = within("the end of a create", create).await?;
-        expect(&created.map(drop), &Err(Failure::ConnectionLost.into()))
+        expect(&created.map(drop), &Err(RequestError::ConnectionLost.into()))
     })
 }
 
 /// A client that is kept for longer than the runtime that it was made in.
-pub fn nobody_waits_for_a_runtime_that_has_ended(scene: &mut Scene) -> Result<()> {
+pub fn requests_fail_after_runtime_shutdown(fixture: &mut Fixture) -> Result<()> {
     let (client, mut watch) = block_on(async {
-        let client = scene.connect().await?;
+        let client = fixture.connect().await?;
         let (_, watch) = client.exists_and_watch("/a").await?;
         Ok((client, watch))
     })?;
     block_on(async {
         let read = within("an answer", client.get("/")).await?;
-        ensure!(matches!(read, Err(ReadError::Failed(Failure::SessionOver(_)))), "{read:?}");
+        ensure!(matches!(read, Err(ReadError::Failed(RequestError::SessionOver(_)))), "{read:?}");
         expect(&within("the end of a watch", watch.next()).await?, &None)?;
         within("the end", client.close()).await
     })

@@ -2,7 +2,7 @@
 
 use anyhow::{Error, Result, ensure};
 
-use super::{Scene, block_on, expect};
+use super::{Fixture, block_on, expect};
 
 #[expect(dead_code, reason = "its main is not called here")]
 #[path = "../../../../../client/examples/configuration.rs"]
@@ -14,21 +14,21 @@ mod lock;
 #[path = "../../../../../client/examples/servers.rs"]
 mod servers;
 
-pub fn configuration_example_runs(scene: &mut Scene) -> Result<()> {
-    let servers = scene.connect_string();
+pub fn configuration_example_runs(fixture: &mut Fixture) -> Result<()> {
+    let servers = fixture.connect_string();
     let colors = block_on(async { configuration::run(&servers).await.map_err(Error::from_boxed) })?;
     ensure!(colors.last().is_some_and(|last| last == "colour=red"), "{colors:?}");
     Ok(())
 }
 
-pub fn lock_example_runs(scene: &mut Scene) -> Result<()> {
-    let servers = scene.connect_string();
+pub fn lock_example_runs(fixture: &mut Fixture) -> Result<()> {
+    let servers = fixture.connect_string();
     let count = block_on(async { lock::run(&servers).await.map_err(Error::from_boxed) })?;
     expect(&count, &20)
 }
 
-pub fn servers_example_runs(scene: &mut Scene) -> Result<()> {
-    let servers = scene.connect_string();
+pub fn servers_example_runs(fixture: &mut Fixture) -> Result<()> {
+    let servers = fixture.connect_string();
     let all = block_on(async { servers::run(&servers).await.map_err(Error::from_boxed) })?;
     expect(&all, &["10.0.0.1:80", "10.0.0.2:80", "10.0.0.3:80"].map(String::from).to_vec())
 }

@@ -13,48 +13,48 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use compat::ensemble::Ensemble;
 use compat::{Kind, Server, Settings};
-use rookeeper_client::{Client, Connect};
+use rookeeper_client::{Client, ClientBuilder};
 
 /// Invokes the macro `$callback` with the chroot and the function of every case.
 macro_rules! with_cases {
     ($callback:ident) => {
         $callback! {
-            "/operations" => operations::each_does_what_it_says,
-            "/errors" => operations::errors_are_told_apart,
-            "/multi" => operations::a_multi_is_whole_or_nothing,
-            "/identity" => operations::who_may_read_it,
-            "/once" => watches::one_change_is_told_once,
-            "/always" => watches::all_changes_are_told_always,
-            "/forgotten" => watches::what_is_dropped_is_forgotten,
-            "/reconnects" => watches::no_watch_is_lost_or_doubled,
+            "/operations" => operations::basic_operations_work,
+            "/errors" => operations::errors_have_distinct_variants,
+            "/multi" => operations::multi_is_atomic,
+            "/identity" => operations::acls_require_credentials,
+            "/once" => watches::one_shot_watches_fire_once,
+            "/always" => watches::persistent_watches_report_every_change,
+            "/forgotten" => watches::dropped_watches_are_removed,
+            "/reconnects" => watches::watches_fire_once_across_reconnects,
             "/configuration-example" => examples::configuration_example_runs,
             "/lock-example" => examples::lock_example_runs,
             "/servers-example" => examples::servers_example_runs,
-            "/cuts" => breaks::a_cut_anywhere_is_told_truly,
+            "/cuts" => breaks::write_outcome_is_accurate_after_any_disconnect,
             "/protected" => breaks::a_protected_create_creates_once,
-            "/dropped" => breaks::what_was_not_sent_never_is,
-            "/long" => breaks::what_is_too_long_is_told,
-            "/runtime" => breaks::nobody_waits_for_a_runtime_that_has_ended,
+            "/dropped" => breaks::dropped_unsent_request_is_never_sent,
+            "/long" => breaks::oversized_messages_fail,
+            "/runtime" => breaks::requests_fail_after_runtime_shutdown,
             "/restart" => breaks::a_session_survives_a_restart,
-            "/silence" => breaks::silence_is_told_in_time,
+            "/silence" => breaks::session_loss_is_reported_in_time,
             "/nobody" => breaks::a_protected_create_ends_without_servers,
         }
     };
 }
 pub(crate) use with_cases;
 
-pub type Case = fn(&mut Scene) -> Result<()>;
+pub type Case = fn(&mut Fixture) -> Result<()>;
 
 /// Running servers, and a part of the tree of its own for each case.
-pub struct Scene {
+pub struct Fixture {
     pub ensemble: Ensemble,
     root: &'static str,
 }
 
-impl Scene {
+impl Fixture {
     /// Starts an ensemble with one server of each of `kinds`.
-    pub fn start(kinds: &[Kind], folder: &Path) -> Result<Scene> {
-        Ok(Scene { ensemble: Ensemble::start_with(kinds, folder, settings)?, root: "" })
+    pub fn start(kinds: &[Kind], folder: &Path) -> Result<Fixture> {
+        Ok(Fixture { ensemble: Ensemble::start_with(kinds, folder, settings)?, root: "" })
     }
 
     /// Runs `case` with `root` as its chroot. An error includes the end of each server's log.
@@ -67,7 +67,7 @@ impl Scene {
     }
 
     /// A session that takes the case's part of the tree for the whole.
-    fn connect(&self) -> Connect {
+    fn connect(&self) -> ClientBuilder {
         Client::connect(&self.connect_string())
     }
 
@@ -77,7 +77,7 @@ impl Scene {
     }
 
     /// One whose session sees the whole tree, at one server.
-    fn connect_to(&self, server: usize) -> Connect {
+    fn connect_to(&self, server: usize) -> ClientBuilder {
         Client::connect(&self.ensemble.addr(server).to_string())
     }
 
@@ -87,7 +87,7 @@ impl Scene {
 }
 
 /// Whether everything is to be tried, and often.
-pub fn is_whole() -> bool {
+pub fn is_full_run() -> bool {
     std::env::var("ROOKEEPER_CLIENT").is_ok_and(|which| which == "all")
 }
 
@@ -105,10 +105,8 @@ fn settings(folder: &Path) -> Settings {
 
 /// Waits for something that comes by itself.
 async fn within<T>(what: &str, future: impl Future<Output = T>) -> Result<T> {
-    let patience = std::time::Duration::from_secs(30);
-    tokio::time::timeout(patience, future)
-        .await
-        .with_context(|| format!("{what}: it does not come"))
+    let limit = std::time::Duration::from_secs(30);
+    tokio::time::timeout(limit, future).await.with_context(|| format!("{what}: it does not come"))
 }
 
 /// What must be.

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use rookeeper_client::{
-    Acl, Create, CreateError, Delete, DeleteError, Done, ErrorCode, Failure, Id, MultiError, Perms,
-    ReadError, Set, SetAclError, SetError, State,
+    Acl, Create, CreateError, Delete, DeleteError, ErrorCode, Id, MultiError, OpResult, Perms,
+    ReadError, RequestError, Set, SetAclError, SetError, State,
 };
 
-use super::{Scene, block_on, expect};
+use super::{Fixture, block_on, expect};
 
-pub fn each_does_what_it_says(scene: &mut Scene) -> Result<()> {
+pub fn basic_operations_work(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
-        let client = scene.connect().await?;
+        let client = fixture.connect().await?;
         let created = client.create("/a", b"1").await?;
         expect(&created.path, &"/a".to_owned())?;
         expect(&client.exists("/a").await?, &Some(created.stat))?;
@@ -54,7 +54,7 @@ pub fn each_does_what_it_says(scene: &mut Scene) -> Result<()> {
         expect(&client.status().state, &State::Closed)?;
         ensure!(client.get("/a").await.is_err(), "it goes on");
         // What was ephemeral is gone once the end is confirmed.
-        let after = scene.connect().await?;
+        let after = fixture.connect().await?;
         after.sync("/").await?;
         ensure!(
             !after.children("/a").await?.names.iter().any(|name| name.starts_with("n-")),
@@ -64,9 +64,9 @@ pub fn each_does_what_it_says(scene: &mut Scene) -> Result<()> {
     })
 }
 
-pub fn errors_are_told_apart(scene: &mut Scene) -> Result<()> {
+pub fn errors_have_distinct_variants(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
-        let client = scene.connect().await?;
+        let client = fixture.connect().await?;
         client.create("/a", b"").await?;
         client.create("/a/b", b"").ephemeral().await?;
         let refused = |outcome: Result<_, CreateError>| outcome.map(|_| ());
@@ -78,13 +78,13 @@ pub fn errors_are_told_apart(scene: &mut Scene) -> Result<()> {
         )?;
         expect(&refused(client.create("/c", b"").acl(&[]).await), &Err(CreateError::InvalidAcl))?;
         let both = client.create("/c", b"").container().sequential().await;
-        expect(&refused(both), &Err(Failure::Refused(ErrorCode::BadArguments).into()))?;
+        expect(&refused(both), &Err(RequestError::Refused(ErrorCode::BadArguments).into()))?;
         // TTLs are off.
         let short = client.create("/c", b"").ttl(Duration::from_secs(9)).await;
-        ensure!(matches!(short, Err(CreateError::Failed(Failure::Refused(_)))), "{short:?}");
+        ensure!(matches!(short, Err(CreateError::Failed(RequestError::Refused(_)))), "{short:?}");
         let invalid = client.create("/c/", b"").await;
         ensure!(
-            matches!(invalid, Err(CreateError::Failed(Failure::InvalidPath { .. }))),
+            matches!(invalid, Err(CreateError::Failed(RequestError::InvalidPath { .. }))),
             "{invalid:?}"
         );
 
@@ -102,9 +102,9 @@ pub fn errors_are_told_apart(scene: &mut Scene) -> Result<()> {
     })
 }
 
-pub fn a_multi_is_whole_or_nothing(scene: &mut Scene) -> Result<()> {
+pub fn multi_is_atomic(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
-        let client = scene.connect().await?;
+        let client = fixture.connect().await?;
         let whole = client
             .multi()
             .create(Create::new("/a", b"1"))
@@ -114,8 +114,14 @@ pub fn a_multi_is_whole_or_nothing(scene: &mut Scene) -> Result<()> {
             .create(Create::new("/gone", b""))
             .delete(Delete::new("/gone"))
             .await?;
-        let [Done::Created(a), Done::Checked, Done::Set(stat), Done::Created(n), _, Done::Deleted] =
-            whole.as_slice()
+        let [
+            OpResult::Created(a),
+            OpResult::Checked,
+            OpResult::Set(stat),
+            OpResult::Created(n),
+            _,
+            OpResult::Deleted,
+        ] = whole.as_slice()
         else {
             anyhow::bail!("{whole:?}");
         };
@@ -129,18 +135,18 @@ pub fn a_multi_is_whole_or_nothing(scene: &mut Scene) -> Result<()> {
     })
 }
 
-pub fn who_may_read_it(scene: &mut Scene) -> Result<()> {
+pub fn acls_require_credentials(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
-        let owner = scene.connect().credentials("digest", b"user:password").await?;
+        let owner = fixture.connect().credentials("digest", b"user:password").await?;
         let mine = [Acl { perms: Perms::ALL, id: Id::new("auth", "") }];
         owner.create("/mine", b"secret").acl(&mine).await?;
-        let other = scene.connect().await?;
+        let other = fixture.connect().await?;
         other.sync("/").await?;
         expect(&other.get("/mine").await, &Err(ReadError::NoAuth))?;
         other.authenticate("digest", b"user:password");
         expect(&other.get("/mine").await?.data, &b"secret".to_vec())?;
         // Nobody knows such a scheme.
-        let refused = scene.connect().credentials("unheard-of", b"").await;
+        let refused = fixture.connect().credentials("unheard-of", b"").await;
         ensure!(refused.is_err(), "it is let in");
         Ok(())
     })

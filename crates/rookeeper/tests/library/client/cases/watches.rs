@@ -3,27 +3,30 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::knife::{Cut, Knife};
+use compat::connection_cutter::{ConnectionCutter, Cut};
 use rookeeper_client::{Event, EventKind};
 
-use super::{Scene, block_on, expect, is_whole, within};
+use super::{Fixture, block_on, expect, is_full_run, within};
 
 /// What an event says, without the transaction, which only servers since 3.9 name.
-fn shown(event: Option<Event>) -> Option<(EventKind, String)> {
+fn kind_and_path(event: Option<Event>) -> Option<(EventKind, String)> {
     event.map(|event| (event.kind, event.path))
 }
 
-fn told(kind: EventKind, path: &str) -> Option<(EventKind, String)> {
+fn expected_event(kind: EventKind, path: &str) -> Option<(EventKind, String)> {
     Some((kind, path.to_owned()))
 }
 
-pub fn one_change_is_told_once(scene: &mut Scene) -> Result<()> {
+pub fn one_shot_watches_fire_once(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
-        let (client, other) = (scene.connect().await?, scene.connect().await?);
+        let (client, other) = (fixture.connect().await?, fixture.connect().await?);
         let (absent, mut created) = client.exists_and_watch("/a").await?;
         expect(&absent, &None)?;
         other.create("/a", b"1").await?;
-        expect(&shown(within("a create", created.next()).await?), &told(EventKind::Created, "/a"))?;
+        expect(
+            &kind_and_path(within("a create", created.next()).await?),
+            &expected_event(EventKind::Created, "/a"),
+        )?;
         expect(&created.next().await, &None)?;
 
         client.sync("/").await?;
@@ -34,21 +37,21 @@ pub fn one_change_is_told_once(scene: &mut Scene) -> Result<()> {
         other.set("/a", b"2").await?;
         for watch in [&mut first, &mut second] {
             let event = within("a change", watch.next()).await?;
-            expect(&shown(event), &told(EventKind::DataChanged, "/a"))?;
+            expect(&kind_and_path(event), &expected_event(EventKind::DataChanged, "/a"))?;
             expect(&watch.next().await, &None)?;
         }
         let event = within("a child", children.next()).await?;
-        expect(&shown(event), &told(EventKind::ChildrenChanged, "/a"))?;
+        expect(&kind_and_path(event), &expected_event(EventKind::ChildrenChanged, "/a"))?;
         ensure!(client.get_and_watch("/x").await.is_err(), "there is no such znode");
         Ok(())
     })
 }
 
-pub fn all_changes_are_told_always(scene: &mut Scene) -> Result<()> {
+pub fn persistent_watches_report_every_change(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
-        let (client, other) = (scene.connect().await?, scene.connect().await?);
+        let (client, other) = (fixture.connect().await?, fixture.connect().await?);
         let mut flat = client.watch("/a").await?;
-        let mut deep = client.watch_subtree("/").await?;
+        let mut recursive = client.watch_subtree("/").await?;
         other.create("/a", b"").await?;
         other.create("/a/b", b"").await?;
         other.set("/a/b", b"1").await?;
@@ -57,7 +60,10 @@ pub fn all_changes_are_told_always(scene: &mut Scene) -> Result<()> {
         other.delete("/a").await?;
         use EventKind::{ChildrenChanged, Created, DataChanged, Deleted};
         for kind in [Created, ChildrenChanged, DataChanged, ChildrenChanged, Deleted] {
-            expect(&shown(within("a change", flat.next()).await?), &told(kind, "/a"))?;
+            expect(
+                &kind_and_path(within("a change", flat.next()).await?),
+                &expected_event(kind, "/a"),
+            )?;
         }
         for (kind, path) in [
             (Created, "/a"),
@@ -67,7 +73,10 @@ pub fn all_changes_are_told_always(scene: &mut Scene) -> Result<()> {
             (Deleted, "/a/b"),
             (Deleted, "/a"),
         ] {
-            expect(&shown(within("a change below", deep.next()).await?), &told(kind, path))?;
+            expect(
+                &kind_and_path(within("a change below", recursive.next()).await?),
+                &expected_event(kind, path),
+            )?;
         }
         client.close().await;
         expect(&flat.next().await, &None)
@@ -75,54 +84,58 @@ pub fn all_changes_are_told_always(scene: &mut Scene) -> Result<()> {
 }
 
 /// The server says how many watches it keeps.
-pub fn what_is_dropped_is_forgotten(scene: &mut Scene) -> Result<()> {
+pub fn dropped_watches_are_removed(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
-        let client = scene.connect_to(0).await?;
-        let path = |name: &str| format!("{}{name}", scene.root);
+        let client = fixture.connect_to(0).await?;
+        let path = |name: &str| format!("{}{name}", fixture.root);
         client.create(&path("/a"), b"").await?;
         let (_, first) = client.get_and_watch(&path("/a")).await?;
         let (_, second) = client.get_and_watch(&path("/a")).await?;
         let (_, absent) = client.exists_and_watch(&path("/x")).await?;
-        let always = client.watch(&path("/a")).await?;
-        let deep = client.watch_subtree(&path("/a")).await?;
+        let persistent = client.watch(&path("/a")).await?;
+        let recursive = client.watch_subtree(&path("/a")).await?;
         let watched = || -> Result<bool> {
-            let paths = scene.ensemble.servers[0].word("wchp")?;
+            let paths = fixture.ensemble.servers[0].four_letter("wchp")?;
             Ok(paths.contains(&path("/a")) || paths.contains(&path("/x")))
         };
         drop(first);
         client.sync("/").await?;
         ensure!(watched()?, "the second still listens");
-        drop((second, absent, always, deep));
+        drop((second, absent, persistent, recursive));
         client.sync("/").await?;
-        ensure!(!watched()?, "the server still has {}", scene.ensemble.servers[0].word("wchp")?);
+        ensure!(
+            !watched()?,
+            "the server still has {}",
+            fixture.ensemble.servers[0].four_letter("wchp")?
+        );
         Ok(())
     })
 }
 
 /// Each change is told once, however often the connection breaks meanwhile.
-pub fn no_watch_is_lost_or_doubled(scene: &mut Scene) -> Result<()> {
-    let breaks_wanted = if is_whole() { 1000 } else { 200 };
+pub fn watches_fire_once_across_reconnects(fixture: &mut Fixture) -> Result<()> {
+    let disconnects_min = if is_full_run() { 1000 } else { 200 };
     block_on(async {
-        let knife = Knife::default();
-        let client = scene.connect().runtime(std::sync::Arc::new(knife.clone())).await?;
-        let other = scene.connect().await?;
+        let cutter = ConnectionCutter::default();
+        let client = fixture.connect().runtime(std::sync::Arc::new(cutter.clone())).await?;
+        let other = fixture.connect().await?;
         let before = client.status().connections;
-        for number in 0..breaks_wanted {
+        for number in 0..disconnects_min {
             let path = format!("/{number}");
             let (_, mut created) = client.exists_and_watch(&path).await?;
             let (_, mut children) = client.children_and_watch("/").await?;
-            knife.cut(Cut::Read(0));
+            cutter.cut(Cut::Read(0));
             // Before, while, or after it is back.
             tokio::time::sleep(Duration::from_micros(100 * (number % 30))).await;
             other.create(&path, b"").await?;
             let event = within("a create", created.next()).await?;
-            expect(&shown(event), &told(EventKind::Created, &path))?;
+            expect(&kind_and_path(event), &expected_event(EventKind::Created, &path))?;
             let event = within("a child", children.next()).await?;
-            expect(&shown(event), &told(EventKind::ChildrenChanged, "/"))?;
+            expect(&kind_and_path(event), &expected_event(EventKind::ChildrenChanged, "/"))?;
             expect(&created.next().await, &None)?;
         }
-        let breaks = client.status().connections - before;
-        ensure!(breaks >= breaks_wanted, "only {breaks} breaks");
+        let disconnects = client.status().connections - before;
+        ensure!(disconnects >= disconnects_min, "only {disconnects} breaks");
         client.get("/0").await.context("the last reads")?;
         Ok(())
     })

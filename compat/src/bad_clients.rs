@@ -1,0 +1,65 @@
+//! Connections that want nothing good: half of a frame, garbage, other protocols, or nothing at all.
+
+use std::io::{self, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use rustix::process::{Resource, getrlimit, setrlimit};
+
+/// Files that this process needs for other things.
+const OWN_FILES: usize = 1000;
+
+/// Lets this process have as many files as it may; how many strangers that makes, but no more than `wanted`.
+///
+/// # Errors
+/// When the system refuses.
+pub fn raise_file_limit(wanted: usize) -> io::Result<usize> {
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = limit.maximum;
+    setrlimit(Resource::Nofile, limit)?;
+    let files =
+        limit.maximum.map_or(usize::MAX, |most| usize::try_from(most).unwrap_or(usize::MAX));
+    Ok(files.saturating_sub(OWN_FILES).min(wanted))
+}
+
+/// Connects and behaves badly, in one of several ways.
+///
+/// # Errors
+/// When the server does not take the connection.
+pub fn connect_bad_client(server: SocketAddr, number: usize) -> io::Result<TcpStream> {
+    let mut stream = TcpStream::connect(server)?;
+    let payload: &[u8] = match number % 8 {
+        0 => b"",
+        1 => b"\0\0\0\x2d\0\0",
+        2 => &[0xff; 64],
+        3 => b"\x7f\xff\xff\xffall of it",
+        4 => b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
+        5 => b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
+        6 => b"\0\0\0\0",
+        _ => b"\0",
+    };
+    // It may have hung up already.
+    let _ = stream.write_all(payload);
+    Ok(stream)
+}
+
+/// Has so many strangers come within this time, evenly; they stay as long as what is returned.
+///
+/// # Errors
+/// When the server does not take a connection.
+pub fn connect_bad_clients(
+    server: SocketAddr,
+    count: usize,
+    within: Duration,
+) -> io::Result<Vec<TcpStream>> {
+    let begun = Instant::now();
+    let share = within / u32::try_from(count.max(1)).unwrap_or(u32::MAX);
+    let mut streams = Vec::with_capacity(count);
+    for number in 0..count {
+        let due = share * u32::try_from(number).unwrap_or(u32::MAX);
+        thread::sleep(due.saturating_sub(begun.elapsed()));
+        streams.push(connect_bad_client(server, number)?);
+    }
+    Ok(streams)
+}

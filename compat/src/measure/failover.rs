@@ -1,0 +1,63 @@
+//! What clients notice when a leader goes.
+
+use std::collections::BTreeSet;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+
+use super::row::FailoverCause;
+use crate::availability_probe::AvailabilityProbe;
+use crate::client::Session;
+use crate::ensemble::Ensemble;
+
+/// How long there are writes before the leader goes, and at least once it has gone.
+const MARGIN: Duration = Duration::from_millis(500);
+
+/// An epoch that is about to be used up is so within this time.
+const EPOCH_DEADLINE: Duration = Duration::from_secs(60);
+
+/// The longest time between two acknowledged writes of one client.
+///
+/// # Errors
+/// When the leader does not go, or nobody takes over.
+pub(super) fn longest_pause(
+    ensemble: &mut Ensemble,
+    leader: usize,
+    cause: FailoverCause,
+) -> Result<Duration> {
+    let count = ensemble.servers.len();
+    // It begins at the next one, which follows.
+    let probe = AvailabilityProbe::start(
+        (1..=count).map(|n| ensemble.addr((leader + n) % count)).collect(),
+    );
+    thread::sleep(MARGIN);
+    let server = &mut ensemble.servers[leader];
+    match cause {
+        FailoverCause::Killed => server.kill9()?,
+        FailoverCause::Terminated => server.terminate().map(drop)?,
+        FailoverCause::ZxidRollover => wait_for_new_epoch(ensemble)?,
+        FailoverCause::RollingRestart => {
+            for member in (leader..leader + count).map(|n| n % count) {
+                ensemble.servers[member].terminate()?;
+                ensemble.servers[member].respawn()?;
+                ensemble.wait_until_serving()?;
+            }
+        }
+    }
+    probe.longest_pause(Instant::now() + MARGIN)
+}
+
+fn wait_for_new_epoch(ensemble: &Ensemble) -> Result<()> {
+    let epoch = || {
+        let mut session = Session::open(ensemble.addr(0), 10_000).ok()?;
+        session.exists("/", false).ok().map(|_| session.last_zxid.epoch())
+    };
+    let (end, mut seen) = (Instant::now() + EPOCH_DEADLINE, BTreeSet::new());
+    while seen.len() < 2 {
+        ensure!(Instant::now() < end, "the epoch does not end: {seen:?}");
+        seen.extend(epoch());
+        thread::sleep(MARGIN);
+    }
+    Ok(())
+}

@@ -1,0 +1,79 @@
+//! How the network between the members of an ensemble comes apart.
+
+use std::time::Duration;
+
+use crate::quorum_proxy::Link;
+
+/// Twice what it may take until writes are back, with ticks of 500 ms: `syncLimit` to notice, and `initLimit` for an election and the way to a new leader.
+pub const PAUSE_MAX: Duration = Duration::from_millis(2 * (2500 + 5000));
+
+/// How a network comes apart. The leader is 0, the others follow; 2 is always among those who still make a majority.
+#[derive(Debug)]
+pub struct Partition {
+    /// In words.
+    pub description: &'static str,
+    /// The latter do not hear the former.
+    parts: [&'static [usize]; 2],
+    /// Nor the other way.
+    pub both_ways: bool,
+    /// Whether the leader goes on.
+    pub leader_stays: bool,
+}
+
+impl Partition {
+    const fn new(
+        what: &'static str,
+        parts: [&'static [usize]; 2],
+        leader_stays: bool,
+    ) -> Partition {
+        Partition { description: what, parts, both_ways: true, leader_stays }
+    }
+
+    const fn one_way(self) -> Partition {
+        Partition { both_ways: false, ..self }
+    }
+
+    /// Who is not heard by whom.
+    #[must_use]
+    pub fn blocked_links(&self, members: &[usize]) -> Vec<Link> {
+        let [some, others] = self.parts;
+        let links =
+            some.iter().flat_map(|from| others.iter().map(|to| (members[*from], members[*to])));
+        let back = |(from, to): Link| {
+            [(from, to), (to, from)].into_iter().take(1 + usize::from(self.both_ways))
+        };
+        links.flat_map(back).collect()
+    }
+
+    /// Who will give up serving, until the network is whole.
+    #[must_use]
+    pub fn excluded_members(&self, members: &[usize]) -> Vec<usize> {
+        let (leaders, other) = match self.parts {
+            [leaders @ [0, ..], other] | [other, leaders @ [0, ..]] => (leaders, other),
+            _ => return Vec::new(),
+        };
+        let places = if self.leader_stays { other } else { leaders };
+        places.iter().map(|place| members[*place]).collect()
+    }
+}
+
+/// Every way in which three come apart and keep a majority.
+pub const OF_THREE: &[Partition] = &[
+    Partition::new("the leader is alone", [&[0], &[1, 2]], false),
+    Partition::new("a follower is alone", [&[1], &[0, 2]], true),
+    Partition::new("nobody hears the leader", [&[0], &[1, 2]], false).one_way(),
+    Partition::new("the leader hears nobody", [&[1, 2], &[0]], false).one_way(),
+    Partition::new("nobody hears a follower", [&[1], &[0, 2]], true).one_way(),
+    Partition::new("a follower hears nobody", [&[0, 2], &[1]], true).one_way(),
+    Partition::new("the followers do not hear each other", [&[1], &[2]], true),
+    Partition::new("the leader and a follower have the third between them", [&[0], &[1]], true),
+];
+
+/// Some of five.
+pub const OF_FIVE: &[Partition] = &[
+    Partition::new("the leader and another are by themselves", [&[0, 1], &[2, 3, 4]], false),
+    Partition::new("two followers are by themselves", [&[1, 3], &[0, 2, 4]], true),
+    Partition::new("two halves have one server between them", [&[0, 1], &[3, 4]], true),
+    Partition::new("three do not hear the leader and another", [&[0, 1], &[2, 3, 4]], false)
+        .one_way(),
+];

@@ -1,0 +1,260 @@
+//! Ensembles as people set them up to see what they do.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{BufRead, BufReader, Read};
+use std::process::{Child, ChildStdout, Command, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use compat::client::{Session, encoded};
+use compat::ensemble::Ensemble;
+use compat::load;
+use compat::workspace;
+use compat::{Kind, Release, four_letter_word, ports};
+use rustix::process::{Pid, Signal, kill_process};
+use wire::{CreateMode, OpCode, PathRequest};
+
+use crate::ours;
+
+/// How far `rookeeper ensemble` puts the ports apart by which servers reach each other.
+const DISTANCES: [u16; 2] = [707, 1707];
+
+/// A command in a terminal that Ctrl-C is pressed in.
+struct Terminal(Child);
+
+impl Terminal {
+    fn press_ctrl_c(&self) -> Result<()> {
+        Ok(kill_process(Pid::from_child(&self.0), Signal::INT)?)
+    }
+}
+
+impl Drop for Terminal {
+    fn drop(&mut self) {
+        // It has ended already, unless the test has failed.
+        if matches!(self.0.try_wait(), Ok(None)) {
+            let _ = self.press_ctrl_c();
+            let _ = self.0.wait();
+        }
+    }
+}
+
+fn spawn_ensemble(
+    port: u16,
+    folder: &std::path::Path,
+    with_java: bool,
+) -> Result<(Terminal, BufReader<ChildStdout>)> {
+    let mut command = Command::new(workspace::binary());
+    command.args(["ensemble", "--observers", "1", "--port", &port.to_string(), "--dir"]);
+    command.arg(folder);
+    if with_java {
+        command.arg("--java").arg(workspace::cache().join("java").join(Release::V3_9.line()));
+    }
+    let mut child = command.stdout(Stdio::piped()).spawn()?;
+    let stdout = child.stdout.take().context("it says nothing")?;
+    Ok((Terminal(child), BufReader::new(stdout)))
+}
+
+#[test]
+fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let port = ports::free_with(4, &DISTANCES);
+    for is_first in [true, false] {
+        // The second time one of Apache's goes on with the files of one of ours.
+        let (mut terminal, mut stdout) = spawn_ensemble(port, folder.path(), !is_first)?;
+        let mut line = String::new();
+        stdout.read_line(&mut line)?;
+        let addresses =
+            line.strip_prefix("clients connect to ").and_then(|rest| rest.split_once(';'));
+        let (addresses, _) = addresses.with_context(|| line.clone())?;
+        let addresses = addresses.split(',').map(str::parse).collect::<Result<Vec<_>, _>>()?;
+        ensure!(addresses.len() == 4, "{line}");
+
+        let mut roles = Vec::new();
+        for address in &addresses {
+            let end = Instant::now() + Duration::from_secs(30);
+            let role = loop {
+                let served = four_letter_word(*address, "srvr").unwrap_or_default();
+                if let Some(role) = served.lines().find_map(|line| line.strip_prefix("Mode: ")) {
+                    break role.to_owned();
+                }
+                ensure!(Instant::now() < end, "{address} does not serve: {served}");
+                thread::sleep(Duration::from_millis(10));
+            };
+            roles.push(role);
+        }
+        ensure!(roles.pop().as_deref() == Some("observer"), "the last one has no vote");
+        let third = four_letter_word(addresses[2], "srvr")?;
+        ensure!(third.contains("rookeeper") == is_first, "{third}");
+        roles.sort();
+        ensure!(roles == ["follower", "follower", "leader"], "{roles:?}");
+
+        let mut first = Session::open(addresses[0], 30_000)?;
+        if is_first {
+            first.create("/kept", b"", CreateMode::Persistent)?;
+        }
+        let mut last = Session::open(addresses[3], 30_000)?;
+        let sync = encoded(&PathRequest { path: "/".into() });
+        last.call(OpCode::Sync, &sync)?.into_body()?;
+        ensure!(last.exists("/kept", false)?.is_some(), "what is in the folder is used again");
+        let written =
+            last.create("/through-the-observer", b"", CreateMode::PersistentSequential)?;
+        first.set_data(&written, b"all have it")?;
+
+        terminal.press_ctrl_c()?;
+        let mut rest = String::new();
+        stdout.read_to_string(&mut rest)?;
+        ensure!(terminal.0.wait()?.success(), "{rest}");
+        ensure!(rest.matches("has ended: exit status").count() == 4, "{rest}");
+    }
+    Ok(())
+}
+
+#[test]
+fn four_letter_words_match_java_in_every_role() -> Result<()> {
+    /// C-043
+    const LEFT_OUT: [&str; 2] = ["_learner_handler_qp_", "_zookeeper_write_per_namespace"];
+    const EQUAL: [&str; 12] = [
+        "zk_observer_master_id",
+        "zk_server_state",
+        "zk_peer_state",
+        "zk_quorum_size",
+        "zk_learners",
+        "zk_synced_followers",
+        "zk_synced_observers",
+        "zk_synced_non_voting_followers",
+        "zk_pending_syncs",
+        "zk_last_proposal_size",
+        "zk_min_proposal_size",
+        "zk_max_proposal_size",
+    ];
+    let (ours, java) = (words(Kind::under_test())?, words(Kind::Java(Release::V3_9))?);
+    for (ours, java) in ours.iter().zip(&java) {
+        assert_eq!(ours.outlines, java.outlines);
+    }
+    let (ours, java) = (ours.map(|status| status.rows), java.map(|status| status.rows));
+    ensure!(EQUAL.iter().all(|name| java.iter().any(|it| it.contains_key(*name))), "{java:?}");
+    for (ours, java) in ours.iter().zip(&java) {
+        let status =
+            |rows: &BTreeMap<String, String>| EQUAL.map(|name| (name, rows.get(name).cloned()));
+        assert_eq!(status(ours), status(java));
+        let required = java.keys().filter(|name| !LEFT_OUT.iter().any(|part| name.contains(part)));
+        let missing: Vec<_> = required.filter(|name| !ours.contains_key(*name)).collect();
+        ensure!(missing.is_empty(), "{missing:?}");
+    }
+    Ok(())
+}
+
+/// What a member tells.
+struct MemberStatus {
+    /// Of `mntr`.
+    rows: BTreeMap<String, String>,
+    /// Of `stat`, `cons` and `dump`.
+    outlines: Vec<BTreeSet<String>>,
+}
+
+/// The kinds of lines that a text has: values are left out, and so are lines that come and go with the time and with who asks.
+fn outline(text: &str) -> BTreeSet<String> {
+    let is_volatile = |line: &str| {
+        let is_own_connection = line.contains("queued=") && !line.contains("sid=");
+        is_own_connection
+            || ["version:", " expire at ", "ip: "].iter().any(|part| line.contains(part))
+    };
+    let is_value = |word: &str| {
+        word.starts_with(|first: char| first.is_ascii_digit()) || word == word.to_uppercase()
+    };
+    let kind = |line: &str| {
+        let words = line.split(|it: char| !it.is_ascii_alphanumeric());
+        words.filter(|word| !is_value(word)).collect::<Vec<_>>().join(" ")
+    };
+    text.lines()
+        .filter(|line| !is_volatile(line))
+        .map(kind)
+        .filter(|kind| !kind.is_empty())
+        .collect()
+}
+
+/// What a leader, its follower and an observer tell, behind one write.
+fn words(kind: Kind) -> Result<[MemberStatus; 3]> {
+    let folder = tempfile::tempdir()?;
+    let all = Ensemble::start_with_observers(&vec![kind; 3], folder.path(), load::settings, 1)?;
+    let leader = all.leader()?;
+    let mut session = Session::open(all.addr(1 - leader), 30_000)?;
+    session.create("/written", b"once", CreateMode::Persistent)?;
+    let status = |member: usize| {
+        let server = &all.servers[member];
+        let text = server.four_letter("mntr")?;
+        let rows = text.lines().filter_map(|line| line.split_once('\t'));
+        let rows = rows.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        let outlines = ["stat", "cons", "dump"].map(|word| Ok(outline(&server.four_letter(word)?)));
+        anyhow::Ok(MemberStatus { rows, outlines: outlines.into_iter().collect::<Result<_>>()? })
+    };
+    Ok([status(leader)?, status(1 - leader)?, status(2)?])
+}
+
+#[test]
+fn leader_serves_no_refuses_clients() -> Result<()> {
+    check_leader_serves("no", false)
+}
+
+#[test]
+fn leader_serves_false_accepts_clients() -> Result<()> {
+    check_leader_serves("false", true)
+}
+
+/// `leaderServes=no`, in the words that Java takes for it: anything else means that it does.
+fn check_leader_serves(word: &str, serves: bool) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let settings = |folder: &std::path::Path| {
+        load::settings(folder).property(format!("zookeeper.leaderServes={word}"))
+    };
+    let ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let leader = ensemble.leader()?;
+    let mut session = Session::open(ensemble.addr((leader + 1) % 3), 30_000)?;
+    session.create("/through-another", b"", CreateMode::Persistent)?;
+    let served = Session::open(ensemble.addr(leader), 30_000);
+    ensure!(served.is_ok() == serves, "leaderServes={word}: {served:?}");
+    Ok(())
+}
+
+#[test]
+fn weights_decide_the_quorum() -> Result<()> {
+    check_weighted_quorum(Kind::under_test())
+}
+
+#[test]
+fn weights_decide_the_quorum_with_an_apache_member() -> Result<()> {
+    check_weighted_quorum(Kind::Java(Release::V3_9))
+}
+
+/// One group in which the first server has more than half of the votes: it decides alone, and nobody decides without it.
+fn check_weighted_quorum(first: Kind) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let settings = |folder: &std::path::Path| {
+        let settings = load::settings(folder).line("tickTime=500").line("group.1=1:2:3");
+        settings.line("weight.1=3").line("weight.2=1").line("weight.3=1")
+    };
+    let kinds = [&[first][..], &ours(2)].concat();
+    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings)?;
+    for other in [1, 2] {
+        ensemble.servers[other].kill9()?;
+    }
+    ensemble.read(0)?;
+    Session::open(ensemble.addr(0), 30_000)?.create("/alone", b"", CreateMode::Persistent)?;
+    for other in [1, 2] {
+        ensemble.servers[other].respawn()?;
+    }
+    ensemble.wait_until_serving()?;
+    for other in [1, 2] {
+        let there = ensemble.read(other)?.contains_key("/alone");
+        ensure!(there, "server {} lacks what the first has decided", other + 1);
+    }
+    ensemble.servers[0].kill9()?;
+    ensemble.wait_until_not_serving(&[1, 2])?;
+    // For as long as five elections would take.
+    let end = Instant::now() + Duration::from_secs(1);
+    while Instant::now() < end {
+        ensure!(Session::open(ensemble.addr(2), 30_000).is_err(), "the light ones go on alone");
+    }
+    Ok(())
+}

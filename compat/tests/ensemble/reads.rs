@@ -1,0 +1,140 @@
+//! What readers see while servers die: a read behind a sync shows all that was acknowledged anywhere, and nobody sees time going backwards.
+
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicUsize, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use compat::client::{Session, encoded};
+use compat::ensemble::Ensemble;
+use wire::{CreateMode, OpCode, PathRequest};
+
+use crate::ours;
+
+/// Each of them is a leader twice, and then a follower.
+const KILLS: usize = 9;
+
+/// Reads that are right before a server is killed, and again before it comes back.
+const READS: usize = 300;
+
+/// The znode that is written and read.
+const PATH: &str = "/counted";
+
+/// How long a server may take for an answer before another is tried.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The pause before the next server is tried, and between two looks at how far readers are.
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// What the writer and the readers know of each other.
+#[derive(Default)]
+struct Progress {
+    /// The newest version that is acknowledged.
+    version: AtomicI32,
+    reads: AtomicUsize,
+    stop: AtomicBool,
+}
+
+impl Progress {
+    /// Waits until so many more reads were right.
+    fn wait_for_reads(&self) -> Result<()> {
+        let (goal, end) =
+            (self.reads.load(Ordering::SeqCst) + READS, Instant::now() + 20 * REQUEST_TIMEOUT);
+        while self.reads.load(Ordering::SeqCst) < goal {
+            ensure!(!self.stop.load(Ordering::SeqCst), "a reader has seen what it must not see");
+            ensure!(Instant::now() < end, "nobody can read any more");
+            thread::sleep(POLL_INTERVAL);
+        }
+        Ok(())
+    }
+
+    /// Keeps a session, at one server after the other, until all is over or `work` has failed.
+    /// `work` returns as soon as a request gets no answer.
+    fn run_client(
+        &self,
+        servers: &[SocketAddr],
+        mut work: impl FnMut(&mut Session) -> Result<()>,
+    ) -> Result<()> {
+        let mut session = Session::open(servers[0], 60_000)?;
+        for server in servers.iter().cycle() {
+            if self.stop.load(Ordering::SeqCst) {
+                break;
+            }
+            // It may be dead, or behind what this client has seen.
+            if let Ok(renewed) = session.reconnect(*server) {
+                session = renewed;
+                session.connection.set_timeout(REQUEST_TIMEOUT)?;
+                work(&mut session).inspect_err(|_| self.stop.store(true, Ordering::SeqCst))?;
+            }
+            thread::sleep(POLL_INTERVAL);
+        }
+        Ok(())
+    }
+
+    fn write(&self, session: &mut Session) {
+        while !self.stop.load(Ordering::SeqCst)
+            && let Ok(stat) = session.set_data(PATH, b"")
+        {
+            self.version.fetch_max(stat.version, Ordering::SeqCst);
+        }
+    }
+
+    /// Returns when the server is gone.
+    fn read(&self, session: &mut Session, seen: &mut i32) -> Result<()> {
+        let sync = encoded(&PathRequest { path: PATH.into() });
+        while !self.stop.load(Ordering::SeqCst) {
+            let acknowledged = self.version.load(Ordering::SeqCst);
+            let synced = session.call(OpCode::Sync, &sync).and_then(|reply| reply.into_body());
+            let Ok(found) = synced.and_then(|_| session.exists(PATH, false)) else { break };
+            let version = found.context("it is gone")?.version;
+            ensure!(version >= acknowledged, "{version} is there, {acknowledged} was acknowledged");
+            ensure!(version >= *seen, "{version} is there, {seen} was there before");
+            *seen = version;
+            self.reads.fetch_add(1, Ordering::SeqCst);
+        }
+        Ok(())
+    }
+}
+
+#[test]
+fn synced_reads_see_acknowledged_writes_through_kills() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
+    Session::open(ensemble.addr(0), 30_000)?.create(PATH, b"", CreateMode::Persistent)?;
+    let progress = Progress::default();
+    let from = |first: usize| (0..3).map(|n| ensemble.addr((first + n) % 3)).collect::<Vec<_>>();
+    let servers = [0, 1, 2].map(from);
+    thread::scope(|scope| {
+        let (progress, at_first) = (&progress, &servers[0]);
+        let write = |session: &mut Session| {
+            progress.write(session);
+            Ok(())
+        };
+        let mut clients = vec![scope.spawn(move || progress.run_client(at_first, write))];
+        for servers in &servers {
+            let mut seen = 0;
+            let read = move |session: &mut Session| progress.read(session, &mut seen);
+            clients.push(scope.spawn(move || progress.run_client(servers, read)));
+        }
+        let killed = kill(&mut ensemble, progress);
+        progress.stop.store(true, Ordering::SeqCst);
+        for client in clients {
+            client.join().expect("no client panics")?;
+        }
+        killed.with_context(|| ensemble.logs())
+    })
+}
+
+fn kill(ensemble: &mut Ensemble, progress: &Progress) -> Result<()> {
+    for kill in 0..KILLS {
+        progress.wait_for_reads()?;
+        let leader = ensemble.leader()?;
+        let victim = if kill % 3 == 2 { (leader + 1) % 3 } else { leader };
+        ensemble.servers[victim].kill9()?;
+        progress.wait_for_reads()?;
+        ensemble.servers[victim].respawn()?;
+        ensemble.wait_until_serving()?;
+    }
+    Ok(())
+}

@@ -1,0 +1,155 @@
+//! Members that come back with less than they had, or than the others have.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use compat::client::Session;
+use compat::ensemble::Ensemble;
+use compat::load::{self, BurstEnd, Load};
+use compat::workspace;
+use compat::{Kind, Release, Server};
+use tempfile::TempDir;
+use wire::CreateMode;
+
+use crate::{WORKERS, names, ours, wait_for_log};
+
+/// A new disk, say.
+#[test]
+fn wiped_server_resyncs_by_snapshot() -> Result<()> {
+    check_resync(|files| Ok(fs::remove_dir_all(files)?)).map(drop)
+}
+
+/// It says so, has no say before it is whole again, and keeps what was damaged.
+#[test]
+fn server_with_corrupt_log_resyncs_by_snapshot() -> Result<()> {
+    let mut bytes = Vec::new();
+    let folder = check_resync(|files| {
+        let logs = names(files, "log.")?;
+        let newest = files.join(logs.last().context("there is no log")?);
+        bytes = fs::read(&newest)?;
+        // In the first entry, behind the file's header.
+        bytes[60] ^= 1;
+        Ok(fs::write(newest, &bytes)?)
+    })?;
+    let mut kept = Vec::new();
+    for files in (1..=3).map(|n| folder.path().join(format!("{n}/data/version-2"))) {
+        kept.extend(names(&files, "replaced.log.")?.iter().map(|name| files.join(name)));
+    }
+    ensure!(kept.len() == 1 && fs::read(&kept[0])? == bytes, "{kept:?}");
+    Ok(())
+}
+
+/// A server that has run alone comes to an ensemble that has begun without it, as with Java: but what it had is still there.
+#[test]
+fn former_standalone_server_keeps_its_old_files() -> Result<()> {
+    let alone = tempfile::tempdir()?;
+    let server = Server::start(Kind::under_test(), &load::settings(alone.path()))?;
+    Session::open(server.addr(), 30_000)?.create("/mine", b"1", CreateMode::Persistent)?;
+    let written = server.data_dir().join("version-2");
+    drop(server);
+    let log = names(&written, "log.")?.pop().context("it has logged nothing")?;
+    let folder = check_resync(|files| {
+        fs::remove_dir_all(files)?;
+        fs::create_dir(files)?;
+        for name in names(&written, "log.")?.into_iter().chain(names(&written, "snapshot.")?) {
+            fs::copy(written.join(&name), files.join(&name))?;
+        }
+        Ok(())
+    })?;
+    let kept = |n| folder.path().join(format!("{n}/data/version-2/replaced.{log}"));
+    let kept = (1..=3).map(kept).find(|path| path.exists()).context("its log is gone")?;
+    ensure!(fs::read(kept)?.windows(5).any(|bytes| bytes == b"/mine"));
+    Ok(())
+}
+
+/// Something happens to the files of a server that is down, and it comes back. Returns the folder with all that is there then.
+fn check_resync(damage: impl FnOnce(&Path) -> Result<()>) -> Result<TempDir> {
+    let seed = workspace::seed()?;
+    let folder = tempfile::tempdir()?;
+    let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
+    let leader = ensemble.leader()?;
+    let mut load = Load::new(ensemble.addr(leader), WORKERS, seed)?;
+    let lost = (leader + 1) % 3;
+    // It has heard of what was written, so there is a log.
+    ensemble.read(lost)?;
+    ensemble.servers[lost].kill9()?;
+    load.burst(ensemble.addr(leader), 3000, BurstEnd::Drained, || Ok(()))?;
+    damage(&ensemble.servers[lost].data_dir().join("version-2"))?;
+    ensemble.servers[lost].respawn()?;
+    ensemble.wait_until_serving()?;
+    ensemble.assert_converged(&mut load)?;
+    let log_text = ensemble.servers[lost].log();
+    ensure!(log_text.contains("whole state was taken"), "{log_text}");
+    // It holds all that durably, and does without others' help the next time.
+    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
+    ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
+    ensemble.wait_until_serving()?;
+    ensemble.assert_converged(&mut load)?;
+    Ok(folder)
+}
+
+#[test]
+fn server_with_corrupt_epoch_resyncs_by_snapshot() -> Result<()> {
+    check_resync(|files| Ok(fs::write(files.join("currentEpoch"), [0xff])?)).map(drop)
+}
+
+/// With its epoch it would win against the one that has missed an election, and empty both others.
+#[test]
+fn server_with_only_epoch_files_does_not_vote_until_synced() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let (emptied, stale, whole) = (0, 1, 2);
+    let kinds = [Kind::under_test(), Kind::under_test(), Kind::Java(Release::V3_9)];
+    let mut ensemble = Ensemble::start(&kinds, folder.path())?;
+    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
+    [emptied, whole].into_iter().try_for_each(|it| ensemble.servers[it].respawn())?;
+    ensemble.wait_for_write(whole)?;
+    Session::open(ensemble.addr(whole), 30_000)?.create("/new", b"", CreateMode::Persistent)?;
+    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
+    let files = ensemble.servers[emptied].data_dir().join("version-2");
+    for name in names(&files, "")?.iter().filter(|name| !name.ends_with("Epoch")) {
+        fs::remove_file(files.join(name))?;
+    }
+    // Ours are a majority long before Apache's is there, and must wait for it.
+    ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
+    ensemble.wait_until_serving()?;
+    ensure!(ensemble.leader()? == whole, "another leads\n{}", ensemble.logs());
+    wait_for_log(&ensemble.servers[emptied], "[only-epochs]")?;
+    // Now there is no majority without it.
+    ensemble.servers[whole].kill9()?;
+    for member in [emptied, stale] {
+        ensemble.wait_for_write(member)?;
+        ensure!(Session::open(ensemble.addr(member), 30_000)?.exists("/new", false)?.is_some());
+    }
+    Ok(())
+}
+
+#[test]
+fn a_former_leader_syncs_from_the_log() -> Result<()> {
+    check_former_leader_syncs_from_log(Kind::under_test())
+}
+
+#[test]
+fn a_former_leader_restarted_as_apache_syncs_from_the_log() -> Result<()> {
+    check_former_leader_syncs_from_log(Kind::Java(Release::V3_9))
+}
+
+/// It has missed an election, and more than its leader remembers.
+fn check_former_leader_syncs_from_log(kind: Kind) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let settings = |folder: &Path| load::settings(folder).line("snapshotSizeFactor=0");
+    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let old = ensemble.leader()?;
+    ensemble.wait_for_write(old)?;
+    // Killed, it might not have logged anything yet: the others decide without it.
+    ensemble.servers[old].terminate()?;
+    let new = ensemble.leader()?;
+    let mut session = Session::open(ensemble.addr(new), 30_000)?;
+    session.create("/n", b"", CreateMode::Persistent)?;
+    (0..1000).try_for_each(|_| session.set_data("/n", b"more").map(drop))?;
+    ensemble.servers[old].restart_as(kind)?;
+    wait_for_log(&ensemble.servers[new], "got what it lacked from the log")?;
+    let seen = Session::open(ensemble.addr(old), 30_000)?.exists("/n", false)?;
+    ensure!(seen == session.exists("/n", false)?, "{seen:?}");
+    Ok(())
+}

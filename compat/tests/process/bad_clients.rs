@@ -1,0 +1,153 @@
+//! Ten thousand connections that want nothing good, and more clients than there are files for: whoever behaves is served
+//! all the same, and everything is given back.
+
+use std::fs;
+use std::net::{SocketAddr, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use compat::Server;
+use compat::bad_clients::{connect_bad_client, raise_file_limit};
+use compat::client::{Session, encoded, watch_body};
+use wire::{CreateMode, MultiHeader, OpCode};
+
+use crate::{folder, settings, start, wait_until};
+
+fn files(server: &Server) -> usize {
+    server.open_files().unwrap()
+}
+
+/// What the server holds in memory, in kilobytes.
+fn resident_kb(server: &Server) -> u64 {
+    server.usage().unwrap().rss_bytes >> 10
+}
+
+/// A session, and more watches than anybody needs.
+fn watch_everything(server: SocketAddr, number: usize) -> Session {
+    let mut session = Session::open(server, 30_000).unwrap();
+    for path in 0..200 {
+        session.queue(OpCode::Exists, &watch_body(&format!("/{number}/{path}"), true));
+    }
+    session.connection.flush().unwrap();
+    session
+}
+
+/// Says that it is over, even if that is because the test has failed.
+struct StopGuard<'a>(&'a AtomicBool);
+
+impl Drop for StopGuard<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Does something to a server while a client that behaves writes, reads and waits for a znode: that must not notice.
+pub(crate) fn with_healthy_client(server: &Server, disturb: impl FnOnce()) {
+    let mut client = Session::open(server.addr(), 30_000).unwrap();
+    let values = [("/n", vec![1]), ("/long", vec![2; 500_000])];
+    for (path, value) in &values {
+        client.create(path, value, CreateMode::Persistent).unwrap();
+    }
+    client.exists("/awaited", true).unwrap();
+    let stop = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let serving = scope.spawn(|| {
+            let mut served = 0;
+            while !stop.load(Ordering::Relaxed) {
+                let (path, value) = &values[usize::from(served % 64 == 63)];
+                client.set_data(path, value).unwrap();
+                assert!(client.get_data(path, false).unwrap().0.as_ref() == Some(value));
+                served += 1;
+            }
+            served
+        });
+        let guard = StopGuard(&stop);
+        disturb();
+        drop(guard);
+        let served = serving.join().unwrap();
+        assert!(served > 100, "{served}");
+    });
+    client.create("/awaited", b"", CreateMode::Persistent).unwrap();
+    assert_eq!(client.events.len(), 1, "its watch has stayed");
+    assert!(!server.log().contains("panicked"));
+}
+
+#[test]
+fn bad_clients_do_not_affect_a_healthy_client() {
+    const BAD_CLIENTS: usize = 10_000;
+    assert_eq!(
+        raise_file_limit(BAD_CLIENTS).unwrap(),
+        BAD_CLIENTS,
+        "raise the limit of open files (ulimit -Hn)"
+    );
+    let folder = folder();
+    let server = start(&settings(&folder).property("zookeeper.nio.sessionlessCnxnTimeout=3000"));
+    with_healthy_client(&server, || {
+        let (files_before, kb_before) = (files(&server), resident_kb(&server));
+        let bad_clients: Vec<TcpStream> = (0..BAD_CLIENTS)
+            .map(|number| connect_bad_client(server.addr(), number).unwrap())
+            .collect();
+        let sessions: Vec<Session> =
+            (0..500).map(|number| watch_everything(server.addr(), number)).collect();
+        (0..2000).for_each(|_| drop(Session::open(server.addr(), 4000).unwrap()));
+        let grown = resident_kb(&server).saturating_sub(kb_before);
+        assert!(grown < 128 << 10, "{grown} kB");
+        wait_until("strangers are sent away", || files(&server) < files_before + 600);
+        drop((bad_clients, sessions));
+        wait_until("files are given back", || files(&server) <= files_before);
+    });
+}
+
+/// C-030: the server keeps some files for itself: it logs and writes snapshots whatever clients take.
+#[test]
+fn clients_cannot_take_the_last_file() {
+    let folder = folder();
+    let mut settings = settings(&folder).line("snapCount=20");
+    settings.wrapper = ["sh", "-c", "ulimit -n 200; exec \"$@\"", "sh"].map(String::from).into();
+    let server = start(&settings);
+    let mut client = Session::open(server.addr(), 30_000).unwrap();
+    let crowd: Vec<TcpStream> =
+        (0..400).map(|_| TcpStream::connect(server.addr()).unwrap()).collect();
+    wait_until("the limit is reached", || server.log().contains("open files"));
+    for number in 0..200 {
+        client.create(&format!("/n{number}"), b"", CreateMode::Persistent).unwrap();
+    }
+    let logs = fs::read_dir(server.data_dir().join("version-2")).unwrap().count();
+    assert!(logs > 5, "{logs} files: the log goes on in new ones");
+    assert_eq!(server.log().matches("open files").count(), 1, "{}", server.log());
+    drop(crowd);
+    wait_until("there is room again", || Session::open(server.addr(), 30_000).is_ok());
+}
+
+/// Each has a session and asks for much with few words, and takes nothing of it.
+#[test]
+fn slow_readers_are_disconnected_before_memory_fills() {
+    let folder = folder();
+    let server = start(&settings(&folder));
+    let mut client = Session::open(server.addr(), 30_000).unwrap();
+    client.create("/large", &vec![7; 900_000], CreateMode::Persistent).unwrap();
+    let part = MultiHeader { op: OpCode::GetData.code(), done: false, err: -1 };
+    let part = [encoded(&part), watch_body("/large", false)].concat();
+    let all = [part.repeat(60), encoded(&MultiHeader::END)].concat();
+    let slow_readers: Vec<Session> = (0..16)
+        .map(|_| {
+            let mut session = Session::open(server.addr(), 30_000).unwrap();
+            session.queue(OpCode::MultiRead, &all);
+            session.connection.flush().unwrap();
+            session
+        })
+        .collect();
+    wait_until("some are cut off", || server.log().contains("does not listen: cut off"));
+    assert_eq!(client.get_data("/large", false).unwrap().0.map(|data| data.len()), Some(900_000));
+    drop(slow_readers);
+}
+
+/// C-036: whoever proves to be one after the other is sent away before that costs others anything.
+#[test]
+fn identities_per_connection_are_limited() {
+    let folder = folder();
+    let server = start(&settings(&folder));
+    let mut session = Session::open(server.addr(), 30_000).unwrap();
+    let users = (0..1000).take_while(|user| session.auth_digest(&format!("u{user}:p")).is_ok());
+    let users = users.count();
+    assert!((10..100).contains(&users), "{users}");
+}

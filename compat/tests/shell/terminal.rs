@@ -1,0 +1,189 @@
+//! Our shell at a terminal: what is typed is completed, repeated and edited.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{Read, Write};
+use std::os::unix::ffi::OsStrExt;
+use std::process::{Child, Command};
+use std::sync::mpsc::{self, Receiver};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use compat::Server;
+use compat::client::Session;
+use compat::workspace;
+use rustix::process::{Pid, Signal, kill_process};
+use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
+use wire::CreateMode;
+
+/// How long an answer may take.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A terminal, and a shell that believes in it.
+struct Terminal {
+    keyboard: File,
+    screen: Receiver<Vec<u8>>,
+    /// What nobody has waited for yet.
+    unmatched: String,
+    shell: Child,
+}
+
+impl Terminal {
+    fn open(server: &Server, home: &std::path::Path) -> Result<Terminal> {
+        Terminal::run(&["shell", "-server", &server.addr().to_string()], home)
+    }
+
+    fn run(arguments: &[&str], home: &std::path::Path) -> Result<Terminal> {
+        let controller = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY)?;
+        grantpt(&controller)?;
+        unlockpt(&controller)?;
+        let name = ptsname(&controller, Vec::new())?;
+        let path = std::ffi::OsStr::from_bytes(name.as_bytes());
+        let terminal = || OpenOptions::new().read(true).write(true).open(path);
+        let mut shell = Command::new(workspace::binary());
+        shell.args(arguments);
+        shell.env("TERM", "xterm").env("HOME", home);
+        shell.env("EDITOR", format!("sh {}", home.join("editor").display()));
+        let shell = shell.stdin(terminal()?).stdout(terminal()?).stderr(terminal()?).spawn()?;
+        let keyboard = File::from(controller);
+        let mut output = keyboard.try_clone()?;
+        let (shown, screen) = mpsc::channel();
+        thread::spawn(move || {
+            let mut bytes = [0; 4096];
+            // It fails once nobody has the terminal any more.
+            while let Ok(count @ 1..) = output.read(&mut bytes) {
+                if shown.send(bytes[..count].to_vec()).is_err() {
+                    break;
+                }
+            }
+        });
+        Ok(Terminal { keyboard, screen, unmatched: String::new(), shell })
+    }
+
+    /// Types, and waits until something is shown behind what was waited for before.
+    fn send_and_expect(&mut self, keys: &str, expected: &str) -> Result<()> {
+        self.keyboard.write_all(keys.as_bytes())?;
+        loop {
+            if let Some(offset) = self.unmatched.find(expected) {
+                self.unmatched.drain(..offset + expected.len());
+                return Ok(());
+            }
+            let more = self.screen.recv_timeout(TIMEOUT);
+            let more = more.with_context(|| format!("{keys:?}: {:?}", self.unmatched))?;
+            self.unmatched += &String::from_utf8_lossy(&more);
+        }
+    }
+}
+
+impl Drop for Terminal {
+    fn drop(&mut self) {
+        // It may have ended.
+        let _ = self.shell.kill();
+        let _ = self.shell.wait();
+    }
+}
+
+#[test]
+fn completion_and_history_work() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let server = super::start(&folder)?;
+    let mut terminal = Terminal::open(&server, folder.path())?;
+    terminal.send_and_expect("", "(CONNECTED) 0] ")?;
+    terminal.send_and_expect("printwatches off\r", "1] ")?;
+    terminal.send_and_expect("crea\t/first-of-all hello\r", "Created /first-of-all")?;
+    terminal.send_and_expect("", "2] ")?;
+    terminal.send_and_expect("get /fir\t\r", "hello")?;
+    terminal.send_and_expect("", "3] ")?;
+    // The line before the last one once more, with another end.
+    terminal.send_and_expect(
+        "\x1b[A\x1b[A\x7f\x7f\x7f\x7f\x7fagain\r",
+        "Node already exists: /first-of-all",
+    )?;
+    terminal.send_and_expect("", "4] ")?;
+    terminal.send_and_expect("nonsense\r", "Command not found")?;
+    terminal.send_and_expect("", "5] ")?;
+    // Ctrl-C leaves a line, Ctrl-D the shell.
+    terminal.send_and_expect("get \x03", "5] ")?;
+    terminal.keyboard.write_all(b"\x04")?;
+    let end = Instant::now() + TIMEOUT;
+    let status = loop {
+        if let Some(status) = terminal.shell.try_wait()? {
+            break status;
+        }
+        ensure!(Instant::now() < end, "it does not end");
+        thread::sleep(Duration::from_millis(10));
+    };
+    ensure!(status.code() == Some(127), "{status}: the last command was not found");
+    let history = std::fs::read_to_string(folder.path().join(".rookeeper_history"))?;
+    ensure!(history.contains("get /first-of-all"), "{history}");
+    Ok(())
+}
+
+#[test]
+fn watch_event_preserves_the_input_line() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let server = super::start(&folder)?;
+    let mut others = Session::open(server.addr(), 30_000)?;
+    others.create("/app", b"one", CreateMode::Persistent)?;
+    let mut terminal = Terminal::open(&server, folder.path())?;
+    terminal.send_and_expect("", "(CONNECTED) 0] ")?;
+    terminal.send_and_expect("get -w /app\r", "1] ")?;
+    // The cursor stands before the last letter.
+    terminal.send_and_expect("set /app thre\x1b[D", "thre")?;
+    others.set_data("/app", b"two")?;
+    terminal.send_and_expect("", "type:NodeDataChanged path:/app")?;
+    terminal.send_and_expect("", "set /app thr")?;
+    terminal.send_and_expect("e\r", "2] ")?;
+    ensure!(others.get_data("/app", false)?.0.as_deref() == Some(b"three"), "another line is sent");
+    Ok(())
+}
+
+#[test]
+fn stored_control_characters_are_escaped() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let server = super::start(&folder)?;
+    let mut others = Session::open(server.addr(), 30_000)?;
+    others.create("/app", b"a\x1b]0;title\x07\nb", CreateMode::Persistent)?;
+    let address = server.addr().to_string();
+    let log = server.data_dir().join("version-2/log.1").display().to_string();
+    let lines = "a\\u{1b}]0;title\\u{7}\r\nb";
+    for (arguments, expected) in [
+        (&["shell", "--server", &address, "get", "/app"][..], lines),
+        (&["get", "--server", &address, "/app"], lines),
+        (&["txnlog", &log], r"/app,a\u{1b}]0;title\u{7}\nb,"),
+    ] {
+        Terminal::run(arguments, folder.path())?.send_and_expect("", expected)?;
+    }
+    Ok(())
+}
+
+#[test]
+fn watch_and_edit_commands_work() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let server = super::start(&folder)?;
+    let mut others = Session::open(server.addr(), 30_000)?;
+    others.create("/app", b"one", CreateMode::Persistent)?;
+    let mut terminal = Terminal::open(&server, folder.path())?;
+    terminal.send_and_expect("", "(CONNECTED) 0] ")?;
+    terminal.send_and_expect("watch /app\r", "all changes below /app; Ctrl-C ends it")?;
+    others.create("/app/db", b"", CreateMode::Persistent)?;
+    terminal.send_and_expect("", "Created /app/db")?;
+    others.set_data("/app", b"two")?;
+    terminal.send_and_expect("", "DataChanged /app")?;
+    // It is not this terminal's own program, which Ctrl-C would reach.
+    kill_process(Pid::from_child(&terminal.shell), Signal::INT)?;
+    terminal.send_and_expect("", "1] ")?;
+    // What stands in for an editor.
+    let editor = folder.path().join("editor");
+    fs::write(&editor, "printf ', three' >> $1")?;
+    terminal.send_and_expect("edit /app\r", "2] ")?;
+    ensure!(others.get_data("/app", false)?.0.as_deref() == Some(b"two, three"), "it is not set");
+    // While this one writes, somebody else does.
+    fs::write(&editor, "printf mine > $1; echo typing; read line")?;
+    terminal.send_and_expect("edit /app\r", "typing")?;
+    others.set_data("/app", b"four")?;
+    terminal.send_and_expect("\r", "what you wrote is kept in")?;
+    terminal.send_and_expect("", "version No is not valid : /app")?;
+    ensure!(others.get_data("/app", false)?.0.as_deref() == Some(b"four"), "it is overwritten");
+    Ok(())
+}

@@ -1,0 +1,106 @@
+use std::fmt;
+
+use rookeeper_client::{ErrorCode, PathError, validate_path};
+
+/// Why a command was not carried out, in the words of ZooKeeper's shell.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ShellError {
+    pub(crate) text: String,
+    pub(crate) exit_code: i32,
+    /// The error code of the request that failed, if one did.
+    pub(crate) code: Option<ErrorCode>,
+}
+
+impl ShellError {
+    /// The arguments are invalid.
+    pub(crate) const USAGE: i32 = 2;
+
+    /// Command not found, as shells have it.
+    pub(crate) const COMMAND_NOT_FOUND: i32 = 127;
+
+    pub(crate) fn new(text: impl Into<String>) -> ShellError {
+        ShellError { text: text.into(), exit_code: 1, code: None }
+    }
+
+    pub(crate) fn with_exit_code(self, exit_code: i32) -> ShellError {
+        ShellError { exit_code, ..self }
+    }
+
+    /// Somebody has pressed Ctrl-C.
+    pub(crate) fn interrupted() -> ShellError {
+        ShellError::new("Interrupted").with_exit_code(130)
+    }
+
+    /// A server's refusal of something about a path, or the lack of an answer.
+    pub(crate) fn from_request(
+        code: Option<ErrorCode>,
+        error: &impl fmt::Display,
+        path: &str,
+    ) -> ShellError {
+        let words = match code {
+            Some(ErrorCode::NoNode) => "Node does not exist",
+            Some(ErrorCode::NodeExists) => "Node already exists",
+            Some(ErrorCode::NotEmpty) => "Node not empty",
+            Some(ErrorCode::NoChildrenForEphemerals) => "Ephemerals cannot have children",
+            Some(ErrorCode::NotReadOnly) => "Not a read-only call",
+            Some(ErrorCode::InvalidAcl) => "Acl is not valid ",
+            Some(ErrorCode::NoAuth) => "Insufficient permission ",
+            Some(ErrorCode::BadArguments) => "Arguments are not valid ",
+            Some(ErrorCode::BadVersion) => "version No is not valid ",
+            Some(ErrorCode::QuotaExceeded) => "Quota has exceeded ",
+            Some(ErrorCode::ReconfigInProgress) => {
+                return ShellError::new(
+                    "Another reconfiguration is in progress -- concurrent reconfigs not supported (yet)",
+                );
+            }
+            Some(ErrorCode::NewConfigNoQuorum) => {
+                return ShellError::new(
+                    "No quorum of new config is connected and up-to-date with the leader of last commmitted config - \
+                     try invoking reconfiguration after new servers are connected and synced",
+                );
+            }
+            Some(code) => return ShellError::new(keeper_error(code, path)),
+            None => return ShellError::new(error.to_string()),
+        };
+        ShellError::new(format!("{words}: {path}"))
+    }
+}
+
+/// As the exceptions of ZooKeeper's Java client say it.
+pub(crate) fn keeper_error(code: ErrorCode, path: &str) -> String {
+    match path {
+        "" => format!("KeeperErrorCode = {}", code.name()),
+        _ => format!("KeeperErrorCode = {} for {path}", code.name()),
+    }
+}
+
+/// Sees that something is a path, before anybody is asked about it.
+pub(crate) fn check_path(path: &str) -> Result<&str, ShellError> {
+    match validate_path(path) {
+        Ok(()) => Ok(path),
+        Err(reason @ PathError::At { .. }) => {
+            Err(ShellError::new(format!("Invalid path string \"{path}\" caused by {reason}")))
+        }
+        Err(reason) => Err(ShellError::new(reason.to_string())),
+    }
+}
+
+/// Turns the errors of the client library into complaints about a path.
+pub(crate) trait PathContext<T> {
+    fn for_path(self, path: &str) -> Result<T, ShellError>;
+}
+
+macro_rules! about {
+    ($($error:ident)*) => {$(
+        impl<T> PathContext<T> for Result<T, rookeeper_client::$error> {
+            fn for_path(self, path: &str) -> Result<T, ShellError> {
+                self.map_err(|error| {
+                    let code = error.code();
+                    ShellError { code, ..ShellError::from_request(code, &error, path) }
+                })
+            }
+        }
+    )*};
+}
+
+about! { AccessError CreateError DeleteError MultiError ReadError ReconfigError SetAclError SetError }

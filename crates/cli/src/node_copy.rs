@@ -1,0 +1,210 @@
+//! Znodes that are taken from one place and put into another.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rookeeper_client::{Acl, Client, CreateError, Id, Node, Perms, ReadError, SetError};
+
+use crate::error::{PathContext, ShellError, check_path};
+use crate::walk::{Subtree, for_each, progress};
+
+/// What is copied of a znode.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct NodeCopy {
+    pub(crate) data: Option<Vec<u8>>,
+    /// None if nobody has said: open to all where it is new, and left as it is elsewhere.
+    pub(crate) acl: Option<Vec<Acl<'static>>>,
+    pub(crate) version: i32,
+}
+
+impl NodeCopy {
+    /// None of what goes with its session, may not be read, or has gone.
+    async fn read(client: &Client, path: &str) -> Result<Option<NodeCopy>, ShellError> {
+        let (node, (acl, _)) = match tokio::try_join!(client.get(path), client.acl(path)) {
+            Err(ReadError::NoNode | ReadError::NoAuth) => return Ok(None),
+            read => read.for_path(path)?,
+        };
+        let Node { data, is_null, stat } = node;
+        let data = (!is_null).then_some(data);
+        let copy = NodeCopy { data, acl: Some(acl), version: stat.version };
+        Ok((stat.ephemeral_owner == 0).then_some(copy))
+    }
+
+    /// Whether not everybody may do everything.
+    pub(crate) fn has_restricted_acl(&self) -> bool {
+        self.acl.as_ref().is_some_and(|acl| *acl != [Acl::world(Perms::ALL)])
+    }
+
+    /// Sees that it can be written elsewhere.
+    ///
+    /// # Errors
+    /// When who may use it is not told in full.
+    pub(crate) fn check_acl_not_masked(&self, path: &str) -> Result<(), ShellError> {
+        let is_masked =
+            |entry: &Acl<'_>| entry.id.scheme() == "digest" && entry.id.name().ends_with(":x");
+        if self.acl.iter().flatten().any(is_masked) {
+            let why =
+                "the hashes in its ACL are shown to administrators alone, and cannot be copied";
+            return Err(ShellError::new(format!("{path}: {why}")));
+        }
+        Ok(())
+    }
+
+    async fn write(
+        &self,
+        client: &Client,
+        path: &str,
+        acl: Option<&[Acl<'static>]>,
+        overwrite: bool,
+    ) -> Result<(), ShellError> {
+        let data = self.data.as_deref().unwrap_or_default();
+        let mut create = client.create(path, data);
+        if let Some(acl) = acl {
+            create = create.acl(acl);
+        }
+        if self.data.is_none() {
+            create = create.without_data();
+        }
+        match create.await {
+            Err(CreateError::NodeExists) if overwrite => {
+                // Nobody is to read for a moment what is not for him.
+                if let Some(acl) = acl {
+                    client.set_acl(path, acl).await.for_path(path)?;
+                }
+                self.set_data(client, path).await.for_path(path)
+            }
+            created => created.for_path(path).map(drop),
+        }
+    }
+
+    async fn set_data(&self, client: &Client, path: &str) -> Result<(), SetError> {
+        let set = client.set(path, self.data.as_deref().unwrap_or_default());
+        let set = if self.data.is_none() { set.without_data() } else { set };
+        set.await.map(drop)
+    }
+
+    /// Writes to `/`, which always exists, without overwriting anything: the data is set only if
+    /// `/` has none and has the same ACL. Returns whether `/` now equals this znode.
+    async fn fill_root(&self, client: &Client) -> Result<bool, ShellError> {
+        let Some(root) = NodeCopy::read(client, "/").await? else { return Ok(false) };
+        if self.acl.is_some() && self.acl != root.acl {
+            return Ok(false);
+        }
+        if root.data == self.data {
+            return Ok(true);
+        }
+        if root.data.is_some_and(|data| !data.is_empty()) {
+            return Ok(false);
+        }
+        match self.set_data(client, "/").await {
+            Err(SetError::NoAuth) => Ok(false),
+            set => set.for_path("/").map(|()| true),
+        }
+    }
+}
+
+/// All below a znode that lasts, by its path from there; and how many are left out.
+pub(crate) async fn read_subtree(
+    client: &Client,
+    root: &str,
+) -> Result<(BTreeMap<String, NodeCopy>, usize), ShellError> {
+    let mut paths = Subtree::load(client, check_path(root)?).await?.readable_paths()?;
+    if root == "/" {
+        // Each server has its own.
+        paths.retain(|path| !path.starts_with("/zookeeper/") && path != "/zookeeper");
+    }
+    let count = paths.len();
+    let below =
+        |path: &str| path[root.trim_end_matches('/').len()..].trim_end_matches('/').to_owned();
+    let mut progress = progress("reading", count);
+    let copy = for_each(&mut progress, paths, |path: String| {
+        let (client, below) = (client.clone(), below(&path));
+        async move { Ok((below, NodeCopy::read(&client, &path).await?)) }
+    });
+    let copy = copy.await.into_iter().collect::<Result<Vec<_>, ShellError>>()?;
+    let copies: BTreeMap<String, NodeCopy> =
+        copy.into_iter().filter_map(|(below, copy)| Some((below, copy?))).collect();
+    let skipped = count - copies.len();
+    Ok((copies, skipped))
+}
+
+/// The result of [`put`].
+pub(crate) struct WriteSummary {
+    pub(crate) count: usize,
+    /// True if the target is `/`, and it kept data or an ACL that differs from the source's.
+    pub(crate) root_differs: bool,
+}
+
+/// Creates all of this below a path, parents first and the others at once.
+pub(crate) async fn write_subtree(
+    client: &Client,
+    target: &str,
+    mut all: BTreeMap<String, NodeCopy>,
+    overwrite: bool,
+) -> Result<WriteSummary, ShellError> {
+    for (below, copy) in &all {
+        copy.check_acl_not_masked(below)?;
+    }
+    let root = if target == "/" && !overwrite { all.remove("") } else { None };
+    let count = write_levels(client, target, all, overwrite).await?;
+    let Some(root) = root else { return Ok(WriteSummary { count, root_differs: false }) };
+    let is_equal = root.fill_root(client).await?;
+    Ok(WriteSummary { count: count + usize::from(is_equal), root_differs: !is_equal })
+}
+
+async fn write_levels(
+    client: &Client,
+    target: &str,
+    all: BTreeMap<String, NodeCopy>,
+    overwrite: bool,
+) -> Result<usize, ShellError> {
+    let mut progress = progress("writing", all.len());
+    let parents: BTreeSet<String> =
+        all.keys().filter_map(|below| Some(below.rsplit_once('/')?.0.to_owned())).collect();
+    let own = own_acl(client).await;
+    let mut levels: BTreeMap<usize, Vec<(String, NodeCopy)>> = BTreeMap::new();
+    // Until all is there that is below them, these are for this session alone.
+    let mut deferred_acls: BTreeMap<String, Vec<Acl<'static>>> = BTreeMap::new();
+    for (below, mut copy) in all {
+        let path = format!("{}{below}", target.trim_end_matches('/'));
+        let path = if path.is_empty() { "/".to_owned() } else { path };
+        if copy.has_restricted_acl() && parents.contains(&below) && own.is_some() {
+            let acl = std::mem::replace(&mut copy.acl, own.clone());
+            deferred_acls.insert(path.clone(), acl.unwrap_or_default());
+        }
+        levels.entry(below.matches('/').count()).or_default().push((path, copy));
+    }
+    let (mut written, mut first_error) = (BTreeSet::new(), None);
+    for level in levels.into_values() {
+        let outcomes = for_each(&mut progress, level, |(path, copy)| {
+            let client = client.clone();
+            async move {
+                let acl = copy.acl.as_deref();
+                (copy.write(&client, &path, acl, overwrite).await, path)
+            }
+        });
+        for (outcome, path) in outcomes.await {
+            // One that was there may have lost its ACL before it refused the data.
+            if outcome.is_ok() || overwrite {
+                written.insert(path);
+            }
+            first_error = first_error.or(outcome.err());
+        }
+        if first_error.is_some() {
+            break;
+        }
+    }
+    // Whatever has gone wrong below them: those who may use them are not to stay locked out.
+    for (path, acl) in deferred_acls.into_iter().rev().filter(|(path, _)| written.contains(path)) {
+        let restored = client.set_acl(&path, &acl).await.for_path(&path);
+        first_error = first_error.or(restored.err());
+    }
+    first_error.map_or(Ok(written.len()), Err)
+}
+
+/// What lets this session do everything, and others nothing. Servers before 3.7 do not say who it is.
+async fn own_acl(client: &Client) -> Option<Vec<Acl<'static>>> {
+    let ids = client.who_am_i().await.ok()?;
+    let is_authenticated = ids.iter().any(|id| id.scheme() != "ip");
+    let own = if is_authenticated { Id::new("auth", "") } else { ids.into_iter().next()? };
+    Some(vec![Acl { perms: Perms::ALL, id: own }])
+}

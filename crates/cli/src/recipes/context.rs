@@ -1,0 +1,336 @@
+//! What all subcommands have around them: a session, and signals.
+
+use std::cell::{Cell, RefCell};
+use std::future::{Future, pending};
+use std::pin::pin;
+use std::time::{Duration, Instant};
+
+use rookeeper_client::{Client, ErrorCode, RequestError, State};
+use rookeeper_recipes::{Error, Sessions};
+use rustix::process::Signal;
+use tokio::signal::unix::{self as signal, SignalKind};
+use tokio::sync::mpsc;
+
+use super::child::{NOT_FOUND, NOT_STARTED};
+use super::output::report;
+use super::{Connection, FAILED, Outcome, USAGE, to_message};
+
+/// After something has failed for the first time, and after it has failed often.
+const BACKOFF_RANGE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(30)];
+
+/// How long servers are told that this program goes.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long no server serves the session before people are told.
+const DISCONNECT_NOTICE_DELAY: Duration = Duration::from_secs(2);
+
+/// How long a command waits for its first connection, unless it has `--wait`.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How long a command waits silently before it reports what it is waiting for.
+const NOTICE_DELAY: Duration = Duration::from_millis(500);
+
+/// Something that a subcommand does with a session.
+pub(super) trait RecipeCommand {
+    fn connection(&self) -> &Connection;
+
+    /// Says what is wrong with the arguments, before anybody waits for a server.
+    fn check(&self) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Whether it can begin without a server.
+    fn can_start_offline(&self) -> bool {
+        false
+    }
+
+    /// Seconds that a server may take until it answers first.
+    fn connect_timeout_secs(&self) -> Option<u64> {
+        None
+    }
+
+    async fn execute(&self, context: &CommandContext) -> Outcome;
+}
+
+/// Where an errand is carried out.
+pub(super) struct CommandContext {
+    pub(super) sessions: Sessions,
+    /// The servers, as they were given.
+    server: String,
+    /// The command that runs and gets the signals, if one does.
+    child_signals: RefCell<Option<mpsc::UnboundedSender<Signal>>>,
+    is_interrupted: Cell<bool>,
+}
+
+/// Carries out an errand. However it ends, its session is closed, and gives back all that it has.
+pub(super) async fn run_subcommand(
+    subcommand: &impl RecipeCommand,
+    handles_sighup: bool,
+) -> Outcome {
+    if let Err(complaint) = subcommand.check() {
+        report(&complaint);
+        return Ok(USAGE);
+    }
+    let mut signals = Signals::listen(handles_sighup)?;
+    let connection = subcommand.connection();
+    let timeout = subcommand
+        .connect_timeout_secs()
+        .map_or(CONNECT_TIMEOUT, |it| Duration::from_secs(it.max(1)));
+    let sessions = Sessions::start(connection.connect().connect_timeout(timeout));
+    let sessions = sessions.map_err(|error| format!("{}: {error}", connection.server))?;
+    if !subcommand.can_start_offline() {
+        let client = sessions.client();
+        tokio::select! {
+            connected = wait_until_connected(&client, &connection.server, timeout) => connected?,
+            signal = signals.next() => return Ok(signal_exit_code(signal)),
+        }
+    }
+    let sessions = sessions.with_acl(&crate::acl::parse(&connection.acl));
+    let server = connection.server.clone();
+    let context = CommandContext {
+        sessions,
+        server,
+        child_signals: RefCell::default(),
+        is_interrupted: Cell::default(),
+    };
+    let outcome = {
+        let mut work = pin!(subcommand.execute(&context));
+        let mut disconnect_reporter = pin!(context.report_disconnects());
+        loop {
+            tokio::select! {
+                biased;
+                outcome = &mut work => break outcome,
+                () = &mut disconnect_reporter => {}
+                signal = signals.next() => if !context.forward_signal(signal) {
+                    break Ok(signal_exit_code(signal));
+                },
+            }
+        }
+    };
+    // Where no server hears of it the session ends by itself.
+    let _ = tokio::time::timeout(CLOSE_TIMEOUT, context.sessions.close()).await;
+    outcome
+}
+
+/// Waits for the first connection. A delay is reported at once, with its cause.
+async fn wait_until_connected(
+    client: &Client,
+    server: &str,
+    timeout: Duration,
+) -> Result<(), String> {
+    let cause = || match client.last_connect_error() {
+        Some(last_error) => last_error.trim_start_matches(&format!("{server}: ")).to_owned(),
+        None => "no answer".to_owned(),
+    };
+    let seconds = timeout.as_secs();
+    let connected = async {
+        client.status_watch().wait_for(|it| it.state == State::Connected).await;
+        // The first reply shows whether the credentials were accepted.
+        client.sync("/").await
+    };
+    let notice = async {
+        if client.status().state != State::Connected {
+            report(&format!("cannot connect to {server}: {}; trying for {seconds} s", cause()));
+        }
+    };
+    match tokio::time::timeout(timeout, with_notice(connected, notice)).await {
+        Ok(_) if client.status().state == State::AuthFailed => {
+            Err(format!("{server} refused the credentials; check --auth or ROOKEEPER_AUTH"))
+        }
+        Ok(Err(error)) if client.status().state.is_terminal() => Err(format!("{server}: {error}")),
+        Ok(_) => Ok(()),
+        Err(_) => Err(format!(
+            "failed to connect to {server} within {seconds} s: {}; \
+             check --server or ROOKEEPER_SERVER",
+            cause()
+        )),
+    }
+}
+
+/// Awaits `work`, and also runs `notice` if that takes more than a moment.
+pub(super) async fn with_notice<T>(
+    work: impl Future<Output = T>,
+    notice: impl Future<Output = ()>,
+) -> T {
+    let delayed = async {
+        tokio::time::sleep(NOTICE_DELAY).await;
+        notice.await;
+        pending().await
+    };
+    tokio::select! {
+        biased;
+        result = work => result,
+        never = delayed => never,
+    }
+}
+
+/// What a shell says of a program that a signal has ended.
+fn signal_exit_code(signal: Signal) -> u8 {
+    u8::try_from(128 + signal.as_raw()).unwrap_or(u8::MAX)
+}
+
+impl CommandContext {
+    /// Has a command get the signals from now on, until what is returned is dropped.
+    pub(super) fn forward_signals(
+        &self,
+    ) -> (mpsc::UnboundedReceiver<Signal>, SignalForwarding<'_>) {
+        let (sender, signals) = mpsc::unbounded_channel();
+        self.child_signals.replace(Some(sender));
+        (signals, SignalForwarding(self))
+    }
+
+    /// Gives a signal to the command that runs. False if none does: it is meant for this program.
+    fn forward_signal(&self, signal: Signal) -> bool {
+        self.is_interrupted.set(true);
+        self.child_signals.borrow().as_ref().is_some_and(|command| command.send(signal).is_ok())
+    }
+
+    /// Waits for something no longer than this, if it is said; with 0 takes it only if it is there at once.
+    pub(super) async fn wait_with_timeout<T>(
+        &self,
+        seconds: Option<u64>,
+        awaited: impl Future<Output = Result<T, Error>>,
+        try_now: impl Future<Output = Result<Option<T>, Error>>,
+    ) -> Result<Option<T>, Error> {
+        let wait = match seconds {
+            None => return awaited.await.map(Some),
+            Some(0) => return try_now.await,
+            Some(seconds) => Duration::from_secs(seconds),
+        };
+        match tokio::time::timeout(wait, awaited).await {
+            Ok(result) => result.map(Some),
+            Err(_) if self.sessions.client().status().state == State::Connected => Ok(None),
+            // Nobody knows whether it was to be had.
+            Err(_) => {
+                Err(Error::Failed { path: self.server.clone(), failure: RequestError::Unreachable })
+            }
+        }
+    }
+
+    /// Tells people that no server serves the session, and that one does again.
+    async fn report_disconnects(&self) {
+        let mut is_told = false;
+        loop {
+            let mut status = self.sessions.client().status_watch();
+            let now = status.wait_for(|it| (it.state == State::Connected) == is_told).await;
+            match now.state {
+                // Only another session can be served: there is one already, or never will be.
+                State::Expired => tokio::task::yield_now().await,
+                state if state.is_terminal() => return pending().await,
+                State::Connected => {
+                    report(&format!("{} answers again", self.server));
+                    is_told = false;
+                }
+                _ => {
+                    let reconnected = status.wait_for(|it| it.state == State::Connected);
+                    if tokio::time::timeout(DISCONNECT_NOTICE_DELAY, reconnected).await.is_err() {
+                        let last_error = self.sessions.client().last_connect_error();
+                        let last_error = last_error.unwrap_or_else(|| self.server.clone());
+                        report(&format!("no server answers; {last_error}"));
+                        is_told = true;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Whether a signal has come: then nothing new is begun.
+    pub(super) fn is_interrupted(&self) -> bool {
+        self.is_interrupted.get()
+    }
+
+    /// Does something once, or again and again until a signal has come or there is a last round; the more often it fails, the longer the rests.
+    pub(super) async fn repeat(
+        &self,
+        is_forever: bool,
+        mut once: impl AsyncFnMut() -> Result<Iteration, String>,
+    ) -> Outcome {
+        let [mut backoff, backoff_max] = BACKOFF_RANGE;
+        loop {
+            let started = Instant::now();
+            let code = match once().await? {
+                Iteration::Last(code) => return Ok(code),
+                Iteration::Done(code) if !is_forever || self.is_interrupted() => return Ok(code),
+                Iteration::Done(code) => code,
+            };
+            if code == 0 || started.elapsed() > backoff_max {
+                backoff = BACKOFF_RANGE[0];
+            }
+            if code != 0 {
+                tokio::time::sleep(backoff).await;
+                backoff = (backoff * 2).min(backoff_max);
+            }
+        }
+    }
+}
+
+/// How something ended that is done again and again.
+pub(super) enum Iteration {
+    /// With this code, and there may be another.
+    Done(u8),
+    /// With this code, as every other would.
+    Last(u8),
+}
+
+impl Iteration {
+    /// That of a command.
+    pub(super) fn from_exit_code(code: u8) -> Iteration {
+        match code {
+            NOT_STARTED | NOT_FOUND => Iteration::Last(code),
+            code => Iteration::Done(code),
+        }
+    }
+
+    /// One in which a recipe has failed. If that may pass there may be another.
+    pub(super) fn failed(error: Error) -> Result<Iteration, String> {
+        let is_transient = matches!(error, Error::Lost { .. })
+            || matches!(error.code(), Some(ErrorCode::ConnectionLoss | ErrorCode::SessionExpired));
+        if !is_transient {
+            return Err(to_message(error));
+        }
+        report(&error.to_string());
+        Ok(Iteration::Done(FAILED))
+    }
+}
+
+/// A command that gets the signals.
+pub(super) struct SignalForwarding<'h>(&'h CommandContext);
+
+impl Drop for SignalForwarding<'_> {
+    fn drop(&mut self) {
+        self.0.child_signals.replace(None);
+    }
+}
+
+/// Those by which others end this program.
+struct Signals {
+    interrupt: signal::Signal,
+    terminate: signal::Signal,
+    /// None if whoever has started this program has it ignored, as `nohup` does.
+    hangup: Option<signal::Signal>,
+}
+
+impl Signals {
+    fn listen(handles_sighup: bool) -> Result<Signals, String> {
+        let listen = |kind| signal::signal(kind).map_err(to_message);
+        Ok(Signals {
+            interrupt: listen(SignalKind::interrupt())?,
+            terminate: listen(SignalKind::terminate())?,
+            hangup: handles_sighup.then(|| listen(SignalKind::hangup())).transpose()?,
+        })
+    }
+
+    async fn next(&mut self) -> Signal {
+        let hangup = async {
+            match &mut self.hangup {
+                Some(hangup) => hangup.recv().await,
+                None => pending().await,
+            }
+        };
+        tokio::select! {
+            _ = self.interrupt.recv() => Signal::INT,
+            _ = self.terminate.recv() => Signal::TERM,
+            _ = hangup => Signal::HUP,
+        }
+    }
+}

@@ -1,0 +1,299 @@
+//! `rookeeper lock` and `rookeeper elect`.
+
+use std::collections::BTreeSet;
+
+use futures_util::FutureExt;
+use futures_util::future::{Either, pending, select, select_all};
+use rookeeper_client::Zxid;
+use rookeeper_recipes::{
+    Error, Layout, LeaderSelector, LockGuard, Mutex, ReadWriteLock, Semaphore, Sessions,
+    acquire_all,
+};
+use tools::{eprint_if_terminal, print_line};
+
+use super::child::{ChildCommand, ChildExit, ChildIo, LOST};
+use super::context::{CommandContext, Iteration, RecipeCommand, with_notice};
+use super::output::{report, row};
+use super::{
+    ABSENT, Connection, Outcome, TIMED_OUT, default_id, fence_variable, holders, reject_options,
+    to_message,
+};
+
+#[derive(clap::Args)]
+pub struct Lock {
+    #[command(flatten)]
+    connection: Connection,
+
+    /// Path of the lock. Use it for nothing else.
+    #[arg(value_parser = super::path)]
+    path: String,
+
+    /// Seconds to wait for the lock; 0 takes it only if it is free.
+    #[arg(long, value_name = "SECONDS")]
+    wait: Option<u64>,
+
+    /// Also hold this lock. May be repeated. ROOKEEPER_FENCE belongs to the first lock.
+    #[arg(long = "and", value_name = "PATH", value_parser = super::path, conflicts_with_all = ["read", "write", "at_most"])]
+    others: Vec<String>,
+
+    #[command(flatten)]
+    kind: Kind,
+
+    #[command(flatten)]
+    partners: LayoutOptions,
+
+    /// Stop the command when another process runs `lock --revoke`.
+    #[arg(long)]
+    revocable: bool,
+
+    /// Ask the holder to release the lock, as Curator's `Revoker` does. Runs no command.
+    #[arg(long, conflicts_with_all = ["others", "read", "write", "at_most", "revocable", "command", "wait", "grace", "warn"])]
+    revoke: bool,
+
+    #[command(flatten)]
+    work: ChildCommand,
+}
+
+/// Who else uses what is held.
+#[derive(clap::Args)]
+struct LayoutOptions {
+    /// Use kazoo's znode names instead of Curator's, to share the path with kazoo programs.
+    #[arg(long)]
+    kazoo: bool,
+}
+
+impl LayoutOptions {
+    fn layout(&self) -> Layout {
+        if self.kazoo { Layout::Kazoo } else { Layout::Curator }
+    }
+}
+
+/// With whom a lock is shared.
+#[derive(clap::Args)]
+#[group(multiple = false)]
+struct Kind {
+    /// Take the shared side of a read-write lock.
+    #[arg(long)]
+    read: bool,
+
+    /// Take the exclusive side of a read-write lock.
+    #[arg(long)]
+    write: bool,
+
+    /// Allow up to COUNT holders (a semaphore). All must pass the same COUNT.
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
+    at_most: Option<u16>,
+}
+
+impl RecipeCommand for Lock {
+    fn connection(&self) -> &Connection {
+        &self.connection
+    }
+
+    fn connect_timeout_secs(&self) -> Option<u64> {
+        self.wait
+    }
+
+    fn check(&self) -> Result<(), String> {
+        match self.revoke {
+            true => Ok(()),
+            false => self.work.check(&format!("rookeeper lock {}", self.path)),
+        }
+    }
+
+    async fn execute(&self, context: &CommandContext) -> Outcome {
+        // Waiting processes show this name.
+        let sessions = &context.sessions.clone().named(&default_id());
+        if self.revoke {
+            return self.request_revocation(sessions).await;
+        }
+        let (held, free) = (self.acquire(sessions), self.try_acquire(sessions));
+        let notice = async {
+            if let Some(holders) = self.describe_holders(sessions).await {
+                report(&format!("waiting: {holders}"));
+            }
+        };
+        let held = context.wait_with_timeout(self.wait, with_notice(held, notice), free).await;
+        let Some(held) = held.map_err(to_message)? else {
+            let paths: Vec<&str> =
+                [&self.path].into_iter().chain(&self.others).map(String::as_str).collect();
+            let holders = self.describe_holders(sessions).await;
+            report(&holders.unwrap_or_else(|| format!("{} is not free", paths.join(" or "))));
+            return Ok(TIMED_OUT);
+        };
+        let lost = select_all(held.iter().map(|held| Box::pin(held.lost())));
+        let revoked = match self.revocable {
+            true => Either::Left(select_all(held.iter().map(|held| Box::pin(held.revoked())))),
+            false => Either::Right(pending()),
+        };
+        let over = select(lost, revoked).map(|first| match first {
+            Either::Left(_) => LOST,
+            Either::Right(_) => "somebody wants it back",
+        });
+        // Each is a fence for what its own lock protects.
+        let first = held.iter().find(|held| held.path().starts_with(&format!("{}/", self.path)));
+        let number = first.map_or(Zxid::ZERO, LockGuard::fencing_token);
+        Ok(self
+            .work
+            .run(context, &[fence_variable(number)], ChildIo::default(), over)
+            .await?
+            .code())
+    }
+}
+
+impl Lock {
+    /// Says who holds the first of the locks that is taken.
+    async fn describe_holders(&self, sessions: &Sessions) -> Option<String> {
+        let (client, leases) = (sessions.client(), self.kind.at_most.map_or(1, usize::from));
+        for path in [&self.path].into_iter().chain(&self.others) {
+            let parent = match self.kind.at_most.is_some() && !self.partners.kazoo {
+                true => format!("{}/leases", path.trim_end_matches('/')),
+                false => path.clone(),
+            };
+            if let Some(holders) = holders::describe(&client, &parent, leases).await {
+                return Some(format!("{path} is held by {holders}"));
+            }
+        }
+        None
+    }
+
+    async fn request_revocation(&self, sessions: &Sessions) -> Outcome {
+        let mutex = Mutex::new(sessions, &self.path).layout(self.partners.layout());
+        let Some(holder) = mutex.participants().await.map_err(to_message)?.into_iter().next()
+        else {
+            report(&format!("nobody has {}", self.path));
+            return Ok(ABSENT);
+        };
+        mutex.revoke(&holder).await.map_err(to_message)?;
+        eprint_if_terminal("the holder is asked; it heeds that if it was started with --revocable");
+        Ok(0)
+    }
+
+    fn shared(&self, sessions: &Sessions) -> ReadWriteLock {
+        ReadWriteLock::new(sessions, &self.path).layout(self.partners.layout())
+    }
+
+    fn semaphore(&self, sessions: &Sessions, count: u16) -> Semaphore {
+        Semaphore::new(sessions, &self.path, count.into()).layout(self.partners.layout())
+    }
+
+    /// All that are needed.
+    fn mutexes(&self, sessions: &Sessions) -> Vec<Mutex> {
+        let paths: BTreeSet<&String> = [&self.path].into_iter().chain(&self.others).collect();
+        let mutex = |path| Mutex::new(sessions, path).layout(self.partners.layout());
+        paths.into_iter().map(|path| mutex(path)).collect()
+    }
+
+    async fn acquire(&self, sessions: &Sessions) -> Result<Vec<LockGuard>, Error> {
+        let held = match self.kind {
+            Kind { read: true, .. } => self.shared(sessions).read().await,
+            Kind { write: true, .. } => Ok(self.shared(sessions).write().await?.clone()),
+            Kind { at_most: Some(count), .. } => self.semaphore(sessions, count).acquire().await,
+            _ => return acquire_all(&self.mutexes(sessions)).await,
+        };
+        Ok(vec![held?])
+    }
+
+    async fn try_acquire(&self, sessions: &Sessions) -> Result<Option<Vec<LockGuard>>, Error> {
+        let held = match self.kind {
+            Kind { read: true, .. } => self.shared(sessions).try_read().await,
+            Kind { write: true, .. } => {
+                Ok(self.shared(sessions).try_write().await?.map(|writing| writing.clone()))
+            }
+            Kind { at_most: Some(count), .. } => {
+                self.semaphore(sessions, count).try_acquire().await
+            }
+            _ => {
+                let mut all = Vec::new();
+                for mutex in self.mutexes(sessions) {
+                    let Some(held) = mutex.try_acquire().await? else { return Ok(None) };
+                    all.push(held);
+                }
+                return Ok(Some(all));
+            }
+        };
+        Ok(held?.map(|held| vec![held]))
+    }
+}
+
+#[derive(clap::Args)]
+pub struct Elect {
+    #[command(flatten)]
+    connection: Connection,
+
+    /// Path of the election. Use it for nothing else.
+    #[arg(value_parser = super::path)]
+    path: String,
+
+    /// Name of this candidate [default: host:pid].
+    #[arg(long)]
+    id: Option<String>,
+
+    /// The highest priority wins the next election. A current leader is not displaced.
+    #[arg(long, default_value_t = 0, value_name = "NUMBER")]
+    priority: u32,
+
+    #[command(flatten)]
+    partners: LayoutOptions,
+
+    #[command(flatten)]
+    work: ChildCommand,
+}
+
+impl RecipeCommand for Elect {
+    fn connection(&self) -> &Connection {
+        &self.connection
+    }
+
+    fn check(&self) -> Result<(), String> {
+        if self.work.command.is_empty() {
+            let options = [("--id", self.id.is_some()), ("--priority", self.priority != 0)];
+            reject_options(&options, "without a command after --")?;
+        }
+        self.work.check_options()
+    }
+
+    async fn execute(&self, context: &CommandContext) -> Outcome {
+        if self.work.command.is_empty() {
+            return self.list_candidates(&context.sessions).await;
+        }
+        let id = self.id.clone().unwrap_or_else(default_id);
+        let candidate = self.selector(&context.sessions, &id).priority(self.priority);
+        let term = async || {
+            let leadership = match candidate.acquire().await {
+                Ok(leadership) => leadership,
+                Err(error) => return Iteration::failed(error),
+            };
+            let end = self
+                .work
+                .run(
+                    context,
+                    &[fence_variable(leadership.fencing_token())],
+                    ChildIo::default(),
+                    leadership.lost().map(|()| LOST),
+                )
+                .await?;
+            // Whoever has lost the office stands again.
+            Ok(match end {
+                ChildExit::Exited(code) => Iteration::Last(code),
+                ChildExit::Lost => Iteration::Done(end.code()),
+            })
+        };
+        context.repeat(true, term).await
+    }
+}
+
+impl Elect {
+    fn selector(&self, sessions: &Sessions, id: &str) -> LeaderSelector {
+        LeaderSelector::new(sessions, &self.path, id).layout(self.partners.layout())
+    }
+
+    async fn list_candidates(&self, sessions: &Sessions) -> Outcome {
+        let candidates = self.selector(sessions, "").candidates().await;
+        for candidate in candidates.map_err(to_message)? {
+            let role = if candidate.leads { "leads" } else { "waits" };
+            print_line(&row(&[role, &candidate.id]));
+        }
+        Ok(0)
+    }
+}

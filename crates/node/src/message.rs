@@ -1,0 +1,416 @@
+//! What a leader and its learners say to each other, and how that is written on the quorum port.
+//!
+//! The agreement itself is `zab`'s ([`Packet`]); clients' requests and sessions travel on the same links.
+
+use alloc::vec::Vec;
+
+use base::{ServerId, SessionId, Zxid};
+use bytes::Bytes;
+use wire::{
+    DecodeError, EXTENSIONS, ElectionNotification, Id, LearnerInfo, Limits, OpCode, PacketKind,
+    QuorumPacket, Reader, Record, SessionTouch,
+};
+use zab::{Notification, Packet, State, Vote};
+
+use crate::digests::{DigestReport, DigestStatus};
+
+/// A transaction as all servers of an ensemble pass it on: an entry of the log.
+pub type Entry = Bytes;
+
+/// Who a server is, as it introduces itself to a leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PeerIdentity {
+    /// Its id.
+    pub server: ServerId,
+    /// Whether it votes.
+    pub votes: bool,
+}
+
+/// A request that a learner passes on to its leader, for a client.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForwardedRequest {
+    /// The client's session.
+    pub session: SessionId,
+    /// The request's xid.
+    pub cxid: i32,
+    /// What it asks for, as an [`OpCode`].
+    pub op: i32,
+    /// Its body.
+    pub body: Bytes,
+    /// What the client has proved to be.
+    pub identities: Vec<Id<'static>>,
+}
+
+/// One thing that is said.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PeerMessage {
+    /// Part of the agreement.
+    Zab(Packet<Entry>),
+    /// The answer to a leader's question, with the sessions that were heard of since the last one.
+    Pong(zab::PingSeq, Vec<SessionTouch>),
+    /// A client asks for something that the leader decides.
+    Request(ForwardedRequest),
+    /// Whether a session is alive that comes to a learner; its client wants this timeout.
+    Revalidate(SessionTouch),
+    /// The answer to that.
+    Revalidated(SessionId, bool),
+    /// All that was decided before a sync was asked for has been passed on (the oldest that is not answered).
+    Synced,
+    /// Learner to leader: how their digests compare.
+    DigestReport(DigestReport),
+    /// Leader to learner: send a digest report.
+    DigestQuery,
+    /// Leader to learner: a quorum has the leader's digest, so the learner may take a snapshot.
+    Resync,
+    /// Learner to leader: the sync is still in progress. It is sent as an empty PING, which a Java
+    /// leader would mistake for the acknowledgement of NEWLEADER (C-052).
+    SyncHeartbeat,
+}
+
+/// Epochs stand for the transaction before their first.
+fn epoch_start(epoch: i64) -> Zxid {
+    Zxid(epoch << 32)
+}
+
+fn epoch(zxid: Zxid) -> i64 {
+    zxid.0 >> 32
+}
+
+fn write(out: &mut Vec<u8>, kind: PacketKind, zxid: Zxid, data: Option<&[u8]>) {
+    QuorumPacket { kind: kind as i32, zxid, data, identities: None }.write(out);
+}
+
+impl PeerMessage {
+    /// True if it may be sent only to a server that has announced [`EXTENSIONS`].
+    #[must_use]
+    pub fn is_extension(&self) -> bool {
+        matches!(
+            self,
+            PeerMessage::Zab(Packet::Rejected(_))
+                | PeerMessage::DigestReport(_)
+                | PeerMessage::DigestQuery
+                | PeerMessage::Resync
+                | PeerMessage::SyncHeartbeat
+        )
+    }
+
+    /// Appends it to `out`, as said by `me`.
+    pub fn write(&self, me: PeerIdentity, out: &mut Vec<u8>) {
+        match self {
+            PeerMessage::Zab(packet) => write_packet(packet, me, out),
+            PeerMessage::Pong(ping_seq, touched) => write_pong(*ping_seq, touched, out),
+            PeerMessage::SyncHeartbeat => write_pong(0, &[], out),
+            PeerMessage::Request(request) => {
+                let mut data = Vec::with_capacity(16 + request.body.len());
+                request.session.write(&mut data);
+                request.cxid.write(&mut data);
+                request.op.write(&mut data);
+                data.extend_from_slice(&request.body);
+                QuorumPacket {
+                    kind: PacketKind::Request as i32,
+                    zxid: Zxid::NONE,
+                    data: Some(&data),
+                    identities: Some(request.identities.clone()).filter(|all| !all.is_empty()),
+                }
+                .write(out);
+            }
+            PeerMessage::Revalidate(revalidation) => {
+                let mut data = Vec::with_capacity(12);
+                revalidation.write(&mut data);
+                write(out, PacketKind::Revalidate, Zxid::NONE, Some(&data));
+            }
+            PeerMessage::Revalidated(session, is_valid) => {
+                let mut data = Vec::with_capacity(9);
+                session.write(&mut data);
+                is_valid.write(&mut data);
+                write(out, PacketKind::Revalidate, Zxid::NONE, Some(&data));
+            }
+            PeerMessage::Synced => write(out, PacketKind::Sync, Zxid::ZERO, None),
+            PeerMessage::DigestReport(report) => write_digest_report(*report, out),
+            PeerMessage::DigestQuery => write(out, PacketKind::DigestQuery, Zxid::NONE, None),
+            PeerMessage::Resync => write(out, PacketKind::Resync, Zxid::NONE, None),
+        }
+    }
+
+    /// Reads what a learner says.
+    ///
+    /// # Errors
+    /// When no learner says so.
+    pub fn decode_from_learner(packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
+        let zxid = packet.zxid;
+        let mut data = Reader::new(packet.data.unwrap_or_default(), Limits::default());
+        Ok(match kind(packet)? {
+            PacketKind::FollowerInfo | PacketKind::ObserverInfo => {
+                PeerMessage::Zab(Packet::LearnerInfo { accepted: epoch(zxid) })
+            }
+            PacketKind::AckEpoch => {
+                let current = Some(i64::from(data.read::<i32>()?)).filter(|epoch| *epoch >= 0);
+                PeerMessage::Zab(Packet::AckEpoch { current, last: zxid })
+            }
+            PacketKind::Ack => PeerMessage::Zab(Packet::Ack(zxid)),
+            PacketKind::Ping => {
+                let mut touched = Vec::new();
+                while !data.rest().is_empty() {
+                    touched.push(data.read()?);
+                }
+                PeerMessage::Pong(zxid.0, touched)
+            }
+            PacketKind::Revalidate => PeerMessage::Revalidate(data.read()?),
+            PacketKind::Request => PeerMessage::Request(ForwardedRequest {
+                session: data.read()?,
+                cxid: data.read()?,
+                op: data.read()?,
+                body: Bytes::copy_from_slice(data.rest()),
+                identities: owned(packet.identities.as_deref().unwrap_or_default()),
+            }),
+            PacketKind::DigestReport => {
+                let status = match (zxid, data.read()?) {
+                    (Zxid::NONE, _) => DigestStatus::Unknown,
+                    (_, true) => DigestStatus::Matches(zxid),
+                    (_, false) => DigestStatus::Differs(zxid),
+                };
+                PeerMessage::DigestReport(DigestReport { status, requests_resync: data.read()? })
+            }
+            PacketKind::Proposal
+            | PacketKind::Commit
+            | PacketKind::DigestQuery
+            | PacketKind::Resync
+            | PacketKind::Sync
+            | PacketKind::Inform
+            | PacketKind::CommitAndActivate
+            | PacketKind::NewLeader
+            | PacketKind::UpToDate
+            | PacketKind::Diff
+            | PacketKind::Trunc
+            | PacketKind::Snap
+            | PacketKind::LeaderInfo
+            | PacketKind::Rejected
+            | PacketKind::InformAndActivate => return Err(unexpected(packet)),
+        })
+    }
+
+    /// Reads what a leader says. Transactions are kept for long, and are copied: they must not keep the buffer that they came in.
+    ///
+    /// # Errors
+    /// When no leader says so.
+    pub fn decode_from_leader(packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
+        let zxid = packet.zxid;
+        let data = packet.data.unwrap_or_default();
+        Ok(match kind(packet)? {
+            PacketKind::LeaderInfo => PeerMessage::Zab(Packet::LeaderInfo(epoch(zxid))),
+            PacketKind::Diff => PeerMessage::Zab(Packet::Diff(zxid)),
+            PacketKind::Trunc => PeerMessage::Zab(Packet::Trunc(zxid)),
+            PacketKind::Snap => PeerMessage::Zab(Packet::Snap(zxid)),
+            PacketKind::Proposal => {
+                PeerMessage::Zab(Packet::Proposal(zxid, Bytes::copy_from_slice(data)))
+            }
+            // A new configuration counts from now on: as a transaction it has been judged before.
+            PacketKind::Commit | PacketKind::CommitAndActivate => {
+                PeerMessage::Zab(Packet::Commit(zxid))
+            }
+            PacketKind::Inform => {
+                PeerMessage::Zab(Packet::Inform(zxid, Bytes::copy_from_slice(data)))
+            }
+            PacketKind::InformAndActivate => {
+                // The leader that it names comes first.
+                let txn = data.get(8..).ok_or_else(|| unexpected(packet))?;
+                PeerMessage::Zab(Packet::Inform(zxid, Bytes::copy_from_slice(txn)))
+            }
+            PacketKind::NewLeader => PeerMessage::Zab(Packet::NewLeader(epoch(zxid))),
+            PacketKind::UpToDate => PeerMessage::Zab(Packet::UpToDate),
+            PacketKind::Ping => PeerMessage::Zab(Packet::Ping(zxid.0)),
+            PacketKind::Rejected => PeerMessage::Zab(Packet::Rejected(zxid)),
+            PacketKind::DigestQuery => PeerMessage::DigestQuery,
+            PacketKind::Resync => PeerMessage::Resync,
+            PacketKind::Sync => PeerMessage::Synced,
+            PacketKind::Revalidate => {
+                let mut data = Reader::new(data, Limits::default());
+                PeerMessage::Revalidated(data.read()?, data.read()?)
+            }
+            PacketKind::Request
+            | PacketKind::Ack
+            | PacketKind::FollowerInfo
+            | PacketKind::ObserverInfo
+            | PacketKind::DigestReport
+            | PacketKind::AckEpoch => return Err(unexpected(packet)),
+        })
+    }
+}
+
+/// What another server says on the election port.
+#[must_use]
+pub fn decode_notification(message: &ElectionNotification) -> Notification {
+    let state = match message.state {
+        0 => State::Looking,
+        1 => State::Following,
+        2 => State::Leading,
+        _ => State::Observing,
+    };
+    let vote = Vote { epoch: message.peer_epoch, zxid: message.zxid, leader: message.leader };
+    Notification { state, vote, round: message.round }
+}
+
+fn kind(packet: &QuorumPacket<'_>) -> Result<PacketKind, DecodeError> {
+    PacketKind::from_code(packet.kind).ok_or_else(|| unexpected(packet))
+}
+
+fn unexpected(packet: &QuorumPacket<'_>) -> DecodeError {
+    DecodeError::Unknown { what: "packet between servers", value: packet.kind }
+}
+
+fn owned(identities: &[Id<'_>]) -> Vec<Id<'static>> {
+    identities.iter().cloned().map(Id::into_owned).collect()
+}
+
+fn write_packet(packet: &Packet<Entry>, me: PeerIdentity, out: &mut Vec<u8>) {
+    match packet {
+        Packet::LearnerInfo { accepted } => {
+            let info = LearnerInfo {
+                server: me.server,
+                protocol: LearnerInfo::PROTOCOL,
+                config_version: 0,
+            };
+            let mut data = Vec::with_capacity(20);
+            info.write(&mut data);
+            data.extend_from_slice(EXTENSIONS);
+            let kind = if me.votes { PacketKind::FollowerInfo } else { PacketKind::ObserverInfo };
+            write(out, kind, epoch_start(*accepted), Some(&data));
+        }
+        Packet::AckEpoch { current, last } => {
+            let current = current.and_then(|epoch| i32::try_from(epoch).ok()).unwrap_or(-1);
+            write(out, PacketKind::AckEpoch, *last, Some(&current.to_be_bytes()));
+        }
+        Packet::Ack(zxid) => write(out, PacketKind::Ack, *zxid, None),
+        Packet::Pong(ping_seq) => write_pong(*ping_seq, &[], out),
+        Packet::LeaderInfo(epoch) => {
+            let data = [&LearnerInfo::PROTOCOL.to_be_bytes(), EXTENSIONS].concat();
+            write(out, PacketKind::LeaderInfo, epoch_start(*epoch), Some(&data));
+        }
+        Packet::Diff(zxid) => write(out, PacketKind::Diff, *zxid, None),
+        Packet::Trunc(zxid) => write(out, PacketKind::Trunc, *zxid, None),
+        Packet::Snap(zxid) => write(out, PacketKind::Snap, *zxid, None),
+        Packet::Proposal(zxid, entry) => write(out, PacketKind::Proposal, *zxid, Some(entry)),
+        Packet::Commit(zxid) => write(out, PacketKind::Commit, *zxid, None),
+        Packet::Inform(zxid, entry) => write(out, PacketKind::Inform, *zxid, Some(entry)),
+        Packet::NewLeader(epoch) => write(out, PacketKind::NewLeader, epoch_start(*epoch), None),
+        Packet::UpToDate => write(out, PacketKind::UpToDate, Zxid::NONE, None),
+        Packet::Rejected(end) => write(out, PacketKind::Rejected, *end, None),
+        Packet::Ping(ping_seq) => write(out, PacketKind::Ping, Zxid(*ping_seq), None),
+    }
+}
+
+fn write_digest_report(report: DigestReport, out: &mut Vec<u8>) {
+    let (zxid, matches) = match report.status {
+        DigestStatus::Unknown => (Zxid::NONE, false),
+        DigestStatus::Matches(zxid) => (zxid, true),
+        DigestStatus::Differs(zxid) => (zxid, false),
+    };
+    let data = [matches, report.requests_resync].map(u8::from);
+    write(out, PacketKind::DigestReport, zxid, Some(&data));
+}
+
+/// Java's leaders read the sessions without looking whether there are any data.
+fn write_pong(ping_seq: zab::PingSeq, touched: &[SessionTouch], out: &mut Vec<u8>) {
+    let mut data = Vec::with_capacity(12 * touched.len());
+    touched.iter().for_each(|touch| touch.write(&mut data));
+    write(out, PacketKind::Ping, Zxid(ping_seq), Some(&data));
+}
+
+impl ForwardedRequest {
+    /// The request for a new session.
+    pub(crate) fn new_session(session: SessionId, timeout_ms: i32) -> ForwardedRequest {
+        let body = Bytes::copy_from_slice(&timeout_ms.to_be_bytes());
+        let op = OpCode::CreateSession.code();
+        ForwardedRequest { session, cxid: 0, op, body, identities: Vec::new() }
+    }
+
+    /// A sync that no client has asked for.
+    pub(crate) fn sync(session: SessionId) -> ForwardedRequest {
+        let body = Bytes::from_static(b"\0\0\0\x01/");
+        ForwardedRequest { session, cxid: 0, op: OpCode::Sync.code(), body, identities: Vec::new() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::vec;
+    use wire::Packets;
+
+    const ME: PeerIdentity = PeerIdentity { server: ServerId(3), votes: true };
+
+    fn round_trip(
+        message: &PeerMessage,
+        read: impl Fn(&QuorumPacket<'_>) -> Result<PeerMessage, DecodeError>,
+    ) -> PeerMessage {
+        let mut out = Vec::new();
+        message.write(ME, &mut out);
+        let mut packets = Packets::new(&out, Limits::default());
+        let packet = packets.next_packet().unwrap().unwrap();
+        assert_eq!(packets.consumed(), out.len());
+        read(&packet).unwrap()
+    }
+
+    #[test]
+    fn learner_messages_round_trip() {
+        let request = ForwardedRequest {
+            session: SessionId(7),
+            cxid: 5,
+            op: 1,
+            body: Bytes::from_static(b"body"),
+            identities: vec![Id::new("ip", "10.0.0.1")],
+        };
+        for message in [
+            PeerMessage::Zab(Packet::LearnerInfo { accepted: 4 }),
+            PeerMessage::Zab(Packet::AckEpoch { current: Some(3), last: Zxid(3 << 32 | 9) }),
+            PeerMessage::Zab(Packet::AckEpoch { current: None, last: Zxid::ZERO }),
+            PeerMessage::Zab(Packet::Ack(Zxid(5 << 32))),
+            PeerMessage::Pong(8, vec![SessionTouch { session: SessionId(1), timeout_ms: 4000 }]),
+            PeerMessage::Pong(9, vec![]),
+            PeerMessage::Request(request),
+            PeerMessage::DigestReport(DigestReport {
+                status: DigestStatus::Unknown,
+                requests_resync: false,
+            }),
+            PeerMessage::DigestReport(DigestReport {
+                status: DigestStatus::Differs(Zxid(4)),
+                requests_resync: true,
+            }),
+            PeerMessage::Revalidate(SessionTouch { session: SessionId(2), timeout_ms: 6000 }),
+        ] {
+            assert_eq!(round_trip(&message, PeerMessage::decode_from_learner), message);
+        }
+    }
+
+    #[test]
+    fn leader_messages_round_trip() {
+        let (zxid, entry) = (Zxid(5 << 32 | 1), Bytes::from_static(b"entry"));
+        for message in [
+            PeerMessage::Zab(Packet::LeaderInfo(6)),
+            PeerMessage::Zab(Packet::Diff(zxid)),
+            PeerMessage::Zab(Packet::Trunc(zxid)),
+            PeerMessage::Zab(Packet::Snap(zxid)),
+            PeerMessage::Zab(Packet::Proposal(zxid, entry.clone())),
+            PeerMessage::Zab(Packet::Commit(zxid)),
+            PeerMessage::Zab(Packet::Inform(zxid, entry)),
+            PeerMessage::Zab(Packet::NewLeader(6)),
+            PeerMessage::Zab(Packet::UpToDate),
+            PeerMessage::Zab(Packet::Ping(3)),
+            PeerMessage::Zab(Packet::Rejected(zxid)),
+            PeerMessage::Revalidated(SessionId(2), true),
+            PeerMessage::Synced,
+            PeerMessage::DigestQuery,
+            PeerMessage::Resync,
+        ] {
+            assert_eq!(round_trip(&message, PeerMessage::decode_from_leader), message);
+        }
+    }
+
+    #[test]
+    fn leader_message_from_a_learner_is_rejected() {
+        let mut out = Vec::new();
+        PeerMessage::Zab(Packet::UpToDate).write(ME, &mut out);
+        let packet = Packets::new(&out, Limits::default()).next_packet().unwrap().unwrap();
+        assert!(PeerMessage::decode_from_learner(&packet).is_err());
+    }
+}

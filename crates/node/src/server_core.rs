@@ -1,0 +1,490 @@
+mod apply;
+mod closing;
+mod handshake;
+mod lead;
+mod learn;
+mod local;
+mod membership;
+mod resync;
+
+use alloc::collections::VecDeque;
+use alloc::sync::Arc;
+
+use base::{Mutant, Now, SessionId, Zxid, is_planted};
+use bytes::Bytes;
+use foldhash::quality::FixedState;
+use hashbrown::HashMap;
+use tree::{ConnId, Overlay, Rules, SessionTracker, Tree, TxnContext};
+use wire::{DecodeError, ErrorCode, Id, Limits, OpCode, PathRequest, WriteRequest};
+use zab::LogPosition;
+
+use self::closing::ClosingSessions;
+use crate::gate::ReadGate;
+use crate::member::{QuorumMember, QuorumSettings, Role};
+use crate::pending::{AppendBatch, PendingTxns};
+use crate::reaper::Reaper;
+use crate::replica::{Replica, WatchLock};
+use crate::request_queue::{ClientRequest, PendingRequest, QueueTotals, RequestMeta, RequestQueue};
+use crate::session::{Handshake, SessionIds, SessionLimits};
+use crate::sink::Sink;
+
+/// What a brain is told at its birth.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// The server's id: the top byte of the session ids that it hands out.
+    pub server_id: u8,
+    /// Width of an expiry bucket, in milliseconds.
+    pub tick_ms: i64,
+    /// The range of session timeouts.
+    pub sessions: SessionLimits,
+    /// What decides whether a request may become a transaction.
+    pub rules: Rules,
+    /// How long fields of requests may be.
+    pub limits: Limits,
+    /// How often containers and TTL nodes are looked through, in milliseconds.
+    pub reap_interval_ms: i64,
+    /// How many of them go in a minute at most.
+    pub reap_per_minute: i64,
+    /// How long a container that never had a child may stay, in milliseconds; 0 is for ever.
+    pub never_used_ms: i64,
+}
+
+/// What has happened at a connection.
+#[derive(Debug)]
+pub enum Input {
+    /// Its first frame has come. The connection has entered its gate with it.
+    Connected {
+        /// The connection.
+        conn: ConnId,
+        /// Its gate.
+        gate: Arc<ReadGate>,
+        /// What it has proved to be.
+        identities: Arc<[Id<'static>]>,
+        /// The frame.
+        handshake: Handshake,
+    },
+    /// It has proved to be somebody. The connection has entered its gate with it: a read that
+    /// relies on this waits until the events that it asks for do so too.
+    Authenticated {
+        /// The connection.
+        conn: ConnId,
+        /// All that it has proved to be by now.
+        identities: Arc<[Id<'static>]>,
+    },
+    /// A request has come that takes its turn. The connection has entered its gate with it.
+    Requested {
+        /// The connection.
+        conn: ConnId,
+        /// The request's xid.
+        xid: i32,
+        /// What it asks for.
+        op: OpCode,
+        /// Its body.
+        body: Bytes,
+        /// When it came, on the monotonic clock, in milliseconds.
+        received_ms: i64,
+    },
+    /// A request has come that is not carried out; it takes its turn all the same. The connection
+    /// has entered its gate with it.
+    Rejected {
+        /// The connection.
+        conn: ConnId,
+        /// The request's xid.
+        xid: i32,
+        /// What it asked for.
+        op: OpCode,
+        /// Length of its body in bytes.
+        bytes: usize,
+        /// When it came, on the monotonic clock, in milliseconds.
+        received_ms: i64,
+        /// Why.
+        err: ErrorCode,
+    },
+    /// It has ended.
+    Disconnected {
+        /// The connection.
+        conn: ConnId,
+    },
+}
+
+struct Connection {
+    session: SessionId,
+    gate: Arc<ReadGate>,
+    identities: Arc<[Id<'static>]>,
+    read_only: Option<bool>,
+    /// Whether the client knows its session.
+    is_established: bool,
+    requests: RequestQueue,
+}
+
+/// On whose behalf a transaction is prepared.
+struct Caller<'r> {
+    session: SessionId,
+    /// The request's xid; 0 for the server itself.
+    cxid: i32,
+    identities: &'r [Id<'static>],
+    /// Who waits here for the answer.
+    conn: Option<ConnId>,
+}
+
+impl Caller<'_> {
+    /// The server itself.
+    fn server(session: SessionId) -> Caller<'static> {
+        Caller { session, cxid: 0, identities: &[], conn: None }
+    }
+}
+
+type ById<K, V> = HashMap<K, V, FixedState>;
+
+/// The single owner of all that decides. See the crate's documentation.
+pub struct ServerCore {
+    settings: Settings,
+    overlay: Overlay,
+    pending: PendingTxns,
+    tracker: SessionTracker,
+    /// Sessions that no other server knows of.
+    locals: SessionTracker,
+    ids: SessionIds,
+    connections: ById<ConnId, Connection>,
+    by_session: ById<SessionId, ConnId>,
+    queue_totals: QueueTotals,
+    /// Renewed sessions whose connections wait until these transactions are applied.
+    reconnects: VecDeque<(Zxid, ConnId)>,
+    reaper: Reaper,
+    closing: ClosingSessions,
+    /// Its part in an ensemble; none if it stands alone.
+    member: Option<QuorumMember>,
+}
+
+impl ServerCore {
+    /// The brain of a server that stands alone, over the tree that it has recovered. Every session
+    /// of the tree gets its full timeout from now on.
+    #[must_use]
+    pub fn new(settings: Settings, tree: &Tree, now: Now) -> ServerCore {
+        let hasher = || FixedState::with_seed(tree.options().hash_seed);
+        let mut server_core = ServerCore {
+            overlay: Overlay::new(tree),
+            pending: PendingTxns::new(tree.last_zxid()),
+            tracker: track_all_sessions(tree, settings.tick_ms, now),
+            locals: SessionTracker::new(settings.tick_ms, tree.options().hash_seed),
+            ids: SessionIds::new(settings.server_id, now),
+            connections: HashMap::with_hasher(hasher()),
+            by_session: HashMap::with_hasher(hasher()),
+            queue_totals: QueueTotals::default(),
+            reconnects: VecDeque::new(),
+            reaper: Reaper::new(&settings, now),
+            closing: ClosingSessions::default(),
+            settings,
+            member: None,
+        };
+        server_core.resume_closing(tree);
+        server_core
+    }
+
+    /// The brain of a member of an ensemble, over the tree that it has recovered. It serves nobody before it has a leader.
+    #[must_use]
+    pub fn member(
+        settings: Settings,
+        tree: &mut Tree,
+        now: Now,
+        quorum_settings: QuorumSettings,
+    ) -> ServerCore {
+        tree.set_config_node(&quorum_settings.members, now.wall_ms);
+        let mut server_core = ServerCore::new(settings, tree, now);
+        server_core.member = Some(QuorumMember::new(quorum_settings, now));
+        server_core.stop_serving(tree, now);
+        server_core
+    }
+
+    /// Who is alive.
+    #[must_use]
+    pub fn sessions(&self) -> &SessionTracker {
+        &self.tracker
+    }
+
+    /// Who is alive and known to no other server.
+    #[must_use]
+    pub fn local_sessions(&self) -> &SessionTracker {
+        &self.locals
+    }
+
+    /// The connection that serves a session.
+    #[must_use]
+    pub fn connection_of(&self, session: SessionId) -> Option<ConnId> {
+        self.by_session.get(&session).copied()
+    }
+
+    /// Bytes of transactions that are prepared and not yet applied, and of the reads that wait
+    /// behind them: what back-pressure goes by.
+    #[must_use]
+    pub fn in_flight_bytes(&self) -> usize {
+        let proposed_bytes = self.member.as_ref().map_or(0, |member| member.proposed_bytes);
+        self.pending.bytes() + self.queue_totals.bytes + proposed_bytes
+    }
+
+    /// Number of transactions that wait for [`Brain::poll_append`].
+    #[must_use]
+    pub fn prepared(&self) -> usize {
+        self.pending.prepared()
+    }
+
+    /// Number of changes of nodes that are prepared and not yet applied.
+    #[must_use]
+    pub fn pending_changes(&self) -> usize {
+        self.overlay.pending_changes()
+    }
+
+    /// Number of requests that have not been answered yet.
+    #[must_use]
+    pub fn outstanding_requests(&self) -> usize {
+        self.queue_totals.requests
+    }
+
+    /// Takes in what happened at a connection. Reads whose turn it is are answered at once.
+    pub fn handle<L: WatchLock>(
+        &mut self,
+        replica: &Replica<L>,
+        now: Now,
+        input: Input,
+        sink: &mut dyn Sink,
+    ) {
+        match input {
+            Input::Connected { conn, gate, identities, handshake } => {
+                let connection = Connection {
+                    session: SessionId::NONE,
+                    gate,
+                    identities,
+                    read_only: handshake
+                        .read_only
+                        .map(|_| matches!(self.role(), Some(Role::ReadOnly))),
+                    is_established: false,
+                    requests: RequestQueue::default(),
+                };
+                self.connections.insert(conn, connection);
+                let is_served = match self.role() {
+                    Some(Role::Looking) => false,
+                    Some(Role::Leading(_)) => self.leader_serves(),
+                    None | Some(Role::Learning(_) | Role::ReadOnly) => true,
+                };
+                if !is_served {
+                    self.close_connection(conn, sink);
+                } else if self.connect_locally(replica, now, conn, &handshake, sink) {
+                } else if self.is_primary() {
+                    self.connect(replica, now, conn, &handshake, sink);
+                } else {
+                    self.connect_via_leader(replica, now, conn, &handshake, sink);
+                }
+            }
+            Input::Authenticated { conn, identities } => {
+                if let Some(connection) = self.connections.get_mut(&conn) {
+                    connection.identities = identities;
+                    connection.gate.leave();
+                }
+            }
+            Input::Requested { conn, xid, op, body, received_ms } => {
+                let meta = RequestMeta { xid, op, bytes: body.len(), received_ms };
+                self.handle_request(replica, now, ClientRequest { conn, meta, body }, sink);
+            }
+            Input::Rejected { conn, xid, op, bytes, received_ms, err } => {
+                let meta = RequestMeta { xid, op, bytes, received_ms };
+                let sessions = [&self.tracker, &self.locals];
+                if let Some(connection) =
+                    accepting_connection(&mut self.connections, sessions, conn)
+                {
+                    connection
+                        .requests
+                        .push(PendingRequest::Rejected(meta, err), &mut self.queue_totals);
+                    self.drain_requests(replica, conn, sink);
+                }
+            }
+            Input::Disconnected { conn } => {
+                self.disconnect(conn, sink);
+                replica.watches.with(|watches| watches.remove_conn(conn));
+            }
+        }
+    }
+
+    /// What must be written to the log next, as one group. A member of an ensemble has [orders](Brain::poll_order) instead.
+    #[must_use]
+    pub fn poll_append(&mut self) -> Option<AppendBatch> {
+        if self.member.is_some() { None } else { self.pending.take_append() }
+    }
+
+    /// The log holds everything up to the ticket, durably.
+    pub fn handle_persisted(&mut self, now: Now, ticket: LogPosition) {
+        match &mut self.member {
+            None => self.pending.handle_persisted(ticket),
+            Some(member) => member.handle_zab_input(now, zab::Input::Persisted(ticket)),
+        }
+    }
+
+    /// Whether [`Brain::apply_committed`] has anything to do.
+    #[must_use]
+    pub fn has_committed(&self) -> bool {
+        self.member.as_ref().map_or_else(|| self.pending.has_committed(), QuorumMember::has_steps)
+    }
+
+    /// When [`Brain::tick`] has something to do next, on the monotonic clock.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<i64> {
+        let zab_deadline = self.member.as_ref().and_then(|member| member.peer.poll_timeout());
+        let own_ms = || if self.closing.is_due() { 0 } else { self.reaper.deadline() };
+        let own = self.is_primary().then(own_ms);
+        let session = self.tracker.next_deadline();
+        let read_only_deadline = self.member.as_ref().and_then(QuorumMember::read_only_at_ms);
+        let local = self.locals.next_deadline();
+        [zab_deadline, own, session, read_only_deadline, local].into_iter().flatten().min()
+    }
+
+    /// Does what time alone brings: ends sessions, reaps containers and TTL nodes. Returns how many
+    /// sessions are over.
+    pub fn tick<L: WatchLock>(
+        &mut self,
+        replica: &Replica<L>,
+        now: Now,
+        sink: &mut dyn Sink,
+    ) -> usize {
+        let tree = &replica.tree;
+        self.enter_read_only_if_due(now);
+        let expiry_suspended = sink.expiry_suspended();
+        let expired_locals =
+            if expiry_suspended { 0 } else { self.expire_locals(replica, now, sink) };
+        if let Some(member) = &mut self.member
+            && member.peer.poll_timeout().is_some_and(|due_ms| due_ms <= now.mono_ms)
+        {
+            member.handle_zab_input(now, zab::Input::Tick);
+        }
+        self.continue_closing(tree, now);
+        if expiry_suspended {
+            return expired_locals;
+        }
+        if let Some(Role::Learning(_)) = self.role() {
+            self.close_idle_connections(replica, now, sink);
+        }
+        if !self.is_primary() || self.check_pause(now) {
+            return expired_locals;
+        }
+        let by_session = &self.by_session;
+        let last_seen_ms = |session| sink.last_seen_ms(*by_session.get(&session)?);
+        let expired = self.tracker.expire(now.mono_ms, last_seen_ms);
+        for session in &expired {
+            self.close_session(tree, now, &Caller::server(*session));
+        }
+        self.reap(tree, now);
+        expired_locals + expired.len()
+    }
+
+    fn reap(&mut self, tree: &Tree, now: Now) {
+        while let Some(path) = self.reaper.next(tree, &self.overlay, now) {
+            let request = WriteRequest::DeleteContainer(PathRequest { path: path.into() });
+            self.prepare(tree, now, &Caller::server(SessionId::NONE), &request);
+        }
+    }
+
+    fn handle_request<L: WatchLock>(
+        &mut self,
+        replica: &Replica<L>,
+        now: Now,
+        client_request: ClientRequest,
+        sink: &mut dyn Sink,
+    ) {
+        if !self.locals.is_empty() && self.try_handle_locally(replica, now, &client_request, sink) {
+            return;
+        }
+        let ClientRequest { conn, meta, body } = client_request;
+        let (op, is_primary) = (meta.op, self.is_primary());
+        let sessions = [&self.tracker, &self.locals];
+        let Some(connection) = accepting_connection(&mut self.connections, sessions, conn) else {
+            return;
+        };
+        if op == OpCode::Sync && self.member.is_some() {
+            return self.start_sync(ClientRequest { conn, meta, body });
+        }
+        if !op.is_write() {
+            connection.requests.push(PendingRequest::Read(meta, body), &mut self.queue_totals);
+            return self.drain_requests(replica, conn, sink);
+        }
+        let request = WriteRequest::decode(op, &body, self.settings.limits);
+        // An undecodable multi takes a place in the order, as in Java.
+        if let Err(error) = &request
+            && (op != OpCode::Multi || *error == DecodeError::NullAcl)
+        {
+            let rejected = PendingRequest::Rejected(meta, ErrorCode::MarshallingError);
+            connection.requests.push(rejected, &mut self.queue_totals);
+            return self.drain_requests(replica, conn, sink);
+        }
+        let (session, identities) = (connection.session, connection.identities.clone());
+        if op == OpCode::CloseSession {
+            self.tracker.set_closing(session);
+        }
+        if !is_primary {
+            return self.forward(ClientRequest { conn, meta, body });
+        }
+        connection.requests.push(PendingRequest::Write(meta), &mut self.queue_totals);
+        let caller = Caller { session, cxid: meta.xid, identities: &identities, conn: Some(conn) };
+        self.prepare_decoded(&replica.tree, now, &caller, request.as_ref().ok());
+        if let Some(path) = self.overlay.take_exceeded_quota() {
+            sink.on_quota_exceeded(&path);
+        }
+    }
+
+    fn txn_context<'r>(&self, now: Now, caller: &Caller<'r>) -> TxnContext<'r> {
+        TxnContext {
+            session: caller.session,
+            cxid: caller.cxid,
+            zxid: self.pending.next_zxid(),
+            wall_ms: now.wall_ms,
+            identities: caller.identities,
+        }
+    }
+
+    /// What cannot be read takes its place in the order, too.
+    fn prepare_decoded(
+        &mut self,
+        tree: &Tree,
+        now: Now,
+        caller: &Caller<'_>,
+        request: Option<&WriteRequest<'_>>,
+    ) {
+        match request {
+            Some(WriteRequest::CloseSession) => self.close_session(tree, now, caller),
+            Some(request) => self.prepare(tree, now, caller, request),
+            None => self.prepare_error(now, caller, ErrorCode::MarshallingError),
+        }
+    }
+
+    fn prepare_error(&mut self, now: Now, caller: &Caller<'_>, code: ErrorCode) {
+        let origin = self.txn_context(now, caller);
+        self.pending.add(caller.conn, |out| Overlay::prepare_error(&origin, code, out));
+    }
+
+    fn prepare(&mut self, tree: &Tree, now: Now, caller: &Caller<'_>, request: &WriteRequest<'_>) {
+        let origin = self.txn_context(now, caller);
+        let (overlay, rules) = (&mut self.overlay, &self.settings.rules);
+        self.pending.add(caller.conn, |out| overlay.prepare(tree, rules, &origin, request, out));
+    }
+}
+
+/// Every session of the tree, with its full timeout from now on.
+fn track_all_sessions(tree: &Tree, tick_ms: i64, now: Now) -> SessionTracker {
+    let mut tracker = SessionTracker::new(tick_ms, tree.options().hash_seed);
+    if !is_planted(Mutant::SessionsForgotten) {
+        let divisor = if is_planted(Mutant::HalfTimeAfterStart) { 2 } else { 1 };
+        let all = tree.sessions();
+        all.for_each(|(id, timeout_ms)| tracker.track(id, timeout_ms / divisor, now.mono_ms));
+    }
+    tracker
+}
+
+/// The connection, if requests are taken from it: not if its session's end is under way. Then it
+/// ends anyway, and its gate stays shut, so that nothing behind what was dropped is answered.
+fn accepting_connection<'c>(
+    connections: &'c mut ById<ConnId, Connection>,
+    sessions: [&SessionTracker; 2],
+    conn: ConnId,
+) -> Option<&'c mut Connection> {
+    let connection = connections.get_mut(&conn)?;
+    let tracked = sessions.iter().find_map(|sessions| sessions.session(connection.session))?;
+    let serves = !tracked.closing || is_planted(Mutant::ClosingSessionCreates);
+    serves.then_some(connection)
+}

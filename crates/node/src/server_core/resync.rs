@@ -1,0 +1,58 @@
+//! The messages of the digest repair, whose rules are in [`crate::digests`].
+
+use alloc::vec::Vec;
+
+use base::{Now, ServerId};
+use zab::Input;
+
+use super::ServerCore;
+use crate::digests::DigestReport;
+use crate::member::{MemberEffect, Role};
+use crate::message::PeerMessage;
+
+impl ServerCore {
+    /// A learner with a mismatch asks to resync, at each ping until the leader allows it.
+    pub(super) fn request_resync(&mut self, now: Now) {
+        if let Some(member) = &mut self.member
+            && let Some(request) = member.digests.take_request(now.mono_ms)
+        {
+            self.send_to_leader(PeerMessage::DigestReport(request));
+        }
+    }
+
+    pub(super) fn handle_digest_query(&mut self) {
+        // Before the learner serves, its status may be about an earlier epoch.
+        if let Some(member) = self.member.as_ref().filter(|it| matches!(it.role, Role::Learning(_)))
+        {
+            self.send_to_leader(PeerMessage::DigestReport(member.digests.report()));
+        }
+    }
+
+    /// The leader allows a requested resync, or collects the reports for the next request.
+    pub(super) fn handle_digest_report(&mut self, from: ServerId, report: DigestReport) {
+        let Some(member) = &mut self.member else { return };
+        let Role::Leading(leader_state) = &mut member.role else { return };
+        leader_state.arbiter.record(from, report.status);
+        if !report.requests_resync {
+            return;
+        }
+        let learners: Vec<(ServerId, bool)> = member.peer.learners().collect();
+        let (quorum, ids) = (&member.peer.ensemble().quorum, learners.iter().map(|(id, _)| *id));
+        if leader_state.arbiter.grant(from, member.me.server, quorum, ids) {
+            return member.push_effect(MemberEffect::Send(from, PeerMessage::Resync));
+        }
+        for (learner, _) in learners.into_iter().filter(|(id, is_synced)| *is_synced && *id != from)
+        {
+            member.push_effect(MemberEffect::Send(learner, PeerMessage::DigestQuery));
+        }
+    }
+
+    pub(super) fn handle_resync(&mut self, now: Now, from: ServerId) {
+        if let Some(member) = &mut self.member
+            && member.peer.followed_leader() == Some(from)
+            && member.digests.begin_resync()
+        {
+            member.handle_zab_input(now, Input::Resync);
+        }
+    }
+}

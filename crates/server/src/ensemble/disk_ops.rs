@@ -1,0 +1,142 @@
+//! What the disk of a member does besides adding to the log.
+
+use base::Zxid;
+use node::zab::{Input, LogPosition};
+use node::{DiskOp, Entry, PeerInput, Reload};
+use storage::{EpochFile, Error, OldFiles, RecoveryOptions, StagedSnapshot, has_unique_txns};
+
+use crate::disk_thread::DiskThread;
+use crate::inbox::Message;
+use crate::recovery::quarantine_notice;
+use crate::server::random_seed;
+
+/// What a member's disk thread has besides the log.
+#[derive(Default)]
+pub(crate) struct MemberDisk {
+    /// A state that was taken, and what was logged behind it.
+    pub(crate) staged: Option<StagedSnapshot>,
+    /// Whether the tree is not what the files hold: no snapshot may be taken of it.
+    pub(crate) tree_may_differ: bool,
+    /// The last transaction that was logged since the start, if any, and was not taken back.
+    pub(crate) last: Zxid,
+    /// What becomes of the files when a state takes their place.
+    pub(crate) old_files: OldFiles,
+    /// How the tree is made again.
+    pub(crate) recovery: RecoveryOptions,
+}
+
+impl DiskThread {
+    /// # Errors
+    /// When the disk fails: nobody knows then what this server holds, and it must not say anything any more.
+    pub(crate) fn run_disk_op(&mut self, op: DiskOp) -> Result<(), Error> {
+        match op {
+            // The log's own business.
+            DiskOp::Append(_) => {}
+            DiskOp::Truncate(to, reread) => self.truncate(to, reread)?,
+            DiskOp::Reload => {
+                self.finish_snapshot();
+                self.log.roll()?;
+                self.reopen_log(self.member.last);
+                self.reload()?;
+            }
+            DiskOp::SaveAcceptedEpoch(epoch) => {
+                self.directory.save_epoch(EpochFile::Accepted, epoch)?;
+                self.report(Input::AcceptedEpochSaved(epoch));
+            }
+            DiskOp::SaveCurrentEpoch(epoch) => {
+                // Whoever takes part in an epoch has the tree that belongs to its files.
+                self.member.tree_may_differ = false;
+                self.directory.save_epoch(EpochFile::Current, epoch)?;
+                self.report(Input::CurrentEpochSaved(epoch));
+            }
+            DiskOp::UseStaged { snapshot: state, own, is_resync } => {
+                if let Some(links) = &self.driver.links {
+                    self.member.staged = links.staging.lock().select(&state)?;
+                }
+                if is_resync {
+                    self.member.old_files = OldFiles::Kept;
+                } else if has_unique_txns(own, state.zxid) {
+                    tracing::warn!(
+                        "this server holds transactions up to {own}, which the ensemble does not know: its files are kept as `replaced.*`"
+                    );
+                    self.member.old_files = OldFiles::Kept;
+                }
+            }
+            DiskOp::DiscardStaged(ticket) => {
+                if let Some(links) = &self.driver.links {
+                    links.staging.lock().discard(&ticket)?;
+                }
+            }
+            DiskOp::Halt => {
+                return Err(Error::Directory {
+                    path: self.directory.layout().snap_dir.clone(),
+                    what: "the ensemble gets other members than the lines server.N name".to_owned(),
+                    remedy: "write the new list into the configuration of this server, and start it again",
+                });
+            }
+            DiskOp::Quarantine { own, leader } => {
+                let reason = format!(
+                    "this server (zxid {own}) is ahead of a leader that has a quorum (zxid {leader})"
+                );
+                self.directory.quarantine(&reason)?;
+                tracing::error!("{}", quarantine_notice(&reason));
+            }
+            DiskOp::AbortStaged => {
+                self.member.staged.take().map_or(Ok(()), StagedSnapshot::discard)?
+            }
+            DiskOp::InstallSnapshot(epoch) => {
+                self.finish_snapshot();
+                self.log.roll()?;
+                self.member
+                    .staged
+                    .take()
+                    .expect("a state is adopted that was taken")
+                    .install(epoch, self.member.old_files)?;
+                self.member.tree_may_differ = false;
+                self.reopen_log(Zxid::ZERO);
+                self.since_snapshot = (0, 0);
+                self.record_newest_snapshot();
+                self.member.old_files = OldFiles::Removed;
+                self.report(Input::CurrentEpochSaved(epoch));
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the transactions after `to` from the log, and reloads the tree if it had applied any.
+    fn truncate(&mut self, to: LogPosition, reread: Reload) -> Result<(), Error> {
+        if reread == Reload::Required {
+            // The one under way may hold what is taken back; else it may go on.
+            self.finish_snapshot();
+        }
+        self.log.roll()?;
+        let removed = self.directory.truncate(to.zxid)?;
+        self.reopen_log(to.zxid);
+        self.member.last = self.member.last.min(to.zxid);
+        self.driver.on_persisted(to);
+        tracing::warn!(to = %to.zxid, ?removed, "took back what the ensemble has not decided");
+        if reread == Reload::Required { self.reload() } else { Ok(()) }
+    }
+
+    /// Builds the tree from the files. No log file may be open.
+    fn reload(&mut self) -> Result<(), Error> {
+        // An abandoned snapshot transfer must free its tree first.
+        if let Some(links) = &self.driver.links {
+            drop(links.transfer.blocking_lock());
+        }
+        // Each tree has a seed of its own.
+        self.member.recovery.tree.hash_seed = random_seed();
+        self.member.tree_may_differ = true;
+        let recovered = self.directory.recover(&self.member.recovery, &mut |_| {})?;
+        self.submit(PeerInput::Reloaded(Box::new(recovered.tree)));
+        Ok(())
+    }
+
+    fn report(&self, input: Input<Entry>) {
+        self.submit(PeerInput::Zab(input));
+    }
+
+    fn submit(&self, peer_input: PeerInput) {
+        self.driver.submit([Message::Peer(peer_input)]);
+    }
+}

@@ -1,0 +1,246 @@
+//! The state as it is read while the server goes on, and how a learner takes that of its leader.
+
+use std::io::{self, Read};
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bytes::{Buf, Bytes};
+use node::zab::Input;
+use node::{LogPosition, PeerInput};
+use storage::{
+    DataDirectory, Error, FrozenTree, SnapshotOptions, SnapshotSource, receive_snapshot,
+};
+use tokio::io::Interest;
+use tokio::sync::{OwnedMutexGuard, mpsc, oneshot};
+use tree::{NodeView, View};
+
+use super::link::Link;
+use crate::driver::Driver;
+use crate::server::random_seed;
+
+/// The state of the hub's tree, which goes on meanwhile. It is given up when the server ends.
+pub(crate) struct LiveSnapshot {
+    pub(super) driver: Arc<Driver>,
+    view: View,
+    is_whole: bool,
+}
+
+impl LiveSnapshot {
+    /// Nodes shown within one shared section: the writer waits for its end.
+    const BATCH: usize = 64;
+
+    pub(crate) fn capture(driver: &Arc<Driver>) -> LiveSnapshot {
+        let view = driver.replica.write().tree.view();
+        LiveSnapshot::from_view(driver, view)
+    }
+
+    pub(crate) fn from_view(driver: &Arc<Driver>, view: View) -> LiveSnapshot {
+        LiveSnapshot { driver: driver.clone(), view, is_whole: true }
+    }
+}
+
+impl SnapshotSource for LiveSnapshot {
+    fn view(&self) -> &View {
+        &self.view
+    }
+
+    fn visit(&mut self, visit: &mut dyn FnMut(NodeView<'_>) -> bool) -> bool {
+        let mut remaining = Self::BATCH;
+        let is_wanted = !self.driver.log.is_closed();
+        let replica = self.driver.replica.read();
+        self.is_whole = is_wanted && self.view.is_of(&replica.tree);
+        self.is_whole
+            && self.view.visit(&replica.tree, |node| {
+                remaining -= 1;
+                visit(node) && remaining > 0
+            })
+    }
+
+    fn is_complete(&self) -> bool {
+        self.is_whole
+    }
+}
+
+impl Drop for LiveSnapshot {
+    fn drop(&mut self) {
+        let mut replica = self.driver.replica.write();
+        let released = self.view.is_of(&replica.tree).then(|| replica.tree.end_view(&self.view));
+        drop(replica);
+        drop(released);
+    }
+}
+
+/// Pieces that are read ahead of what is taken.
+const CHUNKS_MAX: usize = 16;
+
+/// How often it is told that more has come.
+pub(super) const REPORT_INTERVAL: Duration = Duration::from_millis(200);
+
+/// A stream that others fill piece by piece.
+struct ChunkReader {
+    first: Bytes,
+    rest: mpsc::Receiver<Bytes>,
+    /// Whether there is nothing to be done before more comes.
+    is_starved: Arc<AtomicBool>,
+}
+
+impl Read for ChunkReader {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        if self.first.is_empty() {
+            self.is_starved.store(true, Ordering::Relaxed);
+            let next = self.rest.blocking_recv();
+            self.is_starved.store(false, Ordering::Relaxed);
+            match next {
+                Some(chunk) => self.first = chunk,
+                None => return Ok(0),
+            }
+        }
+        let taken = into.len().min(self.first.len());
+        self.first.copy_to_slice(&mut into[..taken]);
+        Ok(taken)
+    }
+}
+
+/// How a state is taken.
+pub(crate) struct SnapshotReceiver {
+    pub(crate) driver: Arc<Driver>,
+    pub(crate) directory: Arc<DataDirectory>,
+    pub(crate) snapshot: SnapshotOptions,
+    pub(crate) tree: tree::Options,
+}
+
+/// What is left when a state was taken: what was read behind it, and what comes.
+type Remainder = (Vec<u8>, mpsc::Receiver<Bytes>);
+
+impl SnapshotReceiver {
+    /// Reads a whole state from the link, of which `begun` has come already, and lays it aside. Returns what has come behind it.
+    pub(super) async fn receive(
+        self: Arc<SnapshotReceiver>,
+        link: &Arc<Link>,
+        position: LogPosition,
+        prefix: Bytes,
+    ) -> io::Result<Vec<u8>> {
+        let (chunks, rest) = mpsc::channel(CHUNKS_MAX);
+        let is_starved = Arc::new(AtomicBool::new(false));
+        let into = ChunkReader { first: prefix, rest, is_starved: is_starved.clone() };
+        let mut taken = pin!(self.clone().spawn_exclusive(link.clone(), position, into));
+        let (mut chunk, mut has_progress) = (vec![0; 64 << 10], false);
+        let mut time = tokio::time::interval(REPORT_INTERVAL);
+        loop {
+            let readable = async {
+                // A leader that is seen to have hung up does not wait for the answer, whatever is left to be read.
+                if link.socket.ready(Interest::READABLE).await?.is_read_closed() {
+                    return Err(io::ErrorKind::UnexpectedEof.into());
+                }
+                chunks.reserve().await.map_err(io::Error::other)
+            };
+            let permit = tokio::select! {
+                taken = &mut taken => return Ok(remainder(taken?)),
+                permit = readable => permit?,
+                _ = time.tick() => {
+                    // What has come may take its time to be made a tree of, and to be written. A leader of whom nothing comes is silent.
+                    if std::mem::take(&mut has_progress) || !is_starved.load(Ordering::Relaxed) {
+                        self.driver.submit_from_link(link, [PeerInput::Zab(Input::SnapshotReceiving)]);
+                    }
+                    continue;
+                }
+            };
+            match link.socket.try_read(&mut chunk) {
+                Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
+                Ok(read) => {
+                    has_progress = true;
+                    permit.send(Bytes::copy_from_slice(&chunk[..read]));
+                }
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Waits until nobody else takes a state: whoever was hung up on meanwhile may still have to let go of what there is.
+    async fn spawn_exclusive(
+        self: Arc<SnapshotReceiver>,
+        link: Arc<Link>,
+        position: LogPosition,
+        mut chunks: ChunkReader,
+    ) -> io::Result<Remainder> {
+        let links = self.driver.links.as_ref().ok_or(io::ErrorKind::NotConnected)?;
+        let transfer_guard = links.transfer.clone().lock_owned().await;
+        let (done, is_done) = oneshot::channel();
+        std::thread::Builder::new().name("take-state".into()).spawn(move || {
+            let mut remainder = self
+                .load_and_stage(&link, position, transfer_guard, &mut chunks)
+                .unwrap_or_else(|error| {
+                    if !link.is_closed() {
+                        tracing::error!(%error, "the leader's state cannot be taken");
+                        link.close();
+                    }
+                    Vec::new()
+                });
+            remainder.extend_from_slice(&chunks.first);
+            // Whoever waited for it may be gone.
+            let _ = done.send((remainder, chunks.rest));
+        })?;
+        is_done.await.map_err(io::Error::other)
+    }
+
+    /// Makes a tree of what comes, and writes it beside the other files.
+    fn load_and_stage(
+        &self,
+        link: &Arc<Link>,
+        position: LogPosition,
+        mut number: OwnedMutexGuard<u64>,
+        chunks: &mut ChunkReader,
+    ) -> Result<Vec<u8>, Error> {
+        let options = tree::Options { hash_seed: random_seed(), ..self.tree };
+        let (mut tree, remainder) = receive_snapshot(&mut *chunks, position.zxid, options)?;
+        *number += 1;
+        let mut state = CancelableSnapshot { state: FrozenTree::new(&mut tree), link };
+        let staged = self.directory.stage_snapshot(*number, &mut state, self.snapshot)?;
+        drop(state);
+        tracing::info!(
+            zxid = %position.zxid,
+            nodes = tree.node_count(),
+            "the leader's whole state was taken: this server lacked too much"
+        );
+        let Some(links) = &self.driver.links else { return Ok(remainder) };
+        links.staging.lock().add(position, staged);
+        if !self
+            .driver
+            .submit_from_link(link, [PeerInput::SnapshotReceived(position, Box::new(tree))])
+        {
+            links.staging.lock().discard(&position)?;
+        }
+        Ok(remainder)
+    }
+}
+
+/// A state that is wanted as long as the link is there on which it came.
+struct CancelableSnapshot<'t> {
+    state: FrozenTree<'t>,
+    link: &'t Link,
+}
+
+impl SnapshotSource for CancelableSnapshot<'_> {
+    fn view(&self) -> &View {
+        self.state.view()
+    }
+
+    fn visit(&mut self, visit: &mut dyn FnMut(NodeView<'_>) -> bool) -> bool {
+        self.is_complete() && self.state.visit(visit)
+    }
+
+    fn is_complete(&self) -> bool {
+        !self.link.is_closed()
+    }
+}
+
+/// What was read behind the state, with what has come since.
+fn remainder((mut remainder, mut rest): Remainder) -> Vec<u8> {
+    while let Ok(chunk) = rest.try_recv() {
+        remainder.extend_from_slice(&chunk);
+    }
+    remainder
+}

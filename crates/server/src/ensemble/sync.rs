@@ -1,0 +1,138 @@
+//! How a learner gets on that lacks more than its leader remembers: from the log, or with the whole state.
+
+use std::io::{self, Write};
+use std::time::{Duration, Instant};
+
+use base::Zxid;
+use bytes::Bytes;
+use node::zab::{Input, Packet};
+use node::{PeerIdentity, PeerInput, PeerMessage};
+use storage::{DataDirectory, LogRange, SnapshotSource, send_snapshot};
+
+use super::link::SyncWriter;
+use super::snapshot::{LiveSnapshot, REPORT_INTERVAL};
+use crate::driver::Driver;
+use crate::memory::MemoryBudget;
+use crate::metrics::Counter;
+
+/// So much is passed on at once, in bytes.
+const CHUNK_BYTES: usize = 64 << 10;
+
+/// How long the log's thread may take to write what is applied already.
+const LOG_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Where what a learner lacks comes from.
+pub(super) struct SyncSource<'d> {
+    pub(super) directory: &'d DataDirectory,
+    /// The greatest part of a snapshot that is worth reading in the log, in thousandths; 0 is as much as is ever sent, none is nothing.
+    pub(super) log_share: Option<u32>,
+}
+
+impl SyncSource<'_> {
+    /// Brings a learner whose last transaction may be `since` up to the state, or lets go of that.
+    pub(super) fn sync_learner(
+        &self,
+        state: LiveSnapshot,
+        since: Option<Zxid>,
+        writer: Option<SyncWriter>,
+    ) {
+        let driver = state.driver.clone();
+        let Some((writer, links)) = writer.zip(driver.links.as_ref()) else { return };
+        let mut writer =
+            ProgressWriter { driver: &driver, me: links.me, writer, reported: Instant::now() };
+        let missing =
+            since.and_then(|since| self.missing(&driver, since, state.view().last_zxid()));
+        let sent = match missing {
+            Some(missing) => Self::send_diff(state, missing, &mut writer),
+            None => Self::send_snap(state, &mut writer),
+        };
+        match sent {
+            Ok(counter) => {
+                driver.metrics.add(counter, 1);
+                writer.writer.finish();
+            }
+            Err(error) => tracing::warn!(%error, "a member did not get what it lacks"),
+        }
+    }
+
+    /// What the log still has of this, if it is worth it.
+    fn missing(&self, driver: &Driver, since: Zxid, upto: Zxid) -> Option<LogRange> {
+        let share = u64::from(self.log_share?);
+        driver.log.wait_until_written(LOG_WRITE_TIMEOUT);
+        let missing = self.directory.snapshot_bytes().and_then(|snapshot| {
+            let bytes_max = if share == 0 { u64::MAX } else { snapshot / 1000 * share };
+            self.directory.read_log_range(
+                since,
+                upto,
+                bytes_max.min(MemoryBudget::HISTORY.bytes() as u64),
+            )
+        });
+        missing.unwrap_or_else(|error| {
+            tracing::warn!(%error, "a member gets the whole state, since the log cannot be read");
+            None
+        })
+    }
+
+    fn send_diff(
+        state: LiveSnapshot,
+        missing: LogRange,
+        writer: &mut ProgressWriter,
+    ) -> io::Result<Counter> {
+        let (started, count, at) = (Instant::now(), missing.len(), state.view().last_zxid());
+        drop(state);
+        let missing = missing.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
+        let mut chunk = Vec::with_capacity(2 * CHUNK_BYTES);
+        for packet in Packet::diff_packets(missing, at) {
+            PeerMessage::Zab(packet).write(writer.me, &mut chunk);
+            if chunk.len() > CHUNK_BYTES {
+                writer.write_all(&chunk)?;
+                chunk.clear();
+            }
+        }
+        writer.write_all(&chunk)?;
+        tracing::info!(
+            transactions = count,
+            took_ms = started.elapsed().as_millis(),
+            "a member that was away for long got what it lacked from the log"
+        );
+        Ok(Counter::DiffCount)
+    }
+
+    fn send_snap(mut state: LiveSnapshot, writer: &mut ProgressWriter) -> io::Result<Counter> {
+        let started = Instant::now();
+        let mut announced = Vec::new();
+        PeerMessage::Zab(Packet::Snap(state.view().last_zxid())).write(writer.me, &mut announced);
+        writer.write_all(&announced)?;
+        send_snapshot(&mut state, writer).map_err(io::Error::other)?;
+        tracing::info!(
+            nodes = state.view().node_count(),
+            took_ms = started.elapsed().as_millis(),
+            "the whole state was sent to a member that lacked too much"
+        );
+        Ok(Counter::SnapCount)
+    }
+}
+
+/// Tells the brain that the learner takes what it is sent: it says nothing itself before it has all.
+struct ProgressWriter<'h> {
+    driver: &'h Driver,
+    me: PeerIdentity,
+    writer: SyncWriter,
+    reported: Instant,
+}
+
+impl Write for ProgressWriter<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.writer.write(bytes)?;
+        if self.reported.elapsed() > REPORT_INTERVAL {
+            self.reported = Instant::now();
+            let link = self.writer.link();
+            self.driver.submit_from_link(link, [PeerInput::Zab(Input::SnapshotSending(link.peer))]);
+        }
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.writer.flush()
+    }
+}

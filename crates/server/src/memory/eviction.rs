@@ -1,0 +1,47 @@
+//! Who is cut off when a part of the memory is used up.
+
+use node::WatchLock;
+
+use super::MemoryBudget;
+use crate::connection_handle::ConnectionHandle;
+use crate::driver::Driver;
+
+impl Driver {
+    /// Looks how much memory is used, and cuts off who takes too much of it. No lock may be held.
+    pub(crate) fn enforce_memory_limits(&self) {
+        self.memory.measure();
+        self.enforce_output_limit();
+        let largest_watchers = self
+            .replica
+            .read()
+            .watches
+            .with(|it| it.largest_watchers(MemoryBudget::MISSING_PATH_WATCHES.bytes()));
+        for conn in largest_watchers {
+            let Some(client) = self.lock().clients.get(&conn).cloned() else { continue };
+            // In this order: it is shown nothing of which it was not told.
+            evict(&client, "client watches too many paths that are not there");
+            self.replica.read().watches.with(|watches| watches.remove_conn(conn));
+        }
+    }
+
+    /// Where many are a little behind, those go who have been so for longest: whoever listens has caught up since. No lock may be held.
+    pub(crate) fn enforce_output_limit(&self) {
+        let (output, bytes_max) = (&self.memory.output, MemoryBudget::TOTAL_OUTPUT.bytes());
+        if output.bytes() <= bytes_max {
+            return;
+        }
+        let clients: Vec<_> = self.lock().clients.values().cloned().collect();
+        let lagging = clients.iter().filter_map(|it| Some((it.outbox.lock().lagging_since()?, it)));
+        let mut lagging: Vec<_> = lagging.collect();
+        lagging.sort_unstable_by_key(|(since, _)| *since);
+        for (_, client) in lagging.iter().take_while(|_| output.bytes() > bytes_max / 4 * 3) {
+            evict(client, "client does not listen");
+        }
+    }
+}
+
+fn evict(client: &ConnectionHandle, reason: &str) {
+    tracing::warn!(peer = %client.peer, "{reason}: cut off");
+    client.outbox.lock().abort();
+    client.waker.wake();
+}

@@ -1,0 +1,246 @@
+//! What can be judged while a server runs: its starts, its snapshots, the ends of sessions. And the log, for the judgement
+//! of the whole.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use base::{Now, SessionId, Zxid};
+use node::AppendBatch;
+use storage::{FakeDisk, SnapshotContent, SnapshotFile, load_snapshot};
+use tree::{Owner, Tree};
+use wire::{Limits, OpCode, Reader, TxnHeader};
+
+use crate::checkers::Violation;
+use crate::client::{TIMEOUT_MS, ms};
+use crate::delivery_checker::DeliveryChecker;
+use crate::plan::CLOCK_DRIFT_MAX;
+use crate::process::REAP_INTERVAL_MS;
+use crate::protocol_checker::ProtocolChecker;
+
+/// The longest that anything may take in quiet times, in microseconds.
+pub(crate) const LIVENESS_TIMEOUT_US: u64 = 3_000_000;
+
+/// A follower that its leader does not hear any more may go on hearing clients for so long, in microseconds.
+const PARTITION_GRACE_US: u64 = 4_000_000;
+
+/// When a session was heard, in microseconds, as far back as its timeout.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Contacts(VecDeque<u64>);
+
+impl Contacts {
+    /// Of what comes closer together the first and the last are enough, in microseconds.
+    const COALESCE_US: u64 = 50_000;
+
+    pub(crate) fn record(&mut self, now_us: u64) {
+        let is_old = |at_us: &mut u64| has_timed_out(*at_us, now_us);
+        while self.0.pop_front_if(is_old).is_some() {}
+        let before_last = self.0.len().checked_sub(2).map(|number| self.0[number]);
+        if before_last.is_some_and(|at_us| now_us - at_us < Contacts::COALESCE_US) {
+            self.0.pop_back();
+        }
+        self.0.push_back(now_us);
+    }
+
+    fn last_us(&self) -> u64 {
+        self.0.back().copied().unwrap_or(0)
+    }
+
+    /// For how long it was heard within its timeout, from the first time to the last, in microseconds; 0 if it was not.
+    fn span_us(&self, now_us: u64) -> u64 {
+        let first = self.0.iter().find(|at_us| !has_timed_out(**at_us, now_us));
+        first.map_or(0, |first_us| 1 + self.last_us() - first_us)
+    }
+}
+
+/// Whether a session that was heard then has had its time, by the fastest of clocks.
+fn has_timed_out(contact_us: u64, now_us: u64) -> bool {
+    let timeout_ms = i64::from(TIMEOUT_MS);
+    ms(now_us - contact_us) >= timeout_ms - timeout_ms * CLOCK_DRIFT_MAX / 1000
+}
+
+/// Sees what servers do.
+pub(crate) struct OnlineChecker {
+    is_standalone: bool,
+    /// True if it has seen only what happened since a majority was restored.
+    pub(crate) is_restored: bool,
+    /// The payload of each transaction that was logged anywhere; of one server, what it lost is replaced.
+    log: BTreeMap<Zxid, Vec<u8>>,
+    pub(crate) deliveries: DeliveryChecker,
+    /// When servers have heard each session.
+    pub(crate) contacts: BTreeMap<SessionId, Contacts>,
+    /// When the present server started, or began to lead: it gives each session all of its time again.
+    started_us: u64,
+    /// By how much what servers say was late, and until when it was said so.
+    pub(crate) delays: Vec<(u64, u64)>,
+    pub(crate) protocol: ProtocolChecker,
+    pub(crate) violation: Option<Violation>,
+}
+
+impl OnlineChecker {
+    pub(crate) fn new(servers: usize) -> OnlineChecker {
+        OnlineChecker {
+            is_standalone: servers == 1,
+            is_restored: false,
+            log: BTreeMap::new(),
+            deliveries: DeliveryChecker::default(),
+            contacts: BTreeMap::new(),
+            started_us: 0,
+            delays: Vec::new(),
+            protocol: ProtocolChecker::default(),
+            violation: None,
+        }
+    }
+
+    /// For an ensemble that starts from restored files.
+    pub(crate) fn after_restore(servers: usize) -> OnlineChecker {
+        let deliveries = DeliveryChecker::after_restore();
+        OnlineChecker { is_restored: true, deliveries, ..OnlineChecker::new(servers) }
+    }
+
+    /// What must not happen has happened.
+    pub(crate) fn record_violation(&mut self, rule: &'static str, what: String) {
+        self.violation.get_or_insert(Violation::new(rule, what));
+    }
+
+    /// The same of a server's conduct, if that was not as it should be.
+    pub(crate) fn record_result(&mut self, server: usize, result: Result<(), Violation>) {
+        if let Err(Violation { rule, what }) = result {
+            self.record_violation(rule, format!("server {server} {what}"));
+        }
+    }
+
+    /// A server starts at `last`: with all that anybody has `seen`.
+    pub(crate) fn on_start(&mut self, last: Zxid, seen: Zxid, now_us: u64) {
+        if !self.is_standalone {
+            return;
+        }
+        if seen > last {
+            let what = format!("a client has seen {seen}, the server starts at {last}");
+            self.record_violation("durability", what);
+        }
+        self.started_us = now_us;
+        self.log.split_off(&last.next());
+    }
+
+    /// A server begins to lead an epoch, with everything up to `initial`.
+    pub(crate) fn on_leader(&mut self, server: usize, epoch: i64, initial: Zxid, now_us: u64) {
+        self.started_us = now_us;
+        let result = self.deliveries.on_leader(server, epoch, initial);
+        self.record_result(server, result);
+    }
+
+    /// A member has applied a transaction behind another.
+    pub(crate) fn on_delivery(&mut self, server: usize, before: Option<Zxid>, zxid: Zxid) {
+        if !self.is_standalone {
+            let result = self.deliveries.on_delivery(before, zxid);
+            self.record_result(server, result);
+        }
+    }
+
+    /// Takes down what is on its way to a server's log.
+    pub(crate) fn on_append(&mut self, server: usize, append: &AppendBatch, now_us: u64) {
+        self.deliveries.on_logged(server, append.position.zxid);
+        for ((zxid, _), payload) in append.entries.iter().zip(append.payloads()) {
+            match self.log.get(zxid) {
+                Some(known) if known == payload => {}
+                Some(_) => {
+                    self.record_violation("agreement", format!("there are two transactions {zxid}"))
+                }
+                // The first to log it is the one that made it.
+                None => {
+                    self.log.insert(*zxid, payload.to_vec());
+                    self.check_expiry(payload, now_us);
+                }
+            }
+        }
+    }
+
+    /// No session is ended for its silence before its timeout. What its leader has not heard of, a follower heard that the leader does not hear.
+    fn check_expiry(&mut self, payload: &[u8], now_us: u64) {
+        let Ok(header) = Reader::new(payload, Limits::default()).read::<TxnHeader>() else {
+            return;
+        };
+        // Clients number their requests from 1.
+        if header.op != OpCode::CloseSession.code() || header.cxid != 0 {
+            return;
+        }
+        let epoch = i64::from(header.zxid.epoch().0);
+        if self.deliveries.newest_epoch() > Some(epoch) || self.deliveries.is_restored(header.zxid)
+        {
+            // Nothing comes of what a leader does whom nobody follows any more.
+            return;
+        }
+        let grace_us = if self.is_standalone { 0 } else { PARTITION_GRACE_US };
+        let span_us = self.contacts.get(&header.session).map_or(0, |heard| heard.span_us(now_us));
+        // A follower tells whom it has heard when it is asked, and goes on while it is: late questions add at both ends.
+        let lately = self
+            .delays
+            .iter()
+            .filter(|(_, until_us)| !has_timed_out(now_us.min(*until_us), now_us));
+        let late_us: u64 = lately.map(|(by_us, _)| 2 * by_us).sum();
+        if !has_timed_out(self.started_us, now_us + grace_us) || span_us > grace_us + late_us {
+            let what = format!(
+                "{} is ended, and was heard for {span_us} us within its timeout",
+                header.session
+            );
+            self.record_violation("expiry", what);
+        }
+    }
+
+    /// A snapshot is of one moment, whatever happened while it was written.
+    pub(crate) fn on_snapshot(&mut self, disk: &FakeDisk, written: &SnapshotFile) {
+        let loaded = load_snapshot(disk, written, tree::Options::default(), &mut |_| {});
+        // What the disk did to it is found when a server needs it.
+        let Ok(SnapshotContent { tree, digest: Some((zxid, digest)), .. }) = loaded else { return };
+        if tree.digest() != digest {
+            let what = format!("{} is not what the tree was at {zxid}", written.path.display());
+            self.record_violation("snapshot", what);
+        }
+    }
+
+    /// Sessions that nobody has served for long are over.
+    pub(crate) fn check_sessions_expired(&self, tree: &Tree, now_us: u64) -> Result<(), Violation> {
+        let late_us = u64::try_from(TIMEOUT_MS).unwrap_or(0) * 1000 + LIVENESS_TIMEOUT_US;
+        for (session, _) in tree.sessions() {
+            let contact_us = self.last_contact_us(session);
+            if contact_us + late_us < now_us {
+                let what =
+                    format!("{session} was last heard at {contact_us} us and is still there");
+                return Err(Violation::new("expiry", what));
+            }
+        }
+        Ok(())
+    }
+
+    /// The payloads of the history that ends with `last`.
+    pub(crate) fn log_until(&mut self, mut last: Zxid) -> Vec<Vec<u8>> {
+        let mut history = Vec::new();
+        while last > Zxid::ZERO {
+            let epoch = i64::from(last.epoch().0);
+            let of_epoch = self.log.range(Zxid(epoch << 32)..=last).rev();
+            history.extend(of_epoch.map(|(_, payload)| payload.clone()));
+            last = self.deliveries.before_epoch_of(last);
+        }
+        history.reverse();
+        history
+    }
+
+    /// When the session was heard last, or could have been.
+    fn last_contact_us(&self, session: SessionId) -> u64 {
+        self.contacts.get(&session).map_or(0, Contacts::last_us).max(self.started_us)
+    }
+}
+
+/// TTL nodes that nobody has used for long are gone.
+pub(crate) fn check_reaped(tree: &Tree, now: Now) -> Result<(), Violation> {
+    let lately_ms = now.wall_ms - 3 * REAP_INTERVAL_MS;
+    let has_ttl = |path: &String| {
+        tree.node(path).is_some_and(|node| {
+            let owner = node.stat_persisted().ephemeral_owner;
+            matches!(Owner::read(owner, tree.options().types), Owner::Ttl(_))
+        })
+    };
+    match tree.reap_candidates(lately_ms, 0).into_iter().find(has_ttl) {
+        Some(path) => Err(Violation::new("reaper", format!("{path} is still there"))),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,485 @@
+//! What clients ask for.
+
+use std::fmt;
+
+use base::Prng;
+use session::{Request, Watch, WatchKind, Watching};
+use tree::DigestScheme;
+use wire::{
+    Acl, AddWatchMode, AddWatchRequest, CheckVersionRequest, CheckWatchesRequest, CreateMode,
+    CreateRequest, DeleteRequest, Id, MultiHeader, OpCode, PathRequest, Perms, Record,
+    SetAclRequest, SetDataRequest, WatchRequest, WatchedKind, WriteRequest,
+};
+
+/// How long nodes with a time to live may be unused, in milliseconds.
+pub(crate) const TTL_MS: i64 = 3000;
+
+/// What proves that a client is one of the friends.
+pub(crate) const USER_CREDENTIALS: &str = "friend:password";
+
+/// What may be done with a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Permissions {
+    /// By anybody.
+    pub anyone: i32,
+    /// By friends, besides.
+    pub user: i32,
+}
+
+impl Permissions {
+    /// Anybody may do everything.
+    pub(crate) const ALL: Permissions = Permissions { anyone: Perms::ALL, user: 0 };
+
+    /// Mostly all of them; never without those that everybody needs to go on.
+    fn random(prng: &mut Prng) -> Permissions {
+        let lacking = [0, 0, 0, 0, 0, Perms::WRITE, Perms::CREATE, Perms::DELETE];
+        let drawn = usize::try_from(prng.below(lacking.len() as u64)).unwrap_or(0);
+        let friends = if prng.one_in(2) { lacking[drawn] } else { 0 };
+        Permissions { anyone: Perms::ALL & !lacking[drawn], user: friends }
+    }
+
+    /// As the list that a node has.
+    pub(crate) fn acl(self) -> Vec<Acl<'static>> {
+        let mut acl = vec![Acl::world(self.anyone)];
+        if self.user != 0 {
+            let id = Id::new("digest", DigestScheme::default().identity(USER_CREDENTIALS));
+            acl.push(Acl { perms: self.user, id });
+        }
+        acl
+    }
+
+    /// What such a list says.
+    pub(crate) fn from_acl(acl: Option<&[Acl<'_>]>) -> Permissions {
+        let perms = |index: usize| acl.and_then(|list| Some(list.get(index)?.perms)).unwrap_or(0);
+        Permissions { anyone: perms(0), user: perms(1) }
+    }
+
+    /// Whether one of these may be done by a friend, or by anybody.
+    pub(crate) fn allows(self, perms: i32, is_authenticated: bool) -> bool {
+        let friends = if is_authenticated { self.user } else { 0 };
+        (self.anyone | friends) & perms != 0
+    }
+}
+
+impl fmt::Display for Permissions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:#x}", self.anyone)?;
+        if self.user == 0 { Ok(()) } else { write!(f, " (friends {:#x})", self.user) }
+    }
+}
+
+/// A request, as the checkers understand it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Operation {
+    /// create2, createContainer or createTTL.
+    Create {
+        /// Without the number of a sequential one.
+        path: String,
+        /// Like no other, so that it says whose it is.
+        data: String,
+        /// How.
+        mode: CreateMode,
+        /// What may be done with it; always to read it and to change this.
+        permissions: Permissions,
+    },
+    /// delete.
+    Delete {
+        /// Which node.
+        path: String,
+        /// The version expected.
+        version: i32,
+    },
+    /// setData.
+    SetData {
+        /// Which node.
+        path: String,
+        /// Like no other.
+        data: String,
+        /// The version expected.
+        version: i32,
+    },
+    /// setACL.
+    SetAcl {
+        /// Which node.
+        path: String,
+        /// As of a create.
+        permissions: Permissions,
+        /// The version of the ACL expected.
+        version: i32,
+    },
+    /// check, within a multi.
+    Check {
+        /// Which node.
+        path: String,
+        /// The version expected.
+        version: i32,
+    },
+    /// Several of those above as one.
+    Multi(Vec<Operation>),
+    /// exists.
+    Exists {
+        /// Which node.
+        path: String,
+        /// Whether to watch it.
+        watch: bool,
+    },
+    /// getData.
+    GetData {
+        /// Which node.
+        path: String,
+        /// Whether to watch it.
+        watch: bool,
+    },
+    /// getChildren2.
+    GetChildren {
+        /// Which node.
+        path: String,
+        /// Whether to watch it.
+        watch: bool,
+    },
+    /// Several getData and getChildren as one.
+    MultiRead(Vec<Operation>),
+    /// getACL.
+    GetAcl {
+        /// Which node.
+        path: String,
+    },
+    /// getEphemerals: those of the session.
+    GetEphemerals {
+        /// What their paths begin with.
+        prefix: String,
+    },
+    /// getAllChildrenNumber: of all that is below a node.
+    CountDescendants {
+        /// Which node.
+        path: String,
+    },
+    /// addWatch.
+    AddWatch {
+        /// Which node.
+        path: String,
+        /// Whether everything below it is watched too.
+        recursive: bool,
+    },
+    /// removeWatches.
+    RemoveWatches {
+        /// Which of its watches.
+        kind: WatchedKind,
+        /// Which node's.
+        path: String,
+    },
+    /// sync.
+    Sync,
+}
+
+const PATHS: &[&str] = &["/a", "/b", "/c", "/a/x", "/a/y", "/b/x", "/a/x/z", "/a/x/w"];
+
+/// Mostly all: else hardly a node would be without a watch that stays.
+const REMOVED_WATCH_KINDS: &[WatchedKind] = {
+    use WatchedKind::{Any, Children, Data, Persistent, PersistentRecursive};
+    &[Any, Any, Any, Any, Any, Any, Data, Children, Persistent, PersistentRecursive]
+};
+
+/// What the names of nodes begin with that stay for ever.
+const PERMANENT_PREFIX: &str = "/kept-";
+
+/// Nodes that make the server count what is below `/a`: the limits say nothing that it could read as one.
+const QUOTA_PATHS: &[&str] = &[
+    "/zookeeper/quota/a",
+    "/zookeeper/quota/a/zookeeper_limits",
+    "/zookeeper/quota/a/zookeeper_stats",
+];
+
+impl Operation {
+    /// Anything; `name` is like no other.
+    pub(crate) fn random(prng: &mut Prng, name: &str) -> Operation {
+        let (path, watch) = (random_path(prng), prng.one_in(2));
+        match prng.below(42) {
+            0..20 => Operation::random_write(prng, name),
+            20..24 => {
+                let parts = (0..1 + prng.below(3)).map(|n| {
+                    let path = random_path(prng);
+                    match Operation::random_write(prng, &format!("{name}.{n}")) {
+                        // Not within a multi.
+                        Operation::SetAcl { version, .. } => Operation::Check { path, version },
+                        write => write,
+                    }
+                });
+                Operation::Multi(parts.collect())
+            }
+            24..27 => Operation::Exists { path, watch },
+            27..32 => Operation::GetData { path, watch },
+            32..35 => Operation::GetChildren { path, watch },
+            35 => Operation::GetAcl { path },
+            36 => Operation::AddWatch { path, recursive: watch },
+            37 => Operation::RemoveWatches {
+                path,
+                kind: REMOVED_WATCH_KINDS[prng.pick(REMOVED_WATCH_KINDS.len())],
+            },
+            38 => {
+                let watch = false;
+                let parts = (0..prng.below(4)).map(|_| match (random_path(prng), prng.one_in(2)) {
+                    (path, true) => Operation::GetData { path, watch },
+                    (path, false) => Operation::GetChildren { path, watch },
+                });
+                Operation::MultiRead(parts.collect())
+            }
+            39 => Operation::GetEphemerals { prefix: path },
+            40 => Operation::CountDescendants { path },
+            _ => Operation::Sync,
+        }
+    }
+
+    fn random_write(prng: &mut Prng, name: &str) -> Operation {
+        let (path, data) = (random_path(prng), name.to_owned());
+        let version = if prng.one_in(4) { i32::from(prng.one_in(2)) } else { -1 };
+        match prng.below(20) {
+            0..8 => {
+                let mode = match prng.below(14) {
+                    0..3 => CreateMode::Ephemeral,
+                    3..6 => CreateMode::EphemeralSequential,
+                    6 => CreateMode::Container,
+                    7 => CreateMode::PersistentWithTtl,
+                    8 => CreateMode::PersistentSequentialWithTtl,
+                    9 => CreateMode::PersistentSequential,
+                    _ => CreateMode::Persistent,
+                };
+                // Nobody finds those to delete them: what they are in stays for ever.
+                let path = if mode == CreateMode::PersistentSequential {
+                    PERMANENT_PREFIX.into()
+                } else {
+                    path
+                };
+                Operation::Create { path, data, mode, permissions: Permissions::random(prng) }
+            }
+            8..14 => Operation::SetData { path, data, version },
+            14 => Operation::SetAcl { path, permissions: Permissions::random(prng), version },
+            15 => {
+                let path = one_of(prng, QUOTA_PATHS);
+                match prng.one_in(4) {
+                    true => Operation::Delete { path, version: -1 },
+                    false => Operation::Create {
+                        path,
+                        data,
+                        mode: CreateMode::Persistent,
+                        permissions: Permissions::ALL,
+                    },
+                }
+            }
+            _ => Operation::Delete { path, version },
+        }
+    }
+
+    /// An ephemeral that goes with its session at once, if the server does as it should.
+    pub(crate) fn final_ephemeral(name: &str) -> Operation {
+        let mode = CreateMode::EphemeralSequential;
+        Operation::Create {
+            path: "/last".into(),
+            data: name.into(),
+            mode,
+            permissions: Permissions::ALL,
+        }
+    }
+
+    /// What it alone writes.
+    pub(crate) fn data(&self) -> Option<&str> {
+        match self {
+            Operation::Create { data, .. } | Operation::SetData { data, .. } => Some(data),
+            _ => None,
+        }
+    }
+
+    /// Whether it becomes a transaction.
+    #[must_use]
+    pub fn is_write(&self) -> bool {
+        match self {
+            Operation::Create { .. }
+            | Operation::Delete { .. }
+            | Operation::SetData { .. }
+            | Operation::SetAcl { .. }
+            | Operation::Check { .. }
+            | Operation::Multi(_) => true,
+            Operation::Exists { .. }
+            | Operation::GetData { .. }
+            | Operation::GetChildren { .. }
+            | Operation::MultiRead(_)
+            | Operation::GetAcl { .. }
+            | Operation::GetEphemerals { .. }
+            | Operation::CountDescendants { .. }
+            | Operation::AddWatch { .. }
+            | Operation::RemoveWatches { .. }
+            | Operation::Sync => false,
+        }
+    }
+
+    /// As the session takes it.
+    pub(crate) fn request(&self) -> Request {
+        let mut body = Vec::new();
+        let mut watching = Watching::Unchanged;
+        let mut read = |path: &str, watch: bool, kind: WatchKind| {
+            WatchRequest { path: path.into(), watch }.write(&mut body);
+            if watch {
+                watching = Watching::Adds(Watch { kind, path: path.into() });
+            }
+        };
+        let op = match self {
+            Operation::Exists { path, watch } => {
+                read(path, *watch, WatchKind::Data);
+                OpCode::Exists
+            }
+            Operation::GetData { path, watch } => {
+                read(path, *watch, WatchKind::Data);
+                OpCode::GetData
+            }
+            Operation::GetChildren { path, watch } => {
+                read(path, *watch, WatchKind::Children);
+                OpCode::GetChildren2
+            }
+            Operation::MultiRead(parts) => {
+                for part in parts {
+                    // Within another, getChildren is the one without a stat.
+                    let (path, op) = match part {
+                        Operation::GetData { path, .. } => (path, OpCode::GetData),
+                        Operation::GetChildren { path, .. } => (path, OpCode::GetChildren),
+                        other => unreachable!("{other} does not stand within another"),
+                    };
+                    MultiHeader { op: op.code(), done: false, err: -1 }.write(&mut body);
+                    WatchRequest { path: path.into(), watch: false }.write(&mut body);
+                }
+                MultiHeader::END.write(&mut body);
+                OpCode::MultiRead
+            }
+            Operation::GetAcl { path } => return path_request(OpCode::GetAcl, path),
+            Operation::GetEphemerals { prefix } => {
+                return path_request(OpCode::GetEphemerals, prefix);
+            }
+            Operation::CountDescendants { path } => {
+                return path_request(OpCode::GetAllChildrenNumber, path);
+            }
+            Operation::AddWatch { path, recursive: below } => {
+                let (mode, kind) = match below {
+                    true => (AddWatchMode::PersistentRecursive, WatchKind::Recursive),
+                    false => (AddWatchMode::Persistent, WatchKind::Persistent),
+                };
+                AddWatchRequest { path: path.into(), mode }.write(&mut body);
+                watching = Watching::Adds(Watch { kind, path: path.clone() });
+                OpCode::AddWatch
+            }
+            Operation::RemoveWatches { path, kind } => {
+                let kind = *kind;
+                CheckWatchesRequest { path: path.into(), kind }.write(&mut body);
+                watching = Watching::Removes(path.clone(), kind);
+                OpCode::RemoveWatches
+            }
+            Operation::Sync => return path_request(OpCode::Sync, "/"),
+            write => {
+                let write = write.write_request();
+                write.write(&mut body);
+                write.op()
+            }
+        };
+        Request { op, body, watching }
+    }
+
+    fn write_request(&self) -> WriteRequest<'_> {
+        match self {
+            Operation::Create { path, data, mode, permissions } => {
+                WriteRequest::Create(CreateRequest {
+                    op: match mode {
+                        CreateMode::Container => OpCode::CreateContainer,
+                        mode if mode.has_ttl() => OpCode::CreateTtl,
+                        _ => OpCode::Create2,
+                    },
+                    path: path.into(),
+                    data: Some(data.as_bytes()),
+                    acl: Some(permissions.acl()),
+                    flags: *mode as i32,
+                    ttl_ms: TTL_MS,
+                })
+            }
+            Operation::SetAcl { path, permissions, version } => {
+                WriteRequest::SetAcl(SetAclRequest {
+                    path: path.into(),
+                    acl: Some(permissions.acl()),
+                    version: *version,
+                })
+            }
+            Operation::Delete { path, version } => {
+                WriteRequest::Delete(DeleteRequest { path: path.into(), version: *version })
+            }
+            Operation::SetData { path, data, version } => WriteRequest::SetData(SetDataRequest {
+                path: path.into(),
+                data: Some(data.as_bytes()),
+                version: *version,
+            }),
+            Operation::Check { path, version } => {
+                WriteRequest::Check(CheckVersionRequest { path: path.into(), version: *version })
+            }
+            Operation::Multi(parts) => {
+                WriteRequest::Multi(parts.iter().map(Operation::write_request).collect())
+            }
+            Operation::Exists { .. }
+            | Operation::GetData { .. }
+            | Operation::GetChildren { .. }
+            | Operation::MultiRead(_)
+            | Operation::GetAcl { .. }
+            | Operation::GetEphemerals { .. }
+            | Operation::CountDescendants { .. }
+            | Operation::AddWatch { .. }
+            | Operation::RemoveWatches { .. }
+            | Operation::Sync => unreachable!("{self} is no write"),
+        }
+    }
+}
+
+/// A request that names a path and nothing else.
+fn path_request(op: OpCode, path: &str) -> Request {
+    let mut body = Vec::new();
+    PathRequest { path: path.into() }.write(&mut body);
+    Request { op, body, watching: Watching::Unchanged }
+}
+
+fn random_path(prng: &mut Prng) -> String {
+    one_of(prng, PATHS)
+}
+
+fn one_of(prng: &mut Prng, paths: &[&str]) -> String {
+    paths[usize::try_from(prng.below(paths.len() as u64)).unwrap_or(0)].into()
+}
+
+impl fmt::Display for Operation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let watched = |watch: &bool| if *watch { " and watch" } else { "" };
+        match self {
+            Operation::Create { path, data, mode, permissions } => {
+                write!(f, "create {path} \"{data}\" {mode:?} {permissions}")
+            }
+            Operation::Delete { path, version } => write!(f, "delete {path} {version}"),
+            Operation::SetData { path, data, version } => {
+                write!(f, "set {path} \"{data}\" {version}")
+            }
+            Operation::SetAcl { path, permissions, version } => {
+                write!(f, "setAcl {path} {permissions} {version}")
+            }
+            Operation::Check { path, version } => write!(f, "check {path} {version}"),
+            Operation::Multi(parts) | Operation::MultiRead(parts) => {
+                write!(f, "{}", if self.is_write() { "multi" } else { "multiRead" })?;
+                parts.iter().try_for_each(|part| write!(f, " ({part})"))
+            }
+            Operation::Exists { path, watch } => write!(f, "exists {path}{}", watched(watch)),
+            Operation::GetData { path, watch } => write!(f, "get {path}{}", watched(watch)),
+            Operation::GetChildren { path, watch } => {
+                write!(f, "children of {path}{}", watched(watch))
+            }
+            Operation::GetAcl { path } => write!(f, "getAcl {path}"),
+            Operation::GetEphemerals { prefix } => write!(f, "its ephemerals {prefix}..."),
+            Operation::CountDescendants { path } => write!(f, "count all below {path}"),
+            Operation::AddWatch { path, recursive: false } => write!(f, "watch {path} for ever"),
+            Operation::AddWatch { path, recursive: true } => {
+                write!(f, "watch all of {path} for ever")
+            }
+            Operation::RemoveWatches { path, kind } => write!(f, "watch {path} no more ({kind:?})"),
+            Operation::Sync => write!(f, "sync"),
+        }
+    }
+}

@@ -1,0 +1,604 @@
+//! What happens when.
+
+mod faults;
+mod host;
+mod links;
+mod operator;
+mod peers;
+
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use base::{Mutant, Now, Prng, Zxid, is_planted};
+use node::ServerMode;
+use storage::Error;
+
+use crate::checkers::{self, Violation};
+use crate::client::Client;
+use crate::connections::Stage;
+use crate::event_queue::EventQueue;
+use crate::fault::{Fault, TriggeredFault};
+use crate::history::{History, SessionHistory};
+use crate::network::{End, LinkId, Network};
+use crate::online_checker::{self, LIVENESS_TIMEOUT_US, OnlineChecker};
+use crate::plan::Plan;
+use crate::process::Process;
+use crate::programs::{Oracle, Program};
+use crate::sim_client::{ClientEvent, SimClient};
+use crate::trace::Trace;
+use host::Host;
+pub use operator::Action;
+pub(crate) use operator::RETURN_US_MAX;
+use peers::{PeerEvent, Peers};
+
+/// 2023-11-14, so that stamps look like stamps.
+pub(crate) const WALL_START_MS: i64 = 1_700_000_000_000;
+
+/// So long before the end nobody may lose its server, in microseconds.
+const QUIET_US: u64 = 5_000_000;
+
+/// So long before the end a new epoch brings no power cut: they begin in quiet times too, when zxids run out.
+const STOP_FAULTS_US: u64 = 15_000_000;
+
+/// So long it may take until all are served in the next, if an epoch had no zxids left, in microseconds.
+const NEW_EPOCH_US: u64 = 3_000_000;
+
+/// How often it is made durable how much is durable, in microseconds.
+const WATERMARK_INTERVAL_US: u64 = 300_000;
+
+/// What became of a run.
+#[derive(Debug)]
+pub struct Report {
+    /// What must not have happened and did.
+    pub violation: Option<Violation>,
+    /// Requests that had an answer which was looked at.
+    pub checked: usize,
+    /// How often a server started.
+    pub starts: usize,
+    /// What happened.
+    pub trace: Trace,
+}
+
+enum Event {
+    /// A client's user does something.
+    Request(usize),
+    /// A client looks at its clock.
+    Timer(usize),
+    /// A connection is open.
+    Open {
+        client: usize,
+        link: LinkId,
+    },
+    /// Bytes come.
+    Arrive {
+        link: LinkId,
+        client: usize,
+        to: End,
+        bytes: Vec<u8>,
+    },
+    /// An end is told that its connection is no more.
+    Broken {
+        link: LinkId,
+        client: usize,
+        to: End,
+    },
+    /// A thread of a server's process, by the process's number, takes a step.
+    Server(usize, u64, Step),
+    Start(usize),
+    /// A server is told something by another.
+    Peer(usize, Box<PeerEvent>),
+    /// Something goes wrong, with this server if it is a server's.
+    Fault(usize, Fault),
+    /// A client has slept long enough.
+    ResumeClient(usize),
+    /// A server's process goes on.
+    ResumeServer(usize),
+    /// No fault waits for an epoch any more.
+    StopFaults,
+    End,
+}
+
+/// Steps of a server's threads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    Core,
+    Apply,
+    Write,
+    Fsync,
+    SyncWatermark,
+    Snapshot,
+    /// The process ends, now that its ensemble does without it.
+    Exit,
+    Tick,
+}
+
+impl Step {
+    const COUNT: usize = Step::Tick as usize + 1;
+}
+
+/// A user's place in the world.
+struct ClientSlot {
+    user: Box<dyn SimClient>,
+    /// When it looks at its clock next, in microseconds.
+    next_timer_us: Option<u64>,
+    /// When it wakes up, in microseconds, and what it has slept through.
+    paused_until_us: u64,
+    deferred: VecDeque<Event>,
+}
+
+struct Simulation {
+    now_us: u64,
+    queue: EventQueue<Event>,
+    prng: Prng,
+    network: Network,
+    clients: Vec<ClientSlot>,
+    /// What they do together, if they do.
+    oracle: Option<Arc<Oracle>>,
+    rate: u64,
+    hosts: Vec<Host>,
+    /// What servers say to each other.
+    peers: Peers,
+    /// Faults that wait for their moment, and until when.
+    triggered_faults: Vec<(TriggeredFault, u64)>,
+    /// When a leader last had no zxids left.
+    rollover_us: u64,
+    checker: OnlineChecker,
+    trace: Trace,
+}
+
+/// Lives through a plan and judges what happened. Code that panics breaks a promise too.
+#[must_use]
+pub fn run(plan: &Plan) -> Report {
+    let mut simulation = Simulation::new(plan);
+    if let Err(panic) = catch_unwind(AssertUnwindSafe(|| simulation.run_to_end())) {
+        let text = panic.downcast_ref::<String>().map(String::as_str);
+        let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or_default();
+        simulation.checker.record_violation("panic", text.to_owned());
+    }
+    simulation.finish()
+}
+
+/// What a run leaves behind.
+#[cfg(test)]
+pub(crate) fn history(plan: &Plan) -> History {
+    let mut simulation = Simulation::new(plan);
+    simulation.run_to_end();
+    let sessions = simulation.take_histories();
+    simulation.history(sessions)
+}
+
+impl ClientSlot {
+    fn new(user: Box<dyn SimClient>) -> ClientSlot {
+        ClientSlot { user, next_timer_us: None, paused_until_us: 0, deferred: VecDeque::new() }
+    }
+}
+
+impl Simulation {
+    fn run_to_end(&mut self) {
+        while self.checker.violation.is_none() && self.step() {}
+    }
+
+    fn new(plan: &Plan) -> Simulation {
+        let mut prng = Prng::new(plan.seed);
+        let mut queue = EventQueue::new();
+        let servers = plan.servers();
+        (0..servers).for_each(|server| queue.schedule(0, Event::Start(server)));
+        queue.schedule(plan.seconds * 1_000_000, Event::End);
+        queue
+            .schedule((plan.seconds * 1_000_000).saturating_sub(STOP_FAULTS_US), Event::StopFaults);
+        for (at_us, fault) in &plan.faults {
+            // Chance of its own: a world of one server is the same whatever else there is.
+            let server = plan.fault_target(*at_us);
+            queue.schedule(*at_us, Event::Fault(server, *fault));
+        }
+        let oracle = plan.recipe.map(|recipe| Oracle::new(recipe, plan));
+        let user = |number| -> Box<dyn SimClient> {
+            match &oracle {
+                Some(oracle) => {
+                    Box::new(Program::new(number, servers, prng.bits(), oracle.clone()))
+                }
+                None => Box::new(Client::new(number, servers, prng.bits(), 0)),
+            }
+        };
+        let clients = (0..plan.clients).map(user).map(ClientSlot::new).collect();
+        for number in 0..plan.clients {
+            queue.schedule(prng.below(100_000), Event::Request(number));
+            queue.schedule(prng.below(1000), Event::Timer(number));
+        }
+        Simulation {
+            now_us: 0,
+            queue,
+            prng,
+            network: Network::default(),
+            clients,
+            oracle,
+            rate: plan.rate,
+            hosts: (0..servers).map(|it| Host::new(plan.topology(it), plan.drift(it))).collect(),
+            peers: Peers::new(plan.seed, servers),
+            triggered_faults: Vec::new(),
+            rollover_us: 0,
+            checker: OnlineChecker::new(servers),
+            trace: Trace::new(plan.is_traced),
+        }
+    }
+
+    fn now(&self, server: usize) -> Now {
+        let host = &self.hosts[server];
+        let mono_ms = host.mono_ms(self.now_us);
+        let wall_ms = host.wall_offset_ms + mono_ms;
+        match is_planted(Mutant::WallClock) {
+            true => Now { mono_ms: wall_ms - WALL_START_MS, wall_ms },
+            false => Now { mono_ms, wall_ms },
+        }
+    }
+
+    /// The next event; whether there are more.
+    fn step(&mut self) -> bool {
+        let Some((at_us, event)) = self.queue.pop() else { return false };
+        self.now_us = at_us;
+        self.trace.mix(&at_us.to_be_bytes());
+        if let Some(client) = self.paused_client(&event) {
+            self.clients[client].deferred.push_back(event);
+        } else if let Some(server) = self.paused_server(&event) {
+            self.hosts[server].deferred.push(event);
+        } else {
+            return self.dispatch(event);
+        }
+        true
+    }
+
+    /// The server that the event is for, if it stands still.
+    fn paused_server(&self, event: &Event) -> Option<usize> {
+        let server = match event {
+            Event::Server(server, ..) | Event::Peer(server, _) => *server,
+            Event::Open { link, .. }
+            | Event::Arrive { link, to: End::Server, .. }
+            | Event::Broken { link, to: End::Server, .. } => self.network.former_server(*link)?,
+            _ => return None,
+        };
+        (self.hosts[server].paused_until_us > self.now_us).then_some(server)
+    }
+
+    /// A server goes on. It reads its sockets first, in any order, and looks at its clock and its disk after that.
+    fn resume_server(&mut self, server: usize) {
+        if self.hosts[server].paused_until_us > self.now_us {
+            return;
+        }
+        let mut deferred_events = std::mem::take(&mut self.hosts[server].deferred);
+        let clients_first = self.prng.one_in(2);
+        deferred_events.sort_by_key(|event| match event {
+            Event::Server(..) => 2,
+            Event::Peer(..) => u8::from(clients_first),
+            _ => u8::from(!clients_first),
+        });
+        // What it reads so late the others cannot have heard of.
+        let contacts = self.checker.contacts.clone();
+        for event in deferred_events {
+            self.dispatch(event);
+        }
+        self.checker.contacts = contacts;
+    }
+
+    /// Whether there is more to come.
+    fn dispatch(&mut self, event: Event) -> bool {
+        let at_us = self.now_us;
+        match event {
+            Event::Request(number) => self.issue_request(number),
+            Event::Timer(number) => {
+                let client = &mut self.clients[number];
+                client.next_timer_us = client.next_timer_us.filter(|next_us| *next_us > at_us);
+                client.user.handle(at_us, ClientEvent::TimePassed);
+                self.drive_client(number);
+            }
+            Event::Open { client, link } => self.open(client, link),
+            Event::Arrive { link, client, to, bytes } => self.arrive(link, client, to, &bytes),
+            Event::Broken { link, client, to } => self.on_disconnect(link, client, to),
+            Event::Server(server, generation, step) => {
+                if generation == self.hosts[server].generation {
+                    self.server_step(server, step);
+                }
+            }
+            Event::Start(server) => self.start(server),
+            Event::Peer(server, peer_event) => self.deliver(server, *peer_event),
+            Event::Fault(server, fault) => self.inject(server, fault),
+            Event::ResumeClient(client) => self.resume_client(client),
+            Event::ResumeServer(server) => self.resume_server(server),
+            Event::StopFaults => {
+                self.hosts.iter_mut().for_each(|host| host.power_cut_before_epoch = false)
+            }
+            // Between two epochs nobody can tell what is decided.
+            Event::End if self.primary().is_none() && at_us < self.rollover_us + NEW_EPOCH_US => {
+                self.queue.schedule(self.rollover_us + NEW_EPOCH_US, Event::End);
+            }
+            Event::End => {
+                // Others may have applied what their leader has only committed.
+                for server in 0..self.hosts.len() {
+                    let now = self.now(server);
+                    self.hosts[server].process.iter_mut().for_each(|process| process.apply(now));
+                }
+                return false;
+            }
+        }
+        true
+    }
+
+    /// The client whom the event is for, if it sleeps.
+    fn paused_client(&self, event: &Event) -> Option<usize> {
+        let client = match event {
+            Event::Request(client)
+            | Event::Timer(client)
+            | Event::Open { client, .. }
+            | Event::Arrive { client, to: End::Client, .. }
+            | Event::Broken { client, to: End::Client, .. } => *client,
+            _ => return None,
+        };
+        let slot = &self.clients[client];
+        // At the very moment of waking, what was slept through comes first.
+        (slot.paused_until_us > self.now_us || !slot.deferred.is_empty()).then_some(client)
+    }
+
+    /// Whoever slept finds everything in its order.
+    fn resume_client(&mut self, client: usize) {
+        if self.clients[client].paused_until_us > self.now_us {
+            return;
+        }
+        while let Some(event) = self.clients[client].deferred.pop_front() {
+            self.dispatch(event);
+        }
+    }
+
+    // --- servers
+
+    fn start(&mut self, server: usize) {
+        let now = self.now(server);
+        let host = &mut self.hosts[server];
+        if host.process.is_some() || host.is_held_down {
+            return;
+        }
+        match Process::start(&host.disk, now, &mut self.prng, host.topology.as_ref()) {
+            Ok(process) => {
+                host.generation += 1;
+                host.scheduled = [false; Step::COUNT];
+                let last = process.last_zxid();
+                host.durable = last;
+                host.process = Some(process);
+                self.trace.line(self.now_us, || format!("server {server} starts at {last}"));
+                let seen = self.newest_seen_zxid();
+                self.checker.on_start(last, seen, self.now_us);
+                self.schedule_step(server, Step::Tick, 1000);
+                self.schedule_step(server, Step::SyncWatermark, WATERMARK_INTERVAL_US);
+                self.resend_votes(server);
+                self.flush_server(server);
+            }
+            Err(error) => self.on_start_failed(server, &error),
+        }
+    }
+
+    /// The newest state that any client has seen.
+    fn newest_seen_zxid(&self) -> Zxid {
+        let seen = self.clients.iter().map(|client| client.user.zxid());
+        seen.max().unwrap_or(Zxid::ZERO)
+    }
+
+    fn on_start_failed(&mut self, server: usize, error: &Error) {
+        self.trace.line(self.now_us, || format!("server {server} does not start: {error}"));
+        let disk = &self.hosts[server].disk;
+        match error {
+            // The disk fails while it starts: it is started again.
+            Error::Io { .. } => {
+                disk.kill();
+                self.queue.schedule(self.now_us + 500_000, Event::Start(server));
+            }
+            // Somebody brings what should be there from a copy.
+            Error::Refused(_) if disk.is_damaged() => {
+                disk.repair();
+                self.queue.schedule(self.now_us + 500_000, Event::Start(server));
+            }
+            refused => self.checker.record_violation("start", refused.to_string()),
+        }
+    }
+
+    /// The process is gone, and with it all its connections.
+    fn stop(&mut self, server: usize) {
+        let host = &mut self.hosts[server];
+        host.process = None;
+        host.generation += 1;
+        host.paused_until_us = 0;
+        host.deferred.clear();
+        for (link, client) in self.network.cut_all(server) {
+            let at_us = self.now_us + 30 + self.prng.below(2000);
+            self.queue.schedule(at_us, Event::Broken { link, client, to: End::Client });
+        }
+        self.leave_peers(server);
+        let at_us = self.now_us + 100_000 + self.prng.below(5_000_000);
+        self.queue.schedule(at_us, Event::Start(server));
+    }
+
+    fn schedule_step(&mut self, server: usize, step: Step, in_us: u64) {
+        let host = &mut self.hosts[server];
+        if !std::mem::replace(&mut host.scheduled[step as usize], true) {
+            self.queue.schedule(self.now_us + in_us, Event::Server(server, host.generation, step));
+        }
+    }
+
+    fn server_step(&mut self, server: usize, step: Step) {
+        let now = self.now(server);
+        let host = &mut self.hosts[server];
+        host.scheduled[step as usize] = false;
+        let Some(process) = &mut host.process else { return };
+        let (mut done, mut has_ticked) = (Ok(()), false);
+        match step {
+            Step::Core => {
+                process.step_core(now);
+            }
+            Step::Apply => process.apply(now),
+            Step::Exit => return self.shut_down(server),
+            Step::Tick => has_ticked = process.tick(now),
+            Step::Write if host.power_cut_before_epoch && process.is_saving_epoch_next() => {
+                host.power_cut_before_epoch = false;
+                return self.cut_power(server);
+            }
+            Step::Write => {
+                done = process.write(now, &mut self.prng);
+                if std::mem::take(&mut process.member.is_repaired) {
+                    // What is damaged now is of no use to anybody.
+                    host.disk.repair();
+                }
+            }
+            Step::Fsync => done = process.fsync(now, &mut self.prng),
+            Step::SyncWatermark => done = process.sync_watermark(),
+            Step::Snapshot => match process.write_snapshot() {
+                Ok(written) => {
+                    written.iter().for_each(|file| self.checker.on_snapshot(&host.disk, file));
+                }
+                Err(error) => self.trace.line(self.now_us, || format!("no snapshot: {error}")),
+            },
+        }
+        if step == Step::Write && done.is_ok() && std::mem::take(&mut host.power_cut_before_fsync) {
+            return self.cut_power(server);
+        }
+        if step == Step::Write {
+            let extra_us = if self.now_us < host.slow_disk.1 { host.slow_disk.0 } else { 0 };
+            let stall_us = host.disk_stalled_until_us.saturating_sub(self.now_us);
+            let sync_us = 80 + self.prng.below(400) + extra_us + stall_us;
+            self.schedule_step(server, Step::Fsync, sync_us);
+        }
+        if step == Step::Tick {
+            self.schedule_step(server, Step::Tick, 50_000);
+            if has_ticked {
+                self.schedule_step(server, Step::Core, 1);
+            }
+        }
+        if step == Step::SyncWatermark {
+            self.schedule_step(server, Step::SyncWatermark, WATERMARK_INTERVAL_US);
+        }
+        if let Err(error) = done {
+            self.trace.line(self.now_us, || format!("server {server} ends: {error}"));
+            self.hosts[server].disk.kill();
+            return self.stop(server);
+        }
+        self.record_durable(server);
+        if step == Step::Apply {
+            self.check_committed(server);
+        }
+        self.flush_server(server);
+    }
+
+    /// Sends what the server has written, ends what it has ended, and sees that its threads go on.
+    fn flush_server(&mut self, server: usize) {
+        self.run_effects(server);
+        let now = self.now(server);
+        let Some(process) = &mut self.hosts[server].process else { return };
+        let mut sends = Vec::new();
+        let mut ended = Vec::new();
+        for conn in process.connections.busy() {
+            process.serve(conn, now);
+            let Some(connection) = process.connections.get(conn) else { continue };
+            if !connection.outbox.is_empty() {
+                sends.push((connection.link, std::mem::take(&mut connection.outbox)));
+            }
+            if connection.stage == Stage::Closing {
+                ended.push((conn, connection.link));
+            }
+        }
+        ended.iter().for_each(|(conn, _)| process.close(*conn));
+        let (needs_step, writes) = (process.has_input(), process.can_write());
+        let snapshots = process.has_snapshot();
+        for (link, bytes) in sends {
+            if let Some(client) = self.owner(link) {
+                self.send(link, client, End::Client, bytes);
+            }
+        }
+        for (_, link) in ended {
+            if let Some(client) = self.owner(link) {
+                self.close_gracefully(link, client, End::Client);
+            }
+        }
+        if needs_step {
+            let in_us = self.prng.below(100);
+            self.schedule_step(server, Step::Core, in_us);
+            let in_us = self.prng.below(100);
+            self.schedule_step(server, Step::Apply, in_us);
+        }
+        if writes {
+            let stall_us = self.hosts[server].disk_stalled_until_us.saturating_sub(self.now_us);
+            let in_us = self.prng.below(50) + stall_us;
+            self.schedule_step(server, Step::Write, in_us);
+        }
+        if snapshots {
+            let in_us = self.prng.below(2_000_000);
+            self.schedule_step(server, Step::Snapshot, in_us);
+        }
+    }
+
+    // --- in the end
+
+    fn take_histories(&mut self) -> Vec<SessionHistory> {
+        self.clients.iter_mut().flat_map(|client| client.user.take_histories()).collect()
+    }
+
+    fn finish(mut self) -> Report {
+        // Each start and each end begins a generation.
+        let starts: u64 = self.hosts.iter().map(|host| host.generation.div_ceil(2)).sum();
+        let starts = usize::try_from(starts).unwrap_or(0);
+        let found = self.checker.violation.take().map_or_else(|| self.check_final_state(), Err);
+        let sessions = self.take_histories();
+        self.trace.add_client_events(&sessions);
+        let result = found.and_then(|()| match self.oracle {
+            // These checkers replay the log from its start, and a restore has cut that off.
+            None if self.checker.is_restored => Ok(0),
+            None => checkers::check(&self.history(sessions)),
+            // Programs do not write each value once, which is what the checkers go by.
+            Some(_) => Ok(0),
+        });
+        let checked = *result.as_ref().unwrap_or(&0);
+        let violation = result.err();
+        if let Some(violation) = &violation {
+            self.trace.line(self.now_us, || format!("VIOLATION {violation}"));
+        }
+        Report { violation, checked, starts, trace: self.trace }
+    }
+
+    /// After a time without faults everybody is served, and nobody was told nonsense.
+    fn check_final_state(&self) -> Result<(), Violation> {
+        // A new epoch takes its time.
+        let quiet_us = self.now_us.saturating_sub(QUIET_US).max(self.rollover_us + NEW_EPOCH_US);
+        if quiet_us > self.now_us {
+            return Ok(());
+        }
+        let issued_before_us = self.now_us.saturating_sub(LIVENESS_TIMEOUT_US);
+        let violations = self.clients.iter();
+        let mut violations =
+            violations.filter_map(|client| client.user.final_violation(quiet_us, issued_before_us));
+        if let Some((rule, what)) = violations.next() {
+            return Err(Violation::new(rule, what));
+        }
+        self.check_agreement()?;
+        let Some((server, process)) = self.primary() else { return Ok(()) };
+        self.checker.check_sessions_expired(&process.replica.tree, self.now_us)?;
+        if let Some(oracle) = &self.oracle {
+            oracle.check(&process.tree())?;
+        }
+        online_checker::check_reaped(&process.replica.tree, self.now(server))
+    }
+
+    /// The server that makes the transactions.
+    fn primary(&self) -> Option<(usize, &Process)> {
+        let processes = self.hosts.iter().enumerate();
+        let mut processes =
+            processes.filter_map(|(server, host)| Some((server, host.process.as_ref()?)));
+        processes.find(|(_, process)| {
+            matches!(process.mode(), ServerMode::Standalone | ServerMode::Leading)
+        })
+    }
+
+    fn history(&mut self, sessions: Vec<SessionHistory>) -> History {
+        let decider = self.primary().map(|(_, process)| process);
+        let applied = decider.map_or(Zxid::ZERO, Process::last_zxid);
+        let tree = decider.map(Process::tree).unwrap_or_default();
+        let log = self.checker.log_until(applied);
+        let is_alone = self.hosts.len() == 1;
+        History { sessions, log, tree, is_standalone: is_alone }
+    }
+}

@@ -1,0 +1,202 @@
+//! What goes wrong.
+
+use base::Prng;
+use node::PeerInput;
+use node::zab::Input as ZabInput;
+use storage::Fault as DiskFault;
+
+use super::host::Host;
+use super::{Event, Simulation, Step};
+use crate::fault::{Fault, TriggeredFault};
+use crate::network::End;
+use crate::partition::PartitionShape;
+use crate::process::Process;
+use crate::protocol_checker::SyncStep;
+
+impl Simulation {
+    pub(super) fn inject(&mut self, server: usize, fault: Fault) {
+        self.trace.line(self.now_us, || format!("FAULT at server {server}: {fault}"));
+        // Of two servers that lose what they knew each may be the only one who knew it.
+        let are_disks_intact = self.hosts.iter().all(|host| host.disk.is_healthy());
+        let host = &mut self.hosts[server];
+        match fault {
+            Fault::Kill => {
+                if host.process.is_some() {
+                    host.disk.kill();
+                    self.stop(server);
+                }
+            }
+            Fault::PowerCut => self.cut_power(server),
+            Fault::PowerCutBeforeFsync => host.power_cut_before_fsync = true,
+            Fault::PowerCutBeforeEpoch => host.power_cut_before_epoch = true,
+            Fault::CloseSession { client } => {
+                if self.clients[client].paused_until_us <= self.now_us {
+                    self.clients[client].user.close_session(self.now_us);
+                    self.drive_client(client);
+                }
+            }
+            Fault::BitRot | Fault::SilentDiskFault(_) if !are_disks_intact => {}
+            Fault::BitRot => {
+                host.sync_watermark();
+                host.disk.flip_random_bit(&mut self.prng);
+                self.cut_power(server);
+            }
+            Fault::SilentDiskFault(silent_fault) => host.disk.inject_silent_fault(silent_fault),
+            Fault::Io { after } => host.disk.fail(after, DiskFault::Io),
+            Fault::DiskFull { after } => host.disk.fail(after, DiskFault::Full),
+            Fault::TornWrite { after } => host.disk.fail(after, DiskFault::Torn),
+            Fault::SlowDisk { by_us } => host.slow_disk = (by_us, self.now_us + 3_000_000),
+            Fault::DiskStall { for_us } => {
+                host.disk_stalled_until_us = host.disk_stalled_until_us.max(self.now_us + for_us);
+            }
+            Fault::Disconnect { client } => {
+                for link in self.clients[client].user.links() {
+                    self.cut(link, client, &[End::Client, End::Server]);
+                }
+            }
+            Fault::HalfOpen { client } => {
+                for link in self.clients[client].user.links() {
+                    self.cut(link, client, &[]);
+                }
+            }
+            Fault::SlowLink { client, by_us } => {
+                self.network.slow_down(client, by_us, self.now_us + 3_000_000);
+            }
+            Fault::Isolation { client, for_us } => {
+                self.network.isolate(client, self.now_us + for_us);
+                self.clients[client].user.on_unresponsive();
+            }
+            Fault::ClientPause { client, for_us } => {
+                let until_us = self.now_us + for_us;
+                let slot = &mut self.clients[client];
+                slot.paused_until_us = slot.paused_until_us.max(until_us);
+                slot.user.on_pause(slot.paused_until_us);
+                slot.user.on_unresponsive();
+                self.queue.schedule(until_us, Event::ResumeClient(client));
+            }
+            Fault::PauseAndDisconnect { client, for_us } => {
+                self.inject(server, Fault::ClientPause { client, for_us });
+                self.inject(server, Fault::Disconnect { client });
+            }
+            Fault::ClockJump { by_ms } => host.wall_offset_ms += by_ms,
+            ensemble_fault => self.inject_ensemble_fault(server, ensemble_fault),
+        }
+    }
+
+    /// What goes wrong between servers.
+    fn inject_ensemble_fault(&mut self, server: usize, fault: Fault) {
+        match fault {
+            Fault::Partition { shape, for_us } => {
+                self.peers.partition(server, shape, self.now_us + for_us)
+            }
+            Fault::SlowPeer { by_us } => {
+                let until_us = self.now_us + 3_000_000;
+                self.peers.slow_down(server, by_us, until_us);
+                self.checker.delays.push((by_us, until_us));
+            }
+            Fault::Rolling(each_fault) => {
+                let pause_us = Fault::DURATION_US_MAX / self.hosts.len() as u64;
+                let mut at_us = self.now_us;
+                for server in 0..self.hosts.len() {
+                    self.queue.schedule(at_us, Event::Fault(server, *each_fault));
+                    at_us += pause_us;
+                }
+            }
+            Fault::ServerPause { for_us } => {
+                let (host, until_us) = (&mut self.hosts[server], self.now_us + for_us);
+                host.paused_until_us = until_us.max(host.paused_until_us);
+                self.queue.schedule(until_us, Event::ResumeServer(server));
+            }
+            Fault::Triggered(trigger) => {
+                self.triggered_faults.push((trigger, self.now_us + TriggeredFault::ARMED_US))
+            }
+            Fault::Reset => self.reset_peers(server),
+            Fault::UnnoticedReset { for_us } => {
+                let leads = |host: &Host| host.process.is_some() && host.last_committed.is_some();
+                let leader = self.hosts.iter().position(leads).unwrap_or(server);
+                self.peers.partition(leader, PartitionShape::NoInbound, self.now_us + for_us);
+                self.reset_peers(leader);
+                // Until there is a successor: else all would gather at the one server that serves.
+                for client in 0..self.clients.len() {
+                    self.inject(leader, Fault::ClientPause { client, for_us: 300_000 });
+                }
+            }
+            Fault::Stop => self.request_shutdown(server),
+            Fault::Operator(action) => self.operate(server, action),
+            Fault::Blackout => (0..self.hosts.len()).for_each(|server| self.cut_power(server)),
+            other => unreachable!("{other} happens to one server"),
+        }
+    }
+
+    /// A word has arrived that an ambush may wait for: that strikes before, while or just after something is done about it.
+    pub(super) fn fire_trigger(&mut self, sync_step: SyncStep, sender: usize, receiver: usize) {
+        self.triggered_faults.retain(|(_, until_us)| self.now_us < *until_us);
+        if let Some(entry) =
+            self.triggered_faults.iter().position(|(trigger, _)| trigger.at == sync_step)
+        {
+            let (trigger, _) = self.triggered_faults.remove(entry);
+            let target = if trigger.targets_sender { sender } else { receiver };
+            self.queue
+                .schedule(self.now_us + self.prng.below(500), Event::Fault(target, *trigger.fault));
+        }
+    }
+
+    /// The process is told to end. One that stands still, or whose disk does, hears of it later. If there are other voters it takes its
+    /// leave of them first.
+    fn request_shutdown(&mut self, server: usize) {
+        let host = &mut self.hosts[server];
+        let blocked_until_us = host.paused_until_us.max(host.disk_stalled_until_us);
+        if blocked_until_us > self.now_us {
+            return self.queue.schedule(blocked_until_us, Event::Fault(server, Fault::Stop));
+        }
+        match &mut host.process {
+            Some(process) if host.topology.as_ref().is_some_and(|entry| entry.voters > 1) => {
+                process.push_input(PeerInput::Zab(ZabInput::Shutdown));
+                self.flush_server(server);
+            }
+            _ => self.shut_down(server),
+        }
+    }
+
+    /// The others are to do without the process from now on. What is on its way to the log is written before it ends.
+    pub(super) fn shut_down(&mut self, server: usize) {
+        self.leave_peers(server);
+        while self.hosts[server].process.as_ref().is_some_and(Process::is_busy) {
+            self.server_step(server, Step::Fsync);
+            self.server_step(server, Step::Core);
+            if self.hosts[server].process.as_ref().is_some_and(Process::can_write) {
+                self.server_step(server, Step::Write);
+            }
+            self.server_step(server, Step::Apply);
+        }
+        // Its disk may have ended it, or the power that was to go then.
+        if self.hosts[server].process.is_some() {
+            self.hosts[server].sync_watermark();
+            self.hosts[server].disk.kill();
+            self.stop(server);
+        }
+    }
+
+    pub(super) fn cut_power(&mut self, server: usize) {
+        let host = &mut self.hosts[server];
+        if host.disk.is_damaged() {
+            host.sync_watermark();
+        }
+        if host.process.is_some() {
+            let mut prng = Prng::new(self.prng.bits());
+            let loses_all_unsynced = self.prng.one_in(3);
+            host.disk.power_cut((!loses_all_unsynced).then_some(&mut prng));
+            self.trace.line(self.now_us, || format!("server {server} ends: power is cut"));
+            self.stop(server);
+        }
+    }
+}
+
+impl Host {
+    /// Damage to what was written last is told from a write that was cut short only once it is durable how
+    /// much is durable: that much luck a server needs.
+    fn sync_watermark(&mut self) {
+        // If the disk fails now, the power cut comes to the same.
+        let _ = self.process.as_mut().map(Process::sync_watermark);
+    }
+}

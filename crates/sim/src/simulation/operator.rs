@@ -1,0 +1,118 @@
+//! What an operator does to an ensemble: backup, restore, wipe, and the return of stale members.
+//!
+//! A restore or wipe of a majority forks the history on purpose. The checkers then start over with
+//! the restored quorum's history, and a stale member must adopt it or stay out.
+
+use std::fmt;
+
+use storage::FakeDisk;
+
+use super::{Event, Simulation};
+use crate::client::Client;
+use crate::fault::Fault;
+use crate::online_checker::OnlineChecker;
+use crate::process::open_directory;
+
+/// The longest time from a restore until the stale members return, in microseconds.
+pub(crate) const RETURN_US_MAX: u64 = 15_000_000;
+
+/// The shortest one. By then the restored members have started and have a leader.
+const RETURN_US_MIN: u64 = 9_000_000;
+
+/// An operator's action.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Copies the files of all servers.
+    Backup,
+    /// Stops all servers, and gives a majority their backups, or empty disks if there are none. It
+    /// starts those, and the other servers later.
+    Restore,
+    /// Starts the servers that were not restored.
+    ReturnStale,
+    /// Runs `rookeeper recover resync` on each quarantined member.
+    Resync,
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Action::Backup => "the operator backs up all servers",
+            Action::Restore => "the operator restores or wipes a majority",
+            Action::ReturnStale => "the operator starts the stale members",
+            Action::Resync => "the operator resyncs the quarantined members",
+        })
+    }
+}
+
+impl Simulation {
+    pub(super) fn operate(&mut self, server: usize, action: Action) {
+        match action {
+            Action::Backup => {
+                self.hosts.iter_mut().for_each(|host| host.backup = Some(copy(&host.disk)));
+            }
+            Action::Restore => self.restore(server),
+            Action::ReturnStale => {
+                for server in 0..self.hosts.len() {
+                    self.hosts[server].is_held_down = false;
+                    self.queue
+                        .schedule(self.now_us + self.prng.below(500_000), Event::Start(server));
+                }
+            }
+            Action::Resync => (0..self.hosts.len()).for_each(|server| self.resync(server)),
+        }
+    }
+
+    /// The majority begins at the voter `first`.
+    fn restore(&mut self, first: usize) {
+        let voters = self.hosts.iter().filter(|host| host.is_voter()).count();
+        for server in 0..self.hosts.len() {
+            self.inject(server, Fault::Kill);
+            let host = &mut self.hosts[server];
+            (host.power_cut_before_fsync, host.power_cut_before_epoch) = (false, false);
+            host.disk.kill();
+            host.is_stale = !host.is_voter() || (server + first) % voters > voters / 2;
+            host.is_held_down = host.is_stale;
+            if !host.is_stale {
+                host.disk = host.backup.take().unwrap_or_default();
+            }
+        }
+        // Servers refuse the old clients, which have seen newer zxids.
+        let (servers, now_ms) = (self.hosts.len(), crate::client::ms(self.now_us));
+        for number in 0..self.clients.len() {
+            let client = Client::new(number, servers, self.prng.bits(), now_ms);
+            self.clients[number].user = Box::new(client);
+            self.queue.schedule(self.now_us + 1000, Event::Timer(number));
+        }
+        self.checker = OnlineChecker::after_restore(servers);
+        let at_us = self.now_us + RETURN_US_MIN + self.prng.below(RETURN_US_MAX - RETURN_US_MIN);
+        self.queue.schedule(at_us, Event::Fault(first, Fault::Operator(Action::ReturnStale)));
+    }
+
+    fn resync(&mut self, server: usize) {
+        if !self.hosts[server].is_quarantined() {
+            return;
+        }
+        self.inject(server, Fault::Kill);
+        let host = &mut self.hosts[server];
+        host.is_stale = false;
+        if let Err(error) = open_directory(&host.disk).and_then(|it| it.archive_data()) {
+            self.checker.record_violation("start", error.to_string());
+        }
+    }
+
+    /// Only a stale member may differ from its leader, resync or be quarantined.
+    pub(super) fn check_may_diverge(&mut self, server: usize, what: &str) {
+        if !self.hosts[server].is_stale {
+            self.checker.record_violation("agreement", format!("server {server} {what}"));
+        }
+    }
+}
+
+/// The files as a crash of the process would leave them.
+fn copy(disk: &FakeDisk) -> FakeDisk {
+    let copy = FakeDisk::new();
+    for path in disk.paths() {
+        copy.put(&path, &disk.content(&path).unwrap_or_default());
+    }
+    copy
+}

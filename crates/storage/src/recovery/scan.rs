@@ -1,0 +1,183 @@
+use std::io;
+use std::path::{Path, PathBuf};
+
+use base::{Mutant, Zxid, is_planted};
+
+use super::{Case, Epochs, Finding};
+use crate::directory::{LOCK_FILE, Layout, QUARANTINE_FILE};
+use crate::disk::{Disk, Entry};
+use crate::epochs::EpochFile;
+use crate::error::Error;
+use crate::file_name::{FileName, UNFINISHED_PREFIX};
+use crate::log::{LogReader, LogStep, WATERMARK_FILE, Watermark};
+use crate::snapshot::{Candidate, candidates};
+use crate::staging::{REPLACED_PREFIX, STAGED_PREFIX};
+
+const INITIALIZE_MARKER: &str = "initialize";
+
+/// What lies in the directories, before anything is concluded from it.
+pub(super) struct DirectoryScan {
+    /// Files with a snapshot's name, the newest first.
+    pub(super) snapshots: Vec<Candidate>,
+    /// First zxids of the log files, ascending.
+    pub(super) logs: Vec<Zxid>,
+    /// Snapshots that were being written.
+    pub(super) unfinished: Vec<PathBuf>,
+    /// The marker of an operator who wants a new database.
+    pub(super) markers: Vec<PathBuf>,
+    pub(super) findings: Vec<Finding>,
+}
+
+impl DirectoryScan {
+    pub(super) fn run(disk: &dyn Disk, layout: &Layout) -> Result<DirectoryScan, Error> {
+        let mut scan = DirectoryScan {
+            snapshots: candidates(disk, &layout.snap_dir)?,
+            logs: crate::log::list_logs(disk, &layout.log_dir)?,
+            unfinished: Vec::new(),
+            markers: Vec::new(),
+            findings: Vec::new(),
+        };
+        for dir in layout.dirs() {
+            scan.scan_dir(disk, dir)?;
+            scan.find_marker(disk, dir)?;
+        }
+        Ok(scan)
+    }
+
+    /// Files that may hold transactions above `zxid`: the one that the next transaction would be
+    /// in, and all later ones.
+    pub(super) fn logs_from(&self, zxid: Zxid) -> &[Zxid] {
+        let later = self.logs.partition_point(|first| *first <= zxid.next());
+        &self.logs[later.saturating_sub(1)..]
+    }
+
+    /// Whether an operator wants a new database where there is none.
+    pub(super) fn is_initialize_requested(&self) -> bool {
+        !self.markers.is_empty() && self.logs.is_empty() && self.snapshots.is_empty()
+    }
+
+    /// Refuses if logs have a directory of their own, and the one that was begun last is not there. (Where they lie beside the snapshots
+    /// the mark says more, and is looked at when they are read.)
+    pub(super) fn check_log_present(&self, disk: &dyn Disk, layout: &Layout) -> Result<(), Error> {
+        if self.is_initialize_requested() || layout.log_dir == layout.snap_dir {
+            return Ok(());
+        }
+        match Watermark::read(disk, &layout.snap_dir)? {
+            Some(watermark) if self.logs.last() < Some(&watermark.log) => {
+                Err(new_finding(Case::LogAbsent, layout.log(watermark.log)).into())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn is_newest(&self, log: Zxid) -> bool {
+        self.logs.last() == Some(&log)
+    }
+
+    /// Whether the log shows that anything was ever committed: a transaction in it, or a file whose
+    /// name says that there were some before it.
+    pub(super) fn has_history(&self, disk: &dyn Disk, layout: &Layout) -> Result<bool, Error> {
+        match self.logs.as_slice() {
+            [] => Ok(false),
+            [first] if first.0 <= 1 => has_entry(disk, &layout.log(*first)),
+            _ => Ok(true),
+        }
+    }
+
+    fn scan_dir(&mut self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
+        for entry in disk.list(dir).map_err(Error::io("list", dir))? {
+            let path = dir.join(&entry.name);
+            let is_snapshot = |name: &str| FileName::parse(name).is_some();
+            let case = match entry.name.strip_prefix(UNFINISHED_PREFIX) {
+                // A state that was taken and does not count.
+                None if entry.is_file && entry.name.starts_with(STAGED_PREFIX) => {
+                    self.unfinished.push(path.clone());
+                    Case::Unfinished
+                }
+                Some(name) if entry.is_file && is_snapshot(name) => {
+                    self.unfinished.push(path.clone());
+                    Case::Unfinished
+                }
+                None if entry.is_file && entry.name.starts_with(REPLACED_PREFIX) => Case::Replaced,
+                _ if is_known(&entry) => continue,
+                _ => Case::ForeignName,
+            };
+            self.findings.push(new_finding(case, path));
+        }
+        Ok(())
+    }
+
+    /// Java looks beside the log's directory only, while its script puts the marker beside the
+    /// snapshots': here both count.
+    fn find_marker(&mut self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
+        let Some(parent) = dir.parent() else {
+            return Ok(());
+        };
+        let entries = disk.list(parent).map_err(Error::io("list", parent))?;
+        let is_marker = |entry: &Entry| entry.is_file && entry.name == INITIALIZE_MARKER;
+        if entries.iter().any(is_marker) {
+            self.markers.push(parent.join(INITIALIZE_MARKER));
+        }
+        Ok(())
+    }
+}
+
+fn has_entry(disk: &dyn Disk, path: &Path) -> Result<bool, Error> {
+    match LogReader::open(disk, path) {
+        Err(Error::Refused(finding)) => {
+            Ok(!matches!(finding.case, Case::LogHeaderShort | Case::LogBlank))
+        }
+        Err(other) => Err(other),
+        // Damage is history too: something was written there.
+        Ok(mut reader) => Ok(!matches!(reader.step(), Ok(LogStep::End { .. }))),
+    }
+}
+
+fn is_known(entry: &Entry) -> bool {
+    let ours = [
+        LOCK_FILE,
+        WATERMARK_FILE,
+        QUARANTINE_FILE,
+        EpochFile::Accepted.name(),
+        EpochFile::Current.name(),
+    ];
+    // Java writes the epochs by way of these.
+    let name = entry.name.strip_suffix(".tmp").unwrap_or(&entry.name);
+    entry.is_file && (FileName::parse(&entry.name).is_some() || ours.contains(&name))
+}
+
+fn new_finding(case: Case, file: PathBuf) -> Finding {
+    Finding { case, file, offset: None, zxid: None, detail: String::new() }
+}
+
+/// Reads the epoch files, which only members of an ensemble need. They are never changed here.
+pub(super) fn epochs(
+    disk: &dyn Disk,
+    layout: &Layout,
+    last: Zxid,
+) -> Result<(Epochs, Vec<Finding>), Error> {
+    let mut findings = Vec::new();
+    let mut read = |file: EpochFile| match file.read(disk, layout) {
+        Err(e) if e.kind() == io::ErrorKind::InvalidData => {
+            findings.push(new_finding(Case::EpochUnreadable, layout.snap_dir.join(file.name())));
+            Ok(None)
+        }
+        read => read.map_err(Error::io("read", &layout.snap_dir.join(file.name()))),
+    };
+    let epochs =
+        Epochs { accepted: read(EpochFile::Accepted)?, current: read(EpochFile::Current)? };
+    if let Some(current) = epochs.current {
+        let ahead = epochs.accepted.is_some_and(|accepted| current > accepted);
+        if ahead || current < i64::from(last.epoch().0) {
+            let path = layout.snap_dir.join(EpochFile::Current.name());
+            let detail = format!("{epochs:?}");
+            let finding =
+                Finding { zxid: Some(last), detail, ..new_finding(Case::EpochOrder, path) };
+            if is_planted(Mutant::OldNumberRefused) {
+                return Err(finding.into());
+            }
+            findings.push(finding);
+        }
+    }
+    Ok((epochs, findings))
+}

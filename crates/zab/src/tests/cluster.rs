@@ -1,0 +1,513 @@
+//! An ensemble as a value: what may happen next, and what becomes of it then. It keeps a list of what was decided, which no
+//! server may ever contradict.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::vec::Vec;
+
+use base::{ServerId, Zxid};
+
+use super::fingerprint::Fingerprinted;
+use crate::*;
+
+/// Transactions in their order.
+pub(super) type Log = Vec<(Zxid, u32)>;
+
+/// What a disk does next. It takes one order after the other, and a crash takes those that wait.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum DiskOp {
+    Append(LogPosition, u32),
+    Truncate(LogPosition),
+    Accepted(i64),
+    Current(i64),
+    /// A state, and what comes behind it: aside, until it is adopted with its epoch.
+    Stage(LogPosition, Log),
+    AppendStaged(LogPosition, u32),
+    InstallSnapshot(i64),
+}
+
+impl DiskOp {
+    fn is_staged(&self) -> bool {
+        matches!(self, DiskOp::Stage(..) | DiskOp::AppendStaged(..))
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Frame {
+    Packet(Packet<u32>),
+    Snapshot(Zxid, Log),
+}
+
+/// A server: its disk, and what a process has while it lives.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Server {
+    /// Durable.
+    log: Log,
+    /// Whether the disk has lost the log, durably.
+    pub(super) is_lost: bool,
+    /// Durable, like the log.
+    pub(super) is_quarantined: bool,
+    staged: Log,
+    epochs: Epochs,
+    pub(super) peer: Option<Peer<u32>>,
+    disk_ops: VecDeque<DiskOp>,
+    /// What was logged, durable or not.
+    written: Log,
+    /// What the state was made of.
+    pub(super) state: Log,
+    awaited_snapshot: Option<LogPosition>,
+    /// What `written` and `state` are again if the state that was taken is not adopted.
+    replaced: Option<(Log, Log)>,
+    /// The leader to whom there is a link.
+    link: Option<ServerId>,
+}
+
+impl Server {
+    /// Nothing may be said that the disk does not hold.
+    fn check(&self, packet: &Packet<u32>) {
+        match packet {
+            Packet::Ack(zxid) if zxid.counter() == 0 => {
+                assert!(self.epochs.current >= i64::from(zxid.epoch().0), "{packet:?}: {self:?}");
+            }
+            Packet::Ack(zxid) => {
+                assert!(self.log.iter().any(|(logged, _)| logged == zxid), "{packet:?}: {self:?}");
+            }
+            Packet::AckEpoch { current: Some(current), .. } => {
+                assert!(self.epochs.accepted > *current, "{packet:?}: {self:?}");
+            }
+            Packet::LeaderInfo(epoch) => {
+                assert!(self.epochs.accepted >= *epoch, "{packet:?}: {self:?}");
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Something that may happen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    /// A server that is down starts.
+    Start(ServerId),
+    /// A server loses all that is not durable.
+    Crash(ServerId),
+    /// A server crashes, and its disk has lost the log.
+    Damage(ServerId),
+    /// The links that a server has to its leader, or its learners to it, end.
+    CutLinks(ServerId),
+    /// A disk carries out its next order.
+    Write(ServerId),
+    /// The next packet arrives.
+    Deliver(ServerId, ServerId),
+    /// A notification arrives.
+    Notify(ServerId, ServerId),
+    /// A notification never arrives.
+    LoseVote(ServerId, ServerId),
+    /// A server's time has come.
+    PassTime(ServerId),
+    /// Somebody wants something decided.
+    Propose(ServerId),
+}
+
+#[derive(Clone, Debug, Hash)]
+pub(super) struct Cluster {
+    pub(super) now_ms: i64,
+    timing: Timing,
+    ensemble: QuorumConfig,
+    pub(super) servers: BTreeMap<ServerId, Fingerprinted<Server>>,
+    /// Notifications under way. Only the last counts.
+    notified: BTreeMap<(ServerId, ServerId), Notification>,
+    /// The last that each living server sent, which is sent again to who starts.
+    last_sent: BTreeMap<(ServerId, ServerId), Notification>,
+    /// Between a learner and its leader, both ways.
+    links: BTreeMap<(ServerId, ServerId), VecDeque<Frame>>,
+    /// All that was ever committed anywhere, in order.
+    pub(super) committed: Log,
+    /// Who led which epoch.
+    pub(super) leaders: BTreeMap<i64, ServerId>,
+    proposed: u32,
+    /// True if an operator has put old data on a quorum.
+    pub(super) was_restored: bool,
+}
+
+/// What a learner is sent that lacks more than is kept: now and then the log on disk goes back as far.
+fn sync_frames(mut state: Log, at: Zxid, since: Option<Zxid>) -> Vec<Frame> {
+    let since = since.filter(|since| since.0 % 2 == 0);
+    match since.and_then(|since| state.iter().position(|(zxid, _)| *zxid == since)) {
+        Some(index) => {
+            Packet::diff_packets(state.split_off(index + 1), at).map(Frame::Packet).collect()
+        }
+        None => Vec::from([Frame::Packet(Packet::Snap(at)), Frame::Snapshot(at, state)]),
+    }
+}
+
+fn truncate(log: &mut Log, to: Zxid) {
+    log.retain(|(zxid, _)| *zxid <= to);
+}
+
+impl Cluster {
+    /// Servers that are down, and have never run.
+    pub(super) fn new(voters: i64, observers: i64, timing: Timing) -> Cluster {
+        let ensemble = QuorumConfig {
+            quorum: Quorum::Majority((1..=voters).map(ServerId).collect()),
+            observers: (voters + 1..=voters + observers).map(ServerId).collect(),
+        };
+        let servers = (1..=voters + observers).map(|id| (ServerId(id), Fingerprinted::default()));
+        Cluster {
+            now_ms: 0,
+            timing,
+            ensemble,
+            servers: servers.collect(),
+            notified: BTreeMap::new(),
+            last_sent: BTreeMap::new(),
+            links: BTreeMap::new(),
+            committed: Vec::new(),
+            leaders: BTreeMap::new(),
+            proposed: 0,
+            was_restored: false,
+        }
+    }
+
+    /// A server that is down has lived through this: the epoch that it took part in last, and what it logged. Before the first epoch that
+    /// is its own.
+    pub(super) fn set_disk(&mut self, id: i64, current: i64, log: &[(i64, i64)]) {
+        let server = self.servers.get_mut(&ServerId(id)).unwrap();
+        server.epochs = Epochs { accepted: current, current };
+        let zxids = log.iter().map(|(epoch, counter)| Zxid(epoch << 32 | counter));
+        let own = 1000 * u32::try_from(id).unwrap();
+        let txn = |zxid: Zxid| zxid.counter() + if zxid.epoch().0 == 0 { own } else { 0 };
+        server.log = zxids.map(|zxid| (zxid, txn(zxid))).collect();
+    }
+
+    /// A server that is down has accepted this epoch, without taking part in it.
+    pub(super) fn accept(&mut self, id: i64, epoch: i64) {
+        self.servers.get_mut(&ServerId(id)).unwrap().epochs.accepted = epoch;
+    }
+
+    /// What a server's disk holds.
+    pub(super) fn logged(&self, id: ServerId) -> Log {
+        self.servers[&id].log.clone()
+    }
+
+    /// Whom a state is on its way to, as the next that comes there, and from whom.
+    pub(super) fn snapshot_in_flight(&self) -> Option<(ServerId, ServerId)> {
+        let is_next = |link: &VecDeque<Frame>| matches!(link.front(), Some(Frame::Snapshot(..)));
+        self.links.iter().find(|(_, link)| is_next(link)).map(|(ends, _)| *ends)
+    }
+
+    /// What is under way and may get on.
+    pub(super) fn in_flight(&self) -> Vec<Action> {
+        let has_disk_ops =
+            |(_, server): &(&ServerId, &Fingerprinted<Server>)| !server.disk_ops.is_empty();
+        let writes = self.servers.iter().filter(has_disk_ops).map(|(id, _)| Action::Write(*id));
+        let notified = self.notified.keys().map(|(from, to)| Action::Notify(*from, *to));
+        // Nothing is read behind a state before that is in its place.
+        let takes = |op: &DiskOp| matches!(op, DiskOp::Stage(..));
+        let reads = |to: &ServerId| !self.servers[to].disk_ops.iter().any(takes);
+        let links = self.links.iter().filter(|((_, to), link)| !link.is_empty() && reads(to));
+        let packets = links.map(|((from, to), _)| Action::Deliver(*from, *to));
+        writes.chain(notified).chain(packets).collect()
+    }
+
+    /// What may happen and need not.
+    pub(super) fn possible_faults(&self) -> Vec<Action> {
+        let mut all: Vec<Action> =
+            self.notified.keys().map(|(from, to)| Action::LoseVote(*from, *to)).collect();
+        for (&id, server) in &self.servers {
+            let Some(peer) = &server.peer else { continue };
+            all.extend([Action::Crash(id), Action::PassTime(id)]);
+            all.extend(
+                self.links.keys().any(|(from, _)| *from == id).then_some(Action::CutLinks(id)),
+            );
+            all.extend(peer.leading_epoch().map(|_| Action::Propose(id)));
+        }
+        all
+    }
+
+    pub(super) fn act(&mut self, action: Action) {
+        match action {
+            Action::Start(id) => self.start(id),
+            Action::Crash(id) => self.crash(id),
+            Action::Damage(id) => {
+                self.crash(id);
+                let server = &mut **self.servers.get_mut(&id).unwrap();
+                (server.log, server.is_lost) = (Log::new(), true);
+            }
+            Action::CutLinks(id) => self.cut_links(id),
+            Action::Write(id) => self.write(id),
+            Action::Deliver(from, to) => self.deliver(from, to),
+            Action::Notify(from, to) => {
+                if let Some(said) = self.notified.remove(&(from, to)) {
+                    self.handle(to, Input::Notified(from, said));
+                }
+            }
+            Action::LoseVote(from, to) => drop(self.notified.remove(&(from, to))),
+            Action::PassTime(id) => self.handle(id, Input::Tick),
+            Action::Propose(id) => self.propose(id),
+        }
+    }
+
+    // --- life and death
+
+    fn start(&mut self, id: ServerId) {
+        let (ensemble, now_ms, timing) = (self.ensemble.clone(), self.now_ms, self.timing);
+        let Some(server) = self.servers.get_mut(&id).filter(|server| server.peer.is_none()) else {
+            return;
+        };
+        (server.written, server.state) = (server.log.clone(), server.log.clone());
+        // A few of the last are kept for others.
+        let kept = server.log.len().saturating_sub(5);
+        let base = kept.checked_sub(1).map_or(Zxid::ZERO, |index| server.log[index].0);
+        let limits = Retention { count: 5, bytes: 100 };
+        let entries = server.log[kept..].iter().copied();
+        let history = match server.is_lost {
+            true => History::lost(limits),
+            false => History::recovered(base, entries, Zxid::ZERO, limits),
+        };
+        let mut peer = Peer::new(id, ensemble, timing, server.epochs, history, now_ms);
+        if server.is_quarantined {
+            peer.restore_quarantine(now_ms);
+        }
+        server.peer = Some(peer);
+        self.notified.extend(self.last_sent.iter().filter(|((_, to), _)| *to == id));
+        self.drain_effects(id);
+    }
+
+    fn crash(&mut self, id: ServerId) {
+        let Some(server) = self.servers.get_mut(&id).filter(|server| server.peer.is_some()) else {
+            return;
+        };
+        let (log, epochs) = (std::mem::take(&mut server.log), server.epochs);
+        let Server { link, is_lost, is_quarantined, .. } = **server;
+        **server = Server { log, is_lost, is_quarantined, epochs, link, ..Server::default() };
+        self.notified.retain(|(from, to), _| *from != id && *to != id);
+        self.last_sent.retain(|(from, _), _| *from != id);
+        self.cut_links(id);
+        for other in self.servers.keys().copied().collect::<Vec<_>>() {
+            self.handle(other, Input::Unreachable(id));
+        }
+    }
+
+    /// Ends all links of a server from its side.
+    fn end_links(&mut self, id: ServerId) {
+        for other in self.servers.keys().copied().collect::<Vec<_>>() {
+            self.cut_link(id, other, Some(id));
+            self.cut_link(other, id, Some(id));
+        }
+    }
+
+    fn cut_links(&mut self, id: ServerId) {
+        let links =
+            self.servers.iter().filter_map(|(learner, server)| Some((*learner, server.link?)));
+        let ends: Vec<(ServerId, ServerId)> =
+            links.filter(|(learner, leader)| *learner == id || *leader == id).collect();
+        ends.into_iter().for_each(|(learner, leader)| self.cut_link(learner, leader, None));
+    }
+
+    /// Ends a link. Whoever did it does not hear of it.
+    fn cut_link(&mut self, learner: ServerId, leader: ServerId, by: Option<ServerId>) {
+        let Some(server) =
+            self.servers.get_mut(&learner).filter(|server| server.link == Some(leader))
+        else {
+            return;
+        };
+        server.link = None;
+        self.links.remove(&(learner, leader));
+        self.links.remove(&(leader, learner));
+        for (end, other) in [(learner, leader), (leader, learner)] {
+            if by != Some(end) {
+                self.handle(end, Input::Disconnected(other));
+            }
+        }
+    }
+
+    // --- what peers want
+
+    pub(super) fn handle(&mut self, id: ServerId, input: Input<u32>) {
+        let now_ms = self.now_ms;
+        if let Some(peer) = self.servers.get_mut(&id).and_then(|server| server.peer.as_mut()) {
+            peer.handle(now_ms, input);
+            self.drain_effects(id);
+        }
+    }
+
+    fn drain_effects(&mut self, id: ServerId) {
+        loop {
+            let server = &mut **self.servers.get_mut(&id).unwrap();
+            let Some(effect) = server.peer.as_mut().and_then(Peer::poll_effect) else { return };
+            match effect {
+                Effect::Notify(to, said) => {
+                    self.notified.insert((id, to), said);
+                    self.last_sent.insert((id, to), said);
+                }
+                Effect::Connect(leader) => self.connect(id, leader),
+                Effect::Send(to, packet) => {
+                    server.check(&packet);
+                    self.send(id, to, Frame::Packet(packet));
+                }
+                Effect::SendSnapshot { to, at, since } => {
+                    let mut state = server.state.clone();
+                    assert!(state.last().is_none_or(|(last, _)| *last <= at), "{at}: {state:?}");
+                    truncate(&mut state, at);
+                    sync_frames(state, at, since)
+                        .into_iter()
+                        .for_each(|sent| self.send(id, to, sent));
+                }
+                Effect::Disconnect(on, _) => {
+                    self.cut_link(id, on, Some(id));
+                    self.cut_link(on, id, Some(id));
+                }
+                Effect::Append(position, txn) => {
+                    server.written.push((position.zxid, txn));
+                    server.disk_ops.push_back(match server.replaced {
+                        Some(_) => DiskOp::AppendStaged(position, txn),
+                        None => DiskOp::Append(position, txn),
+                    });
+                }
+                Effect::Truncate(to) => {
+                    truncate(&mut server.written, to.zxid);
+                    truncate(&mut server.state, to.zxid);
+                    server.disk_ops.push_back(DiskOp::Truncate(to));
+                }
+                Effect::ReceiveSnapshot(state) => server.awaited_snapshot = Some(state),
+                Effect::SaveAcceptedEpoch(epoch) => {
+                    server.disk_ops.push_back(DiskOp::Accepted(epoch))
+                }
+                Effect::SaveCurrentEpoch(epoch) => {
+                    server.disk_ops.push_back(match server.replaced.take() {
+                        Some(_) => DiskOp::InstallSnapshot(epoch),
+                        None => DiskOp::Current(epoch),
+                    });
+                }
+                Effect::Commit(upto) => self.commit(id, upto),
+                Effect::Confirmed(_) => {}
+                Effect::Established(epoch) => self.established(id, epoch),
+                Effect::Looking(cause) => {
+                    for fault in [LeaderLostReason::ProtocolViolation, LeaderLostReason::Gap] {
+                        assert_ne!(
+                            cause,
+                            Some(ElectionCause::LeaderLost(fault)),
+                            "{id:?} got a wrong packet"
+                        );
+                    }
+                    if let Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(_))) = cause {
+                        assert!(self.was_restored, "{id:?} is quarantined, but no data was lost");
+                        server.is_quarantined = true;
+                    }
+                    server.awaited_snapshot = None;
+                    if let Some((written, state)) = server.replaced.take() {
+                        (server.written, server.state) = (written, state);
+                        server.disk_ops.retain(|op| !op.is_staged());
+                    }
+                    self.end_links(id);
+                }
+            }
+        }
+    }
+
+    fn connect(&mut self, id: ServerId, leader: ServerId) {
+        if self.servers[&leader].peer.is_none() {
+            return self.handle(id, Input::Disconnected(leader));
+        }
+        self.servers.get_mut(&id).unwrap().link = Some(leader);
+        self.links.insert((id, leader), VecDeque::new());
+        self.links.insert((leader, id), VecDeque::new());
+        self.handle(id, Input::Connected(leader));
+    }
+
+    fn send(&mut self, from: ServerId, to: ServerId, frame: Frame) {
+        if let Some(link) = self.links.get_mut(&(from, to)) {
+            link.push_back(frame);
+        }
+    }
+
+    /// Nobody may ever have another transaction in the place of one that was committed anywhere.
+    fn commit(&mut self, id: ServerId, upto: Zxid) {
+        let server = &mut **self.servers.get_mut(&id).unwrap();
+        server.peer.as_mut().unwrap().record_applied(upto, |_| 1);
+        let rest = server.written.iter().skip(server.state.len());
+        let applied: Log = rest.take_while(|(zxid, _)| *zxid <= upto).copied().collect();
+        server.state.extend(applied);
+        let committed = server.state.iter().take_while(|(zxid, _)| *zxid <= upto);
+        let committed: Log = committed.copied().collect();
+        let last = committed.last().map_or(Zxid::ZERO, |(zxid, _)| *zxid);
+        assert_eq!(last, upto, "{id:?} commits what it has not got");
+        let both = committed.len().min(self.committed.len());
+        assert_eq!(committed[..both], self.committed[..both], "{id:?} commits up to {upto}");
+        if committed.len() > self.committed.len() {
+            self.committed = committed;
+        }
+    }
+
+    /// An epoch has one leader, who holds all that was decided before.
+    fn established(&mut self, id: ServerId, epoch: i64) {
+        let server = &self.servers[&id];
+        if server.peer.as_ref().unwrap().leading_epoch() == Some(epoch) {
+            let leader = *self.leaders.entry(epoch).or_insert(id);
+            assert_eq!(leader, id, "two lead epoch {epoch}");
+            assert!(server.written.starts_with(&self.committed), "{id:?} lacks what was decided");
+        }
+    }
+
+    // --- what gets on
+
+    fn write(&mut self, id: ServerId) {
+        let server = &mut **self.servers.get_mut(&id).unwrap();
+        let Some(op) = server.disk_ops.pop_front() else { return };
+        let done = match op {
+            DiskOp::Append(position, txn) => {
+                server.log.push((position.zxid, txn));
+                Input::Persisted(position)
+            }
+            DiskOp::Truncate(to) => {
+                truncate(&mut server.log, to.zxid);
+                Input::Persisted(to)
+            }
+            DiskOp::Stage(state, log) => {
+                server.staged = log;
+                Input::SnapshotReceived(state)
+            }
+            DiskOp::AppendStaged(position, txn) => {
+                server.staged.push((position.zxid, txn));
+                Input::Persisted(position)
+            }
+            DiskOp::InstallSnapshot(epoch) => {
+                (server.log, server.is_lost) = (std::mem::take(&mut server.staged), false);
+                server.epochs.current = epoch;
+                Input::CurrentEpochSaved(epoch)
+            }
+            DiskOp::Accepted(epoch) => {
+                assert!(epoch > server.epochs.accepted, "{id:?} takes a promise back");
+                server.epochs.accepted = epoch;
+                Input::AcceptedEpochSaved(epoch)
+            }
+            DiskOp::Current(epoch) => {
+                server.epochs.current = epoch;
+                Input::CurrentEpochSaved(epoch)
+            }
+        };
+        self.handle(id, done);
+    }
+
+    fn deliver(&mut self, from: ServerId, to: ServerId) {
+        match self.links.get_mut(&(from, to)).and_then(VecDeque::pop_front) {
+            None => {}
+            Some(Frame::Packet(packet)) => self.handle(to, Input::Received(from, packet)),
+            Some(Frame::Snapshot(at, log)) => {
+                let server = self.servers.get_mut(&to).unwrap();
+                if let Some(state) = server.awaited_snapshot.take_if(|state| state.zxid == at) {
+                    let written = std::mem::replace(&mut server.written, log.clone());
+                    let before = std::mem::replace(&mut server.state, log.clone());
+                    server.replaced = Some((written, before));
+                    server.disk_ops.push_back(DiskOp::Stage(state, log));
+                }
+            }
+        }
+    }
+
+    fn propose(&mut self, id: ServerId) {
+        let now_ms = self.now_ms;
+        if let Some(peer) = self.servers.get_mut(&id).and_then(|server| server.peer.as_mut()) {
+            self.proposed += u32::from(peer.propose(now_ms, self.proposed).is_some());
+            self.drain_effects(id);
+        }
+    }
+}
