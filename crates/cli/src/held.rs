@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rookeeper_client::{Acl, Client, CreateError, Id, Node, Perms, ReadError, SetError};
+use rookeeper_client::{Acl, Client, CreateError, ErrorCode, Id, Node, Perms, ReadError, SetError};
 
 use crate::complaint::{About, Complaint, see_path};
 use crate::walk::{Subtree, for_each, progress};
@@ -17,10 +17,10 @@ pub(crate) struct Held {
 }
 
 impl Held {
-    /// None of what goes with its session, may not be read, or has gone.
+    /// None if the znode is ephemeral or was deleted.
     async fn read(client: &Client, path: &str) -> Result<Option<Held>, Complaint> {
         let (node, (acl, _)) = match tokio::try_join!(client.get(path), client.acl(path)) {
-            Err(ReadError::NoNode | ReadError::NoAuth) => return Ok(None),
+            Err(ReadError::NoNode) => return Ok(None),
             read => read.about(path)?,
         };
         let Node { data, is_null, stat } = node;
@@ -85,7 +85,11 @@ impl Held {
     /// Writes to `/`, which always exists, without overwriting anything: the data is set only if
     /// `/` has none and has the same ACL. Returns whether `/` now equals this znode.
     async fn fill_root(&self, client: &Client) -> Result<bool, Complaint> {
-        let Some(root) = Held::read(client, "/").await? else { return Ok(false) };
+        let root = match Held::read(client, "/").await {
+            Err(complaint) if complaint.code == Some(ErrorCode::NoAuth) => None,
+            read => read?,
+        };
+        let Some(root) = root else { return Ok(false) };
         if self.acl.is_some() && self.acl != root.acl {
             return Ok(false);
         }
@@ -102,11 +106,19 @@ impl Held {
     }
 }
 
+/// The znodes that [`take`] skipped.
+#[derive(Clone, Copy)]
+pub(crate) struct LeftOut {
+    pub(crate) count: usize,
+    /// How many of them this session may not read. The others are ephemeral or were deleted.
+    pub(crate) unreadable: usize,
+}
+
 /// All below a znode that lasts, by its path from there; and how many are left out.
 pub(crate) async fn take(
     client: &Client,
     root: &str,
-) -> Result<(BTreeMap<String, Held>, usize), Complaint> {
+) -> Result<(BTreeMap<String, Held>, LeftOut), Complaint> {
     let mut paths = Subtree::load(client, see_path(root)?).await?.open_paths()?;
     if root == "/" {
         // Each server has its own.
@@ -120,10 +132,15 @@ pub(crate) async fn take(
         let (client, below) = (client.clone(), below(&path));
         async move { Ok((below, Held::read(&client, &path).await?)) }
     });
-    let held = held.await.into_iter().collect::<Result<Vec<_>, Complaint>>()?;
-    let taken: BTreeMap<String, Held> =
-        held.into_iter().filter_map(|(below, held)| Some((below, held?))).collect();
-    let left_out = count - taken.len();
+    let (mut taken, mut unreadable) = (BTreeMap::new(), 0);
+    for read in held.await {
+        match read {
+            Ok((below, held)) => taken.extend(held.map(|held| (below, held))),
+            Err(Complaint { code: Some(ErrorCode::NoAuth), .. }) => unreadable += 1,
+            Err(complaint) => return Err(complaint),
+        }
+    }
+    let left_out = LeftOut { count: count - taken.len(), unreadable };
     Ok((taken, left_out))
 }
 

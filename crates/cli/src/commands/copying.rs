@@ -13,7 +13,7 @@ use crate::answer::Answer;
 use crate::complaint::{Complaint, see_path};
 use crate::connection::explain_oversized_reply;
 use crate::export_file;
-use crate::held::{Held, put, take};
+use crate::held::{Held, LeftOut, put, take};
 use crate::shell::Shell;
 use tools::options::{Given, flag, value};
 use tools::{complain, mention, say};
@@ -50,10 +50,24 @@ fn copied(shell: &Shell, given: &Given) -> Result<(Vec<(String, i32)>, usize), C
         taken.iter().map(|(below, held)| (format!("{root}{below}"), held.version)).collect();
     let (count, root_differs) = write(shell, target, taken, given.has("f"))?;
     complain(&format!("{count} znodes are copied to {target}"));
-    if left_out > 0 {
-        complain(&format!("{left_out} are not: they are ephemeral, or may not be read"));
+    report_left_out(shell, left_out)?;
+    Ok((versions, left_out.count + usize::from(root_differs)))
+}
+
+fn report_left_out(shell: &Shell, left_out: LeftOut) -> Result<(), Complaint> {
+    if left_out.count > 0 {
+        complain(&format!("{} are not: they are ephemeral, or may not be read", left_out.count));
     }
-    Ok((versions, left_out + usize::from(root_differs)))
+    check_complete(shell, left_out.unreadable)
+}
+
+/// In strict mode, a result that lacks znodes for want of permission is a failure.
+fn check_complete(shell: &Shell, unreadable: usize) -> Result<(), Complaint> {
+    if unreadable > 0 && shell.is_strict() {
+        let text = format!("the result is incomplete: no permission to read {unreadable} znodes");
+        return Err(Complaint::new(text));
+    }
+    Ok(())
 }
 
 /// Writes znodes at `target`. Returns their number, and whether `/` was left different.
@@ -107,6 +121,8 @@ fn diff(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
             taken??
         }
     };
+    let unreadable = left_out.unreadable + right_out.unreadable;
+    let (left_out, right_out) = (left_out.count, right_out.count);
     if left_out + right_out > 0 {
         let (one, other) = (given.word(1), given.word(2));
         complain(&format!(
@@ -130,7 +146,7 @@ fn diff(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
     let answer = Answer::rows(differing);
     let differs = !answer.lines.is_empty();
     shell.answer(answer);
-    if differs { Err(Complaint::new("they differ")) } else { Ok(()) }
+    if differs { Err(Complaint::new("they differ")) } else { check_complete(shell, unreadable) }
 }
 
 fn export(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
@@ -148,10 +164,7 @@ fn export(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
             complain(&format!("{} znodes are in {file}", taken.len()));
         }
     }
-    if left_out > 0 {
-        complain(&format!("{left_out} are not: they are ephemeral, or may not be read"));
-    }
-    Ok(())
+    report_left_out(shell, left_out)
 }
 
 fn import(shell: &mut Shell, given: &Given) -> Result<(), Complaint> {
