@@ -151,3 +151,16 @@ fn refused_credentials_are_named() -> Result<()> {
     ensure!(output.contains("refused the credentials"), "{output}");
     expect("exit code", &code, &Some(125))
 }
+
+#[test]
+fn json_that_cannot_be_written_is_a_failure() -> Result<()> {
+    let (_folder, server) = start()?;
+    let mut instance = begin(&server, &[&words("service register s h:1"), &HOLD[..]].concat())?;
+    instance.hear("here")?;
+    let (reader, writer) = std::io::pipe()?;
+    drop(reader);
+    let mut list = Command::new(workspace::binary());
+    list.args(["service", "list", "s", "--json", "--server", &server.addr().to_string()]);
+    let status = list.stdout(writer).status()?;
+    expect("exit code", &status.code(), &Some(141))
+}

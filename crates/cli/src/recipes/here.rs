@@ -102,7 +102,7 @@ pub(super) async fn perform(errand: &impl Errand, heeds_hangup: bool) -> Outcome
     outcome
 }
 
-/// Waits for the first connection. A delay is reported at once, with its cause.
+/// Waits for the first connection. A failed attempt is reported at once, with its cause.
 async fn wait_until_connected(
     client: &Client,
     server: &str,
@@ -119,6 +119,10 @@ async fn wait_until_connected(
         client.sync("/").await
     };
     let notice = async {
+        // Without an error, the server may only be waiting for its disk.
+        if client.trouble().is_none() {
+            tokio::time::sleep(SILENCE).await;
+        }
         if client.status().state != State::Connected {
             report(&format!("cannot connect to {server}: {}; trying for {seconds} s", cause()));
         }

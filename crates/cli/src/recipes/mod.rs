@@ -37,9 +37,6 @@ const FAILED: u8 = 125;
 /// What was waited for did not come in time.
 const TOO_LATE: u8 = 124;
 
-/// Limit for one reply. It fits the names of a queue with two million items.
-const RESPONSE_BYTES_MAX: u32 = 64 << 20;
-
 /// What a subcommand ends with, or why it was of no use.
 type Outcome = Result<u8, String>;
 
@@ -163,9 +160,8 @@ struct Connection {
 
 impl Connection {
     fn connect(&self) -> Connect {
-        let connect = Client::connect(&self.server)
-            .session_timeout(Duration::from_secs(self.timeout))
-            .response_bytes_max(RESPONSE_BYTES_MAX);
+        let connect =
+            Client::connect(&self.server).session_timeout(Duration::from_secs(self.timeout));
         match &self.auth {
             Some((scheme, id)) => connect.credentials(scheme, id.as_bytes()),
             None => connect,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 
 use rookeeper_recipes::{InstanceChange, ServiceInstance, ServiceType, Services, Strategy};
-use tools::say;
+use tools::{ClosedOutput, on_closed_output, say};
 
 use super::guard::Work;
 use super::here::{Errand, Here};
@@ -110,6 +110,9 @@ pub struct List {
 
 impl List {
     async fn run(&self, services: &Services) -> Outcome {
+        if self.json {
+            on_closed_output(ClosedOutput::Fail);
+        }
         let Some(name) = &self.name else {
             for name in services.names().await.map_err(said)? {
                 let json = || json_line(&serde_json::json!({ "name": name }).to_string());

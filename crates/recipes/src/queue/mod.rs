@@ -37,7 +37,7 @@ const FAR: Duration = Duration::from_secs(1000 * 365 * 24 * 60 * 60);
 /// most once. A put of which nobody knows whether it succeeded ([`Failure::ConnectionLost`]) may leave two if it is repeated.
 ///
 /// # What it is not for
-/// All items are in the memory of all servers, and their names must fit into one answer (1 MiB by default, some 30,000 items): a queue that may grow needs
+/// All items are in the memory of all servers, and their names must fit into one answer (in Java's clients 1 MiB, some 30,000 items): a queue that may grow needs
 /// [`items_max`](Queue::items_max).
 ///
 /// # Long queues
