@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rookeeper_client::{Acl, Client, CreateError, Id, Node, Perms, ReadError, SetError};
+use rookeeper_client::{Acl, Client, CreateError, ErrorCode, Id, Node, Perms, ReadError, SetError};
 
 use crate::error::{PathContext, ShellError, check_path};
 use crate::walk::{Subtree, for_each, progress};
@@ -17,10 +17,10 @@ pub(crate) struct NodeCopy {
 }
 
 impl NodeCopy {
-    /// None of what goes with its session, may not be read, or has gone.
+    /// None if the znode is ephemeral or was deleted.
     async fn read(client: &Client, path: &str) -> Result<Option<NodeCopy>, ShellError> {
         let (node, (acl, _)) = match tokio::try_join!(client.get(path), client.acl(path)) {
-            Err(ReadError::NoNode | ReadError::NoAuth) => return Ok(None),
+            Err(ReadError::NoNode) => return Ok(None),
             read => read.for_path(path)?,
         };
         let Node { data, is_null, stat } = node;
@@ -85,7 +85,11 @@ impl NodeCopy {
     /// Writes to `/`, which always exists, without overwriting anything: the data is set only if
     /// `/` has none and has the same ACL. Returns whether `/` now equals this znode.
     async fn fill_root(&self, client: &Client) -> Result<bool, ShellError> {
-        let Some(root) = NodeCopy::read(client, "/").await? else { return Ok(false) };
+        let root = match NodeCopy::read(client, "/").await {
+            Err(error) if error.code == Some(ErrorCode::NoAuth) => None,
+            read => read?,
+        };
+        let Some(root) = root else { return Ok(false) };
         if self.acl.is_some() && self.acl != root.acl {
             return Ok(false);
         }
@@ -102,11 +106,19 @@ impl NodeCopy {
     }
 }
 
+/// The znodes that [`read_subtree`] skipped.
+#[derive(Clone, Copy)]
+pub(crate) struct Skipped {
+    pub(crate) count: usize,
+    /// How many of them this session may not read. The others are ephemeral or were deleted.
+    pub(crate) unreadable: usize,
+}
+
 /// All below a znode that lasts, by its path from there; and how many are left out.
 pub(crate) async fn read_subtree(
     client: &Client,
     root: &str,
-) -> Result<(BTreeMap<String, NodeCopy>, usize), ShellError> {
+) -> Result<(BTreeMap<String, NodeCopy>, Skipped), ShellError> {
     let mut paths = Subtree::load(client, check_path(root)?).await?.readable_paths()?;
     if root == "/" {
         // Each server has its own.
@@ -120,10 +132,15 @@ pub(crate) async fn read_subtree(
         let (client, below) = (client.clone(), below(&path));
         async move { Ok((below, NodeCopy::read(&client, &path).await?)) }
     });
-    let copy = copy.await.into_iter().collect::<Result<Vec<_>, ShellError>>()?;
-    let copies: BTreeMap<String, NodeCopy> =
-        copy.into_iter().filter_map(|(below, copy)| Some((below, copy?))).collect();
-    let skipped = count - copies.len();
+    let (mut copies, mut unreadable) = (BTreeMap::new(), 0);
+    for read in copy.await {
+        match read {
+            Ok((below, copy)) => copies.extend(copy.map(|copy| (below, copy))),
+            Err(ShellError { code: Some(ErrorCode::NoAuth), .. }) => unreadable += 1,
+            Err(error) => return Err(error),
+        }
+    }
+    let skipped = Skipped { count: count - copies.len(), unreadable };
     Ok((copies, skipped))
 }
 

@@ -12,7 +12,7 @@ use super::Command;
 use crate::connection::explain_oversized_reply;
 use crate::error::{ShellError, check_path};
 use crate::export_file;
-use crate::node_copy::{NodeCopy, read_subtree, write_subtree};
+use crate::node_copy::{NodeCopy, Skipped, read_subtree, write_subtree};
 use crate::output::CommandOutput;
 use crate::shell::Shell;
 use tools::options::{ParsedArgs, flag, value};
@@ -52,10 +52,24 @@ fn copied(shell: &Shell, args: &ParsedArgs) -> Result<(Vec<(String, i32)>, usize
         nodes.iter().map(|(below, node)| (format!("{root}{below}"), node.version)).collect();
     let (count, root_differs) = write(shell, target, nodes, args.has("f"))?;
     eprint_line(&format!("{count} znodes are copied to {target}"));
-    if skipped > 0 {
-        eprint_line(&format!("{skipped} are not: they are ephemeral, or may not be read"));
+    report_skipped(shell, skipped)?;
+    Ok((versions, skipped.count + usize::from(root_differs)))
+}
+
+fn report_skipped(shell: &Shell, skipped: Skipped) -> Result<(), ShellError> {
+    if skipped.count > 0 {
+        eprint_line(&format!("{} are not: they are ephemeral, or may not be read", skipped.count));
     }
-    Ok((versions, skipped + usize::from(root_differs)))
+    check_complete(shell, skipped.unreadable)
+}
+
+/// In strict mode, a result that lacks znodes for want of permission is a failure.
+fn check_complete(shell: &Shell, unreadable: usize) -> Result<(), ShellError> {
+    if unreadable > 0 && shell.is_strict() {
+        let text = format!("the result is incomplete: no permission to read {unreadable} znodes");
+        return Err(ShellError::new(text));
+    }
+    Ok(())
 }
 
 /// Writes znodes at `target`. Returns their number, and whether `/` was left different.
@@ -109,6 +123,8 @@ fn diff(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
             nodes??
         }
     };
+    let unreadable = skipped.unreadable + right_skipped.unreadable;
+    let (skipped, right_skipped) = (skipped.count, right_skipped.count);
     if skipped + right_skipped > 0 {
         let (one, other) = (args.word(1), args.word(2));
         eprint_line(&format!(
@@ -132,7 +148,7 @@ fn diff(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let output = CommandOutput::rows(differing);
     let differs = !output.lines.is_empty();
     shell.print_output(output);
-    if differs { Err(ShellError::new("they differ")) } else { Ok(()) }
+    if differs { Err(ShellError::new("they differ")) } else { check_complete(shell, unreadable) }
 }
 
 fn export(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
@@ -150,10 +166,7 @@ fn export(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
             eprint_line(&format!("{} znodes are in {file}", nodes.len()));
         }
     }
-    if skipped > 0 {
-        eprint_line(&format!("{skipped} are not: they are ephemeral, or may not be read"));
-    }
-    Ok(())
+    report_skipped(shell, skipped)
 }
 
 fn import(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {

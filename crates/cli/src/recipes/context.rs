@@ -112,7 +112,7 @@ pub(super) async fn run_subcommand(
     outcome
 }
 
-/// Waits for the first connection. A delay is reported at once, with its cause.
+/// Waits for the first connection. A failed attempt is reported at once, with its cause.
 async fn wait_until_connected(
     client: &Client,
     server: &str,
@@ -129,6 +129,10 @@ async fn wait_until_connected(
         client.sync("/").await
     };
     let notice = async {
+        // Without an error, the server may only be waiting for its disk.
+        if client.last_connect_error().is_none() {
+            tokio::time::sleep(SILENCE).await;
+        }
         if client.status().state != State::Connected {
             report(&format!("cannot connect to {server}: {}; trying for {seconds} s", cause()));
         }

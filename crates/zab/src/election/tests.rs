@@ -50,7 +50,7 @@ impl Net {
         while let Some(effect) = self.servers.get_mut(&me).and_then(Election::poll_effect) {
             match effect {
                 Effect::Notify(to, notification) => {
-                    drop(self.in_flight.insert((me, to), notification))
+                    self.in_flight.insert((me, to), notification);
                 }
                 Effect::Elected(leader) => drop(self.elected.insert(me, leader)),
                 Effect::Abandoned => {}
