@@ -1,6 +1,8 @@
-//! Records the table of configurations anew: runs Apache ZooKeeper on every case, asks ours, writes both down, and makes the parts of the document that follow from it. Look
-//! at the difference before it is committed. Arguments are names of cases; without any it is all of them. `--ours` leaves
-//! Apache ZooKeeper out.
+//! Regenerates the configuration table and the generated sections of its document.
+//!
+//! Runs Apache ZooKeeper and Rookeeper's parser on each case and records both outcomes. Review the
+//! diff before committing it. The arguments are case names; the default is all cases. `--ours`
+//! skips Apache ZooKeeper.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};

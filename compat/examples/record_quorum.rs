@@ -1,6 +1,8 @@
-//! Records anew what three Apache ZooKeeper servers say to each other: an election, writes through a follower, a follower that comes
-//! back with a log that is behind, one without data, and a leader that comes back with a transaction that nobody else has.
-//! Look at the difference before it is committed; `rookeeper quorum-dump` tells it in words.
+//! Regenerates the capture of the traffic among three Apache ZooKeeper servers.
+//!
+//! The capture covers an election, writes through a follower, a lagging follower that rejoins, a
+//! follower without data, and a former leader with an uncommitted transaction. Review the diff
+//! before committing it; `rookeeper quorum-dump` decodes the capture.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -17,7 +19,7 @@ use wire::{CreateMode, OpCode};
 
 const RECORD: &str = "crates/server/tests/captures/java.txt";
 
-/// Whether a log holds these bytes.
+/// Returns true if a file in `folder` contains `needle`.
 fn is_logged(folder: &Path, needle: &[u8]) -> Result<bool> {
     for entry in fs::read_dir(folder)? {
         let bytes = fs::read(entry?.path())?;
@@ -53,7 +55,7 @@ fn main() -> Result<()> {
     ensemble.wait_until_serving()?;
     session.close()?;
 
-    // What it proposes now reaches nobody.
+    // Hold the leader's outgoing traffic, so that its next proposal reaches no follower.
     let mut isolated = Session::open(ensemble.addr(leader), 30_000)?;
     let proxy = ensemble.proxy.as_ref().context("it is wired")?;
     proxy.hold(&[(leader, near), (leader, far)]);
@@ -64,7 +66,7 @@ fn main() -> Result<()> {
         thread::sleep(Duration::from_millis(5));
     }
     ensemble.servers[leader].kill9()?;
-    // They have to give up its connections before what it said comes through.
+    // The followers must drop their connections to the old leader before its traffic is released.
     let second = ensemble.leader()?;
     proxy.hold(&[]);
     ensemble.servers[leader].respawn()?;

@@ -1,7 +1,7 @@
-//! Whether a server acknowledged anything before it was on disk, by the system calls that it made.
+//! Checks from a system call trace that a server acknowledges nothing before it is durable.
 //!
-//! kill -9 cannot tell: what was written and never synced survives it. So every frame that left is held against what
-//! the log had synced at the moment in which the frame was handed to the system.
+//! `kill -9` cannot show this, because data that was written but not fsynced survives it. So each
+//! outgoing frame is compared with the last zxid that was fsynced when the send call began.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -11,50 +11,51 @@ use wire::{Limits, OpCode, PacketKind, Packets};
 
 use crate::strace::{Call, Event};
 
-/// The calls that have to be traced.
+/// The strace filter for the system calls that the checker needs.
 pub const CALLS: &str = "trace=fsync,fdatasync,write,pwrite64,writev,sendto,sendmsg";
 
-/// Bytes before a log's first entry.
+/// Length of a log file's header, in bytes.
 const LOG_HEADER_LEN: usize = 16;
-/// Checksum and length before each entry's payload.
+/// Length of the checksum and length fields before each entry's payload.
 const FRAME_LEN: usize = 12;
-/// What ends an entry.
+/// The byte that terminates a log entry.
 const END_OF_RECORD: u8 = 0x42;
-/// Where the header of a transaction has its zxid, and its type.
+/// Offsets of the zxid and the type in a transaction header.
 const ZXID_AT: usize = 12;
 const TYPE_AT: usize = 28;
-/// The length of a frame, and the front of its payload that is looked at.
+/// Bytes of a frame that are inspected: the length prefix and the start of the payload.
 const HEAD_LEN: usize = 4 + 16;
-/// Longer frames are no frames but the text of a four-letter word.
+/// A larger length prefix means that the bytes are the text reply to a four-letter word.
 const FRAME_LEN_MAX: usize = 0x0100_0000;
 
-/// Who relies on a server's disk.
+/// The party that relies on the traced server's durability.
 #[derive(Clone, Copy, Debug, Default)]
 pub enum AckRecipient {
-    /// Its clients: it stands alone.
+    /// The clients of a standalone server.
     #[default]
     Clients,
-    /// Its leader. Its clients rely on a quorum, which need not include it.
+    /// The leader of a follower. The follower's clients rely on a quorum, which need not include
+    /// it.
     Leader,
 }
 
-/// What a trace showed.
+/// The result of checking a trace.
 #[derive(Clone, Debug, Default)]
 pub struct TraceReport {
-    /// Replies, events and handshakes that left, or acknowledgements of proposals.
+    /// Number of replies, events and handshake responses sent, or of proposal ACKs.
     pub frames: usize,
-    /// Times that a log was synced.
+    /// Number of log fsyncs.
     pub syncs: usize,
-    /// Entries found in logs.
+    /// Number of log entries written.
     pub entries: usize,
-    /// What left too early.
+    /// Descriptions of the frames that were sent before their transaction was durable.
     pub early: Vec<String>,
 }
 
-/// Goes through a trace of a server that began with an empty directory.
+/// Checks the trace of a server that started with an empty data directory.
 ///
 /// # Errors
-/// When the trace is not what such a server leaves.
+/// Returns an error if the trace is malformed.
 pub fn check(events: Vec<Event>, recipient: AckRecipient) -> Result<TraceReport> {
     let mut checker = TraceChecker { recipient, ..TraceChecker::default() };
     for event in events {
@@ -67,20 +68,20 @@ pub fn check(events: Vec<Event>, recipient: AckRecipient) -> Result<TraceReport>
     Ok(checker.findings)
 }
 
-/// A call under way.
+/// A system call that has started and not yet returned.
 #[derive(Debug)]
 struct PendingCall {
     call: Call,
-    /// What was durable when it began.
+    /// The last durable zxid when the call started.
     durable: Zxid,
-    /// The entries in the log when it began.
+    /// Number of entries in the call's log file when the call started.
     entries: usize,
 }
 
 #[derive(Debug, Default)]
 struct TraceChecker {
     recipient: AckRecipient,
-    /// By the zxid in their names.
+    /// Log files, keyed by the zxid in their names.
     logs: BTreeMap<i64, Log>,
     connections: HashMap<String, Connection>,
     sessions: HashMap<SessionId, Zxid>,
@@ -119,14 +120,14 @@ impl TraceChecker {
         }
     }
 
-    /// The log that a call is about.
+    /// Returns the log file that `call` operates on, if any.
     fn log(&mut self, call: &Call) -> Option<&mut Log> {
         let name = call.target.rsplit_once("/log.")?.1;
         let first = i64::from_str_radix(name, 16).ok()?;
         Some(self.logs.entry(first).or_default())
     }
 
-    /// All up to here is in logs that were synced behind it.
+    /// Returns the highest zxid up to which every entry has been fsynced.
     fn durable(&self) -> Zxid {
         let mut durable = Zxid::ZERO;
         for log in self.logs.values() {
@@ -163,20 +164,20 @@ impl TraceChecker {
     }
 }
 
-/// A log as it was written.
+/// A log file, reconstructed from the traced writes.
 #[derive(Debug, Default)]
 struct Log {
     bytes: Vec<u8>,
-    /// Where the next entry begins.
+    /// Offset of the next entry.
     end: usize,
     /// The zxids of the entries.
     entries: Vec<Zxid>,
-    /// How many of them were there when a sync began that has succeeded.
+    /// Number of entries that existed at the start of the last successful fsync.
     synced: usize,
 }
 
 impl Log {
-    /// Returns the sessions that the new entries open.
+    /// Applies a write. Returns the sessions that the new entries create.
     fn write(&mut self, offset: usize, bytes: &[u8]) -> Vec<(SessionId, Zxid)> {
         let end = offset + bytes.len();
         self.bytes.resize(self.bytes.len().max(end), 0);
@@ -202,19 +203,19 @@ impl Log {
     }
 }
 
-/// What was sent to a client, or to another server.
+/// The outgoing byte stream to a client or peer.
 #[derive(Debug, Default)]
 struct Connection {
     unread: Vec<u8>,
-    /// What is still to come of a frame whose head was read.
+    /// Bytes left to skip in a frame whose header has been read.
     pending: usize,
     is_open: bool,
     is_text: bool,
 }
 
-/// The front of a frame.
+/// The decoded start of an outgoing frame.
 enum FrameHeader {
-    /// The answer to a handshake.
+    /// A handshake response.
     Session(SessionId),
     Reply {
         xid: i32,
@@ -224,7 +225,8 @@ enum FrameHeader {
 }
 
 impl Connection {
-    /// Only the link to a leader has any, and that begins with FOLLOWERINFO.
+    /// Returns the next proposal ACK. Only the link to the leader, which starts with FOLLOWERINFO,
+    /// carries them.
     fn next_ack(&mut self) -> Result<Option<FrameHeader>> {
         self.is_open |= self.unread.starts_with(&(PacketKind::FollowerInfo as i32).to_be_bytes());
         let (mut packets, mut ack) = (Packets::new(&self.unread, Limits::default()), None);
@@ -274,7 +276,7 @@ fn read_i64(bytes: &[u8], at: usize) -> i64 {
 }
 
 /// # Panics
-/// When there are too few bytes: whoever asks has looked.
+/// Panics if `bytes` is too short. Callers check the length first.
 fn array<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
     bytes[at..at + N].try_into().expect("a slice as long as the array")
 }

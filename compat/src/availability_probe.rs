@@ -1,4 +1,4 @@
-//! What clients notice when servers go: the time in which nothing is acknowledged.
+//! Measures write availability: the longest time in which no write is acknowledged.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,18 +12,18 @@ use wire::CreateMode;
 
 use crate::client::Session;
 
-/// Who is refused tries the next server so soon.
+/// Delay before trying the next server.
 const RETRY_DELAY: Duration = Duration::from_millis(1);
 
-/// How long a server may take for an answer before another is tried.
+/// Time to wait for a reply before trying the next server.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long others may take to take over.
+/// Time limit for a failover.
 const DEADLINE: Duration = Duration::from_secs(30);
 
 const TIMEOUT_MS: i32 = 10_000;
 
-/// One client that writes without a pause, and goes to the next server whenever it loses its own.
+/// A client that writes continuously, and moves to the next server when it is disconnected.
 #[derive(Debug)]
 pub struct AvailabilityProbe {
     stop: Arc<AtomicBool>,
@@ -32,7 +32,7 @@ pub struct AvailabilityProbe {
 }
 
 impl AvailabilityProbe {
-    /// The znode that it writes.
+    /// The znode that the probe writes.
     pub const PATH: &str = "/pulse";
 
     /// Starts at the first of these servers.
@@ -45,10 +45,11 @@ impl AvailabilityProbe {
         AvailabilityProbe { stop, acknowledged, writer: Some(writer) }
     }
 
-    /// The longest time between two acknowledged writes since this was asked last, up to the first behind `until`.
+    /// Returns the longest gap between acknowledged writes, from the previous call to the first
+    /// write after `until`.
     ///
     /// # Errors
-    /// When nobody acknowledges anything any more.
+    /// Returns an error if writes do not resume in time.
     pub fn longest_pause(&self, until: Instant) -> Result<Duration> {
         let next = || self.acknowledged.recv_timeout(DEADLINE).context("nobody has taken over");
         let (mut last, mut longest) = (next()?, Duration::ZERO);
@@ -64,18 +65,18 @@ impl AvailabilityProbe {
 impl Drop for AvailabilityProbe {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
-        // It has nothing to say any more.
+        // The writer's result does not matter here.
         let _ = self.writer.take().map(JoinHandle::join);
     }
 }
 
-/// Tells when each write was acknowledged.
+/// Writes until `stop` is set, and sends the time of each acknowledgment.
 fn write(servers: &[SocketAddr], stop: &AtomicBool, acks: &Sender<Instant>) {
     for server in servers.iter().cycle() {
         if stop.load(Ordering::Relaxed) {
             break;
         }
-        // Whatever goes wrong, another server is tried.
+        // On any error, try the next server.
         let _ = write_to(*server, stop, acks);
         thread::sleep(RETRY_DELAY);
     }
@@ -84,7 +85,7 @@ fn write(servers: &[SocketAddr], stop: &AtomicBool, acks: &Sender<Instant>) {
 fn write_to(server: SocketAddr, stop: &AtomicBool, acks: &Sender<Instant>) -> Result<()> {
     let mut session = Session::open(server, TIMEOUT_MS)?;
     session.connection.set_timeout(REQUEST_TIMEOUT)?;
-    // It may be there already.
+    // The znode may exist already.
     let _ = session.create(AvailabilityProbe::PATH, b"", CreateMode::Persistent);
     while !stop.load(Ordering::Relaxed) {
         session.set_data(AvailabilityProbe::PATH, b"")?;

@@ -1,4 +1,4 @@
-//! Connections that want nothing good: half of a frame, garbage, other protocols, or nothing at all.
+//! Misbehaving clients that send a partial frame, garbage, another protocol, or nothing.
 
 use std::io::{self, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -7,13 +7,14 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Resource, getrlimit, setrlimit};
 
-/// Files that this process needs for other things.
+/// File descriptors that this process reserves for other uses.
 const OWN_FILES: usize = 1000;
 
-/// Lets this process have as many files as it may; how many strangers that makes, but no more than `wanted`.
+/// Raises the open file limit to its maximum. Returns the number of connections that it allows, at
+/// most `wanted`.
 ///
 /// # Errors
-/// When the system refuses.
+/// Returns an error if the limit cannot be raised.
 pub fn raise_file_limit(wanted: usize) -> io::Result<usize> {
     let mut limit = getrlimit(Resource::Nofile);
     limit.current = limit.maximum;
@@ -23,10 +24,10 @@ pub fn raise_file_limit(wanted: usize) -> io::Result<usize> {
     Ok(files.saturating_sub(OWN_FILES).min(wanted))
 }
 
-/// Connects and behaves badly, in one of several ways.
+/// Connects and misbehaves in a way selected by `number`.
 ///
 /// # Errors
-/// When the server does not take the connection.
+/// Returns an error if the connection fails.
 pub fn connect_bad_client(server: SocketAddr, number: usize) -> io::Result<TcpStream> {
     let mut stream = TcpStream::connect(server)?;
     let payload: &[u8] = match number % 8 {
@@ -39,15 +40,16 @@ pub fn connect_bad_client(server: SocketAddr, number: usize) -> io::Result<TcpSt
         6 => b"\0\0\0\0",
         _ => b"\0",
     };
-    // It may have hung up already.
+    // The server may have disconnected already.
     let _ = stream.write_all(payload);
     Ok(stream)
 }
 
-/// Has so many strangers come within this time, evenly; they stay as long as what is returned.
+/// Connects `count` misbehaving clients, spread evenly over `within`. They stay connected until the
+/// result is dropped.
 ///
 /// # Errors
-/// When the server does not take a connection.
+/// Returns an error if a connection fails.
 pub fn connect_bad_clients(
     server: SocketAddr,
     count: usize,

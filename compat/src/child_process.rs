@@ -1,4 +1,4 @@
-//! A program that a test talks to through its standard streams, as a person would at a terminal.
+//! A child process that a test drives interactively through its standard streams.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 
-/// How long an awaited line may take.
+/// Time limit for an expected line of output.
 const DEADLINE: Duration = Duration::from_secs(120);
 
-/// Lines that may wait to be heard before the program is held up.
+/// Number of unread output lines that are buffered before the child blocks.
 const BUFFERED_LINES: usize = 1024;
 
-/// A running program. Dropping it kills it.
+/// A running child process, which is killed on drop.
 pub struct ChildProcess {
     child: Child,
     stdin: Option<ChildStdin>,
@@ -24,7 +24,7 @@ pub struct ChildProcess {
 }
 
 impl ChildProcess {
-    /// Starts `command`; standard output and standard error are heard as one.
+    /// Starts `command`, merging its standard output and standard error.
     pub fn start(command: &mut Command) -> Result<Self> {
         let piped = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = piped
@@ -37,14 +37,15 @@ impl ChildProcess {
         Ok(Self { child, stdin, lines, output: Vec::new() })
     }
 
-    /// Types a line, whole: Debian's `cli_mt` forgets the first half of one that comes in two pieces behind another.
+    /// Sends a line in one write. Debian's `cli_mt` drops the first half of a line that arrives in
+    /// two pieces after another line.
     pub fn send_line(&mut self, line: &str) -> Result<()> {
         let stdin = self.stdin.as_mut().context("the program's input is closed")?;
         stdin.write_all(format!("{line}\n").as_bytes())?;
         Ok(stdin.flush()?)
     }
 
-    /// Waits for a line that contains `words` and hands it back; what comes before it is passed over.
+    /// Waits for a line that contains `pattern` and returns it. Earlier lines are skipped.
     pub fn wait_for_line(&mut self, pattern: &str) -> Result<String> {
         let end = Instant::now() + DEADLINE;
         loop {
@@ -59,18 +60,19 @@ impl ChildProcess {
         }
     }
 
-    /// Types a line and waits for an answer.
+    /// Sends a line and waits for a line that contains `pattern`.
     pub fn request(&mut self, line: &str, pattern: &str) -> Result<String> {
         self.send_line(line)?;
         self.wait_for_line(pattern).with_context(|| format!("after {line:?}"))
     }
 
-    /// Sends a signal, as `kill` does.
+    /// Sends a signal to the process.
     pub fn signal(&self, signal: Signal) -> Result<()> {
         Ok(kill_process(Pid::from_child(&self.child), signal)?)
     }
 
-    /// Closes the input and waits for the end of the program and of all that it has started and that could still write; hands back all that was heard.
+    /// Closes standard input, and waits until the process has exited and all its descendants have
+    /// closed their output. Returns the exit status and the whole output.
     pub fn finish(mut self) -> Result<(ExitStatus, String)> {
         self.stdin = None;
         let end = Instant::now() + DEADLINE;
@@ -87,13 +89,14 @@ impl ChildProcess {
 
 impl Drop for ChildProcess {
     fn drop(&mut self) {
-        // Ended already is good as well.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// How `child` ended, if it did before `end`. Its streams are closed already, so the wait is short.
+/// Returns the exit status if `child` exits before `end`. Its streams are already closed, so the
+/// wait is short.
 fn wait_for_exit(child: &mut Child, end: Instant) -> Result<Option<ExitStatus>> {
     while Instant::now() < end {
         if let Some(status) = child.try_wait()? {
@@ -104,7 +107,7 @@ fn wait_for_exit(child: &mut Child, end: Instant) -> Result<Option<ExitStatus>> 
     Ok(None)
 }
 
-/// Passes on each line of `stream` until it ends or nobody listens.
+/// Forwards each line of `stream` until the stream ends or the receiver is dropped.
 fn forward_lines(stream: Option<impl Read + Send + 'static>, lines: SyncSender<String>) {
     let Some(stream) = stream else { return };
     thread::spawn(move || {

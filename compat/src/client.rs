@@ -1,6 +1,7 @@
-//! A raw client for the suites: blocking sockets, frames as they come, nothing hidden.
+//! A low-level blocking client that exposes every frame to the test.
 //!
-//! It neither reconnects nor keeps sessions alive; a suite that wants to see every byte must decide itself.
+//! It neither reconnects nor sends pings on its own, so a test controls every byte on the
+//! connection.
 
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Read, Write};
@@ -16,30 +17,30 @@ use wire::{
     RequestHeader, SetDataRequest, Stat, Text, WatchRequest, WatcherEvent, begin_frame, end_frame,
 };
 
-/// How long a server may take for anything before the suite calls it hung.
+/// Default time limit for a connect, a read or a write.
 pub const IO_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Replies are not limited by servers, so neither are they here but by what a frame may be at all.
+/// Servers do not limit the size of replies, so only the protocol's maximum applies.
 const REPLY_LIMITS: Limits =
     Limits { frame_bytes_max: i32::MAX.cast_unsigned(), field_bytes_max: i32::MAX.cast_unsigned() };
 
-/// A reader of something that a server sent.
+/// Returns a reader for bytes received from a server.
 #[must_use]
 pub fn reader(bytes: &[u8]) -> Reader<'_> {
     Reader::new(bytes, REPLY_LIMITS)
 }
 
-/// One message of a server: a reply or a notification.
+/// A message from the server: a reply or a watch notification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Frame {
-    /// Whose answer, as of which zxid, with which error.
+    /// The xid, zxid and error code.
     pub header: ReplyHeader,
-    /// What follows the header.
+    /// The bytes after the header.
     pub body: Vec<u8>,
 }
 
 impl Frame {
-    /// Whether it is a notification and not the answer to a request.
+    /// Returns true for a watch notification, false for a reply.
     #[must_use]
     pub fn is_event(&self) -> bool {
         self.header.xid == ReplyHeader::NOTIFICATION_XID
@@ -51,10 +52,10 @@ impl Frame {
         Ok(Frame { header, body: input.rest().to_vec() })
     }
 
-    /// The body, or the error that came instead of it.
+    /// Returns the body of a successful reply.
     ///
     /// # Errors
-    /// The reply's error code, as an [`ErrorCode`] where it is one.
+    /// Returns the reply's error, as an [`ErrorCode`] if the code is known.
     pub fn into_body(self) -> Result<Vec<u8>> {
         match self.header.err {
             0 => Ok(self.body),
@@ -66,22 +67,22 @@ impl Frame {
     }
 }
 
-/// A TCP connection that speaks in frames.
+/// A TCP connection that exchanges length-prefixed frames.
 #[derive(Debug)]
 pub struct Connection {
     stream: TcpStream,
     outbox: Vec<u8>,
     inbox: Vec<u8>,
-    /// Bytes at the front of `inbox` that were taken already.
+    /// Bytes at the start of `inbox` that have already been consumed.
     consumed: usize,
     timeout: Duration,
 }
 
 impl Connection {
-    /// Connects; nothing is sent yet.
+    /// Connects without sending anything.
     ///
     /// # Errors
-    /// When nobody listens.
+    /// Returns an error if the connection fails.
     pub fn open(address: SocketAddr) -> Result<Connection> {
         let stream = TcpStream::connect_timeout(&address, IO_TIMEOUT)
             .with_context(|| format!("no connection to {address}"))?;
@@ -97,20 +98,21 @@ impl Connection {
         })
     }
 
-    /// Sets how long the server may take for anything instead of [`PATIENCE`].
+    /// Replaces the default timeout, [`IO_TIMEOUT`].
     ///
     /// # Errors
-    /// When the socket does not accept it.
+    /// Returns an error if the socket rejects the timeout.
     pub fn set_timeout(&mut self, timeout: Duration) -> Result<()> {
         self.timeout = timeout;
         self.stream.set_read_timeout(Some(timeout))?;
         Ok(self.stream.set_write_timeout(Some(timeout))?)
     }
 
-    /// Sends the first frame and waits for the answer; `None` when the server hangs up instead.
+    /// Sends a connect request and waits for the response. Returns `None` if the server disconnects
+    /// instead.
     ///
     /// # Errors
-    /// When the answer does not come or is none.
+    /// Returns an error on timeout or if the response is malformed.
     pub fn handshake(&mut self, request: &ConnectRequest<'_>) -> Result<Option<ConnectResponse>> {
         let start = begin_frame(&mut self.outbox);
         request.write(&mut self.outbox);
@@ -122,7 +124,7 @@ impl Connection {
         Ok(Some(ConnectResponse::decode(&payload, REPLY_LIMITS)?))
     }
 
-    /// Puts a request behind those that wait to be flushed.
+    /// Appends a request to the send buffer.
     pub fn queue(&mut self, header: RequestHeader, body: &[u8]) {
         let start = begin_frame(&mut self.outbox);
         header.write(&mut self.outbox);
@@ -130,15 +132,15 @@ impl Connection {
         end_frame(&mut self.outbox, start);
     }
 
-    /// Puts bytes that need not be a frame behind those that wait to be flushed.
+    /// Appends raw bytes, which need not form a frame, to the send buffer.
     pub fn queue_bytes(&mut self, bytes: &[u8]) {
         self.outbox.extend_from_slice(bytes);
     }
 
-    /// Sends what waits. A peer that is gone is no error here: its silence tells.
+    /// Sends the buffered bytes. A disconnect is not an error here; the next read reports it.
     ///
     /// # Errors
-    /// When the socket does not take it within [`PATIENCE`].
+    /// Returns an error if the socket does not accept the bytes within the timeout.
     pub fn flush(&mut self) -> Result<()> {
         let sent = self.stream.write_all(&self.outbox);
         self.outbox.clear();
@@ -148,18 +150,19 @@ impl Connection {
         }
     }
 
-    /// The next message; `None` when the server has hung up.
+    /// Returns the next message, or `None` if the server has disconnected.
     ///
     /// # Errors
-    /// When none comes within [`PATIENCE`], or it is malformed.
+    /// Returns an error on timeout or if the message is malformed.
     pub fn next_frame(&mut self) -> Result<Option<Frame>> {
         self.next_payload()?.map(|payload| Frame::decode(&payload)).transpose()
     }
 
-    /// Whether the server hangs up, after whatever it still had to say, within [`PATIENCE`].
+    /// Returns all messages received until the server disconnects.
     ///
     /// # Errors
-    /// When it says something malformed or stays.
+    /// Returns an error if a message is malformed or the server keeps the connection open past the
+    /// timeout.
     pub fn drain_to_end(&mut self) -> Result<Vec<Frame>> {
         let mut frames = Vec::new();
         while let Some(frame) = self.next_frame()? {
@@ -168,10 +171,10 @@ impl Connection {
         Ok(frames)
     }
 
-    /// The next frame's payload, whatever it is; `None` when the server has hung up.
+    /// Returns the next frame's undecoded payload, or `None` if the server has disconnected.
     ///
     /// # Errors
-    /// When none comes within [`PATIENCE`].
+    /// Returns an error if no complete frame arrives within the timeout.
     pub fn next_payload(&mut self) -> Result<Option<Vec<u8>>> {
         let deadline = Instant::now() + self.timeout;
         loop {
@@ -190,7 +193,7 @@ impl Connection {
         }
     }
 
-    /// Reads once; `false` at the end of the stream.
+    /// Reads from the socket once. Returns false at the end of the stream.
     fn receive(&mut self) -> Result<bool> {
         let mut chunk = [0; 16 * 1024];
         match self.stream.read(&mut chunk) {
@@ -212,7 +215,7 @@ fn is_disconnect(kind: ErrorKind) -> bool {
     )
 }
 
-/// The bytes of a record.
+/// Serializes a record.
 #[must_use]
 pub fn encoded<'a>(record: &impl Record<'a>) -> Vec<u8> {
     let mut out = Vec::new();
@@ -220,7 +223,7 @@ pub fn encoded<'a>(record: &impl Record<'a>) -> Vec<u8> {
     out
 }
 
-/// What a client says that has no session.
+/// The connect request of a client that has no session yet.
 const NEW_SESSION: ConnectRequest<'static> = ConnectRequest {
     protocol_version: 0,
     last_zxid_seen: Zxid::ZERO,
@@ -230,41 +233,41 @@ const NEW_SESSION: ConnectRequest<'static> = ConnectRequest {
     read_only: Some(false),
 };
 
-/// A session on one connection, for suites that want answers and not frames.
+/// A session on one connection, with a request-reply interface.
 ///
-/// Events that arrive in between are kept, in order, in [`Session::events`].
+/// Notifications that arrive between replies are queued in [`Session::events`].
 #[derive(Debug)]
 pub struct Session {
-    /// Where its requests go.
+    /// The session's connection.
     pub connection: Connection,
-    /// Its id.
+    /// The session id.
     pub id: SessionId,
-    /// Its password.
+    /// The session password.
     pub password: [u8; PASSWORD_LEN],
     /// The negotiated timeout, in milliseconds.
     pub timeout_ms: i32,
-    /// The newest zxid of any reply.
+    /// The highest zxid seen in a reply.
     pub last_zxid: Zxid,
-    /// Whether the server only shows what it has.
+    /// True if the server is in read-only mode.
     pub is_read_only: bool,
-    /// Notifications not yet looked at.
+    /// Notifications that the test has not consumed yet.
     pub events: VecDeque<Frame>,
     last_xid: i32,
 }
 
 impl Session {
-    /// A new session.
+    /// Opens a new session.
     ///
     /// # Errors
-    /// When the server does not give one.
+    /// Returns an error if the server does not grant a session.
     pub fn open(address: SocketAddr, timeout_ms: i32) -> Result<Session> {
         Session::open_with(address, timeout_ms, false)
     }
 
-    /// A new session of a client that may do with a server without a leader.
+    /// Opens a new session that accepts a server in read-only mode.
     ///
     /// # Errors
-    /// When the server does not give one.
+    /// Returns an error if the server does not grant a session.
     pub fn open_read_only(address: SocketAddr, timeout_ms: i32) -> Result<Session> {
         Session::open_with(address, timeout_ms, true)
     }
@@ -276,10 +279,10 @@ impl Session {
         )
     }
 
-    /// The same session on a new connection.
+    /// Resumes this session on a new connection.
     ///
     /// # Errors
-    /// When the server does not accept it.
+    /// Returns an error if the server rejects the session.
     pub fn reconnect(&self, address: SocketAddr) -> Result<Session> {
         Session::connect(
             address,
@@ -293,25 +296,25 @@ impl Session {
         )
     }
 
-    /// The same session at a server that may be behind what the client has seen, and turns it away until it is not.
+    /// Resumes this session, retrying while the server rejects it, as a lagging server does.
     ///
     /// # Errors
-    /// When the server still does not accept it after [`PATIENCE`].
+    /// Returns an error if the server still rejects the session after [`IO_TIMEOUT`].
     pub fn reconnect_with_retry(&self, address: SocketAddr) -> Result<Session> {
         let end = Instant::now() + IO_TIMEOUT;
         loop {
             match self.reconnect(address) {
-                // Nothing tells when the server is there.
+                // Poll: the server does not signal that it has caught up.
                 Err(_) if Instant::now() < end => thread::sleep(Duration::from_millis(5)),
                 renewed => return renewed,
             }
         }
     }
 
-    /// A session of which nothing but the id is known: its password follows from that.
+    /// Resumes a session given only its id, from which the password is derived.
     ///
     /// # Errors
-    /// When the server does not accept it.
+    /// Returns an error if the server rejects the session.
     pub fn reconnect_by_id(address: SocketAddr, id: SessionId) -> Result<Session> {
         let password = wire::session_password(id);
         Session::connect(
@@ -345,10 +348,10 @@ impl Session {
         self.last_xid
     }
 
-    /// The next reply; events before it are kept.
+    /// Returns the next reply, and queues the events that precede it.
     ///
     /// # Errors
-    /// When the server hangs up or says nothing.
+    /// Returns an error on disconnect or timeout.
     pub fn reply(&mut self) -> Result<Frame> {
         loop {
             let frame = self.connection.next_frame()?.context("the server hung up")?;
@@ -364,7 +367,7 @@ impl Session {
     /// Sends a request and waits for its reply.
     ///
     /// # Errors
-    /// As [`Session::reply`], or when the reply is to something else.
+    /// Fails like [`Session::reply`], or if the reply has a different xid.
     pub fn call(&mut self, op: OpCode, body: &[u8]) -> Result<Frame> {
         let xid = self.queue(op, body);
         self.connection.flush()?;
@@ -373,10 +376,10 @@ impl Session {
         Ok(frame)
     }
 
-    /// Keeps the session alive.
+    /// Sends a ping and waits for the reply.
     ///
     /// # Errors
-    /// As [`Session::reply`].
+    /// Fails like [`Session::reply`].
     pub fn ping(&mut self) -> Result<Frame> {
         let header = RequestHeader { xid: ReplyHeader::PING_XID, op: OpCode::Ping.code() };
         self.connection.queue(header, &[]);
@@ -384,10 +387,10 @@ impl Session {
         self.reply()
     }
 
-    /// Authenticates the connection by `user:password`.
+    /// Authenticates with the `digest` scheme, given `user:password`.
     ///
     /// # Errors
-    /// When the server refuses it.
+    /// Returns an error if the server rejects the credentials.
     pub fn auth_digest(&mut self, credentials: &str) -> Result<()> {
         let packet = AuthPacket {
             kind: 0,
@@ -400,39 +403,39 @@ impl Session {
         self.reply()?.into_body().map(drop)
     }
 
-    /// Creates a node open to all and returns its name as stored.
+    /// Creates a znode with an open ACL and returns its actual path.
     ///
     /// # Errors
-    /// The [`ErrorCode`] of the reply.
+    /// Returns the reply's [`ErrorCode`].
     pub fn create(&mut self, path: &str, data: &[u8], mode: CreateMode) -> Result<String> {
         let body = create_body(path, Some(data), mode);
         let answer = self.call(OpCode::Create, &body)?.into_body()?;
         Ok(reader(&answer).read::<Text<'_>>()?.into_owned())
     }
 
-    /// Deletes a node of any version.
+    /// Deletes a znode regardless of its version.
     ///
     /// # Errors
-    /// The [`ErrorCode`] of the reply.
+    /// Returns the reply's [`ErrorCode`].
     pub fn delete(&mut self, path: &str) -> Result<()> {
         let body = encoded(&DeleteRequest { path: path.into(), version: -1 });
         self.call(OpCode::Delete, &body)?.into_body().map(drop)
     }
 
-    /// Sets a node's data, whatever its version.
+    /// Sets a znode's data regardless of its version.
     ///
     /// # Errors
-    /// The [`ErrorCode`] of the reply.
+    /// Returns the reply's [`ErrorCode`].
     pub fn set_data(&mut self, path: &str, data: &[u8]) -> Result<Stat> {
         let body = encoded(&SetDataRequest { path: path.into(), data: Some(data), version: -1 });
         let answer = self.call(OpCode::SetData, &body)?.into_body()?;
         Ok(reader(&answer).read()?)
     }
 
-    /// A node's stat; `None` when it is absent. May leave a watch.
+    /// Returns a znode's stat, or `None` if it does not exist. Optionally sets a watch.
     ///
     /// # Errors
-    /// Any other [`ErrorCode`] of the reply.
+    /// Returns any other [`ErrorCode`] of the reply.
     pub fn exists(&mut self, path: &str, watch: bool) -> Result<Option<Stat>> {
         let answer = self.call(OpCode::Exists, &watch_body(path, watch))?;
         if answer.header.err == ErrorCode::NoNode.code() {
@@ -441,10 +444,10 @@ impl Session {
         Ok(Some(reader(&answer.into_body()?).read()?))
     }
 
-    /// A node's data and stat. May leave a watch.
+    /// Returns a znode's data and stat. Optionally sets a watch.
     ///
     /// # Errors
-    /// The [`ErrorCode`] of the reply.
+    /// Returns the reply's [`ErrorCode`].
     pub fn get_data(&mut self, path: &str, watch: bool) -> Result<(Option<Vec<u8>>, Stat)> {
         let answer = self.call(OpCode::GetData, &watch_body(path, watch))?.into_body()?;
         let mut input = reader(&answer);
@@ -452,10 +455,10 @@ impl Session {
         Ok((data.map(<[u8]>::to_vec), input.read()?))
     }
 
-    /// The names of a node's children, sorted. May leave a watch.
+    /// Returns the sorted names of a znode's children. Optionally sets a watch.
     ///
     /// # Errors
-    /// The [`ErrorCode`] of the reply.
+    /// Returns the reply's [`ErrorCode`].
     pub fn children(&mut self, path: &str, watch: bool) -> Result<Vec<String>> {
         let answer = self.call(OpCode::GetChildren, &watch_body(path, watch))?.into_body()?;
         let names: Vec<Text<'_>> = reader(&answer).read()?;
@@ -464,17 +467,17 @@ impl Session {
         Ok(names)
     }
 
-    /// Ends the session and waits until the server has hung up.
+    /// Closes the session and waits until the server disconnects.
     ///
     /// # Errors
-    /// As [`Session::reply`].
+    /// Fails like [`Session::reply`].
     pub fn close(mut self) -> Result<()> {
         self.call(OpCode::CloseSession, &[])?.into_body()?;
         self.connection.drain_to_end().map(drop)
     }
 }
 
-/// The body of a create of a node open to all.
+/// Encodes the body of a create request with an open ACL.
 #[must_use]
 pub fn create_body(path: &str, data: wire::Buffer<'_>, mode: CreateMode) -> Vec<u8> {
     let mut body = Vec::new();
@@ -490,16 +493,16 @@ pub fn create_body(path: &str, data: wire::Buffer<'_>, mode: CreateMode) -> Vec<
     body
 }
 
-/// The body of a read that may leave a watch.
+/// Encodes the body of a read request that has a watch flag.
 #[must_use]
 pub fn watch_body(path: &str, watch: bool) -> Vec<u8> {
     encoded(&WatchRequest { path: path.into(), watch })
 }
 
-/// The notification in a frame.
+/// Decodes the notification in a frame.
 ///
 /// # Errors
-/// When it holds none.
+/// Returns an error if the body is not a notification.
 pub fn event(frame: &Frame) -> Result<WatcherEvent<'_>> {
     Ok(reader(&frame.body).read()?)
 }

@@ -1,8 +1,9 @@
-//! The table of configurations: many `zoo.cfg` files, good, odd and wrong, with what Apache ZooKeeper does with each
-//! and what ours does.
+//! A table of valid, unusual and invalid `zoo.cfg` files, with the outcome of each on Apache
+//! ZooKeeper and on Rookeeper.
 //!
-//! `configuration/table.toml` has a row for each case; its file, if it has one, is `configuration/cases/NAME.cfg`.
-//! In all of them `@DIR@` stands for the folder in which the case runs, `@PORT@`, `@PORT2@` and `@PORT3@` for ports.
+//! `configuration/table.toml` has one row per case. A case's file, if any, is
+//! `configuration/cases/NAME.cfg`. In both, `@DIR@` is a placeholder for the case's working
+//! directory, and `@PORT@`, `@PORT2@` and `@PORT3@` for ports.
 
 pub mod document;
 
@@ -23,19 +24,19 @@ use crate::kind::Kind;
 use crate::ports;
 use crate::server::four_letter_word;
 
-/// How long a server that neither serves nor ends is watched.
+/// How long to observe a server that neither serves nor exits.
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long ours may look for a leader that is there: it takes a tenth of that.
+/// How long Rookeeper may go without serving before it counts as waiting for a quorum. An election
+/// takes a tenth of this.
 const NOT_SERVING_TIMEOUT: Duration = Duration::from_secs(2);
-/// The pause between two looks at something that cannot be awaited.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// The folder in which a case stands when nothing is written to a disk.
+/// The directory of a case that is evaluated in memory.
 const VIRTUAL_DIR: &str = "/case";
 
 /// All cases.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Table {
-    /// In the order of their names.
+    /// The cases, sorted by name.
     pub case: Vec<Case>,
 }
 
@@ -64,7 +65,7 @@ fn folder() -> PathBuf {
 /// One configuration.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Case {
-    /// What it is about; also the name of its file.
+    /// The case's name, which is also the stem of its file name.
     pub name: String,
     /// The content of `myid`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -75,26 +76,27 @@ pub struct Case {
     /// System properties, as `name=value`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub properties: Vec<String>,
-    /// Arguments; without them the file is the only one.
+    /// Command-line arguments. The default is the configuration file's path.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub words: Option<Vec<String>>,
-    /// What Apache ZooKeeper 3.9 did when the table was recorded.
+    /// The outcome on Apache ZooKeeper 3.9 when the table was recorded.
     pub java: String,
-    /// What ours does; a message is the whole message.
+    /// The outcome on Rookeeper, with the full error message if there is one.
     pub ours: String,
-    /// The lines that ours logs about the configuration.
+    /// The lines that Rookeeper logs about the configuration.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub says: Vec<String>,
-    /// Ours reads it without an error; what `ours` says happens when sockets and directories are opened.
+    /// True if parsing succeeds, and the outcome in `ours` occurs only when sockets and directories
+    /// are opened.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_start: bool,
-    /// Why ours does something else.
+    /// The reason why Rookeeper's outcome differs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
 }
 
 impl Case {
-    /// Whether both start with the same values, or both end with the same exit code.
+    /// Returns true if both servers start with the same values or exit with the same code.
     pub fn agrees(&self) -> bool {
         strip_message(&self.java) == strip_message(&self.ours)
     }
@@ -113,7 +115,8 @@ impl Case {
     }
 }
 
-/// An outcome without the words of a message: two servers are never of the same words.
+/// Removes the error message from an outcome, because the two servers word their messages
+/// differently.
 pub fn strip_message(outcome: &str) -> &str {
     match outcome.split_once(": ") {
         Some((format_exit, _)) if format_exit.starts_with("exits") => format_exit,
@@ -121,7 +124,7 @@ pub fn strip_message(outcome: &str) -> &str {
     }
 }
 
-/// What the placeholders stand for.
+/// The values of the placeholders.
 #[derive(Debug, Clone)]
 struct Placeholders {
     folder: String,
@@ -146,14 +149,16 @@ impl Placeholders {
             .fold(text.to_owned(), |text, (name, value)| text.replace(value, name))
     }
 
-    /// Bytes keep their values: some cases are not UTF-8 on purpose.
+    /// Substitutes placeholders and preserves all other bytes: some cases are deliberately not
+    /// UTF-8.
     fn fill_bytes(&self, bytes: &[u8]) -> Vec<u8> {
         let latin1: String = bytes.iter().map(|byte| char::from(*byte)).collect();
         self.fill(&latin1).chars().map(|c| u8::try_from(u32::from(c)).unwrap_or(b'?')).collect()
     }
 }
 
-/// What ours makes of a case: the outcome and the lines it logs, without a process, a socket or a file.
+/// Evaluates a case with Rookeeper's parser, without starting a server. Returns the outcome and the
+/// log lines.
 pub fn read(case: &Case) -> Result<(String, Vec<String>)> {
     let values = Placeholders { folder: VIRTUAL_DIR.to_owned(), ports: [12_181, 12_182, 12_183] };
     let properties = case.properties.iter().map(|property| format!("-D{property}"));
@@ -168,7 +173,7 @@ pub fn read(case: &Case) -> Result<(String, Vec<String>)> {
     Ok(match outcome {
         Ok(config) => {
             let notices = config.notices.iter().map(|notice| values.unfill(&notice.to_string()));
-            // Others are needed before it serves.
+            // A member of a larger ensemble needs its peers before it serves.
             let waits = config.ensemble.as_ref().is_some_and(|ensemble| ensemble.servers.len() > 1);
             let outcome = match waits {
                 true => "waits for an ensemble".to_owned(),
@@ -184,7 +189,7 @@ fn format_exit(error: &ConfigError) -> String {
     format!("exits {}: {error}", error.exit_code())
 }
 
-/// What the word `conf` says, the sizes aside.
+/// Formats the settings as `conf` does, without the directory sizes.
 fn conf(config: &ServerConfig) -> String {
     format!(
         "clientPort={} dataDir={} dataLogDir={} tickTime={} maxClientCnxns={} minSessionTimeout={} \
@@ -200,7 +205,7 @@ fn conf(config: &ServerConfig) -> String {
     )
 }
 
-/// The files of a case, and a resolver that knows the loopback alone.
+/// The in-memory files of a case, and a resolver that knows only `localhost`.
 struct FakeHost {
     zoo_cfg: Option<Vec<u8>>,
     myid: Option<String>,
@@ -234,7 +239,8 @@ impl HostEnv for FakeHost {
     }
 }
 
-/// What a real server makes of a case, in a folder of its own; of Java's message the innermost exception is kept.
+/// Runs a real server on a case in a temporary directory and returns the outcome. A Java error is
+/// reduced to its innermost exception.
 pub fn run(kind: &Kind, case: &Case) -> Result<String> {
     let folder = tempfile::tempdir()?;
     let first = ports::free(3);
@@ -250,7 +256,7 @@ pub fn run(kind: &Kind, case: &Case) -> Result<String> {
         Kind::Java(_) => OBSERVE_TIMEOUT,
     };
     let outcome = observe(&mut child, values.ports[0], timeout);
-    // Gone already is good as well.
+    // The process may have exited already.
     let _ = child.kill();
     child.wait()?;
     let log = String::from_utf8_lossy(&fs::read(&log_path)?).into_owned();
@@ -270,7 +276,8 @@ enum RunOutcome {
     NoClientPort,
 }
 
-/// Sees what becomes of a process. Whoever listens and says for so long that it does not serve waits for others.
+/// Polls a process for its outcome. A server that listens but does not serve for `timeout` is
+/// waiting for a quorum.
 fn observe(child: &mut Child, port: u16, timeout: Duration) -> Result<RunOutcome> {
     let end = Instant::now() + OBSERVE_TIMEOUT;
     let mut not_serving_since = None;
@@ -319,7 +326,7 @@ fn spawn(
     log: &Path,
 ) -> Result<Child> {
     let log = File::create(log)?;
-    // The word that shows the values must be allowed, and no case is about the admin port.
+    // `conf` must be whitelisted to read the values, and no case tests the admin server.
     let mut properties =
         ["zookeeper.4lw.commands.whitelist=*", "zookeeper.admin.enableServer=false"]
             .map(String::from)
@@ -338,7 +345,7 @@ fn spawn(
     command.spawn().with_context(|| format!("{kind} does not start"))
 }
 
-/// The lines of `conf` that a configuration decides, in one.
+/// Joins the lines of `conf` that depend on the configuration into one line.
 fn summarize_conf(conf: &str) -> String {
     const KEYS: [&str; 8] = [
         "clientPort",
@@ -356,7 +363,7 @@ fn summarize_conf(conf: &str) -> String {
     lines.map(|line| line.trim_end_matches("/version-2")).collect::<Vec<_>>().join(" ")
 }
 
-/// The last exception of a Java log, its class without the package; of another log the last line.
+/// Returns the last exception of a Java log without its package, or else the log's last line.
 fn root_cause(log: &str) -> String {
     let exception = log.lines().rev().find_map(|line| {
         let line = line.strip_prefix("Caused by: ").unwrap_or(line);

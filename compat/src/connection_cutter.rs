@@ -1,4 +1,4 @@
-//! Connections that break behind a certain byte.
+//! A client transport that cuts the connection after a given number of bytes.
 
 use std::io;
 use std::net::SocketAddr;
@@ -15,14 +15,14 @@ use wire::{Frames, Limits, OpCode, RequestHeader};
 
 use crate::client::{Session, reader};
 
-/// How many bytes still pass; most of the time there is no end.
+/// Bytes that may still pass in each direction. `usize::MAX` means unlimited.
 #[derive(Debug)]
 struct Budget {
     written: AtomicUsize,
     read: AtomicUsize,
 }
 
-/// Cuts the connection that a client has. The next ones are whole.
+/// Cuts a client's current connection. Later connections are unaffected.
 #[derive(Clone, Debug, Default)]
 pub struct ConnectionCutter {
     network: Arc<Tokio>,
@@ -31,24 +31,24 @@ pub struct ConnectionCutter {
     pending_kill: Arc<Mutex<Option<SessionKiller>>>,
 }
 
-/// A session at a server, which ends when a request of this kind is about to be sent.
+/// A server and a session to close on it, just before the client sends a request with this opcode.
 pub type SessionKiller = (SocketAddr, SessionId, OpCode);
 
-/// Where a connection breaks.
+/// The point at which a connection is cut.
 #[derive(Clone, Copy, Debug)]
 pub enum Cut {
-    /// Behind so many more bytes of the client's.
+    /// After the client has written this many more bytes.
     Written(usize),
-    /// Behind so many more bytes of the server's.
+    /// After the client has read this many more bytes.
     Read(usize),
 }
 
 impl ConnectionCutter {
-    /// What is not broken yet stays whole.
+    /// Cancels a pending cut. A connection that is already cut stays cut.
     pub fn disarm(&self) {
         let current_budget = self.current_budget();
         for left in current_budget.iter().flat_map(|budget| [&budget.written, &budget.read]) {
-            // Zero is broken.
+            // Zero means that the connection is already cut.
             let _ = left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| {
                 (count > 0).then_some(usize::MAX)
             });
@@ -59,7 +59,7 @@ impl ConnectionCutter {
         self.current_budget.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Cuts the connection that there is, and lets no other be made until it is opened again.
+    /// If `is_blocked`, cuts the current connection and makes new ones fail until unblocked.
     pub fn set_blocked(&self, is_blocked: bool) {
         self.is_blocked.store(is_blocked, Ordering::Relaxed);
         if is_blocked {
@@ -67,7 +67,7 @@ impl ConnectionCutter {
         }
     }
 
-    /// Has a session end at a chosen moment.
+    /// Arranges for a session to be closed just before a given request is sent.
     pub fn kill_session_on(&self, doom: SessionKiller) {
         *self.pending_kill.lock().unwrap_or_else(PoisonError::into_inner) = Some(doom);
     }
@@ -84,7 +84,7 @@ impl ConnectionCutter {
         })
     }
 
-    /// Has the connection that there is break there.
+    /// Arms a cut on the current connection.
     pub fn cut(&self, cut: Cut) {
         let current_budget = self.current_budget();
         let Some(budget) = &*current_budget else { return };
@@ -141,7 +141,7 @@ impl CuttableTransport {
 }
 
 fn spend(budget: &AtomicUsize, count: usize) {
-    // It may have been cut while these bytes passed.
+    // A cut may have been armed while these bytes passed.
     let _ = budget.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
         (left != usize::MAX).then(|| left.saturating_sub(count))
     });

@@ -1,4 +1,4 @@
-//! What a folder holds, to see whether anything in it was touched.
+//! Checksums a directory, to detect any modification.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 
 use simd_adler32::Adler32;
 
-/// Every file and folder below a folder, with length and checksum of the files.
+/// Every file and subdirectory below a directory, with the length and checksum of each file.
 pub type DirChecksum = BTreeMap<PathBuf, Option<(u64, u32)>>;
 
-/// The image of a folder; empty when there is none.
+/// Checksums a directory recursively. The result is empty if the directory does not exist.
 ///
 /// # Errors
-/// When something in it cannot be read.
+/// Returns an error if an entry cannot be read.
 pub fn dir_checksum(folder: &Path) -> io::Result<DirChecksum> {
     let mut dir_checksum = DirChecksum::new();
     if folder.exists() {
@@ -35,7 +35,7 @@ fn add(folder: &Path, dir_checksum: &mut DirChecksum) -> io::Result<()> {
     Ok(())
 }
 
-/// Length and checksum, without holding a preallocated log in memory.
+/// Returns a file's length and checksum. Reads in chunks, because preallocated logs are large.
 fn sum(path: &Path) -> io::Result<(u64, u32)> {
     let mut file = fs::File::open(path)?;
     let (mut sum, mut length) = (Adler32::new(), 0);

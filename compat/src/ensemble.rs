@@ -1,4 +1,4 @@
-//! Several servers that belong together, on one machine.
+//! Runs an ensemble of servers on one machine.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -16,34 +16,34 @@ use crate::ports;
 use crate::quorum_proxy::QuorumProxy;
 use crate::server::{Server, Settings, four_letter_word};
 
-/// How long servers may take to find a leader.
+/// Time limit for electing a leader.
 const ELECTION_DEADLINE: Duration = Duration::from_secs(60);
 
-/// The pause between two looks at something that cannot be awaited.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// An ensemble; by itself it is set up for a load ([`load::settings`]). Members are counted from 0, and `myid` from 1.
+/// A running ensemble, configured with [`load::settings`] by default. Member indices start at 0,
+/// and `myid` at 1.
 #[derive(Debug)]
 pub struct Ensemble {
-    /// Its members.
+    /// The members.
     pub servers: Vec<Server>,
-    /// What connects them, if tests may hold it up.
+    /// The proxy between the members, if the test controls their traffic.
     pub proxy: Option<QuorumProxy>,
 }
 
 impl Ensemble {
-    /// Starts one server of each kind, all voters, and waits until they serve.
+    /// Starts one voter for each of `kinds` and waits until all serve.
     ///
     /// # Errors
-    /// When one does not.
+    /// Returns an error if a server does not start serving.
     pub fn start(kinds: &[Kind], folder: &Path) -> Result<Ensemble> {
         Ensemble::start_with(kinds, folder, load::settings)
     }
 
-    /// The same with settings of the caller's, given each member's folder.
+    /// Starts an ensemble with custom settings, computed from each member's directory.
     ///
     /// # Errors
-    /// When one does not serve.
+    /// Returns an error if a server does not start serving.
     pub fn start_with(
         kinds: &[Kind],
         folder: &Path,
@@ -52,10 +52,10 @@ impl Ensemble {
         Ensemble::start_with_observers(kinds, folder, settings, 0)
     }
 
-    /// The same, but the last of them have no vote.
+    /// Starts an ensemble whose last `observers` members are observers.
     ///
     /// # Errors
-    /// When one does not serve.
+    /// Returns an error if a server does not start serving.
     pub fn start_with_observers(
         kinds: &[Kind],
         folder: &Path,
@@ -66,10 +66,10 @@ impl Ensemble {
         Ensemble::start_at(first, kinds, member_settings(kinds, folder, settings), observers, None)
     }
 
-    /// The same with each on a host of its own.
+    /// Starts an ensemble with each member on its own host of `network`.
     ///
     /// # Errors
-    /// When one does not serve.
+    /// Returns an error if a server does not start serving.
     pub fn start_on(
         network: &Network,
         kinds: &[Kind],
@@ -83,10 +83,11 @@ impl Ensemble {
         Ensemble::start_at(ports::free(3 * u16::try_from(kinds.len())?), kinds, all, 0, None)
     }
 
-    /// The same with wires between them that can be held up, and are listened to if it is to be recorded.
+    /// Starts an ensemble whose members communicate through a proxy, which can hold and record
+    /// their traffic.
     ///
     /// # Errors
-    /// When one does not serve.
+    /// Returns an error if a server does not start serving.
     pub fn start_proxied(
         kinds: &[Kind],
         folder: &Path,
@@ -105,10 +106,10 @@ impl Ensemble {
         )
     }
 
-    /// Starts servers with these settings and no others that would make a difference to a measurement.
+    /// Starts an ensemble with the given settings, adding none that would affect a benchmark.
     ///
     /// # Errors
-    /// When one does not serve.
+    /// Returns an error if a server does not start serving.
     pub fn start_with_settings(kinds: &[Kind], all: Vec<Settings>) -> Result<Ensemble> {
         Ensemble::start_at(ports::free(3 * u16::try_from(kinds.len())?), kinds, all, 0, None)
     }
@@ -146,37 +147,37 @@ impl Ensemble {
         Ok(ensemble)
     }
 
-    /// Waits until all serve.
+    /// Waits until all members serve.
     ///
     /// # Errors
-    /// When one has ended, or does not serve in time.
+    /// Returns an error if a member exits or times out.
     pub fn wait_until_serving(&mut self) -> Result<()> {
         self.servers.iter_mut().try_for_each(Server::wait_until_ready)
     }
 
-    /// Where clients reach a member.
+    /// Returns a member's client address.
     #[must_use]
     pub fn addr(&self, member: usize) -> SocketAddr {
         self.servers[member].addr()
     }
 
-    /// Where clients reach all of them.
+    /// Returns the connect string of the whole ensemble.
     #[must_use]
     pub fn addrs(&self) -> String {
         self.servers.iter().map(|server| server.addr().to_string()).collect::<Vec<_>>().join(",")
     }
 
-    /// Where the others reach a member: its ports for the quorum and for elections.
+    /// Returns a member's quorum and election addresses.
     #[must_use]
     pub fn peer_addrs(&self, member: usize) -> [SocketAddr; 2] {
         let client = self.addr(member);
         [1, 2].map(|further| (client.ip(), client.port() + further).into())
     }
 
-    /// Who leads; waits until somebody does.
+    /// Waits for a leader and returns its index.
     ///
     /// # Errors
-    /// When nobody does in time.
+    /// Returns an error if no leader is elected in time.
     pub fn leader(&self) -> Result<usize> {
         let end = Instant::now() + ELECTION_DEADLINE;
         while Instant::now() < end {
@@ -191,19 +192,19 @@ impl Ensemble {
         bail!("nobody leads\n{}", self.logs())
     }
 
-    /// All members, from the leader on.
+    /// Returns all member indices, starting with the leader.
     ///
     /// # Errors
-    /// When nobody leads in time.
+    /// Returns an error if no leader is elected in time.
     pub fn leader_first(&self) -> Result<Vec<usize>> {
         let (leader, count) = (self.leader()?, self.servers.len());
         Ok((leader..leader + count).map(|member| member % count).collect())
     }
 
-    /// Waits until these members have noticed that they have no leader.
+    /// Waits until these members have lost their leader and stopped serving.
     ///
     /// # Errors
-    /// When one goes on serving.
+    /// Returns an error if one of them keeps serving.
     pub fn wait_until_not_serving(&self, members: &[usize]) -> Result<()> {
         let end = Instant::now() + ELECTION_DEADLINE;
         for member in members {
@@ -216,14 +217,14 @@ impl Ensemble {
         Ok(())
     }
 
-    /// The member that all clients are connected to; waits until the last connections to others have ended.
+    /// Waits until exactly one member has client connections, and returns it.
     ///
     /// # Errors
-    /// When there is none in time.
+    /// Returns an error on timeout.
     pub fn member_with_clients(&self) -> Result<usize> {
         let end = Instant::now() + ELECTION_DEADLINE;
         while Instant::now() < end {
-            // Whoever asks is a connection as well.
+            // `cons` also lists its own connection.
             let has_clients = |server: &Server| -> Result<bool> {
                 Ok(server.four_letter("cons")?.lines().filter(|line| !line.is_empty()).count() > 1)
             };
@@ -237,19 +238,21 @@ impl Ensemble {
         bail!("clients are connected to none, or to several\n{}", self.logs())
     }
 
-    /// The whole tree as a member shows it. A new session waits for all that was acknowledged before; while the member has no leader, or
-    /// one that is none any more, it hangs up, and is asked again.
+    /// Reads a member's whole tree.
+    ///
+    /// Opening the session waits for all previously acknowledged writes. A member without a current
+    /// leader disconnects, and the read is retried.
     ///
     /// # Errors
-    /// When it does not serve in time.
+    /// Returns an error if the member does not serve in time.
     pub fn read(&mut self, member: usize) -> Result<ObservedTree> {
         self.retry(member, observed::read)
     }
 
-    /// Waits until a member has a write decided: the begin of a session.
+    /// Waits until a write through `member` commits. The write is a session creation.
     ///
     /// # Errors
-    /// When it does not in time.
+    /// Returns an error on timeout.
     pub fn wait_for_write(&mut self, member: usize) -> Result<()> {
         self.retry(member, |address| Session::open(address, 60_000)?.close())
     }
@@ -265,10 +268,10 @@ impl Ensemble {
         }
     }
 
-    /// Sees that every member holds what a load has left.
+    /// Checks that every member's tree matches the writes of `load`.
     ///
     /// # Errors
-    /// When one does not.
+    /// Returns an error if a tree does not match.
     pub fn assert_converged(&mut self, load: &mut Load) -> Result<()> {
         (0..self.servers.len()).try_for_each(|member| {
             let seen = self.read(member)?;
@@ -277,7 +280,7 @@ impl Ensemble {
         })
     }
 
-    /// The ends of all logs, for messages.
+    /// Returns the tail of each member's log, for error messages.
     #[must_use]
     pub fn logs(&self) -> String {
         let logs = self.servers.iter().enumerate();
@@ -285,7 +288,7 @@ impl Ensemble {
     }
 }
 
-/// The settings of each member, in a folder of its own.
+/// Returns the settings of each member, in its own subdirectory.
 fn member_settings(
     kinds: &[Kind],
     folder: &Path,
@@ -293,14 +296,15 @@ fn member_settings(
 ) -> Vec<Settings> {
     let of_member = |id: usize| {
         let mut settings = settings(&folder.join(id.to_string()));
-        // Java's default, so that ours soon need their log or their state as well. A later line wins.
+        // Use Java's default, so that Rookeeper also soon has to sync learners from the log or by
+        // snapshot. A later line overrides this.
         settings.lines.insert(0, "commitLogCount=500".into());
         settings
     };
     (1..=kinds.len()).map(of_member).collect()
 }
 
-/// Where a member listens to the others: the ports for the quorum and for elections.
+/// Returns the quorum and election ports on which a member listens.
 fn own_ports(first: u16, member: u16) -> [u16; 2] {
     [first + 3 * member + 1, first + 3 * member + 2]
 }

@@ -1,17 +1,17 @@
-//! Files of a data directory made by hand: such as other servers, older ones or broken disks leave behind, and ours
-//! never would.
+//! Builds log and snapshot files that Rookeeper never writes itself: those of other servers, older
+//! releases or faulty disks.
 
 use base::{SessionId, Zxid};
 use simd_adler32::Adler32;
 use wire::{Acl, Buffer, CreateTxn, LogEntry, Perms, Record, StatPersisted, Text, Txn, TxnHeader};
 
-/// What every log begins with: `ZKLG`, version 2, and a database id that nobody uses.
+/// The header of every log file: `ZKLG`, version 2, and an unused database id.
 pub const LOG_HEADER: [u8; 16] = *b"ZKLG\0\0\0\x02\0\0\0\0\0\0\0\0";
 
-/// The clock of those who wrote these files, in milliseconds.
+/// The base timestamp of the transactions, in milliseconds.
 pub const TIME_MS: i64 = 1_700_000_000_000;
 
-/// A log of these entries.
+/// Builds a log file from framed entries.
 #[must_use]
 pub fn log(entries: &[Vec<u8>]) -> Vec<u8> {
     let mut bytes = LOG_HEADER.to_vec();
@@ -19,7 +19,7 @@ pub fn log(entries: &[Vec<u8>]) -> Vec<u8> {
     bytes
 }
 
-/// An entry as it stands in a log, without a digest.
+/// Builds a framed log entry without a digest.
 #[must_use]
 pub fn entry(zxid: i64, session: SessionId, txn: Txn<'_>) -> Vec<u8> {
     let mut framed = Vec::new();
@@ -27,13 +27,13 @@ pub fn entry(zxid: i64, session: SessionId, txn: Txn<'_>) -> Vec<u8> {
     framed
 }
 
-/// The entry that creates a node open to all, on behalf of nobody.
+/// Builds an entry that creates a znode with an open ACL, without a session.
 #[must_use]
 pub fn create(zxid: i64, path: &str) -> Vec<u8> {
     entry(zxid, SessionId::NONE, Txn::Create(created(path)))
 }
 
-/// A node open to all.
+/// Builds a create transaction with an open ACL.
 #[must_use]
 pub fn created(path: &str) -> CreateTxn<'_> {
     CreateTxn {
@@ -45,7 +45,7 @@ pub fn created(path: &str) -> CreateTxn<'_> {
     }
 }
 
-/// What an entry frames.
+/// Builds the unframed payload of a log entry.
 #[must_use]
 pub fn payload(zxid: i64, session: SessionId, txn: Txn<'_>) -> Vec<u8> {
     let header = TxnHeader {
@@ -63,29 +63,30 @@ pub fn payload(zxid: i64, session: SessionId, txn: Txn<'_>) -> Vec<u8> {
 /// A node of a [`Snapshot`].
 #[derive(Clone, Debug)]
 pub struct Node {
-    /// Its path; the root's is empty.
+    /// The path, which is empty for the root.
     pub path: String,
-    /// Its data.
+    /// The data.
     pub data: Option<Vec<u8>>,
-    /// Its list's number; -1 for none.
+    /// The ACL's id in the snapshot, or -1 for none.
     pub acl: i64,
-    /// Its stat.
+    /// The stat.
     pub stat: StatPersisted,
 }
 
-/// A snapshot, uncompressed and without the optional items behind the tree: as servers before 3.6 wrote them.
+/// An uncompressed snapshot without the optional sections after the tree, as servers before 3.6
+/// wrote it.
 #[derive(Clone, Debug, Default)]
 pub struct Snapshot {
     /// Sessions, with their timeouts in milliseconds.
     pub sessions: Vec<(SessionId, i32)>,
-    /// Lists by number.
+    /// ACLs with their ids.
     pub acls: Vec<(i64, Vec<Acl<'static>>)>,
     /// Nodes, the root first, parents before children.
     pub nodes: Vec<Node>,
 }
 
 impl Snapshot {
-    /// The tree of a new database, with ACLs open to all.
+    /// Returns the tree of a new database, with open ACLs.
     #[must_use]
     pub fn fresh() -> Snapshot {
         const PATHS: [&str; 4] = ["", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"];
@@ -98,7 +99,7 @@ impl Snapshot {
         Snapshot { nodes: PATHS.map(node).into(), ..Snapshot::default() }
     }
 
-    /// The file.
+    /// Serializes the snapshot file.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         const HEADER: &[u8] = b"ZKSN\0\0\0\x02\xff\xff\xff\xff\xff\xff\xff\xff";

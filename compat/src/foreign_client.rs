@@ -1,4 +1,4 @@
-//! Programs on other libraries that use recipes beside ours.
+//! Programs that run other libraries' recipes, for interoperability tests.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,33 +8,33 @@ use anyhow::{Context, Result};
 
 use crate::{ChildProcess, class_path, java, javac};
 
-/// A program on another library that does as it is told, beside us.
+/// A child process that executes commands with another client library.
 pub struct ForeignClient {
     child: ChildProcess,
     pending: Vec<String>,
 }
 
 impl ForeignClient {
-    /// `compat/java/Recipes.java`, for these servers; it runs in `folder`.
+    /// Starts `compat/java/Recipes.java` in `folder`, connected to `servers`.
     ///
     /// # Errors
-    /// When it cannot be compiled, or finds no server.
+    /// Returns an error if the program fails to compile or connect.
     pub fn on_curator(servers: &str, folder: &Path) -> Result<ForeignClient> {
         ForeignClient::in_java("curator", "Recipes", servers, folder)
     }
 
-    /// `compat/java/Shop.java`.
+    /// Starts `compat/java/Shop.java` in `folder`, connected to `servers`.
     ///
     /// # Errors
-    /// The same.
+    /// Returns an error if the program fails to compile or connect.
     pub fn on_spring(servers: &str, folder: &Path) -> Result<ForeignClient> {
         ForeignClient::in_java("spring", "Shop", servers, folder)
     }
 
-    /// `compat/kazoo/recipes.py`.
+    /// Starts `compat/kazoo/recipes.py`, connected to `servers`.
     ///
     /// # Errors
-    /// The same.
+    /// Returns an error if the program fails to start or connect.
     pub fn on_kazoo(servers: &str) -> Result<ForeignClient> {
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("kazoo/recipes.py");
         let mut python = Command::new(workspace::cache().join("venv/bin/python"));
@@ -54,19 +54,19 @@ impl ForeignClient {
         Ok(ForeignClient { child, pending: Vec::new() })
     }
 
-    /// Has it begin something.
+    /// Sends a command without waiting for its result.
     ///
     /// # Errors
-    /// When it listens no more.
+    /// Returns an error if the program's input is closed.
     pub fn send(&mut self, command: &str) -> Result<()> {
         self.pending.push(command.to_owned());
         self.child.send_line(command)
     }
 
-    /// Waits for what has come of what it began first.
+    /// Waits for the result of the oldest pending command.
     ///
     /// # Errors
-    /// When that has failed, or does not end.
+    /// Returns an error if the command fails or times out.
     pub fn receive(&mut self) -> Result<String> {
         let command = self.pending.remove(0);
         let line = self.child.wait_for_line(&format!("{command} -> "))?;
@@ -75,20 +75,20 @@ impl ForeignClient {
         Ok(outcome)
     }
 
-    /// Has it end, which it does once its input is closed.
+    /// Closes the program's input and waits for it to exit.
     ///
     /// # Errors
-    /// When it does not, or not well.
+    /// Returns an error on timeout or an unsuccessful exit.
     pub fn shutdown(self) -> Result<()> {
         let (status, output) = self.child.finish()?;
         anyhow::ensure!(status.success(), "{status}: {output}");
         Ok(())
     }
 
-    /// Has it do something, and waits for what comes of it.
+    /// Sends a command and waits for its result.
     ///
     /// # Errors
-    /// As of [`Partner::begin`] and [`Partner::end`].
+    /// Fails like [`ForeignClient::send`] and [`ForeignClient::receive`].
     pub fn call(&mut self, command: &str) -> Result<String> {
         self.send(command)?;
         self.receive()

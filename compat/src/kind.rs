@@ -1,4 +1,4 @@
-//! Which server is meant, and the command that starts it.
+//! The server implementations and releases, and the commands that start them.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -6,20 +6,20 @@ use std::process::Command;
 
 use crate::workspace;
 
-/// A line of releases of Apache ZooKeeper, as `xtask fetch` brings them.
+/// An Apache ZooKeeper release line, as downloaded by `xtask fetch`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Release {
-    /// The oldest client that is still met; used as a client only.
+    /// The oldest client still in use. Tested only as a client.
     V3_4,
-    /// The oldest line whose members ours replace, one by one.
+    /// The oldest release that supports a rolling migration to Rookeeper.
     V3_5,
-    /// Between the two.
+    /// The 3.6 line.
     V3_6,
-    /// Between the two.
+    /// The 3.7 line.
     V3_7,
     /// The line before the current one.
     V3_8,
-    /// The current line: the judge of what is compatible.
+    /// The current line, which is the reference for compatibility.
     V3_9,
 }
 
@@ -36,20 +36,21 @@ impl Release {
         }
     }
 
-    /// The class path of this release, its logging configuration first.
+    /// Returns this release's class path, with its logging configuration first.
     pub fn class_path(self) -> String {
         class_path(self.line())
     }
 }
 
-/// The class path of what `xtask fetch` has brought under this name, its logging configuration first.
+/// Returns the class path of the libraries that `xtask fetch` stored as `name`, with their logging
+/// configuration first.
 #[must_use]
 pub fn class_path(name: &str) -> String {
     let folder = workspace::cache().join("java").join(name);
     format!("{}:{}/*", folder.join("conf").display(), folder.join("lib").display())
 }
 
-/// A program that does little and ends soon: a JVM that is small and starts fast.
+/// Returns a `java` command tuned for short programs: a small heap and fast startup.
 pub fn java(class_path: &str, class: &str) -> Command {
     let mut java = Command::new("java");
     java.args(["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
@@ -60,7 +61,7 @@ pub fn java(class_path: &str, class: &str) -> Command {
 /// Which server to start.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Kind {
-    /// Ours, by the path of its binary.
+    /// Rookeeper, with the path of its binary.
     Rookeeper(PathBuf),
     /// Apache ZooKeeper.
     Java(Release),
@@ -72,8 +73,8 @@ impl Kind {
         Self::Rookeeper(workspace::binary())
     }
 
-    /// The server that the suites try: ours, or with `ROOKEEPER_JUDGE=java` the judge itself, to see that what a
-    /// suite expects is right.
+    /// Returns the server under test: Rookeeper, or Apache ZooKeeper if `ROOKEEPER_JUDGE=java`. The
+    /// latter validates a suite's expectations.
     pub fn under_test() -> Self {
         match std::env::var("ROOKEEPER_JUDGE") {
             Ok(judge) if judge == "java" => Self::Java(Release::V3_9),

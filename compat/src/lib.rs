@@ -1,6 +1,7 @@
-//! Compatibility suites: Apache ZooKeeper and its clients against our server.
+//! Test harness for running Rookeeper with Apache ZooKeeper and its clients.
 //!
-//! The suites are the integration tests of this package; they need what `cargo xtask fetch` brings.
+//! The suites are this package's integration tests. Run `cargo xtask fetch` first to download their
+//! dependencies.
 
 pub mod acknowledgement;
 pub mod child_process;

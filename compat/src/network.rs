@@ -1,6 +1,7 @@
-//! Hosts of a test's own: network namespaces, and a router between them that drops packets on order.
+//! Virtual hosts in network namespaces, connected by a router that can drop packets.
 //!
-//! What [wires](crate::wires) cannot show: calls that nobody answers, and connections of which the system itself hears nothing any more.
+//! This covers what the [proxy](crate::quorum_proxy) cannot: connection attempts that get no
+//! response, and connections on which even the kernel receives nothing.
 
 use std::env;
 use std::fs;
@@ -12,22 +13,25 @@ use anyhow::{Context, Result, ensure};
 
 use crate::quorum_proxy::Link;
 
-/// Set in the process that is the router.
+/// Set in the process that acts as the router.
 const IS_ROUTER: &str = "ROOKEEPER_ROUTER";
 
-/// The hosts. This process is their router, and reaches each whatever is dropped between them.
+/// A set of hosts. This process is their router, and can reach each host whatever is dropped
+/// between them.
 #[derive(Debug)]
 pub struct Network {
-    /// A namespace goes with its last process, and these end with their input.
+    /// One process per host keeps its namespace alive. Each exits when its standard input closes.
     holders: Vec<Child>,
 }
 
 impl Network {
-    /// Runs `test` with so many hosts. The test of this `name`, which calls this, is started once more for that, in namespaces in
-    /// which it may make them: the machine's own network is not touched, and nobody has to be root.
+    /// Runs `test` on a network of `hosts` hosts.
+    ///
+    /// The calling test, whose full name is `name`, is run again in new user and network
+    /// namespaces. This needs no root privileges and leaves the machine's network untouched.
     ///
     /// # Errors
-    /// When the system has no namespaces for this user, or the test fails.
+    /// Returns an error if unprivileged namespaces are unavailable or the test fails.
     pub fn run_isolated(
         name: &str,
         hosts: usize,
@@ -75,22 +79,22 @@ impl Network {
         Ok(network)
     }
 
-    /// Of a host, counted from 0.
+    /// Returns the address of a host, counted from 0.
     #[must_use]
     pub fn address(host: usize) -> Ipv4Addr {
         Ipv4Addr::new(10, 0, host.to_le_bytes()[0], 2)
     }
 
-    /// What has a command run on a host.
+    /// Returns the command prefix that runs a program on `host`.
     #[must_use]
     pub fn wrapper(&self, host: usize) -> Vec<String> {
         vec!["nsenter".into(), format!("--net=/proc/{}/ns/net", self.holders[host].id())]
     }
 
-    /// Drops every packet on these ways, and no others. Nobody is told.
+    /// Silently drops all packets on `links`, and restores all other links.
     ///
     /// # Errors
-    /// When the system refuses.
+    /// Returns an error if `ip` fails.
     pub fn drop_packets(&self, links: &[Link]) -> Result<()> {
         let rules = links.iter().map(|&link| {
             let [from, to] = <[usize; 2]>::from(link).map(Network::address);
@@ -103,7 +107,7 @@ impl Network {
 
 impl Drop for Network {
     fn drop(&mut self) {
-        // To wait closes their input.
+        // `wait` closes the child's standard input.
         self.holders.iter_mut().for_each(|holder| drop(holder.wait()));
     }
 }

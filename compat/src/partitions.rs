@@ -1,22 +1,24 @@
-//! How the network between the members of an ensemble comes apart.
+//! Network partition patterns for ensembles.
 
 use std::time::Duration;
 
 use crate::quorum_proxy::Link;
 
-/// Twice what it may take until writes are back, with ticks of 500 ms: `syncLimit` to notice, and `initLimit` for an election and the way to a new leader.
+/// Limit on write unavailability with a 500 ms tick: twice the sum of `syncLimit` (to detect the
+/// fault) and `initLimit` (to elect and sync with a new leader).
 pub const PAUSE_MAX: Duration = Duration::from_millis(2 * (2500 + 5000));
 
-/// How a network comes apart. The leader is 0, the others follow; 2 is always among those who still make a majority.
+/// A network partition. Position 0 is the leader and the others are followers. Position 2 is always
+/// in the remaining quorum.
 #[derive(Debug)]
 pub struct Partition {
-    /// In words.
+    /// A description for messages.
     pub description: &'static str,
-    /// The latter do not hear the former.
+    /// Traffic from the first group to the second is blocked.
     parts: [&'static [usize]; 2],
-    /// Nor the other way.
+    /// True if the reverse direction is blocked too.
     pub both_ways: bool,
-    /// Whether the leader goes on.
+    /// True if the leader keeps its quorum.
     pub leader_stays: bool,
 }
 
@@ -33,7 +35,7 @@ impl Partition {
         Partition { both_ways: false, ..self }
     }
 
-    /// Who is not heard by whom.
+    /// Returns the blocked links, given the members in leader-first order.
     #[must_use]
     pub fn blocked_links(&self, members: &[usize]) -> Vec<Link> {
         let [some, others] = self.parts;
@@ -45,7 +47,7 @@ impl Partition {
         links.flat_map(back).collect()
     }
 
-    /// Who will give up serving, until the network is whole.
+    /// Returns the members that stop serving until the partition heals.
     #[must_use]
     pub fn excluded_members(&self, members: &[usize]) -> Vec<usize> {
         let (leaders, other) = match self.parts {
@@ -57,7 +59,7 @@ impl Partition {
     }
 }
 
-/// Every way in which three come apart and keep a majority.
+/// All partitions of three servers that leave a quorum.
 pub const OF_THREE: &[Partition] = &[
     Partition::new("the leader is alone", [&[0], &[1, 2]], false),
     Partition::new("a follower is alone", [&[1], &[0, 2]], true),
@@ -69,7 +71,7 @@ pub const OF_THREE: &[Partition] = &[
     Partition::new("the leader and a follower have the third between them", [&[0], &[1]], true),
 ];
 
-/// Some of five.
+/// Selected partitions of five servers.
 pub const OF_FIVE: &[Partition] = &[
     Partition::new("the leader and another are by themselves", [&[0, 1], &[2, 3, 4]], false),
     Partition::new("two followers are by themselves", [&[1, 3], &[0, 2, 4]], true),

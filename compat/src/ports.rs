@@ -1,4 +1,4 @@
-//! Loopback ports that nobody listens on, and who listens on one.
+//! Allocates free loopback ports, and finds which process listens on a port.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -10,28 +10,28 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-/// Below the kernel's range for outgoing connections: a port that a server gave up for a moment is not handed out as
-/// the near end of somebody's connection before the server is back.
+/// The start of the range. It lies below the kernel's ephemeral ports, so an outgoing connection
+/// cannot take the port of a restarting server.
 const FIRST: u16 = 12_000;
 /// The end of the range, exclusive.
 const END: u16 = 32_000;
 /// Test processes reserve ports against each other in blocks of this size.
 const BLOCK: u16 = 32;
 
-/// The first of `len` adjacent ports on which nobody listens now.
+/// Returns the first of `len` consecutive ports that have no listener.
 ///
-/// Nobody is asked by binding: a probe's socket outlives the probe for a moment in every child that another thread
-/// starts just then, and the port would be taken after all.
+/// The ports are not probed by binding: a child that another thread forks at that moment would
+/// briefly inherit the probe socket and keep the port busy.
 ///
 /// No other test process gets these ports while this one lives. Another program may still take
 /// them, so a caller that starts a server checks with [`listens`] which process bound the port.
 ///
 /// # Panics
-/// If no run of ports of that length is free.
+/// Panics if no such range is free.
 pub fn free(len: u16) -> u16 {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     let taken = listening_ports();
-    // Runs of the suites side by side start far apart.
+    // Concurrent test processes start far apart.
     let start = std::process::id().wrapping_mul(97);
     (FIRST..END)
         .map(|_| run(start.wrapping_add(NEXT.fetch_add(u32::from(len), Ordering::Relaxed)), len))
@@ -40,10 +40,11 @@ pub fn free(len: u16) -> u16 {
         .start
 }
 
-/// The first of `len` adjacent ports that are free, and so are as many at each of these distances.
+/// Returns the first of `len` consecutive free ports, such that the ranges at each of `distances`
+/// are free too.
 ///
 /// # Panics
-/// If there are none.
+/// Panics if there are no such ranges.
 pub fn free_with(len: u16, distances: &[u16]) -> u16 {
     let is_free = |first: &u16| {
         let taken = listening_ports();
@@ -53,7 +54,7 @@ pub fn free_with(len: u16, distances: &[u16]) -> u16 {
     (FIRST..END).map(|_| free(len)).find(is_free).expect("no loopback ports are free so far apart")
 }
 
-/// True if none of the ports is `taken`, and all are now reserved for this process.
+/// Returns true if none of the ports is `taken`, and all are now reserved for this process.
 fn claim(mut ports: Range<u16>, taken: &[u16]) -> bool {
     static RESERVED: Mutex<BTreeMap<u16, UnixDatagram>> = Mutex::new(BTreeMap::new());
     let mut reserved = RESERVED.lock().unwrap_or_else(PoisonError::into_inner);
@@ -71,7 +72,7 @@ fn lock_block(block: u16) -> io::Result<UnixDatagram> {
     UnixDatagram::bind_addr(&name)
 }
 
-/// The run of `len` ports that begins `offset` ports after the first, round and round.
+/// Returns the range of `len` ports at `offset`, which wraps around.
 fn run(offset: u32, len: u16) -> Range<u16> {
     let first = FIRST + u16::try_from(offset % u32::from(END - FIRST)).unwrap_or_default();
     first..first + len
@@ -104,7 +105,7 @@ struct Listener {
     inode: u64,
 }
 
-/// Every listening TCP socket in the network of a process, by the kernel's own tables.
+/// Returns all listening TCP sockets in the network namespace of `pid`, from `/proc`.
 fn listeners(pid: u32) -> Vec<Listener> {
     const LISTEN: &str = "0A";
     let tables = ["tcp", "tcp6"]

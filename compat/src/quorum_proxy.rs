@@ -1,5 +1,7 @@
-//! The connections between the members of an ensemble, for tests to hold up: what is said then comes later, if its end is still there,
-//! as through a network that is in parts for a while. What is said can be written down, too.
+//! A TCP proxy between the members of an ensemble that can hold and record their traffic.
+//!
+//! Held bytes are delivered on release if the connection still exists, as after a temporary
+//! partition.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -11,32 +13,33 @@ use std::time::Instant;
 
 use server::capture::{Chunk, Port};
 
-/// From one member to another, each counted from 0.
+/// A directed link `(from, to)` between members, counted from 0.
 pub type Link = (usize, usize);
 
-/// How much is carried at once, in bytes.
+/// Size of the forwarding buffer, in bytes.
 const BATCH: usize = 64 << 10;
 
-/// What is carried between members, each of which knows the others by ports of this.
+/// Forwards the traffic between members. Each member is configured with the proxy's ports for its
+/// peers.
 #[derive(Debug)]
 pub struct QuorumProxy {
     state: Arc<ProxyState>,
-    /// Where a member finds another: the ports for the quorum and for elections.
+    /// The proxy's quorum and election ports for each link.
     ports: BTreeMap<Link, [u16; 2]>,
     listeners: Vec<JoinHandle<()>>,
 }
 
-/// Which ways are held up.
+/// State shared by the proxy's threads.
 #[derive(Debug)]
 struct ProxyState {
-    /// How many bytes still pass.
+    /// For each held link, the number of bytes that may still pass.
     held: Mutex<BTreeMap<Link, usize>>,
     changed: Condvar,
     has_ended: AtomicBool,
     record: Capture,
 }
 
-/// What was said since the beginning, if it is written down.
+/// The traffic since the start, if recording is enabled.
 #[derive(Debug)]
 struct Capture {
     begun: Instant,
@@ -44,7 +47,7 @@ struct Capture {
     chunks: Option<Mutex<Vec<Chunk>>>,
 }
 
-/// A connection, as it is written down.
+/// Identifies a connection in the capture.
 #[derive(Clone, Copy, Debug)]
 struct Connection {
     plane: Port,
@@ -52,10 +55,11 @@ struct Connection {
 }
 
 impl QuorumProxy {
-    /// Wires between all members, given where each listens to the others. If it is recorded, all that is said is kept.
+    /// Creates a proxy for all links, given each member's quorum and election ports. If
+    /// `is_recorded`, all traffic is captured.
     ///
     /// # Errors
-    /// When the machine has no ports left.
+    /// Returns an error if no port can be bound.
     pub fn new(members: &[[u16; 2]], is_recorded: bool) -> io::Result<QuorumProxy> {
         let record = Capture {
             begun: Instant::now(),
@@ -87,25 +91,27 @@ impl QuorumProxy {
         Ok(proxy)
     }
 
-    /// Where a member finds another: the ports for the quorum and for elections.
+    /// Returns the proxy's quorum and election ports for `link`.
     #[must_use]
     pub fn ports(&self, link: Link) -> Option<[u16; 2]> {
         self.ports.get(&link).copied()
     }
 
-    /// What was said up to now, if it is recorded.
+    /// Returns the traffic captured so far, which is empty unless recording is enabled.
     #[must_use]
     pub fn recorded(&self) -> Vec<Chunk> {
         let chunks = self.state.record.chunks.as_ref();
         chunks.map_or_else(Vec::new, |chunks| lock(chunks).clone())
     }
 
-    /// Holds up what is said on these ways, and nothing else. New connections come about, and nothing is heard on them.
+    /// Holds the traffic on `links` and releases all other links. New connections succeed, but
+    /// carry no data in a held direction.
     pub fn hold(&self, links: &[Link]) {
         self.hold_after(0, links);
     }
 
-    /// The same once so many more bytes have passed, or a piece more.
+    /// Holds the traffic on `links` once `bytes` more bytes have passed, rounded up to a whole
+    /// read.
     pub fn hold_after(&self, bytes: usize, links: &[Link]) {
         *self.state.held() = links.iter().map(|link| (*link, bytes)).collect();
         self.state.changed.notify_all();
@@ -117,7 +123,7 @@ impl Drop for QuorumProxy {
         self.state.has_ended.store(true, Ordering::Release);
         self.hold(&[]);
         for port in self.ports.values().flatten() {
-            // Wakes the listener, which then sees that it is over.
+            // Wake the listener thread, so that it sees the shutdown flag.
             let _ = TcpStream::connect((Ipv4Addr::LOCALHOST, *port));
         }
         for listener in self.listeners.drain(..) {
@@ -174,7 +180,7 @@ fn accept(
         if state.has_ended.load(Ordering::Acquire) {
             return;
         }
-        // Nobody listens there: the caller learns it by the end of its connection.
+        // If the target is down, the connecting member sees its connection close.
         let target = SocketAddr::from((Ipv4Addr::LOCALHOST, target));
         let Ok(outbound) = TcpStream::connect(target) else { continue };
         if [&inbound, &outbound].iter().any(|socket| socket.set_nodelay(true).is_err()) {
@@ -188,7 +194,7 @@ fn accept(
     }
 }
 
-/// Carries what comes on one connection to the other, in a thread that ends with either.
+/// Spawns a thread that copies from one connection to the other until either closes.
 fn forward(
     link: Link,
     connection: Connection,
@@ -209,7 +215,7 @@ fn forward(
                 break;
             }
         }
-        // Whatever the other end makes of that.
+        // Propagate the close. Either socket may be closed already.
         let _ = to.shutdown(Shutdown::Write);
         let _ = from.shutdown(Shutdown::Read);
     });
@@ -229,7 +235,7 @@ mod harness {
         let (mut outbound, _) = listener.accept().unwrap();
         proxy.hold(&[(0, 1)]);
         inbound.write_all(b"a").unwrap();
-        // The other way is open meanwhile.
+        // The reverse direction is not held.
         outbound.write_all(b"b").unwrap();
         let mut byte = [0];
         inbound.read_exact(&mut byte).unwrap();

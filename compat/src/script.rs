@@ -1,7 +1,8 @@
-//! A client program that checks a server and says so, line by line.
+//! Runs a client program that checks a server and reports line by line.
 //!
-//! It prints `ok BEHAVIOUR` for all that holds, `please kill and restart` where the server has to go down and come
-//! back, and `done` at its end. The first behaviour that does not hold ends it with a message and a failure.
+//! The program prints `ok BEHAVIOR` for each passed check, `please kill and restart` to request a
+//! server restart, and `done` at the end. On the first failed check it prints a message and exits
+//! with an error.
 
 use std::fs::File;
 use std::process::Command;
@@ -13,18 +14,19 @@ use anyhow::{Context, Result, ensure};
 use crate::Server;
 use crate::ensemble::Ensemble;
 
-/// What a program may take.
+/// Time limit for one program.
 const DEADLINE: Duration = Duration::from_secs(120);
 
-/// Whom a program talks to.
+/// The server or ensemble that a program connects to.
 pub trait Target {
-    /// Kills the server that the program is connected to. One that is alone is started again; of several the program has to take another.
+    /// Kills the server that the program is connected to. A standalone server is restarted; with an
+    /// ensemble, the program must fail over.
     ///
     /// # Errors
-    /// When it does not come back.
+    /// Returns an error if a server does not come back.
     fn restart(&mut self) -> Result<()>;
 
-    /// What is logged, for messages.
+    /// Returns the tail of the server logs, for error messages.
     fn log_excerpt(&self) -> String;
 }
 
@@ -55,10 +57,10 @@ impl Target for Ensemble {
     }
 }
 
-/// Runs a program against a server, or several, and hands back the behaviours that it found to hold.
+/// Runs a program against a server or ensemble, and returns the names of the passed checks.
 ///
 /// # Errors
-/// When one does not hold.
+/// Returns an error if a check fails.
 pub fn run(command: &mut Command, server: &mut (impl Target + Send)) -> Result<Vec<String>> {
     let folder = tempfile::tempdir()?;
     let stderr = folder.path().join("stderr");

@@ -1,4 +1,4 @@
-//! A server, ours or Java's, started, killed and started again by a test.
+//! Starts, kills and restarts a Rookeeper or Apache ZooKeeper server process.
 
 use std::fs::{self, File};
 use std::io::{Read, Write};
@@ -15,32 +15,32 @@ use crate::kind::Kind;
 use crate::measure::usage::Usage;
 use crate::ports;
 
-/// How long a server may take until it serves, replaying its log included.
+/// Time limit for a server to start serving, including log replay.
 const START_DEADLINE: Duration = Duration::from_secs(60);
-/// Since 3.9.4 Apache's servers end themselves now and then when they lose their leader under load: they read their log again while the
-/// last transaction is still being applied, and take that for a hole.
+/// Since 3.9.4, an Apache server that loses its leader under load occasionally exits with this
+/// message. It reloads its log while the last transaction is still being applied, and mistakes that
+/// for a gap.
 const KNOWN_JAVA_CRASH: &str = "Committed proposal cached out of order";
-/// How long it may take to end once told to.
+/// Time limit for a shutdown.
 const STOP_DEADLINE: Duration = Duration::from_secs(30);
-/// How long the answer to a four-letter word may take.
+/// Time limit for the reply to a four-letter word.
 const WORD_DEADLINE: Duration = Duration::from_secs(10);
-/// The pause between two looks at something that cannot be awaited.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// That pause where the time is measured.
+/// The poll interval for timed starts.
 const SHORT_POLL_INTERVAL: Duration = Duration::from_micros(500);
-/// How many ports are tried when others are faster to take them.
+/// Number of ports to try if other processes bind them first.
 const ATTEMPTS: usize = 5;
 
-/// Where and how a server is to run.
+/// The configuration and environment of a server process.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Folder for the configuration file, the log of the process and, unless set otherwise, the data.
+    /// The directory for the configuration file, the process's output and, by default, the data.
     pub folder: PathBuf,
     /// `dataDir`.
     pub data_dir: PathBuf,
-    /// Where it listens to clients.
+    /// The address of the client port.
     pub host: Ipv4Addr,
-    /// The client port; `None` takes a free one.
+    /// The client port. `None` picks a free one.
     pub port: Option<u16>,
     /// Lines of the configuration file besides `dataDir`, `clientPort` and `clientPortAddress`.
     pub lines: Vec<String>,
@@ -48,16 +48,16 @@ pub struct Settings {
     pub properties: Vec<String>,
     /// Environment variables of the process.
     pub env: Vec<(String, String)>,
-    /// Flags of the Java machine, behind the properties; they mean nothing to ours.
+    /// JVM flags, passed after the properties. Ignored for Rookeeper.
     pub jvm: Vec<String>,
-    /// A command that the server's own is appended to. It has to exec it, so that signals reach the server: `strace`
-    /// does with `-D`.
+    /// A command prefix for the server. It must exec the server so that signals reach it, as
+    /// `strace -D` does.
     pub wrapper: Vec<String>,
 }
 
 impl Settings {
-    /// A server with its configuration and `data` under `folder`, every four-letter word allowed, no limit on
-    /// connections and no admin port.
+    /// Returns settings with the configuration and `data` under `folder`, all four-letter words
+    /// enabled, no connection limit and no admin server.
     pub fn new(folder: impl Into<PathBuf>) -> Self {
         let folder = folder.into();
         let lines = [
@@ -74,7 +74,7 @@ impl Settings {
             lines: lines.map(String::from).into(),
             properties: Vec::new(),
             env: Vec::new(),
-            // A test is over before the optimizing compiler has paid for its CPU time.
+            // Tests are too short for the optimizing compiler to pay off.
             jvm: ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
                 .map(String::from)
                 .into(),
@@ -82,7 +82,7 @@ impl Settings {
         }
     }
 
-    /// Puts the data elsewhere.
+    /// Sets `dataDir`.
     #[must_use]
     pub fn data_dir(mut self, folder: impl Into<PathBuf>) -> Self {
         self.data_dir = folder.into();
@@ -104,16 +104,16 @@ impl Settings {
     }
 }
 
-/// How a start ended that came to nothing.
+/// The result of a failed start.
 #[derive(Clone, Debug)]
 pub struct StartFailure {
-    /// The exit code; none if a signal ended it.
+    /// The exit code, or `None` if a signal killed the process.
     pub code: Option<i32>,
-    /// Everything that the process wrote.
+    /// The process's complete output.
     pub log: String,
 }
 
-/// A running server. Dropping it kills it.
+/// A running server, which is killed on drop.
 #[derive(Debug)]
 pub struct Server {
     kind: Kind,
@@ -123,7 +123,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts a server and waits until it serves, and until the one that listens is the one that was started.
+    /// Starts a server and waits until it serves and owns its client port.
     pub fn start(kind: Kind, settings: &Settings) -> Result<Self> {
         fs::create_dir_all(&settings.folder)?;
         let mut outcome = None;
@@ -139,7 +139,7 @@ impl Server {
         Err(outcome.context("no attempt was made")?)
     }
 
-    /// Starts a server and says how long it took until it served.
+    /// Starts a server, and also returns the time until it served.
     pub fn start_timed(kind: Kind, settings: &Settings) -> Result<(Self, Duration)> {
         fs::create_dir_all(&settings.folder)?;
         let port = settings.port.unwrap_or_else(|| ports::free(1));
@@ -149,21 +149,21 @@ impl Server {
         Ok((server, answered - begun))
     }
 
-    /// Starts a server and does not wait for it: a member of an ensemble serves once it has a leader.
+    /// Starts a server without waiting for it. An ensemble member serves only once it has a leader.
     pub fn spawn(kind: Kind, settings: &Settings) -> Result<Self> {
         fs::create_dir_all(&settings.folder)?;
         let port = settings.port.unwrap_or_else(|| ports::free(1));
         Self::launch(&kind, settings, port)
     }
 
-    /// The same with a server that ran before.
+    /// Kills the server if it is running, and starts it again without waiting.
     pub fn respawn(&mut self) -> Result<()> {
         self.kill9()?;
         *self = Self::launch(&self.kind, &self.settings, self.port)?;
         Ok(())
     }
 
-    /// The same; says how long it took until it served.
+    /// Restarts the server and returns the time until it served.
     pub fn respawn_timed(&mut self) -> Result<Duration> {
         self.kill9()?;
         let begun = Instant::now();
@@ -171,7 +171,8 @@ impl Server {
         Ok(self.wait_until_serving(POLL_INTERVAL)? - begun)
     }
 
-    /// Starts an Apache ZooKeeper again that has ended by its own fault, as whoever runs it would.
+    /// Restarts an Apache ZooKeeper server that exited with `KNOWN_JAVA_CRASH`, as a supervisor
+    /// would.
     pub fn restart_after_known_crash(&mut self) -> Result<()> {
         let has_ended = matches!(self.kind, Kind::Java(_)) && !self.is_running();
         if has_ended && self.log_tail().contains(KNOWN_JAVA_CRASH) {
@@ -181,20 +182,21 @@ impl Server {
         Ok(())
     }
 
-    /// Waits until it serves.
+    /// Waits until the server serves clients.
     pub fn wait_until_ready(&mut self) -> Result<()> {
         self.wait_until_serving(POLL_INTERVAL).map(|_| ())
     }
 
-    /// Starts the server again on the same port and data, in whatever state it is now.
+    /// Kills the server if it is running, starts it on the same port and data, and waits until it
+    /// serves.
     pub fn restart(&mut self) -> Result<()> {
         self.kill9()?;
-        // The old server must not be dropped in between, a new one must not be forgotten: replace only on success.
+        // Replace `self` only on success, so that a failed start leaves a usable handle.
         *self = Self::start_on(&self.kind, &self.settings, self.port)?;
         Ok(())
     }
 
-    /// Starts the server again and kills it after a moment, most likely before it serves.
+    /// Restarts the server and kills it after `after`, usually before it serves.
     pub fn restart_and_kill(&mut self, after: Duration) -> Result<()> {
         self.kill9()?;
         *self = Self::launch(&self.kind, &self.settings, self.port)?;
@@ -202,26 +204,27 @@ impl Server {
         self.kill9()
     }
 
-    /// Starts another kind of server on the same port and data, once this one has ended.
+    /// Restarts the server as another kind, on the same port and data.
     pub fn restart_as(&mut self, kind: Kind) -> Result<()> {
         self.kind = kind;
         self.restart()
     }
 
-    /// Kills it as a power cut would (SIGKILL) and waits until it is gone. Nothing to do if it has ended.
+    /// Sends SIGKILL and waits for the process to exit. Does nothing if it has exited already.
     pub fn kill9(&mut self) -> Result<()> {
         self.child.kill()?;
         self.child.wait()?;
         Ok(())
     }
 
-    /// Asks it to end (SIGTERM) and waits until it has.
+    /// Sends SIGTERM and waits for the process to exit.
     pub fn terminate(&mut self) -> Result<ExitStatus> {
         self.signal(Signal::TERM)?;
         self.wait(STOP_DEADLINE)
     }
 
-    /// Sends a signal to a server that runs. One that is to stop has stopped afterwards: its threads go on for a while otherwise.
+    /// Sends a signal to the running server. For SIGSTOP, also waits until the process has stopped,
+    /// because its threads may run on briefly.
     pub fn signal(&mut self, signal: Signal) -> Result<()> {
         ensure!(self.child.try_wait()?.is_none(), "{} has ended", self.kind);
         let pid = Pid::from_child(&self.child);
@@ -233,7 +236,7 @@ impl Server {
         Ok(())
     }
 
-    /// Waits until it ends by itself.
+    /// Waits up to `deadline` for the process to exit.
     pub fn wait(&mut self, deadline: Duration) -> Result<ExitStatus> {
         let end = Instant::now() + deadline;
         while Instant::now() < end {
@@ -245,7 +248,7 @@ impl Server {
         bail!("{} still runs after {} s\n{}", self.kind, deadline.as_secs(), self.log_tail())
     }
 
-    /// Whether it has not ended.
+    /// Returns true if the process has not exited.
     pub fn is_running(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
     }
@@ -255,27 +258,27 @@ impl Server {
         (self.settings.host, self.port).into()
     }
 
-    /// The process.
+    /// Returns the process id.
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// What the process has used.
+    /// Returns the process's CPU and memory usage.
     pub fn usage(&self) -> Result<Usage> {
         Usage::of(self.pid())
     }
 
-    /// How many files and sockets it has open.
+    /// Returns the number of open file descriptors.
     pub fn open_files(&self) -> Result<usize> {
         Ok(std::fs::read_dir(format!("/proc/{}/fd", self.pid()))?.count())
     }
 
-    /// How it was set up.
+    /// Returns the server's settings.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }
 
-    /// What kind it is.
+    /// Returns the server's implementation.
     pub fn kind(&self) -> &Kind {
         &self.kind
     }
@@ -285,28 +288,28 @@ impl Server {
         &self.settings.data_dir
     }
 
-    /// Where the output of the process goes; starts append to it.
+    /// Returns the file that receives the process's output. Each start appends to it.
     pub fn log_path(&self) -> PathBuf {
         log_path(&self.settings)
     }
 
-    /// Everything that the process has written.
+    /// Returns the process's complete output.
     pub fn log(&self) -> String {
         fs::read(self.log_path())
             .map_or_else(|error| error.to_string(), |log| String::from_utf8_lossy(&log).into())
     }
 
-    /// The end of [`Server::log`], for messages.
+    /// Returns the tail of [`Server::log`], for error messages.
     pub fn log_tail(&self) -> String {
         tail(&self.settings)
     }
 
-    /// The answer to a four-letter word.
+    /// Sends a four-letter word and returns the reply.
     pub fn four_letter(&self, word: &str) -> Result<String> {
         four_letter_word(self.addr(), word)
     }
 
-    /// Starts a server that is to end by itself at its start, and waits until it has.
+    /// Starts a server that must fail to start, and waits for it to exit.
     pub fn start_expecting_failure(kind: &Kind, settings: &Settings) -> Result<StartFailure> {
         fs::create_dir_all(&settings.folder)?;
         let port = settings.port.unwrap_or_else(|| ports::free(1));
@@ -338,7 +341,7 @@ impl Server {
         Ok(Self { kind: kind.clone(), settings: settings.clone(), port, child })
     }
 
-    /// When it first answered.
+    /// Waits until the server serves, and returns the time of the first reply that showed it.
     fn wait_until_serving(&mut self, poll_interval: Duration) -> Result<Instant> {
         let end = Instant::now() + START_DEADLINE;
         while Instant::now() < end {
@@ -348,7 +351,7 @@ impl Server {
             }
             if self.four_letter("srvr").is_ok_and(|answer| answer.contains("Mode: ")) {
                 let answered = Instant::now();
-                // Whose port it is takes the system many milliseconds to say.
+                // Finding the port's owner takes many milliseconds, so the time is taken first.
                 if ports::listens(self.pid(), self.port) {
                     return Ok(answered);
                 }
@@ -366,12 +369,12 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // Gone already is good as well.
+        // The process may have exited already.
         let _ = self.kill9();
     }
 }
 
-/// The answer of the server at `addr` to a four-letter word.
+/// Sends a four-letter word to the server at `addr` and returns the reply.
 pub fn four_letter_word(addr: SocketAddr, word: &str) -> Result<String> {
     let mut stream = TcpStream::connect_timeout(&addr, WORD_DEADLINE)?;
     stream.set_read_timeout(Some(WORD_DEADLINE))?;
@@ -381,7 +384,7 @@ pub fn four_letter_word(addr: SocketAddr, word: &str) -> Result<String> {
     Ok(answer)
 }
 
-/// Writes zoo.cfg, hands back where.
+/// Writes `zoo.cfg` and returns its path.
 fn write_config(settings: &Settings, port: u16) -> Result<PathBuf> {
     let path = settings.folder.join("zoo.cfg");
     let (data, host) = (settings.data_dir.display(), settings.host);
@@ -406,7 +409,7 @@ fn tail(settings: &Settings) -> String {
     lines[lines.len().saturating_sub(LINES)..].join("\n")
 }
 
-/// Whether a start failed because somebody else has the port: Java's words, and those of the system.
+/// Returns true if a start failed because the port is in use, by Java's or the system's message.
 fn is_port_in_use(error: &anyhow::Error) -> bool {
     let message = error.to_string();
     ["Address already in use", "BindException"].iter().any(|words| message.contains(words))
@@ -429,7 +432,7 @@ mod harness {
         server.restart_as(Kind::Java(Release::V3_8)).unwrap();
         assert_ne!(server.pid(), first);
         assert!(server.four_letter("srvr").unwrap().contains("Zookeeper version: 3.8."));
-        // Java ends with 128 + SIGTERM.
+        // The JVM exits with 128 + SIGTERM.
         assert_eq!(server.terminate().unwrap().code(), Some(143));
     }
 

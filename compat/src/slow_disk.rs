@@ -1,14 +1,15 @@
-//! A disk whose syncs take longer, and nothing else. Under strace, which can do that too, reads were five to ten times slower as well.
+//! Delays a server's fsyncs with an `LD_PRELOAD` library. strace can do this too, but it also slows
+//! reads by five to ten times.
 
 use std::fs;
 use std::process::Command;
 
 use crate::Settings;
 
-/// Has every fsync and fdatasync of the server take so many microseconds more.
+/// Adds `delay_us` microseconds to every fsync and fdatasync of the server.
 ///
 /// # Panics
-/// Without a C compiler.
+/// Panics if the library cannot be compiled.
 #[must_use]
 pub fn with_fsync_delay(mut settings: Settings, delay_us: u32) -> Settings {
     let library = settings.folder.join("slow_disk.so");

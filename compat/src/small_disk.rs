@@ -1,4 +1,4 @@
-//! A file system that is soon full.
+//! A small file system for disk-full tests.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, ErrorKind, Write};
@@ -7,10 +7,11 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Result, ensure};
 
-/// What [`SmallDisk::fill`] fills it with.
+/// The name of the file that [`SmallDisk::fill`] creates.
 const FILLER: &str = "filler";
 
-/// A file system of a few megabytes in a mount namespace of its own: it goes with the process that holds it.
+/// A tmpfs of a few megabytes in a private mount namespace, which lives as long as a helper
+/// process.
 #[derive(Debug)]
 pub struct SmallDisk {
     holder: Child,
@@ -18,10 +19,10 @@ pub struct SmallDisk {
 }
 
 impl SmallDisk {
-    /// Mounts one of so many megabytes over a new folder.
+    /// Creates `folder` and mounts a tmpfs of the given size on it.
     ///
     /// # Errors
-    /// When the system does not let this user have one.
+    /// Returns an error if unprivileged mounts are unavailable.
     pub fn mount(folder: &Path, megabytes: u32) -> Result<SmallDisk> {
         fs::create_dir_all(folder)?;
         let mount = format!("mount -t tmpfs -o size={megabytes}m tmpfs {}", folder.display());
@@ -33,23 +34,23 @@ impl SmallDisk {
         if let Some(output) = &mut holder.stdout {
             BufReader::new(output).read_line(&mut line)?;
         }
-        // Others reach it by way of whoever sees it.
+        // Other processes reach the mount through the helper's root directory.
         let root = PathBuf::from(format!("/proc/{}/root", holder.id()));
         let disk = SmallDisk { path: root.join(folder.strip_prefix("/")?), holder };
         ensure!(line == "ready\n", "no small disk can be mounted");
         Ok(disk)
     }
 
-    /// Where it is.
+    /// Returns the path of the file system's root.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Leaves so many bytes of room.
+    /// Fills the disk, leaving `free_bytes` free.
     ///
     /// # Errors
-    /// When it cannot be written to.
+    /// Returns an error if a write fails for a reason other than a full disk.
     pub fn fill(&self, free_bytes: u64) -> Result<()> {
         let mut filler = File::create(self.path.join(FILLER))?;
         let filled = loop {
@@ -62,10 +63,10 @@ impl SmallDisk {
         Ok(filler.set_len(length.saturating_sub(free_bytes))?)
     }
 
-    /// Gives the room back.
+    /// Removes the filler file.
     ///
     /// # Errors
-    /// When it was not taken.
+    /// Returns an error if the disk was not filled.
     pub fn free_space(&self) -> Result<()> {
         Ok(fs::remove_file(self.path.join(FILLER))?)
     }
@@ -73,7 +74,7 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // Gone already is good as well.
+        // The process may have exited already.
         let _ = self.holder.kill();
         let _ = self.holder.wait();
     }

@@ -1,4 +1,4 @@
-//! The server under strace: its system calls seen, or made to fail.
+//! Runs a server under strace, to trace its system calls or inject faults.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -8,12 +8,12 @@ use anyhow::{Context, Result, ensure};
 
 use crate::Settings;
 
-/// Has the server started by strace, with these arguments besides those that keep strace out of its way.
+/// Makes the server run under strace, with `args` added to the default arguments.
 #[must_use]
 pub fn traced(mut settings: Settings, args: &[&str]) -> Settings {
     let packages = workspace::cache().join("deb");
     let strace = packages.join("usr/bin/strace").display().to_string();
-    // -D: the server is the child that was started, and strace looks on from the side.
+    // With -D, the server is the direct child and strace runs as a detached process.
     let words = [strace.as_str(), "-D", "-f"].into_iter().chain(args.iter().copied());
     settings.wrapper = words.map(String::from).collect();
     let libraries = packages.join("usr/lib/x86_64-linux-gnu").display().to_string();
@@ -21,38 +21,39 @@ pub fn traced(mut settings: Settings, args: &[&str]) -> Settings {
     settings
 }
 
-/// Arguments for a trace that [`events`] reads: files by name, bytes in hexadecimal and in full.
+/// strace arguments for the format that [`events`] parses: file names, and complete buffers in
+/// hexadecimal.
 pub const READABLE: [&str; 4] = ["-y", "-xx", "-s", "4000000"];
 
 /// A system call on a descriptor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// Its name.
+    /// The name of the system call.
     pub name: String,
-    /// What the descriptor is: a path, or `socket:[inode]`.
+    /// The descriptor's target: a path, or `socket:[inode]`.
     pub target: String,
-    /// The bytes that go with it, those of all buffers in order.
+    /// The contents of all buffers, concatenated.
     pub bytes: Vec<u8>,
-    /// Its other arguments, as text.
+    /// The remaining arguments, as text.
     pub args: String,
 }
 
-/// A call's begin or end.
+/// The start or end of a system call.
 ///
-/// strace lets a thread go on only once it has written down where it was stopped, so that what stands behind the end
-/// of a call began after it.
+/// strace resumes a thread only after logging its stop, so a call that is listed after another
+/// call's end also started after it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A thread makes a call.
+    /// The thread with this id started a call.
     Started(u32, Call),
-    /// The call that a thread has begun is over, with what it returned.
+    /// The thread's current call returned this value.
     Ended(u32, i64),
 }
 
-/// The calls of a trace, made with [`READABLE`], in order.
+/// Parses a trace made with [`READABLE`] into events, in order.
 ///
 /// # Errors
-/// When a line is none of strace's.
+/// Returns an error if a line cannot be parsed.
 pub fn events(trace: &str) -> Result<Vec<Event>> {
     let mut events = Vec::new();
     let mut begun = HashSet::new();
@@ -81,7 +82,7 @@ pub fn events(trace: &str) -> Result<Vec<Event>> {
     Ok(events)
 }
 
-/// `name(12<\x2f\x78>, "\x61", 1, 0) = 1`, or the front of it.
+/// Parses `name(12<\x2f\x78>, "\x61", 1, 0) = 1`, or the start of an unfinished call.
 fn call(text: &str) -> Result<Call> {
     let (name, rest) = text.split_once('(').context("no call")?;
     let (_, rest) = rest.split_once('<').context("no descriptor")?;
@@ -105,7 +106,7 @@ fn call(text: &str) -> Result<Call> {
     })
 }
 
-/// `\x61\x62`, or plain text as it is.
+/// Decodes `\x61\x62`. Plain text is returned unchanged.
 fn unescaped(text: &str) -> Result<Cow<'_, [u8]>> {
     if !text.starts_with("\\x") {
         return Ok(text.as_bytes().into());
@@ -115,7 +116,7 @@ fn unescaped(text: &str) -> Result<Cow<'_, [u8]>> {
     Ok(Cow::Owned(bytes.context("not hexadecimal")?))
 }
 
-/// What a finished call returned; -1 for an error.
+/// Parses a call's return value, which is -1 for an error.
 fn returned(text: &str) -> i64 {
     let number = text.rsplit_once(" = ").and_then(|(_, value)| value.split_whitespace().next());
     number.and_then(|number| number.parse().ok()).unwrap_or(-1)

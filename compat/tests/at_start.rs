@@ -1,5 +1,5 @@
-//! What the table of configurations says of ours is what the process does: of every row that only sockets and
-//! directories decide, and of a sample of the others.
+//! Checks the configuration table against a real server process: every row that depends on sockets
+//! or directories, and a sample of the others.
 
 use std::process::ExitCode;
 
@@ -7,9 +7,9 @@ use compat::Kind;
 use compat::configuration::{Case, Table, run, strip_message};
 use libtest_mimic::{Arguments, Failed, Trial};
 
-/// One row in so many is tried besides those that need a real start.
+/// One in this many rows is run, in addition to those that need a real startup.
 const SAMPLE: usize = 10;
-/// Servers at once: a start waits more than it works.
+/// Servers started in parallel. Startup mostly waits, so this may exceed the number of cores.
 const CONCURRENCY: usize = 4;
 
 /// Runs one test per row, named after the row.

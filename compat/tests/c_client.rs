@@ -1,4 +1,4 @@
-//! Debian's C client: its shell `cli_mt`, talked to as a person would.
+//! Tests with Debian's C client, by driving its `cli_mt` shell interactively.
 
 use std::process::Command;
 
@@ -8,8 +8,9 @@ use compat::script::Target;
 use compat::workspace;
 use compat::{ChildProcess, Kind, Server, Settings};
 
-/// What is typed, and what the answer has to contain: nothing where the shell says nothing.
-/// `ZNONODE` is -101, `ZNOCHILDRENFOREPHEMERALS` -108, `ZNODEEXISTS` -110, `ZNOTEMPTY` -111.
+/// Commands and the text that their output must contain, which is empty if the shell prints
+/// nothing. `ZNONODE` is -101, `ZNOCHILDRENFOREPHEMERALS` -108, `ZNODEEXISTS` -110, `ZNOTEMPTY`
+/// -111.
 const SESSION: &[(&str, &str)] = &[
     ("create /c", "name = /c"),
     ("set /c world", "version=1"),
@@ -84,7 +85,7 @@ fn c_client_reconnects_to_its_session() {
     assert!(!owner.ends_with("= 0"), "{owner}");
 }
 
-/// Its server dies, and it goes on with another.
+/// The client fails over when its server is killed.
 #[test]
 fn the_c_client_moves_to_another_server() {
     let folder = tempfile::tempdir().unwrap();
@@ -106,7 +107,7 @@ fn start(folder: &tempfile::TempDir) -> Server {
     Server::start(Kind::under_test(), &settings).expect("the server starts")
 }
 
-/// Starts the shell and waits until its session is there.
+/// Starts the shell and waits until it has a session.
 fn connect(servers: &str, args: &[&str]) -> Result<ChildProcess> {
     let packages = workspace::cache().join("deb");
     let mut command = Command::new(packages.join("usr/lib/zookeeper/bin/cli_mt"));

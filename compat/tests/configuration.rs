@@ -1,4 +1,4 @@
-//! Every configuration of the table does with our server what the table says.
+//! Rookeeper treats every configuration in the table as the table says.
 
 use std::process::ExitCode;
 

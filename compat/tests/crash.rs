@@ -1,5 +1,7 @@
-//! Ours killed under load, again and again: what was acknowledged is there, and nothing is there that nobody wrote.
-//! And what a kill cannot show: that nothing is acknowledged before it is on disk.
+//! Crash tests: kills a server repeatedly under load, and checks that acknowledged writes survive
+//! and no others are invented.
+//!
+//! System call traces check what a kill cannot: that nothing is acknowledged before it is fsynced.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -17,15 +19,16 @@ use compat::workspace;
 use compat::{Kind, Server, Settings, strace};
 use wire::CreateMode;
 
-/// Kills in the gate. `ROOKEEPER_KILLS` asks for more.
+/// Default number of kills. `ROOKEEPER_KILLS` overrides it.
 const KILLS: usize = 20;
-/// What a server must have acknowledged since its start for its kill to count, and what it must leave unanswered.
+/// A kill counts only if the server has acknowledged this many writes since its start, and leaves
+/// this many in flight.
 const ACKNOWLEDGED_MIN: u64 = 1000;
 const OUTSTANDING_MIN: usize = 256;
 
 const WORKERS: u64 = 16;
 
-/// How long strace may take to write down the rest.
+/// Time limit for strace to finish writing the trace.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[test]
@@ -69,8 +72,8 @@ fn acknowledged_writes_survive_kills() -> Result<()> {
     Ok(())
 }
 
-/// That the suite would notice: a server whose log has lost its second half. The server notices it first, and is made
-/// to forget what was durable.
+/// Validates the checker with a log that has lost its second half. The server detects the loss
+/// first, so the test deletes the watermark.
 #[test]
 fn checker_detects_lost_writes() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -104,12 +107,12 @@ fn no_reply_is_sent_before_fsync() -> Result<()> {
     assert!(findings.early.is_empty(), "{:#?}", findings.early);
     assert!(findings.frames >= SINGLY + PIPELINED, "replies have left on other ways: {findings:?}");
     assert!(findings.entries >= SINGLY + PIPELINED, "the log is written in other ways");
-    // Those that came singly have one each, the others share.
+    // Each sequential write has its own fsync, and pipelined writes share them.
     assert!((SINGLY..findings.entries).contains(&findings.syncs), "{findings:?}");
     Ok(())
 }
 
-/// That the suite would notice.
+/// Validates the trace checker.
 #[test]
 fn without_fsync_every_reply_is_early() -> Result<()> {
     let findings = trace("no", 20, 100)?;
@@ -129,7 +132,7 @@ fn a_follower_without_force_sync_acknowledges_before_fsync() -> Result<()> {
 
 fn check_follower_acks(force_sync: &str) -> Result<()> {
     let folder = tempfile::tempdir()?;
-    // Of two, nothing is decided without it.
+    // In an ensemble of two, every commit needs the follower's ACK.
     let kinds = vec![Kind::rookeeper(); 2];
     let mut both = Ensemble::start_with(&kinds, folder.path(), |it| traced(it, force_sync))?;
     let leader = both.leader()?;
@@ -141,7 +144,7 @@ fn check_follower_acks(force_sync: &str) -> Result<()> {
     Ok(())
 }
 
-/// What the system calls of a server show that stands alone.
+/// Traces a standalone server under load and checks the trace.
 fn trace(force_sync: &str, singly: usize, pipelined: usize) -> Result<TraceReport> {
     let folder = tempfile::tempdir()?;
     let mut server = Server::start(Kind::rookeeper(), &traced(folder.path(), force_sync))?;
@@ -156,7 +159,7 @@ fn traced(folder: &Path, force_sync: &str) -> Settings {
     strace::traced(load::settings(folder).line(format!("forceSync={force_sync}")), &args)
 }
 
-/// Writes come one at a time, and then many at once.
+/// Sends sequential writes, then pipelined ones.
 fn write(to: SocketAddr, singly: usize, pipelined: usize) -> Result<()> {
     let mut session = Session::open(to, 30_000)?;
     for n in 0..singly {
@@ -167,14 +170,15 @@ fn write(to: SocketAddr, singly: usize, pipelined: usize) -> Result<()> {
     load.burst(to, pipelined, BurstEnd::Drained, || Ok(())).map(drop)
 }
 
-/// Ends a traced server.
+/// Stops a traced server and checks its trace.
 fn findings(server: &mut Server, audience: AckRecipient) -> Result<TraceReport> {
     let (pid, file) = (server.pid(), server.log_path().with_file_name("trace"));
     server.terminate()?;
     acknowledgement::check(strace::events(&whole_trace(&file, pid)?)?, audience)
 }
 
-/// strace writes on for a moment when the server has gone; the server's end is the last that it writes.
+/// Waits for the complete trace. strace keeps writing briefly after the server exits, and logs the
+/// exit last.
 fn whole_trace(file: &Path, pid: u32) -> Result<String> {
     let is_last = |line: &str| {
         let (thread, what) = line.split_once(' ').unwrap_or_default();

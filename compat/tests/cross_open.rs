@@ -1,5 +1,5 @@
-//! One data directory, handed back and forth between Apache ZooKeeper and ours, under load and through kills: whoever
-//! opens it has what the other left.
+//! Alternates one data directory between Apache ZooKeeper and Rookeeper, under load and with kills.
+//! Each server must load exactly what the other wrote.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,16 +12,16 @@ use compat::workspace;
 use compat::{Kind, Release, Server, Settings};
 use tempfile::TempDir;
 
-/// Rounds in the gate. `ROOKEEPER_ROUNDS` asks for more.
+/// Default number of rounds. `ROOKEEPER_ROUNDS` overrides it.
 const ROUNDS: usize = 10;
 const WORKERS: u64 = 8;
-/// What is acknowledged in each half of a round.
+/// Acknowledged writes in each half of a round.
 const WRITES: usize = 1500;
 
-/// How a server is ended.
+/// How a server is stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stop {
-    /// SIGTERM, with all answered.
+    /// SIGTERM, with no request in flight.
     Quiet,
     /// SIGTERM, under load.
     Busy,
@@ -30,7 +30,8 @@ enum Stop {
 }
 
 const STOPS: [Stop; 3] = [Stop::Killed, Stop::Quiet, Stop::Busy];
-/// The compression of snapshots, which every server has to know by itself from the files of the one before.
+/// Snapshot compression methods. Each server must detect the previous server's method from its
+/// files.
 const COMPRESSIONS: [&str; 4] = ["", "gz", "snappy", ""];
 
 #[test]
@@ -52,14 +53,15 @@ fn data_directory_alternates_between_apache_and_rookeeper() -> Result<()> {
         "{} tree digests told again by the next server, {} times the newest snapshot was the other kind's",
         directory.agreed, directory.crossed
     );
-    // How many depends on where snapshots fall: about one a round. Every server also checks those in the log.
+    // The count depends on snapshot timing and is about one per round. Each server also checks the
+    // digests in the log.
     ensure!(directory.agreed * 5 >= rounds, "too few digests were told twice");
-    // Of three handovers, one may fall into a time without a snapshot of one's own.
+    // One in three handovers may follow a round in which the server took no snapshot.
     ensure!(directory.crossed * 3 >= (rounds - 1) * 2, "too few snapshots crossed over");
     Ok(())
 }
 
-/// Who opens the directory, and how it goes away.
+/// The server that opens the directory, and how it is stopped.
 #[derive(Debug)]
 struct Round {
     number: usize,
@@ -88,21 +90,21 @@ impl fmt::Display for Round {
     }
 }
 
-/// The directory, and what must be in it.
+/// The data directory and its expected content.
 struct Directory {
     folder: TempDir,
     seed: u64,
     load: Option<Load>,
-    /// The last tree that was read, and whether nothing was written since.
+    /// The last tree that was read. `is_final` is true if nothing was written since.
     left: ObservedTree,
     is_final: bool,
-    /// Digests of the tree by their zxid, as whatever server told them.
+    /// Tree digests reported by any server, keyed by zxid.
     digests: BTreeMap<i64, i64>,
-    /// How often the next server told a digest again.
+    /// Number of digests that the next server confirmed.
     agreed: usize,
-    /// Who wrote each snapshot: ours or not.
+    /// For each snapshot, true if Rookeeper wrote it.
     snapshots: BTreeMap<String, bool>,
-    /// How often the newest snapshot that a server found was the other kind's.
+    /// Number of starts at which the newest snapshot came from the other implementation.
     crossed: usize,
 }
 
@@ -128,7 +130,7 @@ impl Directory {
             .property(format!("zookeeper.snapshot.compression.method={}", round.compression))
     }
 
-    /// A server opens it, has what is due, and writes on.
+    /// Runs one round: starts a server, verifies its tree, and writes more.
     fn open(&mut self, round: &Round) -> Result<()> {
         let begun = Instant::now();
         let ours = matches!(round.kind, Kind::Rookeeper(_));
@@ -181,7 +183,8 @@ impl Directory {
         burst
     }
 
-    /// Whatever was not written since is as it was; after a quiet end that is everything.
+    /// Checks that znodes not written since the last read are unchanged. After an idle shutdown,
+    /// that is all of them.
     fn compare(&self, tree: &ObservedTree) -> Result<()> {
         for (path, was) in &self.left {
             let Some(is) = tree.get(path) else {
@@ -205,8 +208,8 @@ impl Directory {
         Ok(())
     }
 
-    /// What the server computes is what others computed at the same zxids, and what they wrote into the log. Returns
-    /// how many digests were known.
+    /// Checks the server's digests against those of earlier servers and those in the log. Returns
+    /// the number that were already known.
     fn compare_digests(&mut self, server: &Server) -> Result<usize> {
         let mntr = server.four_letter("mntr")?;
         let mismatches =
@@ -224,7 +227,7 @@ impl Directory {
         Ok(answer.lines().count() - (self.digests.len() - before))
     }
 
-    /// Every whole snapshot that is new is the one's that was just ended.
+    /// Attributes each new snapshot to the server that was just stopped.
     fn record_snapshots(&mut self, ours: bool) -> Result<()> {
         for entry in fs::read_dir(self.folder.path().join("data/version-2"))? {
             let name = entry?.file_name().to_string_lossy().into_owned();

@@ -1,4 +1,5 @@
-//! Ours against Apache ZooKeeper: random requests, every answer, event and node compared.
+//! Differential test against Apache ZooKeeper: sends random requests, and compares every reply,
+//! event and znode.
 
 use std::time::{Duration, Instant};
 
@@ -9,11 +10,12 @@ use compat::differential::{
 use compat::workspace;
 use compat::{Kind, Release};
 
-/// Requests in the gate. `ROOKEEPER_OPERATIONS` asks for more.
+/// Default number of requests. `ROOKEEPER_OPERATIONS` overrides it.
 const OPERATIONS: usize = 50_000;
-/// Requests to one pair of servers: a campaign is many runs, so that trees stay small and seeds many.
+/// Requests per seed. A long test is split into many runs, to keep trees small and cover many
+/// seeds.
 const RUN_MAX: usize = 40_000;
-/// How long a difference may be cut down.
+/// Time limit for minimizing a failure.
 const SHRINK_BUDGET: Duration = Duration::from_secs(120);
 
 #[test]
@@ -99,10 +101,11 @@ fn trial(profile: &Profile, seed: u64, requests: usize) -> Result<Coverage> {
     Ok(run.coverage)
 }
 
-/// Each kind opens what the other has written.
+/// Makes each implementation open the other's data directory.
 ///
-/// Not every digest in a log of Apache ZooKeeper fits: it counts a plain create with the flag of a container as one,
-/// until it is applied. The next transaction fits again, so ours does not count that.
+/// Some digests in Apache ZooKeeper's log are wrong: it treats a plain create with the container
+/// flag as a container until the create is applied. The next transaction's digest is correct again,
+/// so Rookeeper does not count a mismatch.
 fn check_cross_open(pair: ServerPair) -> Result<()> {
     let ServerPair { mut reference, mut candidate, .. } = pair;
     let ours = candidate.kind().clone();

@@ -1,4 +1,4 @@
-//! The first steps of any ZooKeeper guide, typed as they stand there, on what users unpack.
+//! Runs the first steps of a typical ZooKeeper guide, unchanged, on an unpacked release archive.
 
 #[path = "installation/local_ensemble.rs"]
 mod local_ensemble;
@@ -16,10 +16,10 @@ use compat::ports;
 use compat::workspace;
 use xtask::dist;
 
-/// How long servers may take to find each other.
+/// Limit on waiting for servers to start and form a quorum.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// An unpacked archive, and whoever types there.
+/// An unpacked archive in which tests run shell commands.
 struct Installation {
     folder: tempfile::TempDir,
 }
@@ -35,7 +35,7 @@ impl Installation {
         self.folder.path()
     }
 
-    /// What a line prints, on either stream, and whether it succeeds.
+    /// Runs a shell line. Returns its combined stdout and stderr, and whether it succeeded.
     fn run(&self, line: &str) -> Result<(String, bool)> {
         let mut shell = Command::new("bash");
         let output =
@@ -64,7 +64,7 @@ impl Installation {
 
 impl Drop for Installation {
     fn drop(&mut self) {
-        // Whatever was started here and not stopped.
+        // Kill the servers that the test left running.
         let pids = "for pid in $(find . -name zookeeper_server.pid); do kill -9 $(cat $pid); done";
         let _ = self.run(pids);
     }
@@ -121,7 +121,7 @@ fn three_servers() -> Result<()> {
         let server = |n: u16| format!("server.{n}=localhost:{}:{}", first + 2 + n, first + 5 + n);
         let lines = lines.into_iter().chain((1..=3).map(server)).collect::<Vec<_>>().join("\\n");
         installation.expect_output(&format!("printf '{lines}\\n' > conf/zoo{number}.cfg"), "")?;
-        // Either way is in the guides.
+        // Guides use both ways to write `myid`.
         match number {
             1 => installation.expect_output(
                 &format!("ZOOCFG=zoo1.cfg bin/zkServer-initialize.sh --myid={number}"),
@@ -149,13 +149,13 @@ fn three_servers() -> Result<()> {
     Ok(())
 }
 
-/// `docs/guide.md`: each command, and that it prints what stands behind it.
+/// Runs each command in `docs/guide.md` and checks its documented output.
 #[test]
 fn guide_commands_print_the_documented_output() -> Result<()> {
     let installation = Installation::new()?;
     let first = ports::free(9);
     let used = [2181_u16, 2182, 2183, 2888, 2889, 2890, 3888, 3889, 3890];
-    // Somebody may be there already.
+    // The guide's ports may be in use, so substitute free ones.
     let free = |text: &str| {
         used.iter().zip(first..).fold(text.to_owned(), |text, (port, free)| {
             text.replace(&port.to_string(), &free.to_string())
@@ -174,7 +174,7 @@ fn guide_commands_print_the_documented_output() -> Result<()> {
         loop {
             let (printed, _) = installation.run(&format!("{{ {}\n}}", free(line)))?;
             let missing = expected.lines().find(|line| !printed.contains(&free(line)));
-            // A server that starts says how it stands once it serves.
+            // A starting server reports its mode only once it serves.
             let may_retry = line.contains(" status") && Instant::now() < deadline;
             ensure!(
                 missing.is_none() || may_retry,

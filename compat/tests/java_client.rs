@@ -1,11 +1,10 @@
-//! Small programs on Apache ZooKeeper's Java client, of each release that is still met, and on what people use instead
-//! of it.
+//! Runs small programs on each supported release of the Java client, and on ZkClient and Curator.
 
 use anyhow::{Result, ensure};
 use compat::ensemble::Ensemble;
 use compat::{Kind, Server, Settings, class_path, java, javac, script};
 
-/// A program and how many behaviours it checks.
+/// A program's name and the number of behaviors that it checks.
 type Program = (&'static str, usize);
 
 const CLASSIC: Program = ("Classic", 44);
@@ -78,7 +77,7 @@ fn programs_on_curator() -> Result<()> {
     check("curator", ("OnCurator", 22))
 }
 
-/// Its server dies, and it goes on with another.
+/// The client fails over when its server is killed.
 #[test]
 fn a_program_moves_to_another_server() -> Result<()> {
     let (classes, folder) = (compile("3.9")?, tempfile::tempdir()?);

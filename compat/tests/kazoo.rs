@@ -1,8 +1,9 @@
-//! kazoo's own suite against one server, or with `ROOKEEPER_SERVERS=3` against an ensemble.
+//! Runs kazoo's own test suite against one server, or against an ensemble with
+//! `ROOKEEPER_SERVERS=3`.
 //!
-//! `kazoo/expected.txt` names every test that has to pass: all that pass with Apache ZooKeeper 3.9.5 alone on its
-//! port, but those that need TLS or SASL, and `kazoo/ensemble.txt` those that have to pass with three servers besides.
-//! `kazoo/excluded.txt` names the others with the reason.
+//! `kazoo/expected.txt` lists the tests that must pass: all that pass on a standalone Apache
+//! ZooKeeper 3.9.5, except those that need TLS or SASL. `kazoo/ensemble.txt` lists those that must
+//! also pass with three servers. `kazoo/excluded.txt` lists the rest, with reasons.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -17,23 +18,24 @@ use compat::process::run_lines;
 use compat::workspace;
 use compat::{Kind, Release, ports};
 
-/// Processes of pytest at once, each with a server of its own. The tests mostly wait.
+/// Number of concurrent pytest processes, each with its own server. The tests mostly wait.
 const WORKERS: usize = 4;
 
-/// What one file of tests may take; the longest needs 40 s.
+/// Time limit for one test file. The slowest takes 40 s.
 const DEADLINE: Duration = Duration::from_secs(240);
 
-/// As many tests may have a second try, by themselves: the suite measures time, and other work runs beside it.
+/// Maximum number of failed tests to retry in isolation. The suite is timing-sensitive and shares
+/// the machine.
 const SECOND_TRIES: usize = 10;
 
-/// The files that take longest, to be begun first.
+/// The slowest files, which are started first.
 const LONGEST: &[&str] =
     &["test_client.py", "test_eventlet_handler.py", "test_watchers.py", "test_partitioner.py"];
 
 /// The ports of one server in kazoo's harness: client, election, leader, admin, TLS.
 const PORTS: u16 = 5;
 
-/// How many servers each process of pytest has.
+/// Number of servers per pytest process.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Servers {
     One = 1,
@@ -70,7 +72,7 @@ fn kazoo_passes_what_needs_three_servers() -> Result<()> {
     let mut passed = run(&tests, Servers::Three)?;
     let failed: Vec<String> = tests.iter().filter(|it| !passed.contains(*it)).cloned().collect();
     if !failed.is_empty() {
-        // As above: the suite measures time.
+        // Retry once, because the suite is timing-sensitive.
         println!("kazoo: tried again: {failed:#?}");
         passed.extend(run(&failed, Servers::Three)?);
     }
@@ -78,7 +80,7 @@ fn kazoo_passes_what_needs_three_servers() -> Result<()> {
     Ok(())
 }
 
-/// Runs every file of the suite, some at a time; hands back the tests that passed.
+/// Runs all test files, several at a time. Returns the tests that passed.
 fn run_all(servers: Servers) -> Result<BTreeSet<String>> {
     let queue = Mutex::new(files());
     let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).pop();
@@ -91,7 +93,7 @@ fn run_all(servers: Servers) -> Result<BTreeSet<String>> {
     Ok(passed.into_iter().flatten().collect())
 }
 
-/// The files of the suite; the last is to be run first.
+/// Returns the test files in reverse order of execution.
 fn files() -> Vec<String> {
     let entries = fs::read_dir(source().join("kazoo/tests"))
         .expect("cargo xtask fetch brings kazoo")
@@ -103,7 +105,7 @@ fn files() -> Vec<String> {
     files.into_iter().map(|file| format!("kazoo/tests/{file}")).collect()
 }
 
-/// Runs files or single tests against a server of their own; hands back the tests that passed.
+/// Runs files or single tests against their own server. Returns the tests that passed.
 fn run(tests: &[String], servers: Servers) -> Result<Vec<String>> {
     let folder = tempfile::tempdir()?;
     let mut output = String::new();
@@ -112,7 +114,8 @@ fn run(tests: &[String], servers: Servers) -> Result<Vec<String>> {
         output += "\n";
     });
     let status = status.with_context(|| tests.join(" "))?;
-    // 5: every test is excluded. Whether all passed that have to is the caller's to judge.
+    // Exit code 5 means that all tests were deselected. The caller checks that the required tests
+    // passed.
     if !matches!(status.code(), Some(0 | 5)) {
         println!("==== {}: pytest ended with {status}\n{output}", tests.join(" "));
     }
@@ -143,7 +146,7 @@ fn pytest(folder: &Path, tests: &[String], servers: Servers) -> Result<Command> 
     command.args(excluded.iter().map(|test| format!("--deselect={test}")));
     command
         .current_dir(source())
-        // The harness counts on a machine of its own project when this is set.
+        // If this is set, kazoo's harness assumes its own project's CI environment.
         .env_remove("CI")
         .env("TMPDIR", folder)
         .env("ZOOKEEPER_CLASSPATH", Release::V3_9.class_path())
@@ -168,7 +171,7 @@ fn list(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("kazoo").join(name)
 }
 
-/// The names in a list; a `#` starts a comment.
+/// Reads the test names in a list file, where `#` starts a comment.
 fn names(file: &str) -> Vec<String> {
     let text = fs::read_to_string(list(file)).expect("the list is there");
     let names = text.lines().map(|line| line.split('#').next().unwrap_or_default().trim());

@@ -1,6 +1,8 @@
-//! Ours among Apache ZooKeeper's servers, in every place and with each release: whatever is done at the one kind, the other has it.
+//! Mixed ensembles of Rookeeper and each Apache ZooKeeper release, in every role. Any change made
+//! through one implementation must appear on the other.
 //!
-//! The gate tries two ensembles of all, others with each commit. `ROOKEEPER_MATRIX=all` tries them all and writes down what came of it.
+//! By default the test runs two ensembles, chosen by the seed. `ROOKEEPER_MATRIX=all` runs them all
+//! and writes the results to a document.
 
 mod parts;
 
@@ -28,18 +30,18 @@ use crate::parts::Failures;
 
 const DOCUMENT: &str = "docs/compat-matrix.md";
 
-/// Ensembles that the gate tries.
+/// Number of ensembles that run by default.
 const ENSEMBLES_IN_CI: u64 = 2;
 
-/// How long something may take that comes by itself.
+/// Time limit for an expected event.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What our server is among the others.
+/// The composition of a mixed ensemble.
 struct Topology {
     what: &'static str,
     kinds: fn(Kind) -> Vec<Kind>,
     observers: u16,
-    /// One of ours, and one of theirs.
+    /// The index of a Rookeeper member. `theirs` is that of an Apache member.
     ours: usize,
     theirs: usize,
 }
@@ -88,14 +90,14 @@ const TOPOLOGIES: &[Topology] = &[
 const RELEASES: [Release; 5] =
     [Release::V3_5, Release::V3_6, Release::V3_7, Release::V3_8, Release::V3_9];
 
-/// An ensemble in which something is to happen.
+/// A running mixed ensemble.
 struct Fixture {
     ensemble: Ensemble,
     ours: usize,
     theirs: usize,
 }
 
-/// Something that happens, below a path of its own.
+/// A scenario's name and function. Each scenario works below its own path.
 type Scenario = (&'static str, fn(&mut Fixture, &str) -> Result<()>);
 
 const SCENARIOS: &[Scenario] = &[
@@ -147,7 +149,7 @@ fn settings(folder: &Path) -> Settings {
     load::settings(folder).line("tickTime=1000")
 }
 
-/// A create that anybody may do anything with.
+/// Builds a create request with an open ACL.
 fn create<'p>(op: OpCode, path: &'p str, mode: CreateMode) -> CreateRequest<'p> {
     let acl = Some(vec![Acl::world(Perms::ALL)]);
     CreateRequest {
@@ -166,7 +168,8 @@ impl Fixture {
             .with_context(|| format!("server {}", member + 1))
     }
 
-    /// All members show the same, but for what each writes down by itself.
+    /// Checks that all members have the same tree, except for `/zookeeper/config`, which each
+    /// writes itself.
     fn assert_converged(&mut self) -> Result<()> {
         let members = self.ensemble.servers.len();
         let mut read = |member| -> Result<ObservedTree> {
@@ -244,7 +247,7 @@ impl Fixture {
         self.assert_deleted(path)
     }
 
-    /// A new session at each member sees all that was acknowledged before it asked for a sync.
+    /// Checks that `path` is absent on every member after a `sync`.
     fn assert_deleted(&self, path: &str) -> Result<()> {
         for member in 0..self.ensemble.servers.len() {
             let mut session = self.open(member)?;
@@ -283,7 +286,8 @@ impl Fixture {
     fn sync(&mut self, written: usize, read: usize, path: &str) -> Result<()> {
         let (mut writer, mut reader) = (self.open(written)?, self.open(read)?);
         writer.create(path, b"", CreateMode::Persistent)?;
-        // Apache's leader answers a sync as it does any read, perhaps ahead of what it has told others to commit.
+        // An Apache leader answers a `sync` like any read, possibly before it has applied what it
+        // told the followers to commit.
         let is_theirs = matches!(self.ensemble.servers[read].kind(), Kind::Java(_));
         let may_lag = is_theirs && self.ensemble.leader()? == read;
         for _ in 0..50 {
@@ -316,7 +320,7 @@ impl Fixture {
         ensure!(matches!(refused, Err(Ok(ErrorCode::NoAuth))), "anybody may read it: {refused:?}");
         other.auth_digest(CREDENTIALS)?;
         other.set_data(path, b"2")?;
-        // Those who compare all trees could not read it.
+        // Delete the znode, because the tree comparison could not read it.
         other.delete(path)
     }
 
@@ -342,13 +346,13 @@ impl Fixture {
         self.assert_converged()
     }
 
-    /// A member dies, and misses something.
+    /// Kills a member, writes while it is down, and lets it rejoin.
     fn rejoin(&mut self, member: usize, has_lost_all: bool, path: &str) -> Result<()> {
         self.ensemble.servers[member].kill9()?;
         if has_lost_all {
             fs::remove_dir_all(self.ensemble.servers[member].data_dir().join("version-2"))?;
         }
-        // The others may have to find another leader.
+        // The remaining members may have to elect a new leader.
         let other = self.ensemble.leader()?;
         let mut session = self.open(other)?;
         session.create(path, b"", CreateMode::Persistent)?;
@@ -362,7 +366,7 @@ impl Fixture {
     }
 }
 
-/// What came of each event, with the milliseconds that it took.
+/// Runs all scenarios on one ensemble. Returns the duration of each, in milliseconds.
 fn run_scenarios(release: Release, topology: &Topology) -> Result<Vec<u128>> {
     let folder = tempfile::tempdir()?;
     let kinds = (topology.kinds)(Kind::Java(release));
@@ -379,7 +383,7 @@ fn run_scenarios(release: Release, topology: &Topology) -> Result<Vec<u128>> {
             took_ms.push(begun.elapsed().as_millis());
             continue;
         }
-        // Without servers, every remaining event would only wait for its timeout.
+        // Without servers, every remaining scenario would only wait for its timeout.
         let check = "ensemble is down; skipping the remaining events";
         if failures.run(check, || fixture.ensemble.wait_until_serving()).is_none() {
             break;
@@ -391,7 +395,7 @@ fn run_scenarios(release: Release, topology: &Topology) -> Result<Vec<u128>> {
 }
 
 fn check_digests(ensemble: &Ensemble) -> Result<()> {
-    // Digests came with 3.6.
+    // Digests were introduced in 3.6.
     let compares = |server: &&Server| *server.kind() != Kind::Java(Release::V3_5);
     for server in ensemble.servers.iter().filter(compares) {
         let metrics = server.four_letter("mntr")?;
@@ -413,7 +417,7 @@ fn mixed_ensembles_stay_consistent() -> Result<()> {
     let mut columns = Vec::new();
     let mut failures = Failures::default();
     for number in 0..chosen {
-        // Far apart: mostly both releases, and another place.
+        // A stride of 7 changes both the release and the topology.
         let topology = (first.wrapping_add(number * 7)) % all.len() as u64;
         let (release, topology) = all[usize::try_from(topology)?];
         let what = format!("ours {}: {}", release.line(), topology.what);
@@ -445,7 +449,8 @@ fn apache_truncates_for_a_rookeeper_leader() -> Result<()> {
     check_truncation(&Kind::Java(Release::V3_9), &Kind::rookeeper(), "Truncating log")
 }
 
-/// The leader logs what nobody else hears of, and dies: its successor, of the other kind, has it cut that off.
+/// The leader logs a proposal that no follower receives, and is killed. Its successor, of the other
+/// implementation, must make it truncate.
 fn check_truncation(old: &Kind, new: &Kind, expected_log: &str) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let kinds = [new.clone(), new.clone(), old.clone()];
@@ -454,7 +459,7 @@ fn check_truncation(old: &Kind, new: &Kind, expected_log: &str) -> Result<()> {
     let mut fixture = Fixture { ensemble, ours: 0, theirs: 2 };
     let first = fixture.ensemble.leader()?;
     if first != 2 {
-        // Of two that have the same, the last one leads.
+        // With equal zxids, the higher id wins.
         fixture.ensemble.servers[first].kill9()?;
         fixture.ensemble.leader()?;
         fixture.ensemble.servers[first].respawn()?;
@@ -475,7 +480,7 @@ fn check_truncation(old: &Kind, new: &Kind, expected_log: &str) -> Result<()> {
     wait_for_txn_log(&fixture.ensemble.servers[leader], b"/known-to-one")?;
     fixture.ensemble.servers[leader].kill9()?;
     fixture.ensemble.leader()?;
-    // What was on its way comes too late now.
+    // The held proposal now arrives too late.
     hold(&fixture, &[]);
     fixture.ensemble.servers[leader].respawn()?;
     fixture.ensemble.wait_until_serving()?;
@@ -486,7 +491,7 @@ fn check_truncation(old: &Kind, new: &Kind, expected_log: &str) -> Result<()> {
     Ok(())
 }
 
-/// Waits until a server has this in its log, acknowledged or not.
+/// Waits until a server's transaction log contains these bytes, committed or not.
 fn wait_for_txn_log(server: &Server, words: &[u8]) -> Result<()> {
     let end = Instant::now() + TIMEOUT;
     loop {
@@ -502,7 +507,8 @@ fn wait_for_txn_log(server: &Server, words: &[u8]) -> Result<()> {
     }
 }
 
-/// Theirs write compressed snapshots and no digests, and take larger requests than ours does.
+/// The Apache servers compress snapshots, disable digests and accept larger requests than
+/// Rookeeper.
 #[test]
 fn members_with_different_settings_interoperate() -> Result<()> {
     const THEIRS: [&str; 3] =
@@ -521,7 +527,7 @@ fn members_with_different_settings_interoperate() -> Result<()> {
     ensure!(leader != fixture.ours, "ours was to follow");
     fixture.rejoin(fixture.ours, true, "/taken-from-theirs")?;
 
-    // Ours cannot take this, says so, and keeps nobody from going on.
+    // Rookeeper cannot accept this proposal. It logs the reason and does not block the ensemble.
     let large = vec![b'x'; 2 << 20];
     fixture.open(leader)?.create("/large", &large, CreateMode::Persistent)?;
     wait_for_log(&fixture.ensemble.servers[0], "jute.maxbuffer has to be as great here")?;
@@ -532,12 +538,14 @@ fn members_with_different_settings_interoperate() -> Result<()> {
     fixture.assert_converged()
 }
 
-/// An epoch has four billion zxids. When they are used up under ours, it makes room for another epoch, and theirs goes along.
+/// An epoch has four billion zxids. A Rookeeper leader that exhausts them steps down for a new
+/// epoch, and the Apache follower joins it.
 #[test]
 fn zxid_rollover_works_with_an_apache_follower() -> Result<()> {
     const LEFT: u32 = 20;
     let folder = tempfile::tempdir()?;
-    // Theirs would begin its own epochs there, with a gap.
+    // With this property, an Apache server would start its own epochs at that counter, leaving a
+    // gap.
     let soon = |folder: &Path| match folder.ends_with("1") {
         true => settings(folder),
         false => settings(folder)
@@ -552,7 +560,7 @@ fn zxid_rollover_works_with_an_apache_follower() -> Result<()> {
     for number in 0..2 * LEFT {
         let path = format!("/{number:02}");
         if session.create(&path, b"", CreateMode::Persistent).is_err() {
-            // The leader has stepped down, and nobody knows whether this was its last.
+            // The leader has stepped down, so the outcome of this write is unknown.
             session = session.reconnect_with_retry(fixture.ensemble.addr(fixture.theirs))?;
             if session.exists(&path, false)?.is_none() {
                 session.create(&path, b"", CreateMode::Persistent)?;
@@ -566,7 +574,8 @@ fn zxid_rollover_works_with_an_apache_follower() -> Result<()> {
     fixture.assert_converged().with_context(|| fixture.ensemble.logs())
 }
 
-/// A member of theirs gets TLS, and ours have none yet: it stays outside, and they say why.
+/// An Apache member uses quorum TLS, which Rookeeper does not support. It cannot join, and the
+/// Rookeeper members log why.
 #[test]
 fn tls_peer_is_reported() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -615,7 +624,7 @@ fn wait_for_log(server: &Server, words: &str) -> Result<()> {
     Ok(())
 }
 
-/// A table for each place, with a column for each release.
+/// Formats one table per topology, with one column per release.
 fn document(columns: &[(Release, &Topology, Vec<u128>)]) -> Result<String> {
     let mut text = String::from(
         "# Among Apache's servers\n\n\

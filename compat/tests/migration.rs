@@ -1,4 +1,5 @@
-//! An ensemble of Apache ZooKeeper's becomes one of ours, a server at a time and under load, on the files that are there; and it goes back.
+//! Migrates an Apache ZooKeeper ensemble to Rookeeper and back: one server at a time, under load,
+//! on the existing files.
 
 mod parts;
 
@@ -26,13 +27,14 @@ const WORKERS: u64 = 4;
 /// Writes that are acknowledged before each server is replaced, and once it is back.
 const ACKNOWLEDGED: usize = 500;
 
-/// Lines that have ended, and that many still run; the gate tries the oldest, `ROOKEEPER_LINES` asks for more.
+/// End-of-life releases that are still widely used. CI runs the oldest; `ROOKEEPER_LINES` selects
+/// more.
 const OLDER: [Release; 4] = [Release::V3_5, Release::V3_6, Release::V3_7, Release::V3_8];
 
 #[test]
 fn rolling_migration_and_rollback() -> Result<()> {
     let java = Kind::Java(Release::V3_9);
-    // Apache's restarted first, to compare with.
+    // A rolling restart of Apache's servers comes first, as a baseline.
     replace_all(Release::V3_9, &[java.clone(), Kind::under_test(), java])
 }
 
@@ -47,12 +49,13 @@ fn rolling_migration_and_rollback_from_older_releases() -> Result<()> {
     failures.finish()
 }
 
-/// Three servers of a release become of one kind after the other, under load.
+/// Starts three servers of `release`, and replaces them with each kind in `steps`, under load.
 fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = |folder: &Path| {
         let mut settings = load::settings(folder);
-        // Apache's servers lose nodes when they read a snapshot that they wrote under load: fault 24 among the known ones.
+        // Avoid snapshots: Apache's servers can lose znodes when they load one written under load
+        // (known fault 24).
         settings.jvm.push("-Dzookeeper.snapCount=1000000".into());
         settings
     };
@@ -61,7 +64,7 @@ fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
     let mut load = Load::new(ensemble.addr(0), WORKERS, workspace::seed()?)?.led_by(&kinds);
     let probe = AvailabilityProbe::start((0..3).map(|member| ensemble.addr(member)).collect());
     for kind in steps {
-        // The leader comes last, as operators do it: then it changes once.
+        // Replace the leader last, as operators do, so that leadership changes only once.
         let leader = ensemble.leader()?;
         for member in [(leader + 1) % 3, (leader + 2) % 3, leader] {
             replace(&mut ensemble, &mut load, member, kind)
@@ -77,7 +80,7 @@ fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
 
 fn replace(ensemble: &mut Ensemble, load: &mut Load, member: usize, kind: &Kind) -> Result<()> {
     let leader = ensemble.leader()?;
-    // Who is served by the leader notices nothing of the others.
+    // Clients of the leader are unaffected when a follower stops.
     let (at, burst_end) = match member == leader {
         true => ((member + 1) % 3, BurstEnd::Interrupted),
         false => (leader, BurstEnd::Drained),
@@ -97,7 +100,7 @@ fn replace(ensemble: &mut Ensemble, load: &mut Load, member: usize, kind: &Kind)
     ensemble.assert_converged(load)
 }
 
-/// Apache's own tools read the newest log and the newest snapshot that ours has written.
+/// Checks that Apache's tools can read the newest log and snapshot that Rookeeper wrote.
 fn assert_apache_tools_can_read(folder: &Path) -> Result<()> {
     let tools = [
         ("log.", "persistence.TxnLogToolkit", "EOF reached after"),
@@ -142,9 +145,10 @@ fn check_doctor_refuses(members: &str, refused: &str) -> Result<()> {
     let (data, config) = (folder.path().join("data"), folder.path().join("zoo.cfg"));
     fs::create_dir(&data)?;
     fs::write(data.join("myid"), "2")?;
-    // Whoever that is has to find program and files.
+    // The unprivileged user must be able to reach the binary and the files.
     let binary = folder.path().join("rookeeper");
-    // Not by this process: what another thread starts meanwhile would hold the copy open for writing, and nobody could run it.
+    // Copy in a child process. If this process wrote the file, a child forked by another thread
+    // could inherit the open descriptor, and running the copy would fail with `ETXTBSY`.
     ensure!(Command::new("cp").arg(workspace::binary()).arg(&binary).status()?.success());
     fs::set_permissions(folder.path(), Permissions::from_mode(0o755))?;
     fs::set_permissions(&data, Permissions::from_mode(0o555))?;
@@ -161,7 +165,7 @@ fn check_doctor_refuses(members: &str, refused: &str) -> Result<()> {
     Ok(())
 }
 
-/// Beside a server that runs, and without a trace.
+/// The doctor works next to a running server and creates no files.
 #[test]
 fn the_doctor_reads_the_data_of_a_running_server() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -176,7 +180,7 @@ fn the_doctor_reads_the_data_of_a_running_server() -> Result<()> {
     let doctor = Command::new(binary).arg("doctor").arg(folder.path().join("zoo.cfg")).output()?;
     let stdout = String::from_utf8_lossy(&doctor.stdout);
     ensure!(doctor.status.success() && stdout.contains("Rookeeper starts here."), "{stdout}");
-    // Its own, the root twice, and /a.
+    // The three `/zookeeper` znodes, the root twice, and `/a`.
     ensure!(stdout.contains("\n  6 znodes as of 0x2, 1 sessions"), "{stdout}");
     ensure!(names()? == before, "it has left something");
     Ok(())

@@ -1,4 +1,4 @@
-//! npm's `node-zookeeper-client`.
+//! Tests with npm's `node-zookeeper-client`.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,7 +9,7 @@ use compat::script::{self, Target};
 use compat::workspace;
 use compat::{Kind, Server, Settings};
 
-/// How many behaviours the program checks.
+/// Number of behaviors that the program checks.
 const BEHAVIORS: usize = 30;
 
 #[test]
@@ -19,7 +19,7 @@ fn javascript_client_works_with_one_server() -> Result<()> {
     check(&server.addr().to_string(), &mut server)
 }
 
-/// Its server dies, and it goes on with another.
+/// The client fails over when its server is killed.
 #[test]
 fn javascript_client_works_with_three_servers() -> Result<()> {
     let folder = tempfile::tempdir()?;

@@ -1,5 +1,7 @@
-//! Servers whose network comes apart under load, in every way that three can, and some of five: a majority goes on, nothing that was acknowledged is
-//! lost, and all hold the same once they hear each other again.
+//! Network partitions under load: every pattern for three servers, and some for five.
+//!
+//! The majority must keep serving, no acknowledged write may be lost, and all members must converge
+//! once the partition heals.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -14,16 +16,16 @@ use compat::partitions::{OF_FIVE, OF_THREE, PAUSE_MAX, Partition};
 use compat::quorum_proxy::Link;
 use compat::workspace;
 
-/// Times through all shapes. `ROOKEEPER_PARTITIONS` asks for more.
+/// Default number of passes over all partitions. `ROOKEEPER_PARTITIONS` overrides it.
 const ROUNDS: usize = 1;
 
 const WORKERS: u64 = 4;
 
-/// Writes that are acknowledged before the network comes apart, and again before it is whole.
+/// Writes that are acknowledged before each partition, and again before it heals.
 const ACKNOWLEDGED: usize = 500;
 
 fn settings(folder: &Path) -> Settings {
-    // So that they soon notice: five ticks.
+    // A short tick detects partitions quickly (`syncLimit` is five ticks).
     load::settings(folder).line("tickTime=500")
 }
 
@@ -47,7 +49,8 @@ fn five_survive_one_way_partitions() -> Result<()> {
     check_with_proxy(5, OF_FIVE)
 }
 
-/// Where packets are dropped one way, connections soon stand both ways. On wires the other way goes on.
+/// Dropping packets in one direction soon stalls TCP in both. With the proxy, the reverse direction
+/// keeps working.
 fn check_with_proxy(servers: usize, partitions: &[Partition]) -> Result<()> {
     let (folder, kinds) = (tempfile::tempdir()?, vec![Kind::under_test(); servers]);
     let mut ensemble = Ensemble::start_proxied(&kinds, folder.path(), settings, false)?;
@@ -72,7 +75,7 @@ fn check_on_hosts(test: &str, servers: usize, partitions: &[Partition]) -> Resul
     })
 }
 
-/// Lets nothing pass on these ways, and everything on all others.
+/// Blocks the given links and unblocks all others.
 type BlockLinks<'b> = &'b dyn Fn(&[Link]) -> Result<()>;
 
 fn check_partitions(
@@ -103,7 +106,7 @@ fn check_partitions(
     Ok(())
 }
 
-/// Returns how long the majority was without writes.
+/// Creates and heals one partition. Returns how long the majority could not write.
 fn run_partition(
     ensemble: &mut Ensemble,
     load: &mut Load,
@@ -131,7 +134,7 @@ fn run_partition(
     block_links(&[])?;
     ensemble.wait_until_serving()?;
     if partition.leader_stays {
-        // On the same connections: who looked for another leader, and who came back, has toppled nobody.
+        // The connections must have survived: a rejoining member must not depose the leader.
         load.burst(majority, ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
     }
     ensemble.assert_converged(load).context("once the network is whole")?;

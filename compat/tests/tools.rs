@@ -1,4 +1,4 @@
-//! The tools for a server's files say what Apache's say of the same files, whoever wrote them.
+//! The file tools produce the same output as Apache's, on files that either server wrote.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,15 +9,15 @@ use compat::workspace;
 use compat::{Kind, Release, Server, Settings, java};
 use serde_json::Value;
 
-/// Everything that a shell can do leaves transactions of every kind.
+/// These shell commands produce transactions of every type.
 const LINES: &str = include_str!("shell/lines.txt");
 
-/// A directory with logs and snapshots that a server has left.
+/// Runs a server and returns the directory with its logs and snapshots.
 fn files(kind: &Kind, folder: &Path) -> Result<PathBuf> {
     let settings = Settings::new(folder).line("extendedTypesEnabled=true").line("snapCount=20");
     let mut server = Server::start(kind.clone(), &settings)?;
     let stdin_file = folder.join("typed");
-    // What is there last is to be something.
+    // Ensure that the final tree has content.
     fs::write(
         &stdin_file,
         format!("{LINES}\ncreate /last ü,}}%\ncreate /last/one 1\ncreate /last/two 22\n"),
@@ -34,7 +34,7 @@ fn files(kind: &Kind, folder: &Path) -> Result<PathBuf> {
     Ok(server.data_dir().join("version-2"))
 }
 
-/// Files whose names begin so, in the order of their zxids.
+/// Returns the files whose names start with `prefix`, in zxid order.
 fn named(folder: &Path, prefix: &str) -> Result<Vec<PathBuf>> {
     let mut named = Vec::new();
     for entry in fs::read_dir(folder)? {
@@ -49,13 +49,13 @@ fn named(folder: &Path, prefix: &str) -> Result<Vec<PathBuf>> {
     Ok(named.into_iter().map(|(_, path)| path).collect())
 }
 
-/// Output, complaints and exit code.
+/// Stdout, stderr and exit code.
 type ToolOutput = (String, String, Option<i32>);
 
 fn run(mut command: Command, arguments: &[&str], stdin_file: &Path) -> Result<ToolOutput> {
     let output = command.args(arguments).stdin(fs::File::open(stdin_file)?).output()?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    // Java's log goes to the same stream as complaints.
+    // Java also logs to stderr.
     let stderr = text(&output.stderr);
     let is_log = |line: &&str| line.get(..12).is_some_and(|time| time.as_bytes()[2] == b':');
     let stderr = stderr.lines().filter(|line| !is_log(line)).collect::<Vec<_>>().join("\n");
@@ -66,7 +66,7 @@ fn run_both(class: &str, tool: &str, arguments: &[&str]) -> Result<[ToolOutput; 
     run_both_with_input(class, tool, arguments, Path::new("/dev/null"))
 }
 
-/// The same with something that is typed, which is in a file.
+/// Runs both tools with `stdin_file` as standard input.
 fn run_both_with_input(
     class: &str,
     tool: &str,
@@ -77,7 +77,7 @@ fn run_both_with_input(
     Ok([run(theirs, arguments, stdin_file)?, run(ours, arguments, stdin_file)?])
 }
 
-/// Apache's, and ours.
+/// Returns the commands for Apache's tool and Rookeeper's.
 fn commands(class: &str, tool: &str) -> [Command; 2] {
     let class = format!("org.apache.zookeeper.server.{class}");
     let mut ours = Command::new(workspace::binary());
@@ -85,7 +85,7 @@ fn commands(class: &str, tool: &str) -> [Command; 2] {
     [java(&format!("{}:{}", Release::V3_9.class_path(), jackson()), &class), ours]
 }
 
-/// What Apache's needs to write JSON, and Curator brings.
+/// The Jackson jar that Apache's tool needs for JSON output, taken from Curator's dependencies.
 fn jackson() -> String {
     let jars = fs::read_dir(workspace::cache().join("java/curator/lib")).into_iter().flatten();
     let jars = jars.flatten().map(|jar| jar.path().display().to_string());
@@ -101,7 +101,7 @@ fn assert_same_output(what: &str, [theirs, ours]: &[ToolOutput; 2]) -> Result<()
     Ok(())
 }
 
-/// Blocks in an order of their own: children are in none.
+/// Sorts the blocks of each output, because the order of children is unspecified.
 fn sort_blocks(printed: &mut [ToolOutput; 2], between: &str) {
     for (output, ..) in printed {
         let mut blocks: Vec<&str> = output.split(between).collect();
@@ -153,7 +153,7 @@ fn compare_txnlog(files: &Path) -> Result<()> {
         let path = log.display().to_string();
         assert_same_output(&path, &run_both("persistence.TxnLogToolkit", "txnlog", &[&path])?)?;
     }
-    // Damaged, mended, and cut.
+    // Corrupt a log, repair it, and chop one.
     let damaged = files.join("log.damaged");
     let mut bytes = fs::read(&logs[0])?;
     bytes[20] ^= 1;
@@ -161,7 +161,7 @@ fn compare_txnlog(files: &Path) -> Result<()> {
     let path = damaged.display().to_string();
     let tool = |arguments: &[&str]| run_both("persistence.TxnLogToolkit", "txnlog", arguments);
     assert_same_output("damaged", &tool(&[&path])?)?;
-    // Each writes the file that the other would.
+    // Both tools write the same output file.
     let fixed = format!("{path}.fixed");
     let mut repaired = Vec::new();
     for number in 0..2 {
@@ -183,7 +183,7 @@ fn compare_txnlog(files: &Path) -> Result<()> {
     assert_same_output("chopped", &chopped)
 }
 
-/// The last transaction was being written when power went: what was preallocated is behind half of it.
+/// Simulates a power failure during the last transaction: preallocated zeros follow its first part.
 #[test]
 fn txnlog_repairs_a_torn_tail() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -212,7 +212,8 @@ fn txnlog_repairs_a_torn_tail() -> Result<()> {
     Ok(())
 }
 
-/// A transaction that is damaged does not become a sound one, and those behind a damaged length are not forgotten.
+/// A corrupt transaction is not rewritten as valid, and transactions after a corrupt length are not
+/// silently dropped.
 #[test]
 fn txnlog_neither_hides_nor_skips_corruption() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -236,7 +237,7 @@ fn txnlog_neither_hides_nor_skips_corruption() -> Result<()> {
             .filter(|name| name.starts_with("log.damaged."))
             .count())
     };
-    // In the first transaction, whose header takes 16 bytes, its checksum 8, and its length 4.
+    // Corrupt the first transaction. The file header has 16 bytes, the checksum 8 and the length 4.
     let (printed, stderr, code) = tool(40, 1, &["-c", "-z", "0x3", &path])?;
     ensure!(stderr.contains("transaction 1 of the log is damaged"), "{printed}{stderr}");
     ensure!(code == Some(1) && left()? == 0, "{code:?}, and {} files", left()?);
@@ -251,7 +252,7 @@ fn txnlog_neither_hides_nor_skips_corruption() -> Result<()> {
     Ok(())
 }
 
-/// What `ncdu` reads, with children in one order and without what is new each time.
+/// Normalizes `ncdu` JSON: sorts children and removes fields that vary between runs.
 fn as_set(value: Value) -> Value {
     match value {
         Value::Array(all) => {
@@ -267,13 +268,13 @@ fn as_set(value: Value) -> Value {
     }
 }
 
-/// Old files go, and are named: each cleans a copy.
+/// Each tool purges its own copy. Both must remove and report the same files.
 fn compare_purge(files: &Path) -> Result<()> {
     let data_dir = files.parent().context("no directory")?;
     let mut cleaned = Vec::new();
     for command in commands("PurgeTxnLog", "purge") {
         let copy = tempfile::tempdir()?;
-        // With the times of the files, which are said.
+        // Preserve modification times, which the tools print.
         let status = Command::new("cp").arg("-a").arg(data_dir).arg(copy.path()).status()?;
         ensure!(status.success(), "cp: {status}");
         let dir = copy.path().join(data_dir.file_name().context("no name")?);
@@ -309,7 +310,8 @@ fn compare_snapshot_tools(files: &Path) -> Result<()> {
     sort_blocks(&mut printed, "\n");
     assert_same_output("summary", &printed)?;
     let stdin_file = files.with_file_name("asked");
-    // A depth, one that there is not, a znode, one that there is not, nonsense, and all depths.
+    // Input: a valid and an invalid depth, an existing and a missing znode, garbage, then all
+    // depths.
     fs::write(&stdin_file, format!("1\n99\n/last\n/gone\nx\n{}", "\n".repeat(20)))?;
     for (limit, flags) in [("0", &[][..]), ("0", &["-d"]), ("1", &["-i"])] {
         let always = ["-l", &before, "-r", &last, "-b", limit, "-n", limit];

@@ -1,5 +1,5 @@
-//! What does not fit the gate: the same suites at full size, in slices. `docs/campaigns.md` says how far each has come, so that one
-//! that was cut goes on there, on whatever machine.
+//! Soak runs: the test suites at full size, which is too slow for CI. A run proceeds in slices and
+//! records its progress, so an interrupted run can resume.
 
 use std::fs;
 use std::process::Command;
@@ -12,18 +12,18 @@ use crate::workspace::{self, git, root};
 
 const RECORD: &str = "docs/campaigns.md";
 
-/// How long one slice may take.
+/// Time limit for one slice.
 const SLICE_DEADLINE: Duration = Duration::from_secs(3600);
 
 /// Selects a suite that runs real servers.
 const REAL: &str = "--package=compat";
 
-/// A suite at full size.
+/// A soak run of one suite.
 struct Campaign {
     name: &'static str,
-    /// What has cargo run a slice of it: the options that name the test.
+    /// The `cargo test` arguments that select the test.
     suite: &'static [&'static str],
-    /// The variable that tells it how much to do.
+    /// The environment variable that sets the size of a slice.
     variable: &'static str,
     slice: u64,
     total: u64,
@@ -145,24 +145,25 @@ const CAMPAIGNS: &[Campaign] = &[
     },
 ];
 
-/// How far a campaign has come. It goes on when the product does: what was found to be wrong is mended, and not looked for again.
+/// The progress of a soak run. It carries over to later commits, so a run resumes after a fix
+/// instead of restarting.
 struct Progress {
     done: u64,
     seconds: u64,
-    /// The commit that it began with.
+    /// The commit at which the run started.
     since: String,
 }
 
-/// The names of all campaigns.
+/// The names of all soak runs.
 #[must_use]
 pub fn names() -> Vec<&'static str> {
     CAMPAIGNS.iter().map(|campaign| campaign.name).collect()
 }
 
-/// Runs a campaign to its end, or goes on with one that was cut.
+/// Completes a soak run, resuming it if it was interrupted.
 ///
 /// # Errors
-/// When a slice fails: its seed is in the error.
+/// Returns an error, which includes the seed, if a slice fails.
 pub fn run_campaign(name: &str) -> Result<()> {
     let Some(campaign) = CAMPAIGNS.iter().find(|campaign| campaign.name == name) else {
         bail!("no campaign is called {name}: there are {}", names().join(", "));
@@ -200,7 +201,7 @@ pub fn run_campaign(name: &str) -> Result<()> {
 }
 
 impl Campaign {
-    /// What a row of the record says, if it is of this campaign and that is not done yet.
+    /// Parses a row of the record, if it belongs to an unfinished run of this suite.
     fn progress(&self, row: &str) -> Option<Progress> {
         let cells: Vec<&str> = row.split('|').map(str::trim).collect();
         let ["", name, done, total, _, since, _, seconds, ""] = cells[..] else { return None };
@@ -209,7 +210,7 @@ impl Campaign {
         (name == self.name && done < total).then(|| Progress { done, seconds, since: since.into() })
     }
 
-    /// The record with a row that says how far this campaign has come.
+    /// Returns the record with this run's row updated.
     fn record(&self, text: &str, progress: &Progress, until: &str) -> String {
         let Campaign { name, total, unit, .. } = self;
         let Progress { done, seconds, since } = progress;
@@ -219,7 +220,7 @@ impl Campaign {
     }
 }
 
-/// Whether nothing but the record of campaigns differs from the commit.
+/// True if no tracked file other than the record has uncommitted changes.
 fn is_clean() -> Result<bool> {
     let others = format!(":!{RECORD}");
     let status = git(&["status", "--porcelain", "--untracked-files=no", "--", ".", &others])?;

@@ -45,7 +45,7 @@ impl Options {
     }
 }
 
-/// What a run consists of.
+/// The steps and suites of a run.
 struct Selection {
     /// In the order of [`STEPS`].
     steps: Vec<&'static Step>,

@@ -1,4 +1,4 @@
-//! What users unpack: `bin/`, `conf/`, `docs/`, and the binary.
+//! `xtask dist`: builds the release archive with `bin/`, `conf/`, `docs/` and the binary.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,13 +12,13 @@ use crate::workspace::{git, release_build, root, target};
 
 const BUILD_DEADLINE: Duration = Duration::from_secs(3600);
 
-/// Folders and files that go as they are.
+/// Folders and files that are copied unchanged.
 const PARTS: &[&str] = &["bin", "conf", "docs", "README.md", "CHANGELOG.md", "LICENSE"];
 
-/// Lays out an installation with this binary.
+/// Creates an installation in `folder` with this binary.
 ///
 /// # Errors
-/// When something cannot be copied.
+/// Returns an error if a file cannot be copied.
 pub fn lay_out(folder: &Path, binary: &Path) -> Result<()> {
     for part in PARTS {
         copy(&root().join(part), &folder.join(part))?;
@@ -40,10 +40,10 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Makes the archive of a release build: `target/dist/rookeeper-VERSION.tar.gz`.
+/// Builds the release archive, `target/dist/rookeeper-VERSION.tar.gz`.
 ///
 /// # Errors
-/// When it cannot be built or packed.
+/// Returns an error if the build or the packing fails.
 pub fn run() -> Result<()> {
     let mut build = release_build();
     // An ordinary build may name an earlier commit with the same sources.
@@ -60,7 +60,7 @@ pub fn run() -> Result<()> {
     }
     fs::create_dir_all(&folder)?;
     lay_out(&folder, &binary)?;
-    // Without what only a debugger reads.
+    // Remove the debug symbols.
     let stripped = Command::new("strip").arg(folder.join("bin/rookeeper")).status();
     ensure!(stripped.is_ok_and(|status| status.success()), "strip is needed (binutils)");
     let archive: PathBuf = dist.join(format!("{name}.tar.gz"));

@@ -1,7 +1,7 @@
-//! `xtask fetch`: everything that the tests need, by package name, from the registries' ordinary clients.
+//! `xtask fetch`: downloads the tests' dependencies with the standard package managers.
 //!
-//! Each item is a folder under `.cache` made by one command or a few. A folder that holds a stamp with its recipe is
-//! complete; anything else there is what an interrupted run left, and is made again.
+//! Each item is a folder under `.cache`. It is complete if its stamp file matches its recipe.
+//! Otherwise it is outdated or left from an interrupted run, and is fetched again.
 
 mod debian;
 mod java;
@@ -22,28 +22,28 @@ pub use self::nextest::nextest;
 use crate::process::run_quiet;
 use crate::workspace::cache;
 
-/// How long one command of a package client may take.
+/// Time limit for one package manager command.
 const DEADLINE: Duration = Duration::from_secs(300);
 
-/// The file that says which recipe made a folder.
+/// The file that records the recipe of a complete folder.
 const STAMP: &str = ".fetched";
 
-/// What fills an item's folder.
+/// A function that fills an item's folder.
 type Make = Box<dyn Fn(&Path) -> Result<()> + Send>;
 
-/// One folder to be made.
+/// A dependency to fetch into one folder.
 struct Item {
-    /// Its name in the progress lines.
+    /// The name shown in progress lines.
     name: String,
-    /// Where it goes.
+    /// The destination.
     folder: PathBuf,
-    /// Everything that determines its content: a change makes it anew.
+    /// Everything that determines the content. A change causes a new fetch.
     recipe: String,
     /// Fills the folder, which exists and is empty.
     make: Make,
 }
 
-/// Brings what is missing. Clients of different registries work side by side, one item of each at a time.
+/// Fetches the missing items. Registries are used in parallel, with one item at a time from each.
 pub fn run() -> Result<()> {
     fs::create_dir_all(cache())?;
     let _lock = lock()?;
@@ -66,7 +66,7 @@ pub fn install_nextest() -> Result<()> {
     ensure_fetched(&nextest::item())
 }
 
-/// Waits until no other `xtask fetch` works in this tree; the lock goes with the file.
+/// Waits for the fetch lock of this checkout. Dropping the file releases the lock.
 fn lock() -> Result<fs::File> {
     let file = fs::File::create(cache().join("lock"))?;
     if file.try_lock().is_err() {
@@ -76,7 +76,7 @@ fn lock() -> Result<fs::File> {
     Ok(file)
 }
 
-/// Makes one item unless it is there.
+/// Fetches an item unless it is up to date.
 fn ensure_fetched(item: &Item) -> Result<()> {
     let stamp = item.folder.join(STAMP);
     if fs::read_to_string(&stamp).is_ok_and(|recipe| recipe == item.recipe) {
@@ -95,12 +95,12 @@ fn ensure_fetched(item: &Item) -> Result<()> {
     Ok(())
 }
 
-/// Runs one command of a package client in `folder`.
+/// Runs a package manager command in `folder`.
 fn client(program: &str, folder: &Path, args: &[&str]) -> Result<()> {
     run_quiet(Command::new(program).args(args).current_dir(folder), DEADLINE)
 }
 
-/// A path as an argument.
+/// Converts a path to a command argument.
 fn text(path: &Path) -> Result<&str> {
     path.to_str().with_context(|| format!("{} is not UTF-8", path.display()))
 }

@@ -9,25 +9,26 @@ use anyhow::{Result, ensure};
 use crate::process::run;
 use crate::workspace::{cache, root};
 
-/// Has the compiler count which code runs. Stable compilers take these too.
+/// Compiler flags for coverage instrumentation. They also work on stable Rust.
 const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4 \
     -Cllvm-args=-sanitizer-coverage-inline-8bit-counters -Cllvm-args=-sanitizer-coverage-pc-table \
     -Cllvm-args=-sanitizer-coverage-trace-compares -Cdebug-assertions=on";
 
-/// The longest input, in bytes.
+/// The maximum input size, in bytes.
 const INPUT_BYTES_MAX: u32 = 4096;
 
-/// An input that takes longer has found a loop.
+/// An input that takes longer counts as a hang.
 const INPUT_SECONDS_MAX: u32 = 20;
 
-/// For the process and all inputs that it keeps, in megabytes. What each may take the targets count themselves.
+/// Memory limit for the process and its corpus, in megabytes. The targets enforce the limit per
+/// input.
 const MEMORY_MB: u32 = 1024;
 
-/// Compiling everything again for it.
+/// Time allowed for the instrumented build.
 const BUILD: Duration = Duration::from_secs(30 * 60);
 
-/// Runs a target for some minutes, and keeps the fewest inputs that reach all that was reached. An input that fails is printed
-/// with its place.
+/// Fuzzes a target for `minutes`, and saves a minimal corpus with the same coverage. A failing
+/// input is printed with its path.
 pub fn run_target(target: &str, minutes: u32) -> Result<()> {
     let dir = cache().join("fuzz");
     let (found, fewest) = (dir.join(target), dir.join(format!("{target}-fewest")));
@@ -38,7 +39,7 @@ pub fn run_target(target: &str, minutes: u32) -> Result<()> {
     let fuzzer = |options: &[String]| {
         let mut cargo = Command::new("cargo");
         cargo.current_dir(root()).env("RUSTFLAGS", FLAGS).env("ROOKEEPER_FUZZ", target);
-        // Naming the machine's own target keeps the flags from build scripts.
+        // An explicit target keeps the flags away from build scripts.
         cargo.args([
             "test",
             "--test=targets",
@@ -64,7 +65,7 @@ pub fn run_target(target: &str, minutes: u32) -> Result<()> {
         Ok(())
     };
     run_to_end(fuzzer(&search)?.arg(&found).env("ROOKEEPER_UNPACK", &found))?;
-    // By what code is reached, and not by how often: that would keep ten times as many.
+    // Minimize by coverage alone. Using hit counts would keep ten times as many inputs.
     let merge = ["-set_cover_merge=1", "-use_counters=0"].map(String::from);
     run_to_end(fuzzer(&merge)?.arg(&fewest).arg(&found))?;
     run_to_end(fuzzer(&[])?.env("ROOKEEPER_PACK", &fewest))

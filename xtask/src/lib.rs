@@ -1,4 +1,4 @@
-//! The project's own commands, and the little that the compatibility suites share with them.
+//! The implementation of `cargo xtask`, and helpers shared with the compatibility suites.
 
 pub mod bench;
 pub mod campaign;

@@ -37,7 +37,7 @@ enum Command {
     Fuzz {
         /// The fuzz target.
         target: String,
-        /// How long to fuzz.
+        /// How long to fuzz, in minutes.
         #[arg(default_value_t = 10)]
         minutes: u32,
     },

@@ -1,4 +1,4 @@
-//! Child processes that end: each has a deadline and takes its whole family with it.
+//! Runs child processes with a deadline, and kills their descendants when they exit.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
@@ -12,27 +12,28 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
-/// The process groups that an interrupt has to end, since they do not share the terminal's.
+/// The running process groups. They do not get the terminal's signals, so an interrupt must kill
+/// them explicitly.
 static RUNNING: Mutex<Vec<Pid>> = Mutex::new(Vec::new());
 
 /// Set by [`cancel_all`].
 static IS_CANCELLED: AtomicBool = AtomicBool::new(false);
 
-/// Output that is kept of a command that runs quietly, for its error message: the last lines are what tells.
+/// Bytes kept from the end of a quiet command's output, for its error message.
 const TAIL_BYTES: usize = 4096;
 
-/// How long a killed process may take to be gone.
+/// Time limit for a killed process to exit.
 const KILL_DEADLINE: Duration = Duration::from_secs(10);
 
-/// Runs a command to its end, its output going where `command` says.
+/// Runs a command to completion, with the output that `command` configures.
 ///
-/// Past `deadline` the process, its group and its descendants are killed and that is an error.
+/// After `deadline`, kills the process, its group and its descendants, and returns an error.
 pub fn run(command: &mut Command, deadline: Duration) -> Result<ExitStatus> {
     let mut child = spawn(command)?;
     finish(&mut child, deadline, command)
 }
 
-/// As [`run`], and hands every line of standard output to `line` as it comes.
+/// Like [`run`], and passes each line of standard output to `line` as it arrives.
 pub fn run_lines(
     command: &mut Command,
     deadline: Duration,
@@ -54,7 +55,7 @@ pub fn run_merged(
 ) -> Result<ExitStatus> {
     let (reader, writer) = std::io::pipe()?;
     let child = spawn(command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer));
-    // `command` holds the writing ends, and the reader sees the end only once they are closed.
+    // `command` holds the pipe's write ends, and the reader sees EOF only once they are closed.
     command.stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = child?;
     thread::scope(|scope| {
@@ -69,7 +70,8 @@ fn read_lines(source: impl Read, mut line: impl FnMut(&str)) {
     }
 }
 
-/// Runs a command quietly; a failure shows the end of what it said.
+/// Runs a command without printing its output. On failure, the error includes the end of the
+/// output.
 pub fn run_quiet(command: &mut Command, deadline: Duration) -> Result<()> {
     let mut child =
         spawn(command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()))?;
@@ -88,7 +90,7 @@ pub fn run_quiet(command: &mut Command, deadline: Duration) -> Result<()> {
     Ok(())
 }
 
-/// Makes an interrupt (Ctrl-C, SIGTERM) end the running commands before it ends this process.
+/// Installs a handler for Ctrl-C and SIGTERM that kills the running commands and then exits.
 pub fn end_children_on_interrupt() -> Result<()> {
     ctrlc::set_handler(|| {
         cancel_all();
@@ -110,7 +112,7 @@ pub fn is_cancelled() -> bool {
     IS_CANCELLED.load(Ordering::Relaxed)
 }
 
-/// Starts `command` at the head of a process group of its own.
+/// Starts `command` as the leader of a new process group.
 fn spawn(command: &mut Command) -> Result<Child> {
     // Held across the start, so that `cancel_all` cannot miss the child.
     let mut running = RUNNING.lock().unwrap_or_else(PoisonError::into_inner);
@@ -123,10 +125,10 @@ fn spawn(command: &mut Command) -> Result<Child> {
     Ok(child)
 }
 
-/// Waits for the end, and lets nothing that the command started outlive it, unless that had left both its group and its
-/// parent by then.
+/// Waits for the command, and then kills everything that it started. A process escapes only if it
+/// has left both the group and its parent.
 ///
-/// The family is killed while the leader is still a zombie: until it is reaped its id names nothing else.
+/// The tree is killed before the leader is reaped, so that its pid cannot have been reused.
 fn finish(child: &mut Child, deadline: Duration, command: &Command) -> Result<ExitStatus> {
     let leader = Pid::from_child(child);
     let in_time = exits_within(leader, deadline);
@@ -139,7 +141,7 @@ fn finish(child: &mut Child, deadline: Duration, command: &Command) -> Result<Ex
     Ok(status)
 }
 
-/// Whether `leader` ended by itself within `deadline`; it is left unreaped.
+/// True if `leader` exits within `deadline`. The process is not reaped.
 fn exits_within(leader: Pid, deadline: Duration) -> bool {
     let (ended, end) = mpsc::channel();
     thread::spawn(move || {
@@ -147,23 +149,25 @@ fn exits_within(leader: Pid, deadline: Duration) -> bool {
         while waitid(WaitId::Pid(leader), options)
             .is_err_and(|error| error == rustix::io::Errno::INTR)
         {}
-        // The receiver is gone where the deadline came first.
+        // The receiver is gone if the deadline passed first.
         let _ = ended.send(());
     });
     end.recv_timeout(deadline).is_ok()
 }
 
-/// Kills `leader`, its group and its descendants, and waits until they are gone: who was killed still runs for a moment.
+/// Kills `leader`, its group and its descendants, and waits until they have exited, because a kill
+/// is asynchronous.
 fn kill_tree(leader: Pid) {
     let deadline = Instant::now() + KILL_DEADLINE;
     let mut known = vec![leader];
     while kill_living(&mut known) && Instant::now() < deadline {
-        // Only its parent is told of a process's end.
+        // Poll, because only a process's parent is notified of its exit.
         thread::sleep(Duration::from_millis(2));
     }
 }
 
-/// Kills whoever belongs to the `known`, who are then known too; whether there was anybody.
+/// Kills the `known` processes, their groups and their descendants, and adds them to `known`.
+/// Returns true if any was running.
 fn kill_living(known: &mut Vec<Pid>) -> bool {
     let mut others = processes();
     let before = others.len();
@@ -176,28 +180,28 @@ fn kill_living(known: &mut Vec<Pid>) -> bool {
             return others.len() < before;
         }
         for member in found {
-            // Gone already is good as well.
+            // The process may have exited already.
             let _ = kill_process(member, Signal::KILL);
             known.push(member);
         }
     }
 }
 
-/// What the kernel says of a process.
+/// A process, as read from `/proc`.
 struct Process {
     pid: Pid,
     parent: Pid,
     group: Pid,
 }
 
-/// The processes of the machine that have not ended.
+/// All processes that have not exited.
 fn processes() -> Vec<Process> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     entries
         .filter_map(|entry| {
             let pid = entry.file_name().to_str()?.parse().ok()?;
             let stat = fs::read_to_string(entry.path().join("stat")).ok()?;
-            // The name before ')' may hold anything; then come state, parent and group.
+            // The name before ')' may contain anything. State, parent and group follow it.
             let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
             let ended = matches!(fields.next()?, "Z" | "X");
             let mut next = || Pid::from_raw(fields.next()?.parse().ok()?);
@@ -221,7 +225,7 @@ fn tail(source: Option<impl Read>) -> String {
     String::from_utf8_lossy(&kept).into_owned()
 }
 
-/// A command as a person would type it.
+/// Formats a command line for messages.
 pub fn name(command: &Command) -> String {
     let words = std::iter::once(command.get_program()).chain(command.get_args());
     words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")

@@ -1,4 +1,4 @@
-//! `xtask tidy`: what the compiler does not check of the project's shape.
+//! `xtask tidy`: checks of the project's structure that the compiler does not make.
 
 mod arrows;
 mod ledger;
@@ -15,7 +15,7 @@ use crate::workspace::root;
 /// Folders that hold the project's own sources.
 const SOURCES: &[&str] = &["crates", "compat", "xtask"];
 
-/// Makes every check and tells all that they find.
+/// Runs all checks and prints every problem.
 pub fn run() -> Result<()> {
     let problems = [arrows::check()?, map::check()?, sources::check()?, ledger::check()?].concat();
     for problem in &problems {

@@ -1,4 +1,4 @@
-//! Where things are: the repository, what was fetched, the binary under test, and the seed of this tree.
+//! Paths of the repository, the download cache and the binary under test, and the test seed.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::process::run;
 
-/// Environment variable that carries the gate's seed (decimal `u64`) to the suites.
+/// Environment variable that passes CI's seed (a decimal `u64`) to the suites.
 pub const SEED: &str = "ROOKEEPER_SEED";
 
 /// Environment variable that names the binary under test.
@@ -25,7 +25,7 @@ pub fn target() -> PathBuf {
     root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 
-/// The git-ignored folder that holds everything `xtask fetch` brought.
+/// The git-ignored folder with the downloads of `xtask fetch`.
 pub fn cache() -> PathBuf {
     root().join(".cache")
 }
@@ -44,10 +44,10 @@ pub fn release_build() -> Command {
     cargo
 }
 
-/// Builds the binary of what is checked out: otherwise a measurement is of whatever release build lies there.
+/// Builds the release binary, so that a measurement does not use a stale one.
 ///
 /// # Errors
-/// When it does not build.
+/// Returns an error if the build fails.
 pub fn build_release() -> Result<()> {
     const DEADLINE: Duration = Duration::from_secs(3600);
     let status = run(release_build().arg("--quiet"), DEADLINE)?;
@@ -55,10 +55,10 @@ pub fn build_release() -> Result<()> {
     Ok(())
 }
 
-/// What git prints, without the end of the last line.
+/// Runs git, and returns its output without trailing whitespace.
 ///
 /// # Errors
-/// When it fails; its words are in the error.
+/// Returns an error with git's message if the command fails.
 pub fn git(arguments: &[&str]) -> Result<String> {
     let mut command = Command::new("git");
     let output = command.current_dir(root()).args(arguments).output().context("git")?;
@@ -71,9 +71,10 @@ pub fn git(arguments: &[&str]) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?.trim_end().to_owned())
 }
 
-/// The seed of every suite that draws at random: `$ROOKEEPER_SEED`, else the content of the committed tree.
+/// The seed of all randomized suites: `$ROOKEEPER_SEED`, or else the hash of the committed tree.
 ///
-/// New for every commit, equal wherever that commit is tested, so that what was green stays green.
+/// Each commit gets a new seed, which is the same on every machine, so its results are
+/// reproducible.
 pub fn seed() -> Result<u64> {
     if let Ok(given) = std::env::var(SEED) {
         return given

@@ -1,5 +1,7 @@
-//! Two client libraries for Rust, asked for the same: `clients ours|crate HOST:PORT get OUTSTANDING SECONDS` prints gets per second,
-//! `… idle COUNT` the bytes that a client takes which does nothing.
+//! Benchmark of two Rust client libraries.
+//!
+//! `clients ours|crate HOST:PORT get OUTSTANDING SECONDS` prints gets per second. `clients
+//! ours|crate HOST:PORT idle COUNT` prints the bytes of memory per idle client.
 
 use std::error::Error;
 use std::fs;
@@ -42,7 +44,7 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-/// Has so many requests under way all the time.
+/// Measures throughput with `outstanding` requests in flight at all times.
 async fn per_second(outstanding: u32, seconds: u64, get: impl AsyncFn() -> usize) -> Result<f64> {
     let begin = Instant::now() + WARM_UP;
     let end = begin + Duration::from_secs(seconds);
@@ -65,14 +67,14 @@ async fn per_second(outstanding: u32, seconds: u64, get: impl AsyncFn() -> usize
     Ok(f64::from(all) / seconds as f64)
 }
 
-/// What each of so many clients adds to the memory.
+/// Returns the resident memory that each of `count` clients adds, in bytes.
 async fn each<C, E, F>(count: u32, connect: impl Fn() -> F) -> Result<f64>
 where
     E: Error + 'static,
     F: Future<Output = std::result::Result<C, E>>,
 {
     let mut clients = Vec::new();
-    // What the first use of anything costs is not counted.
+    // Warm up, so that one-time initialization is not counted.
     for _ in 0..100 {
         clients.push(connect().await?);
     }

@@ -1,4 +1,4 @@
-//! `cargo xtask bench`.
+//! The program that `cargo xtask bench` runs.
 
 use std::process::{Command, ExitCode};
 use std::time::Duration;
@@ -10,25 +10,25 @@ use compat::{process, workspace};
 
 const FETCH_DEADLINE: Duration = Duration::from_secs(3600);
 
-/// Measures Rookeeper beside Apache ZooKeeper and a server that does nothing.
+/// Benchmark Rookeeper against Apache ZooKeeper and a null server.
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask bench")]
 struct Arguments {
-    /// Rows to measure; all of them if none is named.
+    /// Rows to measure (default: all).
     rows: Vec<String>,
-    /// Rounds of each row.
+    /// Number of rounds per row.
     #[arg(long)]
     rounds: Option<u32>,
-    /// Do everything once at a small part of its size, and record nothing.
+    /// Run each row once at reduced scale, and record nothing.
     #[arg(long)]
     smoke: bool,
     /// List the rows.
     #[arg(long)]
     list: bool,
-    /// Compare client libraries on one server instead, and print a table.
+    /// Compare client libraries against one server and print a table.
     #[arg(long)]
     clients: bool,
-    /// Only write the page again, from what is recorded.
+    /// Regenerate the page from existing records without measuring.
     #[arg(long)]
     page: bool,
 }

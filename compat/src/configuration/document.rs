@@ -1,4 +1,5 @@
-//! The parts of `docs/compat/configuration.md` that are made from the code and the table, so that they cannot lie.
+//! Generates sections of `docs/compat/configuration.md` from the code and the case table, so that
+//! they stay accurate.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -10,24 +11,24 @@ use server::config::table::{KEYS, Key, Scope, Support};
 
 use super::{Case, Table};
 
-/// Where the document is.
+/// Returns the document's path.
 pub fn path() -> PathBuf {
     workspace::root().join("docs/compat/configuration.md")
 }
 
-/// The document as it should be: its own prose, and the made parts anew.
+/// Returns the document with its generated sections updated.
 pub fn render(document: &str, table: &Table) -> Result<String> {
     let document = replace(document, "keys", &keys())?;
     replace(&document, "differences", &differences(table))
 }
 
-/// Writes the made parts into the document.
+/// Updates the generated sections of the document on disk.
 pub fn save(table: &Table) -> Result<()> {
     let document = fs::read_to_string(path())?;
     Ok(fs::write(path(), render(&document, table)?)?)
 }
 
-/// Puts `made` between the two comments that name the part.
+/// Replaces the text between the marker comments of `part` with `generated`.
 fn replace(document: &str, part: &str, generated: &str) -> Result<String> {
     let (begin, end) = (format!("<!-- {part} -->\n"), format!("<!-- end of {part} -->"));
     let (before, rest) = document.split_once(&begin).with_context(|| format!("no {begin}"))?;
@@ -72,7 +73,7 @@ fn differences(table: &Table) -> String {
     rows
 }
 
-/// Without the values and messages, which the table has, unless they are the difference.
+/// Formats an outcome without values or messages, except for values in which the servers differ.
 fn outcome(text: &str, case: &Case) -> String {
     let both_start = case.java.starts_with("starts") && case.ours.starts_with("starts");
     let short = text.split_once(": ").map_or(text, |(short, _)| short);

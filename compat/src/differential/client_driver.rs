@@ -1,4 +1,4 @@
-//! Makes the moves of a run on one server and writes down what it says.
+//! Executes steps on one server and records its responses.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,10 +14,10 @@ use super::step::{Handshake, Request, Step};
 use super::transcript::{Context, Observation, ObservationKind};
 use crate::client::{Connection, Frame, watch_body};
 
-/// How long a server may take for one step.
+/// Time limit for one step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A client of one server with several connections.
+/// Drives several client connections to one server.
 #[derive(Debug)]
 pub struct ClientDriver {
     address: SocketAddr,
@@ -28,16 +28,16 @@ pub struct ClientDriver {
 #[derive(Debug, Default)]
 struct Slot {
     connection: Option<Connection>,
-    /// The session it has, alive or not.
+    /// The slot's latest session, which may have ended.
     session: SessionId,
-    /// Whether the step's last answer makes the server hang up.
+    /// True if the server must disconnect after the step's last reply.
     expects_close: bool,
-    /// Whether it is left alone.
+    /// True if the connection is no longer pinged.
     silent: bool,
 }
 
 impl ClientDriver {
-    /// A client of the server at `address`.
+    /// Creates a driver for the server at `address`.
     #[must_use]
     pub fn new(address: SocketAddr, slots: usize) -> ClientDriver {
         ClientDriver {
@@ -47,10 +47,10 @@ impl ClientDriver {
         }
     }
 
-    /// The first half of a step: sends it. Handshakes are made whole.
+    /// Sends a step: the first half of its execution. A handshake is completed here.
     ///
     /// # Errors
-    /// When the server cannot be reached at all.
+    /// Returns an error if the server is unreachable.
     pub fn send(&mut self, step: &Step) -> Result<Vec<Observation>> {
         match step {
             Step::Requests { slot, requests } => {
@@ -74,7 +74,7 @@ impl ClientDriver {
         }
     }
 
-    /// The second half: everything that the acting connection is answered.
+    /// Receives all replies on the step's connection: the second half of its execution.
     pub fn receive(&mut self, step: &Step, seen: &mut Vec<Observation>) {
         let slot = step.slot();
         let requests = step.requests();
@@ -111,10 +111,10 @@ impl ClientDriver {
         }
     }
 
-    /// Asks every connection for a sign of life, so that all events of the step have arrived once all have answered.
+    /// Pings every connection. Once all pings are answered, all earlier events have arrived.
     ///
     /// # Errors
-    /// When a socket takes nothing more.
+    /// Returns an error if a socket write fails.
     pub fn send_pings(&mut self) -> Result<()> {
         let ping = RequestHeader { xid: ReplyHeader::PING_XID, op: OpCode::Ping.code() };
         for slot in self.slots.iter_mut().filter(|slot| !slot.silent) {
@@ -126,7 +126,7 @@ impl ClientDriver {
         Ok(())
     }
 
-    /// Reads up to every connection's sign of life.
+    /// Reads each connection up to its ping reply.
     pub fn receive_pings(&mut self, seen: &mut Vec<Observation>) {
         for slot in 0..self.slots.len() {
             if self.slots[slot].connection.is_none() || self.slots[slot].silent {
@@ -139,10 +139,11 @@ impl ClientDriver {
         }
     }
 
-    /// Whether a node is there, asked outside of steps. The connection must expect no events.
+    /// Checks outside of any step whether a znode exists. No event may be pending on the
+    /// connection.
     ///
     /// # Errors
-    /// When the server does not say.
+    /// Returns an error if the request fails.
     pub fn exists(&mut self, slot: usize, path: &str) -> Result<bool> {
         let connection = self.slots[slot].connection.as_mut().context("no connection")?;
         let header = RequestHeader { xid: i32::MAX, op: OpCode::Exists.code() };
@@ -154,12 +155,12 @@ impl ClientDriver {
         Ok(code == 0)
     }
 
-    /// Asks a connection for no more signs of life.
+    /// Stops pinging a connection, so that its session expires.
     pub fn stop_pinging(&mut self, slot: usize) {
         self.slots[slot].silent = true;
     }
 
-    /// Everything that a silent connection was sent, up to its end.
+    /// Reads a connection that is no longer pinged until the server closes it.
     pub fn drain_until_closed(&mut self, slot: usize) -> Vec<Observation> {
         let mut seen = Vec::new();
         self.slots[slot].silent = false;
@@ -169,7 +170,7 @@ impl ClientDriver {
         seen
     }
 
-    /// How answers are told.
+    /// Returns the context that normalizes this server's responses.
     #[must_use]
     pub fn context(&self) -> &Context {
         &self.context
@@ -185,7 +186,7 @@ impl ClientDriver {
         connection.flush()
     }
 
-    /// The next answer; events before it, and the end that comes instead of it, are written down.
+    /// Returns the next reply. Records the events before it, or the disconnect that occurs instead.
     fn next_frame(&mut self, slot: usize, seen: &mut Vec<Observation>) -> Option<Frame> {
         loop {
             let outcome = self.slots[slot].connection.as_mut()?.next_frame();
@@ -273,7 +274,7 @@ impl ClientDriver {
         Ok(connection)
     }
 
-    /// A handshake that is to give the slot a connection.
+    /// Performs a handshake that should connect the slot.
     fn open_session(
         &mut self,
         slot: usize,
@@ -305,7 +306,7 @@ impl ClientDriver {
         Ok(())
     }
 
-    /// A handshake that must fail.
+    /// Performs a handshake that must fail.
     fn try_invalid_handshake(
         &mut self,
         slot: usize,
@@ -333,7 +334,7 @@ impl ClientDriver {
         seen.push(Observation { slot, text, kind: fact });
     }
 
-    /// Waits until the server has hung up on a connection that is not, or no longer, the slot's.
+    /// Waits until the server closes a connection that does not belong to the slot.
     fn wait_for_close(
         &self,
         slot: usize,

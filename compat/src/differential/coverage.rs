@@ -1,4 +1,4 @@
-//! How often each operation met each answer: a run shows only what it has tried.
+//! Counts how often each operation returned each result, to verify that a run exercised them all.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,28 +10,28 @@ use super::step::{Request, Step};
 use super::transcript::{Observation, ObservationKind};
 use crate::client::reader;
 
-/// How often each answer has to be met.
+/// Minimum number of times that each reachable result must occur.
 pub const TIMES_MIN: usize = 20;
-/// Percent of all requests that have to succeed.
+/// Minimum percentage of requests that must succeed.
 pub const SUCCESS_PERCENT_MIN: usize = 40;
-/// Events for each 50,000 requests.
+/// Minimum number of watch events per ten requests.
 pub const EVENTS_MIN_IN_10: usize = 1;
 
-/// Counts of answers.
+/// Counts of results by operation.
 #[derive(Clone, Debug, Default)]
 pub struct Coverage {
-    /// By row, then by error code.
+    /// Counts by operation name, then by error code.
     answers: BTreeMap<String, BTreeMap<i32, usize>>,
-    /// Requests answered.
+    /// Number of requests answered.
     pub requests: usize,
-    /// Of these, without an error, within a multi neither.
+    /// Number of requests without an error, including errors inside a multi.
     pub successes: usize,
-    /// Notifications.
+    /// Number of watch notifications.
     pub events: usize,
 }
 
 impl Coverage {
-    /// Counts what a step led to.
+    /// Counts the results of a step.
     pub fn count(&mut self, step: &Step, seen: &[Observation]) {
         for observation in seen {
             match &observation.kind {
@@ -75,7 +75,7 @@ impl Coverage {
         for (n, op) in ops.iter().enumerate() {
             let row = format!("Multi/{:?}", op.op());
             match failed {
-                // Undone, or never tried: neither tells anything of the operation.
+                // Rolled back or never attempted, so the result does not depend on this operation.
                 Some(failing) if n != failing => self.record("Multi/others".into(), codes[n]),
                 _ => {
                     self.record("Multi/any".into(), codes[n]);
@@ -114,7 +114,7 @@ impl Coverage {
         self.events += other.events;
     }
 
-    /// What is lacking; empty when the run shows enough.
+    /// Lists the coverage requirements that are not met.
     #[must_use]
     pub fn gaps(&self) -> Vec<String> {
         let mut gaps = Vec::new();

@@ -1,5 +1,6 @@
-//! The tree digest, shown by crossing over: a server opens the directory that another kind has written and replays its
-//! whole log, in which every transaction tells the digest that the tree must have behind it.
+//! Checks the tree digest by having one implementation replay the other's whole log.
+//!
+//! Each logged transaction carries the digest that the tree must have after it.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,19 +11,20 @@ use anyhow::{Context as _, Result, ensure};
 use super::tree;
 use crate::{Kind, Server};
 
-/// What a server that opened another's directory tells of it.
+/// The result of opening the other implementation's data directory.
 #[derive(Debug)]
 pub struct CrossOpenReport {
-    /// Transactions behind which the tree's digest was not the one that the log tells.
+    /// Number of transactions after which the tree's digest differed from the logged one.
     pub mismatches: usize,
-    /// Digests in `hash` that both servers told for the same zxid.
+    /// Number of zxids for which both servers reported a digest in `hash`.
     pub digests_compared: usize,
 }
 
-/// Has `kind` open the directory that `server` leaves, and the log replayed from its beginning.
+/// Stops `server` and restarts it as `kind`, replaying the log from the beginning.
 ///
 /// # Errors
-/// When the tree, or a digest that both tell, is not the same as before, times included.
+/// Returns an error if the tree, including timestamps, or a digest that both servers report
+/// differs.
 pub fn cross_open(server: &mut Server, kind: Kind) -> Result<CrossOpenReport> {
     let before = tree::read(server.addr())?;
     let reported = digests(&server.four_letter("hash")?)?;
@@ -45,14 +47,14 @@ pub fn cross_open(server: &mut Server, kind: Kind) -> Result<CrossOpenReport> {
     Ok(CrossOpenReport { mismatches: mismatches(server)?, digests_compared })
 }
 
-/// How many transactions left a digest that the log does not tell, since the server's start.
+/// Returns the number of digest mismatches since the server started.
 fn mismatches(server: &Server) -> Result<usize> {
     let mntr = server.four_letter("mntr")?;
     let count = mntr.lines().find_map(|line| line.strip_prefix("zk_digest_mismatches_count\t"));
     Ok(count.context("mntr tells no digest mismatches")?.parse()?)
 }
 
-/// The answer to `hash`: a line `zxid: digest` for each of the latest digests kept.
+/// Parses the reply to `hash`: one `zxid: digest` line per recent digest.
 fn digests(answer: &str) -> Result<BTreeMap<String, String>> {
     let lines = answer.lines().map(|line| {
         let (zxid, digest) =
@@ -62,7 +64,7 @@ fn digests(answer: &str) -> Result<BTreeMap<String, String>> {
     lines.collect()
 }
 
-/// Removes all snapshots but the first, that of the empty tree.
+/// Removes all snapshots except that of the empty tree.
 fn remove_snapshots(data_dir: &Path) -> Result<()> {
     for entry in fs::read_dir(data_dir.join("version-2"))? {
         let entry = entry?;

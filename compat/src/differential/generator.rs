@@ -1,4 +1,4 @@
-//! Random moves, mostly such as hit something, each kind of error now and then.
+//! Generates random steps. Most requests succeed, and every kind of error occurs occasionally.
 
 use std::collections::VecDeque;
 
@@ -11,26 +11,27 @@ use super::step::{Handshake, Request, Step};
 use super::transcript::{Observation, ObservationKind};
 use crate::client::encoded;
 
-/// How many connections there are.
+/// Number of client connections.
 pub const SLOTS: usize = 6;
-/// The connection that proves to be the super user.
+/// The slot that authenticates as the superuser.
 pub const SUPER: usize = 3;
-/// The proof, and the property that makes it one.
+/// The superuser's credentials.
 pub const SUPER_CREDENTIALS: &str = "super:test";
 /// `zookeeper.DigestAuthenticationProvider.superDigest` of [`SUPER_CREDENTIALS`].
 pub const SUPER_DIGEST: &str = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
 
-/// Who the connections are; the others prove nothing of their own accord.
+/// The credentials with which each slot authenticates after connecting.
 const CREDENTIALS: [Option<&str>; SLOTS] =
     [None, Some("alice:secret"), Some("bob:secret"), Some(SUPER_CREDENTIALS), None, None];
 
-/// Session timeouts stay far above the length of a run: an expiry would come at a different moment on each server.
+/// Requested session timeouts. The negotiated timeouts far exceed a run, because an expiry would
+/// occur at a different time on each server.
 const TIMEOUTS_MS: [i32; 4] = [0, 150_000, 250_000, i32::MAX];
-/// Requests sent in one go at most.
+/// Maximum number of requests pipelined in one step.
 const BURST_MAX: usize = 12;
-/// Requests longer than this are sent by themselves.
+/// Requests longer than this are never pipelined.
 const LONG_BYTES: usize = 4000;
-/// Past this many nodes more is deleted than created.
+/// Above this many znodes, deletes outnumber creates.
 const NODES_MAX: usize = 250;
 
 /// Weights of operations when the tree is small.
@@ -67,16 +68,16 @@ const WEIGHTS: &[(u32, OpCode)] = &[
     (4, OpCode::Notification),
 ];
 
-/// Numbers that are no operation of clients.
+/// Opcodes that clients may not send.
 const INVALID_OPCODES: [i32; 9] = [0, -1, 10, 13, 23, 99, 108, 1000, i32::MIN];
 
-/// Draws moves and learns from what they lead to.
+/// Generates steps and updates a model of the tree from their results.
 #[derive(Debug)]
 pub struct Generator {
     pub(super) draw: Sampler,
     pub(super) model: Model,
     pub(super) slots: Vec<Slot>,
-    /// The newest zxid of any answer.
+    /// The highest zxid seen in a reply.
     pub(super) zxid: i64,
     planned: VecDeque<Step>,
 }
@@ -86,22 +87,22 @@ pub(super) struct Slot {
     state: State,
     authenticated: bool,
     last_xid: i32,
-    /// Paths that were watched, and how (`checkWatches`' numbers). They may have fired.
+    /// Watched paths with their `checkWatches` type. These watches may have fired already.
     pub(super) watches: Vec<(String, i32)>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum State {
-    /// There is no session.
+    /// The slot has no session.
     #[default]
     None,
-    /// There is one, but no connection.
+    /// The slot has a session but no connection.
     Disconnected,
     Connected,
 }
 
 impl Generator {
-    /// A generator whose moves depend on `seed`, and on the answers.
+    /// Creates a generator whose steps depend only on `seed` and the servers' replies.
     #[must_use]
     pub fn new(seed: u64) -> Generator {
         let mut generator = Generator {
@@ -115,7 +116,7 @@ impl Generator {
         generator
     }
 
-    /// The next move.
+    /// Returns the next step.
     pub fn step(&mut self) -> Step {
         if let Some(step) = self.planned.pop_front() {
             return step;
@@ -129,7 +130,7 @@ impl Generator {
         }
     }
 
-    /// Learns from what a move led to.
+    /// Updates the model from the results of a step.
     pub fn learn(&mut self, step: &Step, seen: &[Observation]) {
         let mut session_ended = false;
         for observation in seen {
@@ -190,7 +191,7 @@ impl Generator {
         }
     }
 
-    /// A handshake that gives no session and concerns no slot.
+    /// Returns a handshake that must fail and affects no slot.
     fn invalid_handshake(&mut self) -> Handshake {
         match self.draw.below(3) {
             0 => Handshake::UnknownSession,
@@ -219,7 +220,8 @@ impl Generator {
         }
     }
 
-    /// Bytes at which a server hangs up: lengths that cannot be, frames without a whole header.
+    /// Returns bytes that make a server disconnect: an invalid length, or a frame without a
+    /// complete header.
     fn garbage(&mut self) -> Vec<u8> {
         let frame: &[u8] = self.draw.choose(&[
             &[0, 0x10, 0, 0][..],
@@ -231,8 +233,8 @@ impl Generator {
         frame.to_vec()
     }
 
-    /// Requests in one go. What does not wait its turn, or looks at a state that the requests before it may or may
-    /// not have reached, comes alone.
+    /// Generates pipelined requests. A request is sent alone if it is processed out of order, or if
+    /// its result depends on whether earlier requests have been applied.
     fn burst(&mut self, slot: usize) -> Step {
         let len = 1 + self.draw.below(BURST_MAX);
         let mut requests = Vec::new();
@@ -280,7 +282,8 @@ impl Generator {
         !body.is_empty() && !matches!(op, OpCode::Sasl | OpCode::Notification)
     }
 
-    /// Mostly the next one; now and then one that means something else, or was used. -1 would look like an event.
+    /// Usually returns the next xid, occasionally a reserved or reused one. Never -1, which marks
+    /// an event.
     fn xid(&mut self, slot: usize) -> i32 {
         if self.draw.chance(2) {
             self.draw.choose(&[0, 1, -2, -4, -8, i32::MIN, i32::MAX])
@@ -310,7 +313,7 @@ impl Generator {
         auth(scheme, data)
     }
 
-    /// The super user comes, and sets the quotas.
+    /// Queues the steps that connect the superuser and set the quotas.
     fn plan_setup(&mut self) {
         self.planned.push_back(Step::Connect {
             slot: SUPER,
@@ -325,8 +328,9 @@ impl Generator {
         self.plan_quotas();
     }
 
-    /// Two folders with hard limits, which bite when `enforceQuota` is on, and one with soft limits, which never do.
-    /// In time others delete or loosen them, so this is done again and again.
+    /// Queues the setup of two subtrees with hard limits, which apply if `enforceQuota` is set,
+    /// below a parent that has only usage counters. Random requests delete or relax the quotas, so
+    /// the setup is repeated.
     fn plan_quotas(&mut self) {
         const LIMITS: [(&str, &str); 2] = [
             ("/zookeeper/quota/q/n/zookeeper_limits", "count=-1,bytes=-1=;countHardLimit=4"),
@@ -368,15 +372,17 @@ fn must_send_alone(request: &Request) -> bool {
     let Some(op) = request.known_op() else {
         return true;
     };
-    // A container with the flags of an ephemeral is taken for one only until it is applied.
+    // A container with ephemeral flags counts as an ephemeral only until it is applied.
     let odd_container = op == OpCode::CreateContainer && !request.body.ends_with(&[0, 0, 0, 4]);
-    // Quotas are checked against what is applied.
+    // Quotas are checked against the applied state.
     let under_quota = [&b"/q"[..], b"/zookeeper"]
         .iter()
         .any(|prefix| request.body.windows(prefix.len()).any(|at| at == *prefix));
-    // What follows a setACL in one go is checked against the old list until the new one is applied.
+    // Requests pipelined after a setACL are checked against the old ACL until the new one is
+    // applied.
     let lags = op == OpCode::SetAcl;
-    // Where frames are small, the connection ends with it, and with what is still under way.
+    // With a small `jute.maxbuffer`, a long request closes the connection and drops the requests in
+    // flight.
     let is_long = request.body.len() > LONG_BYTES;
     odd_container
         || under_quota

@@ -1,4 +1,4 @@
-//! Two servers side by side, making the same moves.
+//! Executes each step on two servers in lockstep.
 
 use std::net::SocketAddr;
 
@@ -10,26 +10,26 @@ use super::generator::SLOTS;
 use super::step::Step;
 use super::transcript::{Observation, ObservationKind};
 
-/// The judge and the server under test.
+/// Drivers for the reference server and the server under test.
 #[derive(Debug)]
 pub struct Lockstep {
-    /// The one that is right.
+    /// Drives the reference server.
     pub reference: ClientDriver,
-    /// The one that is tried.
+    /// Drives the server under test.
     pub candidate: ClientDriver,
 }
 
-/// What both said to one step.
+/// Both servers' responses to one step.
 #[derive(Clone, Debug)]
 pub struct StepResults {
-    /// What the judge said.
+    /// The responses of the reference server.
     pub reference: Vec<Observation>,
-    /// What the server under test said.
+    /// The responses of the server under test.
     pub candidate: Vec<Observation>,
 }
 
 impl StepResults {
-    /// Whether they are the same.
+    /// Returns true if both servers responded identically.
     #[must_use]
     pub fn agree(&self) -> bool {
         let same = |(a, b): (&Observation, &Observation)| a.slot == b.slot && a.text == b.text;
@@ -37,7 +37,7 @@ impl StepResults {
             && self.reference.iter().zip(&self.candidate).all(same)
     }
 
-    /// Both, line by line, those that differ marked.
+    /// Formats both responses line by line, marking the differences.
     #[must_use]
     pub fn side_by_side(&self) -> String {
         let line = |seen: Option<&Observation>| {
@@ -58,7 +58,7 @@ impl StepResults {
 }
 
 impl Lockstep {
-    /// Clients of both servers.
+    /// Creates drivers for both servers.
     #[must_use]
     pub fn new(reference: SocketAddr, candidate: SocketAddr) -> Lockstep {
         Lockstep {
@@ -67,10 +67,11 @@ impl Lockstep {
         }
     }
 
-    /// Makes a move on both and waits for its answers; `settled`, for all that it causes elsewhere too.
+    /// Executes a step on both servers and waits for its replies. If `drain` is set, also waits for
+    /// its events on all connections.
     ///
     /// # Errors
-    /// When a server cannot be reached.
+    /// Returns an error if a server is unreachable.
     pub fn play(&mut self, step: &Step, drain: bool) -> Result<StepResults> {
         let mut answers = StepResults {
             reference: self.reference.send(step)?,
@@ -88,10 +89,10 @@ impl Lockstep {
         Ok(answers)
     }
 
-    /// Waits until all events that were caused so far have arrived.
+    /// Waits until all events triggered so far have arrived.
     ///
     /// # Errors
-    /// When a socket takes nothing more.
+    /// Returns an error if a socket write fails.
     pub fn drain_events(&mut self, answers: &mut StepResults) -> Result<()> {
         self.reference.send_pings()?;
         self.candidate.send_pings()?;
@@ -106,7 +107,8 @@ fn ends_session(step: &Step) -> bool {
     step.requests().iter().any(|request| request.op == close)
 }
 
-/// The nodes of a session go in the order of a set that has none: events of one transaction are put in order.
+/// Sorts the events of each transaction, because a session's ephemerals are deleted in unspecified
+/// order.
 pub fn sort_events(seen: &mut [Observation]) {
     let zxid = |observation: &Observation| match observation.kind {
         ObservationKind::Event(zxid) => Some(zxid),

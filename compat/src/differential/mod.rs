@@ -1,10 +1,11 @@
-//! The same requests to Apache ZooKeeper and to ours, and every word of the answers compared.
+//! Differential testing: sends identical requests to Apache ZooKeeper and Rookeeper and compares
+//! all responses.
 //!
-//! A run is a series of [`Step`]s, drawn from a seed by the [`Generator`]. [`Lockstep`] makes each on both servers and
-//! awaits all that it causes, so that both pass through the same states in the same order. What is said is compared as
-//! text ([`transcript`]) in which only that is equal that may not differ: times, session ids, the order of sets.
-//! A difference is cut down to the steps that it needs ([`shrink`]). How often each operation met each error is
-//! counted ([`Coverage`]).
+//! A run is a sequence of [`Step`]s that the [`Generator`] derives from a seed. [`Lockstep`]
+//! executes each step on both servers and waits for its effects, so both pass through the same
+//! states in the same order. Responses are compared as text ([`transcript`]), after normalizing
+//! timestamps, session ids and the order of sets. A failing run is minimized ([`shrink`]).
+//! [`Coverage`] counts how often each operation returned each error.
 
 mod client_driver;
 pub mod coverage;
@@ -34,31 +35,31 @@ use tempfile::TempDir;
 
 use crate::{Kind, Release, Server};
 
-/// After so many steps all connections are drained. Events keep their place among the replies without that: they are
-/// queued on every connection before the write that caused them is answered.
+/// Number of steps after which all connections are drained. Event order does not depend on this: an
+/// event is queued on every connection before the write that triggered it is answered.
 const DRAIN_EVERY: usize = 16;
 
-/// The judge and the server under test, both fresh.
+/// A fresh reference server and a fresh server under test.
 #[derive(Debug)]
 pub struct ServerPair {
     /// Apache ZooKeeper.
     pub reference: Server,
     /// The server under test.
     pub candidate: Server,
-    /// What drives them.
+    /// The drivers of both servers.
     pub lockstep: Lockstep,
-    // Last, so that the servers are gone when their folders go.
+    // Declared last, so that the servers are killed before their directories are removed.
     _folder: TempDir,
 }
 
 impl ServerPair {
-    /// Starts both.
+    /// Starts both servers.
     ///
     /// # Errors
-    /// When one does not start.
+    /// Returns an error if either fails to start.
     pub fn start(phase: &Profile) -> Result<ServerPair> {
         let folder = TempDir::new()?;
-        // What the judge says does not hang on its disk.
+        // The reference server's responses do not depend on fsync.
         let reference_settings = phase.settings(&folder.path().join("judge")).line("forceSync=no");
         let candidate_settings = phase.settings(&folder.path().join("tried"));
         let reference = std::thread::spawn(move || {
@@ -76,21 +77,21 @@ impl ServerPair {
     }
 }
 
-/// What came of a run.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Run {
-    /// What was tried.
+    /// The operations and results that the run exercised.
     pub coverage: Coverage,
-    /// Everything that was done.
+    /// All executed steps.
     pub steps: Vec<Step>,
-    /// Answers to the last step, if they differ.
+    /// The responses to the last step, if they differ.
     pub difference: Option<StepResults>,
 }
 
-/// Makes random moves until `requests` requests are answered or the servers differ.
+/// Executes random steps until `requests` requests are answered or the servers differ.
 ///
 /// # Errors
-/// When a server cannot be reached.
+/// Returns an error if a server is unreachable.
 pub fn run(pair: &mut ServerPair, seed: u64, requests: usize) -> Result<Run> {
     let mut generator = Generator::new(seed);
     let mut run = Run { coverage: Coverage::default(), steps: Vec::new(), difference: None };
@@ -113,10 +114,10 @@ pub fn run(pair: &mut ServerPair, seed: u64, requests: usize) -> Result<Run> {
     Ok(run)
 }
 
-/// Compares the whole trees; what differs is told.
+/// Compares both servers' trees and returns the differences.
 ///
 /// # Errors
-/// When a tree cannot be read.
+/// Returns an error if a tree cannot be read.
 pub fn compare_trees(pair: &ServerPair) -> Result<Vec<String>> {
     let reference = tree::read(pair.reference.addr())?;
     let candidate = tree::read(pair.candidate.addr())?;

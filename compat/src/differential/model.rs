@@ -1,5 +1,6 @@
-//! What the generator believes about the tree, so that its requests hit something. It learns from the answers and may
-//! be wrong: a wrong belief only makes an error likelier.
+//! The generator's approximate model of the tree, used to pick existing znodes.
+//!
+//! The model is updated from replies. If it is wrong, requests merely fail more often.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,10 +13,10 @@ use super::sampler::Sampler;
 use super::step::Request;
 use crate::client::reader;
 
-/// Folders with quotas: nobody is told of them, so that they are not the first to be deleted.
+/// Znodes with quotas. They are left out of the model so that they are rarely deleted.
 const QUOTA_ROOTS: [&str; 3] = ["/q", "/q/n", "/q/b"];
 
-/// The tree as far as it is known.
+/// The known znodes.
 #[derive(Debug, Default)]
 pub struct Model {
     nodes: BTreeMap<String, Node>,
@@ -23,37 +24,37 @@ pub struct Model {
     ephemerals: BTreeSet<String>,
 }
 
-/// A node as it was last seen.
+/// A znode's last known state.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Node {
-    /// Version of its data.
+    /// The data version.
     pub version: i32,
-    /// Version of its ACL.
+    /// The ACL version.
     pub aversion: i32,
-    /// The connection whose session owns it.
+    /// The slot whose session owns the znode, if it is ephemeral.
     pub owner: Option<usize>,
 }
 
 impl Model {
-    /// How many nodes there are, as far as is known.
+    /// Returns the number of known znodes.
     #[must_use]
     pub fn size(&self) -> usize {
         self.nodes.len()
     }
 
-    /// What is known of a node.
+    /// Returns a znode's state, or the default if it is unknown.
     #[must_use]
     pub fn node(&self, path: &str) -> Node {
         self.nodes.get(path).copied().unwrap_or_default()
     }
 
-    /// Some node.
+    /// Picks a random znode.
     pub fn any(&self, draw: &mut Sampler) -> Option<&str> {
         let n = draw.below(self.nodes.len());
         self.nodes.keys().nth(n).map(String::as_str)
     }
 
-    /// Some node that its ACL closes to somebody.
+    /// Picks a random znode whose ACL restricts some client.
     pub fn restricted(&self, draw: &mut Sampler) -> Option<&str> {
         let n = draw.below(self.restricted.len());
         self.restricted.iter().nth(n).map(String::as_str)
@@ -67,13 +68,13 @@ impl Model {
         path::split(path).is_none_or(|(parent, _)| is_open(parent) || path == "/zookeeper")
     }
 
-    /// Some ephemeral node.
+    /// Picks a random ephemeral znode.
     pub fn ephemeral(&self, draw: &mut Sampler) -> Option<&str> {
         let n = draw.below(self.ephemerals.len());
         self.ephemerals.iter().nth(n).map(String::as_str)
     }
 
-    /// Some node without children.
+    /// Picks a random znode without children.
     pub fn leaf(&self, draw: &mut Sampler) -> Option<&str> {
         let mut leaf = self.any(draw)?;
         while let Some(child) = self.first_below(leaf) {
@@ -82,7 +83,7 @@ impl Model {
         Some(leaf)
     }
 
-    /// Some node with children.
+    /// Picks a random znode with children.
     pub fn parent(&self, draw: &mut Sampler) -> Option<&str> {
         let (parent, _) = path::split(self.any(draw)?)?;
         self.nodes.get_key_value(parent).map(|(path, _)| path.as_str())
@@ -94,7 +95,7 @@ impl Model {
         path.starts_with(&below).then_some(path)
     }
 
-    /// Learns from an answer without error.
+    /// Updates the model from a successful reply.
     pub fn learn(&mut self, slot: usize, request: &Request, reply: &[u8]) {
         let Some(op) = request.known_op().filter(|op| op.is_write()) else {
             return;

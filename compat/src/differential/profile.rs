@@ -1,29 +1,29 @@
-//! How servers are set up.
+//! Server configurations for differential runs.
 
 use std::path::Path;
 
 use super::generator;
 use crate::Settings;
 
-/// How both servers are set up for a run.
+/// The configuration of both servers in a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Profile {
-    /// What it is called in messages.
+    /// The name shown in messages.
     pub name: &'static str,
-    /// System properties of both.
+    /// System properties.
     pub properties: &'static [&'static str],
-    /// Lines of both configuration files.
+    /// Lines of `zoo.cfg`.
     pub lines: &'static [&'static str],
 }
 
-/// Sessions outlive the run, and no reaper comes by: what a server does of its own accord, each does in its own time.
+/// Makes sessions outlive the run, because each server would expire them at a different time.
 const LONG_SESSIONS: &[&str] = &["minSessionTimeout=120000", "maxSessionTimeout=600000"];
 
-/// No reaper comes by.
+/// Keeps the container and TTL reaper from running.
 const NO_REAPER: &str = "znode.container.checkIntervalMs=100000000";
 
 impl Profile {
-    /// With all that has to be switched on.
+    /// Optional features enabled: extended types, quotas and reconfig.
     pub const EXTENDED: Profile = Profile {
         name: "extended",
         properties: &[
@@ -34,10 +34,10 @@ impl Profile {
         lines: &["reconfigEnabled=true"],
     };
 
-    /// As a server is without a word.
+    /// The default configuration.
     pub const PLAIN: Profile = Profile { name: "plain", properties: &[NO_REAPER], lines: &[] };
 
-    /// Settings that change what clients see, one for each run.
+    /// Settings that change client-visible behavior. Each run uses one of them.
     pub const VARIANTS: &[Profile] = &[
         Profile {
             name: "no permission checks",
@@ -84,7 +84,7 @@ impl Profile {
         },
     ];
 
-    /// Where and how a server of this phase runs.
+    /// Returns the settings of a server with this profile in `folder`.
     #[must_use]
     pub fn settings(&self, folder: &Path) -> Settings {
         let digest = format!(

@@ -1,4 +1,4 @@
-//! Which operation can be answered with which error.
+//! The error codes that each operation can return.
 
 use wire::ErrorCode;
 
@@ -19,7 +19,7 @@ const RECONFIG_DISABLED: i32 = ErrorCode::ReconfigDisabled.code();
 const QUOTA_EXCEEDED: i32 = ErrorCode::QuotaExceeded.code();
 const INCONSISTENT: i32 = ErrorCode::RuntimeInconsistency.code();
 
-/// All that a create can meet.
+/// The possible results of a create.
 const CREATE: &[i32] = &[
     OK,
     MARSHALLING,
@@ -32,13 +32,13 @@ const CREATE: &[i32] = &[
     INVALID_ACL,
     QUOTA_EXCEEDED,
 ];
-/// All that a plain read can meet.
+/// The possible results of a simple read.
 const READ: &[i32] = &[OK, MARSHALLING, NO_NODE, NO_AUTH];
 
-/// For each row of the coverage table, the codes that a run has to meet.
+/// The codes that a run must produce for each row of the coverage table.
 ///
-/// Not here are those that one lone server cannot be brought to give (the leader's, the read-only server's), nor
-/// `SESSIONEXPIRED`, which comes only to requests that race with the end of their own session.
+/// The list omits codes that a standalone server cannot return (those of a leader or of read-only
+/// mode), and `SESSIONEXPIRED`, which occurs only when a request races with its own session's end.
 pub const REACHABLE: &[(&str, &[i32])] = &[
     ("Create", CREATE),
     ("Create2", CREATE),

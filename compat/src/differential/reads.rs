@@ -1,4 +1,4 @@
-//! Bodies of reads, and of what sets and removes watches.
+//! Generates the bodies of read and watch requests.
 
 use base::Zxid;
 use wire::{Buffer, MultiHeader, OpCode, PathRequest, Record as _, SetWatchesRequest, Text};
@@ -7,7 +7,7 @@ use super::generator::Generator;
 use crate::client::{encoded, watch_body};
 
 impl Generator {
-    /// The body of a read on a connection.
+    /// Generates the body of a read for `slot`.
     pub(super) fn read(&mut self, slot: usize, op: OpCode) -> Vec<u8> {
         match op {
             OpCode::Exists if self.draw.chance(3) => watch_body("/a/\0", true),
@@ -25,7 +25,7 @@ impl Generator {
                 let token: Buffer<'_> = self.draw.choose(&[None, Some(b""), Some(b"token")]);
                 encoded(&token)
             }
-            // What follows the header of others is ignored.
+            // The remaining operations ignore any bytes after the header.
             _ => self.draw.choose(&[vec![], vec![], vec![1, 2, 3]]),
         }
     }
@@ -36,7 +36,7 @@ impl Generator {
         let mut body = watch_body(&path, watch);
         if watch {
             self.record_watch(slot, path, kind);
-            // Anything but 0 is true.
+            // Any nonzero byte means true.
             if let Some(last) = body.last_mut() {
                 *last = self.draw.choose(&[1, 1, 1, 2, 0xff]);
             }
@@ -61,7 +61,7 @@ impl Generator {
             3..6 => Some("/".into()),
             _ => {
                 let mut path = self.target();
-                // A prefix need not end where a name ends.
+                // A prefix may end in the middle of a name.
                 if self.draw.chance(30) {
                     path.pop();
                 }
@@ -88,7 +88,7 @@ impl Generator {
         body
     }
 
-    /// checkWatches and removeWatches: a path and a number.
+    /// Generates a checkWatches or removeWatches body: a path and a watcher type.
     fn watch(&mut self, slot: usize, op: OpCode) -> Vec<u8> {
         let known = self.slots[slot].watches.len();
         let (path, mut kind) = if known > 0 && self.draw.chance(75) {
@@ -144,7 +144,7 @@ impl Generator {
     }
 }
 
-/// Numbers of checkWatches.
+/// Watcher types of checkWatches.
 const CHILDREN: i32 = 1;
 const DATA: i32 = 2;
 const PERSISTENT: i32 = 4;

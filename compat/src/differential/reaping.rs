@@ -1,7 +1,7 @@
-//! What servers do of their own accord: reap containers and nodes whose time is up, end sessions that fell silent.
+//! Compares timer-driven behavior: reaping of containers and TTL znodes, and session expiry.
 //!
-//! Each server does it in its own time, so a round has one thing only that will happen. Both are waited for, then all
-//! is compared as ever, zxids included.
+//! The timing differs between servers, so each scenario triggers only one such action. The test
+//! waits for both servers and then compares all responses, including zxids.
 
 use std::time::{Duration, Instant};
 
@@ -16,8 +16,8 @@ use super::transcript::{Observation, ObservationKind};
 use super::{Profile, ServerPair};
 use crate::client::{encoded, watch_body};
 
-/// Reapers that come by often, and sessions that may be short. Not too often for a busy machine: Java's reaper asks again
-/// for what it has not yet seen go, and each time takes a zxid.
+/// Frequent reaper runs and short sessions. The interval leaves room for a busy machine: Java's
+/// reaper repeats a delete that it has not yet seen applied, and each repeat uses a zxid.
 pub const PROFILE: Profile = Profile {
     name: "reaping",
     properties: &[
@@ -28,23 +28,21 @@ pub const PROFILE: Profile = Profile {
     lines: &["tickTime=200", "minSessionTimeout=400", "maxSessionTimeout=60000"],
 };
 
-/// How long a thing may take to happen.
+/// Time limit for an expected deletion.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// The pause between two looks.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// Long enough for several visits of the reaper.
 const SEVERAL_REAPER_RUNS: Duration = Duration::from_millis(1250);
 
-/// The connection that does.
+/// The slot that writes.
 const WRITER: usize = 0;
-/// The one that watches.
+/// The slot that watches.
 const WATCHER: usize = 1;
-/// The one whose session ends.
+/// The slot whose session expires.
 const EXPIRING: usize = 2;
 
-/// Long enough that nobody falls silent unasked on a busy machine.
+/// Long enough that the session does not expire early on a busy machine.
 const EXPIRING_TIMEOUT_MS: i32 = 2000;
-/// The same for nodes that have to live through a step or two.
+/// A TTL long enough for a znode to outlive a few steps.
 const TTL_MS: i64 = 3000;
 
 const CONTAINER: i32 = 4;
@@ -53,10 +51,10 @@ const TTL_SEQUENTIAL: i32 = 6;
 const PERSISTENT: i32 = 0;
 const EPHEMERAL: i32 = 1;
 
-/// Plays every round once. The answers that differ, if any do.
+/// Runs every scenario once. Returns the first responses that differ, if any.
 ///
 /// # Errors
-/// When a server cannot be reached, or does not do in time what it should.
+/// Returns an error if a server is unreachable or an expected deletion times out.
 pub fn run(pair: &mut ServerPair) -> Result<Option<StepResults>> {
     let mut reaping = Reaping { pair, last_xid: 0, differing: None };
     reaping.begin()?;
@@ -82,10 +80,10 @@ impl Reaping<'_> {
         for slot in [WRITER, WATCHER, SUPER] {
             self.connect(slot, 60_000)?;
         }
-        // Who looks whether nodes are gone may see all of them.
+        // The slot that polls for deletions must be able to read every znode.
         let credentials = auth("digest", SUPER_CREDENTIALS.as_bytes());
         self.play(&Step::Requests { slot: SUPER, requests: vec![credentials] })?;
-        // A recursive watch on everything: mode 1.
+        // Mode 1 is a persistent recursive watch.
         self.request(WATCHER, OpCode::AddWatch, path_and_int("/", 1))
     }
 
@@ -127,7 +125,7 @@ impl Reaping<'_> {
         self.create("/ttl", TTL, 60)?;
         self.compare_deletion(&["/ttl"])?;
         self.create("/ttl-", TTL_SEQUENTIAL, 1)?;
-        // The number follows from what was created under the root before: /c, /never, /a, /closed, /ttl.
+        // Five children of the root were created earlier: /c, /never, /a, /closed, /ttl.
         self.compare_deletion(&["/ttl-0000000005"])
     }
 
@@ -190,7 +188,8 @@ impl Reaping<'_> {
         self.play(&Step::Requests { slot, requests: vec![request] })
     }
 
-    /// Makes a move and compares its answers. Events that come of it are compared once all has come to rest.
+    /// Executes a step and compares its replies. Its events are compared when the connections are
+    /// drained.
     fn play(&mut self, step: &Step) -> Result<()> {
         let answers = self.pair.lockstep.play(step, false)?;
         ensure!(
@@ -211,7 +210,7 @@ impl Reaping<'_> {
         }
     }
 
-    /// Waits on both until nodes are gone, and compares what was seen meanwhile, and after.
+    /// Waits until both servers have deleted `paths`, and compares the events up to and after that.
     fn compare_deletion(&mut self, paths: &[&str]) -> Result<()> {
         let mut answers = StepResults {
             reference: wait_until_deleted(&mut self.pair.lockstep.reference, paths)?,
@@ -226,7 +225,7 @@ impl Reaping<'_> {
         Ok(())
     }
 
-    /// The mortal falls silent; waits until its nodes, and what they held, are gone.
+    /// Lets the `EXPIRING` session expire, and waits until `paths` are deleted.
     fn expire_session(&mut self, paths: &[&str]) -> Result<()> {
         self.pair.lockstep.reference.stop_pinging(EXPIRING);
         self.pair.lockstep.candidate.stop_pinging(EXPIRING);
@@ -240,7 +239,7 @@ impl Reaping<'_> {
     }
 }
 
-/// Looks until nodes are gone; hands back the events seen meanwhile.
+/// Polls until `paths` are deleted. Returns the events received meanwhile.
 fn wait_until_deleted(player: &mut ClientDriver, paths: &[&str]) -> Result<Vec<Observation>> {
     let deadline = Instant::now() + TIMEOUT;
     let mut seen = Vec::new();
@@ -254,7 +253,7 @@ fn wait_until_deleted(player: &mut ClientDriver, paths: &[&str]) -> Result<Vec<O
     }
     player.send_pings()?;
     player.receive_pings(&mut seen);
-    // How many signs of life there were is a matter of time.
+    // Drop the ping replies, whose number depends on timing.
     seen.retain(|observation| !matches!(observation.kind, ObservationKind::Other));
     seen.sort_by_key(|observation| observation.slot);
     Ok(seen)

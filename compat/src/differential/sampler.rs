@@ -1,4 +1,4 @@
-//! Random choices, all from one seed.
+//! Random choices derived from one seed.
 
 use base::Prng;
 
@@ -7,35 +7,35 @@ use base::Prng;
 pub struct Sampler(Prng);
 
 impl Sampler {
-    /// Choices that depend on `seed` alone.
+    /// Creates a sampler whose choices depend only on `seed`.
     #[must_use]
     pub fn new(seed: u64) -> Sampler {
         Sampler(Prng::new(seed))
     }
 
-    /// A number in `0..bound`.
+    /// Returns a number in `0..bound`.
     pub fn below(&mut self, bound: usize) -> usize {
         let bound = u64::try_from(bound).unwrap_or(u64::MAX);
         usize::try_from(self.0.below(bound)).unwrap_or(0)
     }
 
-    /// True in `percent` of 100 draws.
+    /// Returns true with a probability of `percent` in 100.
     pub fn chance(&mut self, percent: u64) -> bool {
         self.0.below(100) < percent
     }
 
-    /// One of `items`.
+    /// Returns one of `items`, chosen uniformly.
     ///
     /// # Panics
-    /// If there is none.
+    /// Panics if `items` is empty.
     pub fn choose<T: Clone>(&mut self, items: &[T]) -> T {
         items[self.below(items.len())].clone()
     }
 
-    /// One of `items`, each as likely as its weight says.
+    /// Returns one of `items`, with a probability proportional to its weight.
     ///
     /// # Panics
-    /// If all weights are zero.
+    /// Panics if all weights are zero.
     pub fn weighted<T: Copy>(&mut self, items: &[(u32, T)]) -> T {
         let total: u64 = items.iter().map(|(weight, _)| u64::from(*weight)).sum();
         let mut at = self.0.below(total);
@@ -48,7 +48,7 @@ impl Sampler {
         unreachable!("a draw lies below the sum of the weights")
     }
 
-    /// A node's data: mostly short, sometimes empty, null or long.
+    /// Returns znode data: usually short, sometimes empty, null or long.
     pub fn data(&mut self) -> Option<Vec<u8>> {
         let len = match self.below(100) {
             0..5 => return None,
@@ -59,7 +59,7 @@ impl Sampler {
         Some((0..len).map(|_| self.choose(b"abcdefgh\0\xff")).collect())
     }
 
-    /// The front of `body`, too short to be whole, or the body with a length in it that cannot be.
+    /// Returns `body` truncated, or with an invalid length in its first four bytes.
     pub fn corrupt(&mut self, body: &[u8]) -> Vec<u8> {
         let mut body = body.to_vec();
         if body.len() >= 4 && self.chance(35) {

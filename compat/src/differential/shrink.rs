@@ -1,4 +1,4 @@
-//! Cuts a run that shows a difference down to the steps that it needs.
+//! Minimizes a failing run to the steps that reproduce the difference (delta debugging).
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -11,23 +11,24 @@ use super::step::{Request, Step};
 use super::{Profile, ServerPair};
 use crate::client;
 
-/// The shortest run that was found, and what it shows.
+/// The shortest failing run found.
 #[derive(Debug)]
 pub struct Shrunk {
-    /// What has to be done.
+    /// The steps of the run.
     pub steps: Vec<Step>,
-    /// What is answered to the last step; `None` if the difference did not come again.
+    /// The responses to the last step, or `None` if the difference did not reproduce.
     pub answers: Option<StepResults>,
-    /// How often fresh servers were tried.
+    /// Number of attempts, each on fresh servers.
     pub attempts: usize,
 }
 
-/// Shortens `steps`, whose last one shows a difference, for as long as `budget` allows.
+/// Minimizes `steps`, whose last step shows a difference, until `budget` is spent.
 ///
-/// Each attempt makes the moves on fresh servers. Chunks are left out, ever smaller ones, then single requests.
+/// Each attempt runs on fresh servers. Ever smaller chunks of steps are removed, then single
+/// requests.
 ///
 /// # Errors
-/// When servers do not start.
+/// Returns an error if the servers fail to start.
 pub fn shrink(profile: &Profile, steps: &[Step], budget: Duration) -> Result<Shrunk> {
     let deadline = Instant::now() + budget;
     let mut best = Shrunk { steps: steps.to_vec(), answers: None, attempts: 0 };
@@ -51,8 +52,8 @@ pub fn shrink(profile: &Profile, steps: &[Step], budget: Duration) -> Result<Shr
     Ok(best)
 }
 
-/// The steps that give connections their sessions and identities, and those requests that name a node of the last
-/// step, or one above it.
+/// Keeps the steps that set up sessions and authentication, and the requests that name a znode of
+/// the last step or an ancestor of one.
 fn related(steps: &[Step]) -> Vec<Step> {
     let names: BTreeSet<Vec<u8>> = steps
         .iter()
@@ -62,7 +63,7 @@ fn related(steps: &[Step]) -> Vec<Step> {
         .flat_map(|request| paths(&request.body))
         .flat_map(|path| ancestors(&path))
         .collect();
-    // What one quota counts, all below it has changed.
+    // Quota usage depends on every write in the subtree.
     let is_counted = |name: &[u8]| [QUOTAS, b"/q"].iter().any(|top| name[4..].starts_with(top));
     let names = if names.iter().any(|name| is_counted(name)) {
         BTreeSet::from([b"/q".to_vec(), QUOTAS.to_vec()])
@@ -92,10 +93,10 @@ fn related(steps: &[Step]) -> Vec<Step> {
     before.iter().filter_map(keep).chain(last).collect()
 }
 
-/// Where the quotas of the generator are.
+/// The root of the generator's quota znodes.
 const QUOTAS: &[u8] = b"/zookeeper/quota/q";
 
-/// The strings in a request that are paths, found by their shape.
+/// Finds the length-prefixed strings in a request body that start with a slash.
 fn paths(body: &[u8]) -> Vec<Vec<u8>> {
     (0..body.len())
         .filter_map(|at| {
@@ -107,13 +108,13 @@ fn paths(body: &[u8]) -> Vec<Vec<u8>> {
         .collect()
 }
 
-/// A path and all above it but the root, with their lengths in front, as they stand in requests.
+/// Returns a path and its ancestors except the root, length-prefixed as in requests.
 fn ancestors(path: &[u8]) -> Vec<Vec<u8>> {
     let ends = (1..=path.len()).filter(|end| matches!(path.get(*end), None | Some(b'/')));
     ends.map(|end| client::encoded(&Some(&path[..end]))).collect()
 }
 
-/// The steps from `from` on, after those that give the connections their sessions.
+/// Returns the steps from `from` on, preceded by the steps that set up each slot's session.
 fn with_session_setup(steps: &[Step], from: usize) -> Vec<Step> {
     let (before, after) = steps.split_at(from);
     let mut short: Vec<Step> = Vec::new();
@@ -121,7 +122,7 @@ fn with_session_setup(steps: &[Step], from: usize) -> Vec<Step> {
         let first = before
             .iter()
             .position(|step| step.slot() == slot && matches!(step, Step::Connect { .. }));
-        // The step after it, on the same connection, proves who the client is.
+        // The slot's next step authenticates it.
         let beginning = first
             .into_iter()
             .flat_map(|first| before[first..].iter().filter(|step| step.slot() == slot).take(2));
@@ -132,7 +133,8 @@ fn with_session_setup(steps: &[Step], from: usize) -> Vec<Step> {
 }
 
 impl Shrunk {
-    /// Tries a shorter run and takes it if it shows a difference, up to where it does.
+    /// Runs `steps`. If the servers differ, keeps the steps up to the first difference and returns
+    /// true.
     fn try_steps(&mut self, profile: &Profile, steps: Vec<Step>) -> Result<bool> {
         self.attempts += 1;
         let mut pair = ServerPair::start(profile)?;

@@ -1,96 +1,97 @@
-//! What is done to both servers, in full: a run can be repeated, and shortened, from its steps alone.
+//! The steps of a run, which contain everything needed to replay or minimize it.
 
 use std::fmt;
 
 use base::Zxid;
 use wire::{Limits, OpCode, ReadRequest, ReplyHeader, WriteRequest};
 
-/// One move. Both servers make it, and all that it causes is awaited before the next.
+/// One client action. It completes on both servers before the next step starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Requests sent in one go on one connection.
+    /// Pipelined requests on one connection.
     Requests {
-        /// The connection.
+        /// The connection's index.
         slot: usize,
-        /// What is sent.
+        /// The requests, in order.
         requests: Vec<Request>,
     },
     /// A handshake.
     Connect {
-        /// The connection to be.
+        /// The connection's index.
         slot: usize,
-        /// What is asked for.
+        /// The kind of handshake.
         how: Handshake,
     },
-    /// The client hangs up and leaves its session behind.
+    /// The client disconnects without closing its session.
     Disconnect {
-        /// The connection.
+        /// The connection's index.
         slot: usize,
     },
-    /// Bytes that are no request; the server is expected to hang up.
+    /// Bytes that are not a valid request. The server must disconnect.
     Garbage {
-        /// The connection.
+        /// The connection's index.
         slot: usize,
-        /// What is sent.
+        /// The bytes to send.
         bytes: Vec<u8>,
     },
 }
 
-/// A way to begin.
+/// A kind of connect request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Handshake {
-    /// A new session.
+    /// Opens a new session.
     New {
-        /// The timeout asked for, in milliseconds.
+        /// The requested timeout, in milliseconds.
         timeout_ms: i32,
-        /// The last byte, which old clients leave out.
+        /// The trailing read-only flag, which old clients omit.
         read_only: Option<bool>,
         /// Whether the password is null instead of zeros.
         null_password: bool,
     },
-    /// The session that the slot has, its connection gone before.
+    /// Resumes the slot's session after its connection was closed.
     Reconnect {
-        /// The timeout asked for, in milliseconds.
+        /// The requested timeout, in milliseconds.
         timeout_ms: i32,
     },
-    /// The session that the slot has, while its connection is alive.
+    /// Resumes the slot's session while its old connection is still open.
     TakeOver,
-    /// The session that the slot has, with a wrong password. Its connection is gone before: where it lives, Apache
-    /// ZooKeeper cuts it before it looks at the password.
+    /// Resumes the slot's session with a wrong password. The old connection is closed first,
+    /// because Apache ZooKeeper would close it before checking the password.
     WrongPassword,
-    /// A session that never was. The slot keeps its connection, as with all that follow.
+    /// Resumes a session that never existed. With this variant and the following ones, the slot
+    /// keeps its connection.
     UnknownSession,
-    /// A client that has seen more than the server.
+    /// Claims a last seen zxid that is ahead of the server.
     SeenZxid(Zxid),
-    /// A first frame that is no handshake.
+    /// Sends a first frame that is not a connect request.
     Malformed(Vec<u8>),
 }
 
-/// A request as it is sent.
+/// A raw request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// Its number on the connection, or one of the special ones.
+    /// The request's xid, which may be a reserved value.
     pub xid: i32,
-    /// An [`OpCode`], or not.
+    /// An [`OpCode`] or an invalid value.
     pub op: i32,
-    /// What follows the header.
+    /// The bytes after the header.
     pub body: Vec<u8>,
 }
 
 impl Request {
-    /// The xid that the reply bears.
+    /// Returns the xid that the reply carries.
     #[must_use]
     pub fn reply_xid(&self) -> i32 {
         if self.op == OpCode::Ping.code() { ReplyHeader::PING_XID } else { self.xid }
     }
 
-    /// The operation, if it is one that clients may send.
+    /// Returns the operation, if clients may send it.
     #[must_use]
     pub fn known_op(&self) -> Option<OpCode> {
         OpCode::from_code(self.op).filter(|op| op.is_client_request())
     }
 
-    /// Whether the server hangs up once it has answered with `err`.
+    /// Returns true if the server disconnects after replying with `err`.
     #[must_use]
     pub fn ends_connection(&self, err: i32) -> bool {
         match self.known_op() {
@@ -103,7 +104,7 @@ impl Request {
 }
 
 impl Step {
-    /// The connection that acts.
+    /// Returns the index of the step's connection.
     #[must_use]
     pub fn slot(&self) -> usize {
         match self {
@@ -114,7 +115,7 @@ impl Step {
         }
     }
 
-    /// How many requests it sends.
+    /// Returns the requests that the step sends.
     #[must_use]
     pub fn requests(&self) -> &[Request] {
         match self {
@@ -155,7 +156,7 @@ impl fmt::Display for Request {
 }
 
 impl Request {
-    /// The body in words where it has a meaning, else in hexadecimal digits.
+    /// Formats the decoded body, or its raw bytes if it cannot be decoded.
     fn decoded(&self) -> String {
         let limits = Limits::default();
         let Some(op) = OpCode::from_code(self.op) else {
@@ -171,7 +172,7 @@ impl Request {
     }
 }
 
-/// Lists of bytes in debugging output, as text.
+/// Rewrites the byte lists in `Debug` output as escaped strings.
 fn as_text(words: &str) -> String {
     let mut text = String::new();
     let mut rest = words;

@@ -1,5 +1,6 @@
-//! What a server said, in words that are equal where two servers behave alike: sessions by their order, times away,
-//! sets sorted.
+//! Formats responses as normalized text that is equal when two servers behave alike.
+//!
+//! Sessions are numbered in order of creation, timestamps are masked, and sets are sorted.
 
 use std::fmt::Write as _;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -12,52 +13,52 @@ use wire::{
 
 use crate::client::{self, Frame, reader};
 
-/// Data longer than this is told by its length and a sum.
+/// Longer data is shown as its length and a hash.
 const SHOWN_BYTES: usize = 48;
-/// How long a run may last: times of nodes lie between its start and this, in milliseconds.
+/// Maximum duration of a run, in milliseconds. Timestamps in this window are masked.
 const RUN_MS_MAX: i64 = 24 * 3600 * 1000;
-/// How far the clocks of the servers' threads may be behind ours.
+/// How far a server's clock may lag the test's clock, in milliseconds.
 const CLOCK_SLACK_MS: i64 = 10_000;
 
-/// Something that a server said or did.
+/// A response or disconnect observed on a connection.
 #[derive(Clone, Debug)]
 pub struct Observation {
-    /// The connection on which it was seen.
+    /// The connection's index.
     pub slot: usize,
-    /// What is compared.
+    /// The normalized text that is compared.
     pub text: String,
-    /// What is made of it.
+    /// The structured form.
     pub kind: ObservationKind,
 }
 
-/// The parts of what was seen that generator and coverage go by.
+/// The details of an observation that the generator and the coverage counts use.
 #[derive(Clone, Debug)]
 pub enum ObservationKind {
-    /// The answer to a request of the step.
+    /// The reply to a request of the step.
     Reply {
-        /// Its place within the step.
+        /// The request's index in the step.
         request: usize,
-        /// The state it shows.
+        /// The zxid in the reply header.
         zxid: Zxid,
         /// The error code.
         err: i32,
-        /// What follows the header.
+        /// The bytes after the header.
         body: Vec<u8>,
     },
-    /// A notification, and the transaction that caused it.
+    /// A notification, with the zxid of the transaction that triggered it.
     Event(Zxid),
-    /// A handshake that gave a session.
+    /// A successful handshake.
     Connected,
-    /// The end of the connection.
+    /// The server closed the connection.
     Closed,
     /// Anything else.
     Other,
 }
 
-/// What one server's answers have to be seen against.
+/// Per-server state for normalizing responses.
 #[derive(Debug)]
 pub struct Context {
-    /// The sessions in the order in which they were given.
+    /// The sessions in order of creation.
     pub sessions: Vec<SessionId>,
     started_ms: i64,
 }
@@ -74,7 +75,7 @@ impl Default for Context {
 }
 
 impl Context {
-    /// The place of a session in the order, which a new one is added to.
+    /// Returns a session's index, registering the session if it is new.
     pub fn session_index(&mut self, session: SessionId) -> usize {
         if let Some(index) = self.sessions.iter().position(|known| *known == session) {
             return index;
@@ -83,7 +84,7 @@ impl Context {
         self.sessions.len() - 1
     }
 
-    /// A handshake's answer.
+    /// Formats a handshake response.
     pub fn format_handshake(&mut self, answer: Option<&ConnectResponse>) -> String {
         let Some(answer) = answer else {
             return "hung up at the handshake".into();
@@ -100,7 +101,7 @@ impl Context {
         format!("session {index} of server {server}, password={password} {end}")
     }
 
-    /// A notification.
+    /// Formats a notification.
     #[must_use]
     pub fn format_event(&self, frame: &Frame) -> String {
         let header = frame.header;
@@ -117,7 +118,7 @@ impl Context {
         }
     }
 
-    /// The answer to an operation.
+    /// Formats the reply to operation `op`.
     #[must_use]
     pub fn format_reply(&self, op: i32, frame: &Frame) -> String {
         let header = frame.header;
@@ -133,7 +134,7 @@ impl Context {
         let decoded = formatter.body(op);
         let rest = formatter.input.rest();
         if decoded.is_err() || !rest.is_empty() {
-            // With an error there is no body, and whatever else is there is shown as it is.
+            // An error reply has no body. Any unexpected bytes are shown raw.
             if !(frame.body.is_empty() && header.err != 0) {
                 let _ = write!(text, " and bytes {:02x?}", frame.body);
             }
@@ -141,7 +142,7 @@ impl Context {
         as_java_writes(&text)
     }
 
-    /// A node as a client sees it.
+    /// Formats a znode's data, ACL and stat.
     #[must_use]
     pub fn format_node(&self, node: &super::tree::ObservedNode) -> String {
         format!("data={}{}{}", node.data, node.acl, self.stat(&node.stat))
@@ -175,7 +176,8 @@ impl Context {
     }
 }
 
-/// Java's writer spoils characters beyond the 16-bit ones, ours does not (C-038).
+/// Mangles characters outside the Basic Multilingual Plane as Java's writer does. Rookeeper
+/// preserves them (C-038).
 fn as_java_writes(text: &str) -> String {
     let mangle = |c: char| if c > '\u{ffff}' { "\u{fffd}\u{fffd}".into() } else { c.to_string() };
     text.chars().map(mangle).collect()
@@ -191,7 +193,7 @@ fn event_name(kind: i32) -> String {
     }
 }
 
-/// Bytes in a line.
+/// Formats znode data on one line.
 #[must_use]
 pub fn data(data: Buffer<'_>) -> String {
     match data {
@@ -212,7 +214,8 @@ fn sorted(names: Vec<Text<'_>>) -> String {
     format!(" {names:?}")
 }
 
-/// An ACL in its order. Only what `auth` stands for has none: identities with equal permissions.
+/// Formats an ACL in order. Adjacent entries with equal scheme and permissions are sorted, because
+/// `auth` expands in unspecified order.
 #[must_use]
 pub fn acl(list: &[Acl<'_>]) -> String {
     let mut list: Vec<&Acl<'_>> = list.iter().collect();
@@ -225,7 +228,7 @@ pub fn acl(list: &[Acl<'_>]) -> String {
     format!(" acl={:?}", entries.collect::<Vec<_>>())
 }
 
-/// Reads a reply's body and appends its words.
+/// Decodes a reply body and appends it as text.
 struct ReplyFormatter<'a> {
     context: &'a Context,
     input: Reader<'a>,

@@ -1,4 +1,4 @@
-//! A whole tree, read through a client.
+//! Reads and compares whole trees through a client session.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,24 +10,24 @@ use super::generator::SUPER_CREDENTIALS;
 use super::transcript::{acl as told_acl, data};
 use crate::client::{Session, encoded, reader};
 
-/// A node as a client sees it.
+/// A znode as a client sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObservedNode {
-    /// Its data, as told in transcripts.
+    /// The data, in transcript format.
     pub data: String,
-    /// Its ACL, as told in transcripts.
+    /// The ACL, in transcript format.
     pub acl: String,
-    /// Its stat.
+    /// The stat.
     pub stat: Stat,
 }
 
-/// Reads every node of a server.
+/// Reads every znode of a server.
 ///
 /// # Errors
-/// When a node does not answer.
+/// Returns an error if a read fails.
 pub fn read(address: SocketAddr) -> Result<BTreeMap<String, ObservedNode>> {
     let mut session = Session::open(address, 60_000)?;
-    // Where nobody can prove anything, nothing is checked either.
+    // The profile that disables digest authentication also skips ACL checks.
     if session.auth_digest(SUPER_CREDENTIALS).is_err() {
         session = Session::open(address, 60_000)?;
     }
@@ -58,7 +58,7 @@ fn node(session: &mut Session, path: &str) -> Result<ObservedNode> {
     Ok(ObservedNode { data: data(bytes), acl: told_acl(&acl), stat })
 }
 
-/// Where two trees differ, up to the first few places.
+/// Returns the first few differences between two trees.
 #[must_use]
 pub fn differences<'a>(
     expected: &'a BTreeMap<String, ObservedNode>,

@@ -1,4 +1,4 @@
-//! Bodies of writes.
+//! Generates the bodies of write requests.
 
 use wire::{
     Acl, CheckVersionRequest, CreateRequest, DeleteRequest, Id, MultiHeader, OpCode, PathRequest,
@@ -11,9 +11,9 @@ use crate::client::encoded;
 const ALICE: &str = "alice:aYXlLOpEooaV1cRAvUL1fp9Qt7E=";
 const BOB: &str = "bob:fyVmFCwVbTJYrznoSu1koqYEYF0=";
 
-/// Names of nodes: plain ones, and valid ones that look odd.
+/// Valid znode names, both plain and unusual.
 const NAMES: [&str; 12] = ["a", "b", "c", "d", "e", "f", "g", "é", "x y", "...", ".a", "\u{a0}"];
-/// Paths that are not valid, each in its own way.
+/// Paths that are each invalid in a different way.
 const INVALID_PATHS: [&str; 14] = [
     "",
     "a",
@@ -30,10 +30,10 @@ const INVALID_PATHS: [&str; 14] = [
     "/\u{7f}b",
     "/😀",
 ];
-/// Nodes that every server has.
+/// System znodes.
 const SYSTEM_PATHS: [&str; 5] =
     ["/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config", "/zookeeper/quota/q"];
-/// Limits that quotas are set to.
+/// Values for quota limits.
 const LIMITS: [&str; 8] = [
     "count=-1,bytes=-1=;countHardLimit=3",
     "count=-1,bytes=-1=;byteHardLimit=30",
@@ -46,12 +46,13 @@ const LIMITS: [&str; 8] = [
 ];
 
 impl Generator {
-    /// The body of a write.
+    /// Generates the body of a write.
     pub(super) fn write(&mut self, op: OpCode) -> Vec<u8> {
         match op {
             OpCode::Multi => self.multi(),
             OpCode::DeleteContainer => {
-                // Java checks no ACL here and ours does (C-049), so the parent must be open.
+                // Java checks no ACL here and Rookeeper does (C-049), so the parent's ACL must be
+                // open.
                 let path = self.delete_target();
                 let is_open = self.model.has_open_parent(&path);
                 encoded(&PathRequest { path: if is_open { path } else { "/none/a".into() }.into() })
@@ -72,7 +73,7 @@ impl Generator {
         }
     }
 
-    /// Appends the body of a write that may stand within a multi.
+    /// Appends the body of a write that a multi may contain.
     fn simple(&mut self, op: OpCode, body: &mut Vec<u8>) {
         match op {
             OpCode::Delete => {
@@ -109,11 +110,12 @@ impl Generator {
         let (mut flags, ttl_ms) = self.mode(op);
         let mut path = self.create_target();
         if path.starts_with("/zookeeper/") && matches!(flags, 1 | 3) {
-            // A session's nodes go in no order: whether others still count when the limit goes would be chance.
+            // Ephemerals are deleted in unspecified order, so an ephemeral quota znode would make
+            // the usage counts nondeterministic.
             flags -= 1;
         }
         if matches!(flags, 2 | 3 | 6) && self.draw.chance(30) {
-            // A name that is nothing but its number.
+            // A name that consists only of the sequence number.
             path.truncate(path.rfind('/').map_or(0, |slash| slash + 1));
         }
         let data = self.data_for(&path);
@@ -135,7 +137,7 @@ impl Generator {
         let mut body = Vec::new();
         for _ in 0..self.draw.below(5) {
             let op = self.draw.weighted(WITHIN);
-            // Now and then what may not stand there.
+            // Occasionally use an opcode that a multi may not contain.
             let number = if self.draw.chance(2) {
                 self.draw.choose(&[3, 4, 7, 14, 20, 0, 99])
             } else {
@@ -164,7 +166,7 @@ impl Generator {
         })
     }
 
-    /// A node to look at or change: mostly one that exists.
+    /// Picks a path to read or modify, usually an existing one.
     pub(super) fn target(&mut self) -> String {
         let draw = &mut self.draw;
         let found = match draw.below(100) {
@@ -179,7 +181,7 @@ impl Generator {
         found.unwrap_or("/none").into()
     }
 
-    /// A node to delete: mostly one that can be.
+    /// Picks a path to delete, usually a deletable one.
     fn delete_target(&mut self) -> String {
         let draw = &mut self.draw;
         let found = match draw.below(100) {
@@ -198,7 +200,7 @@ impl Generator {
         found.unwrap_or("/none").into()
     }
 
-    /// The name of a node to create: mostly one that can be.
+    /// Picks a path to create, usually a valid one.
     fn create_target(&mut self) -> String {
         const DEPTH_MAX: usize = 5;
         let name = self.name();
@@ -228,7 +230,7 @@ impl Generator {
         if self.draw.chance(60) { format!("{name}{}", self.draw.below(40)) } else { name.into() }
     }
 
-    /// A path at which there is nothing, as far as is known.
+    /// Returns a path that does not exist in the model.
     fn absent(&mut self) -> String {
         let parent = self.model.any(&mut self.draw).unwrap_or_default();
         format!("{parent}/none")
@@ -243,7 +245,7 @@ impl Generator {
         }
     }
 
-    /// Data that its place can bear: quota nodes hold text that is parsed.
+    /// Generates data that is valid for `path`: the server parses the data of quota znodes.
     fn data_for(&mut self, path: &str) -> Option<Vec<u8>> {
         if path.ends_with("zookeeper_limits") {
             Some(self.draw.choose(&LIMITS).into())
@@ -254,7 +256,7 @@ impl Generator {
         }
     }
 
-    /// Flags and time to live of a create.
+    /// Generates the flags and TTL of a create.
     fn mode(&mut self, op: OpCode) -> (i32, i64) {
         const FLAGS: &[(u32, i32)] = &[
             (44, 0),
@@ -277,7 +279,8 @@ impl Generator {
                     self.draw.choose(&[5, 6]),
                     self.draw.choose(&[0, -1, 0x100_0000_0000, i64::MIN, i64::MAX]),
                 ),
-                // With a negative ttl Apache ZooKeeper would accept these and then stop at them for ever.
+                // With a negative TTL, Apache ZooKeeper would accept these flags and then crash on
+                // every replay.
                 90..95 => (self.draw.choose(&[0, 1, 2, 3, 4]), self.draw.choose(&TTLS_MS)),
                 _ => (self.draw.choose(&[7, -1]), 1000),
             },
@@ -285,7 +288,7 @@ impl Generator {
         }
     }
 
-    /// Folders with quotas stay open, or their limits would seldom be met.
+    /// Generates an ACL. Subtrees with quotas stay open, or their limits would rarely be reached.
     fn acl_for(&mut self, path: &str) -> Option<Vec<Acl<'static>>> {
         if path.starts_with("/q") { Some(vec![Acl::world(Perms::ALL)]) } else { self.acl() }
     }
@@ -325,10 +328,10 @@ impl Generator {
     }
 }
 
-/// Times to live, in milliseconds: far longer than a run.
+/// TTLs in milliseconds, all far longer than a run.
 const TTLS_MS: [i64; 3] = [10_000_000, 0xff_ffff_ffff, 86_400_000];
 
-/// The body of a create of a plain node open to all.
+/// Encodes the body of a create of a persistent znode with an open ACL.
 pub(super) fn open_create(path: &str, data: &[u8]) -> Vec<u8> {
     crate::client::create_body(path, Some(data), wire::CreateMode::Persistent)
 }

@@ -1,4 +1,4 @@
-//! What a worker does next, drawn from a seed.
+//! Generates a worker's writes from a seed.
 
 use base::Prng;
 use wire::CreateMode;
@@ -9,9 +9,9 @@ use crate::Release;
 
 /// Subtrees larger than this shrink rather than grow.
 const NODES_MAX: usize = 40;
-/// Nodes this deep below the root, counted in slashes, get no children.
+/// Znodes with this many slashes in their path get no children.
 const SLASHES_MAX: usize = 5;
-/// A session ends about every so many writes.
+/// Average number of writes between session closes.
 const CLOSE_EVERY: u64 = 400;
 
 const MODES: [CreateMode; 8] = [
@@ -25,22 +25,22 @@ const MODES: [CreateMode; 8] = [
     CreateMode::PersistentSequentialWithTtl,
 ];
 
-/// Draws writes.
+/// Generates random writes.
 #[derive(Clone, Debug)]
 pub struct WriteGenerator {
     prng: Prng,
-    /// The release of Apache's that may lead; its faults are left alone.
+    /// The oldest Apache release that may lead. Its known bugs are avoided.
     pub java: Option<Release>,
 }
 
 impl WriteGenerator {
-    /// Writes that depend on `seed`, and on the state that they meet.
+    /// Creates a generator whose writes depend only on `seed` and the subtree's state.
     #[must_use]
     pub fn new(seed: u64) -> WriteGenerator {
         WriteGenerator { prng: Prng::new(seed), java: None }
     }
 
-    /// The next write, most likely one that succeeds on `subtree`.
+    /// Returns the next write, which usually succeeds on `subtree`.
     pub fn draw(&mut self, subtree: &Subtree, ordinal: Ordinal) -> Write {
         if self.prng.one_in(CLOSE_EVERY) {
             return Write::Close;
@@ -80,19 +80,20 @@ impl WriteGenerator {
         }
     }
 
-    /// Within a multi, creates that need an operation of their own are left out.
+    /// Generates a create. Inside a multi, modes that need their own opcode are omitted.
     fn create(&mut self, subtree: &Subtree, ordinal: Ordinal, any_mode: bool) -> Write {
         let (parent, _) = self.node(subtree);
         let shallow = parent.matches('/').count() < SLASHES_MAX;
         let modes = if any_mode { &MODES[..] } else { &MODES[..5] };
         let mode = modes[self.below(modes.len())];
-        // Until Java's leader has applied the end of a session, it counts its znodes among the children: here those of the root, which nobody deletes.
+        // A Java leader counts a closed session's ephemerals as children until it has applied the
+        // close. So create them under the root, which is never deleted.
         let miscounted = self.java.is_some() && mode.is_ephemeral();
         let parent = if shallow && !miscounted { parent } else { self.root(subtree) };
         let name = if mode.is_sequential() { "q-" } else { ["a", "b", "c", "d"][self.below(4)] };
         let data = self.data(ordinal);
         let path = format!("{parent}/{name}");
-        // Servers before 3.7 log a create2 in a multi, and cannot read it (ZOOKEEPER-4026).
+        // Servers before 3.7 log a create2 in a multi but cannot read it back (ZOOKEEPER-4026).
         let readable = any_mode || self.java.is_none_or(|release| release >= Release::V3_7);
         let stat = self.prng.one_in(2) && readable;
         Write::Create { path, data, acl: self.below(ACLS), mode, stat }
@@ -103,7 +104,7 @@ impl WriteGenerator {
         let below: Vec<_> = leaves.filter(|(path, _)| path.matches('/').count() > 1).collect();
         if below.is_empty() || self.prng.one_in(10) {
             let (path, _) = self.node(subtree);
-            // A root is never deleted, whatever else is in the same multi: no data ever has that version.
+            // The root must survive any multi, so use a version that it never has.
             let version = if path.matches('/').count() > 1 { -1 } else { i32::MAX };
             return Write::Delete { path, version };
         }
@@ -121,7 +122,7 @@ impl WriteGenerator {
         subtree.nodes.keys().next().cloned().unwrap_or_default()
     }
 
-    /// The version that a node has, or any, or now and then a wrong one.
+    /// Returns the actual version, -1 (any), or occasionally a wrong version.
     fn version(&mut self, actual: i32) -> i32 {
         match self.below(16) {
             0 => actual + 1,
@@ -130,7 +131,7 @@ impl WriteGenerator {
         }
     }
 
-    /// Data that no other write of the worker has.
+    /// Returns data that is unique among the worker's writes.
     fn data(&mut self, ordinal: Ordinal) -> Vec<u8> {
         let filler = match self.below(20) {
             0 => self.below(4000),

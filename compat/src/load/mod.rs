@@ -1,8 +1,8 @@
-//! Load whose every effect is known, so that a crash has nothing to hide behind.
+//! A write workload whose effects are fully predictable, for verifying the state after a crash.
 //!
-//! Many [`Worker`]s write with many requests under way each, all kinds of them, every worker below a root of its own.
-//! Whatever becomes of the server, each subtree must then be exactly what it was behind one of its worker's writes,
-//! not before the last that was acknowledged: nothing lost, nothing twice, nothing in part, nothing out of order.
+//! Each [`Worker`] pipelines writes of every kind below its own root. After any failure, each
+//! subtree must equal the result of a prefix of its worker's writes that includes all acknowledged
+//! ones. So no write is lost, duplicated, partially applied or reordered.
 
 mod generator;
 pub mod observed;
@@ -25,8 +25,8 @@ use base::Zxid;
 pub use observed::{ObservedNode, ObservedTree};
 pub use worker::{DEPTH, Worker};
 
-/// A server that takes all of the load and does nothing of its own accord: no session expires, nothing is reaped.
-/// Snapshots and new log files come often.
+/// Returns settings for this workload: no session expiry, no reaping, and frequent snapshots and
+/// log rolls.
 #[must_use]
 pub fn settings(folder: &Path) -> Settings {
     Settings::new(folder)
@@ -37,19 +37,19 @@ pub fn settings(folder: &Path) -> Settings {
         .property("znode.container.checkIntervalMs=100000000")
 }
 
-/// How long a burst may take to be answered.
+/// Time limit for a burst to reach its goal.
 const BURST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How a burst ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BurstEnd {
-    /// The workers wait for all answers and stay connected.
+    /// The workers wait for all replies and stay connected.
     Drained,
-    /// The server goes while requests are under way.
+    /// The workers lose their connections with requests in flight.
     Interrupted,
 }
 
-/// What a burst came to.
+/// The result of a burst.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Burst {
     /// Writes acknowledged.
@@ -58,7 +58,7 @@ pub struct Burst {
     pub outstanding: usize,
 }
 
-/// What the workers of a burst are told, and tell.
+/// State shared by the workers of a burst.
 #[derive(Debug)]
 pub struct Control {
     goal: usize,
@@ -71,7 +71,7 @@ pub struct Control {
 impl Control {
     fn acknowledge(&self) {
         if self.acknowledged.fetch_add(1, Ordering::Relaxed) + 1 == self.goal {
-            // Nobody listens any more where another worker has failed.
+            // The receiver may be gone if another worker has failed.
             let _ = self.reached.send(Ok(()));
         }
     }
@@ -85,23 +85,23 @@ impl Control {
     }
 }
 
-/// All workers.
+/// A workload made of several workers.
 #[derive(Debug)]
 pub struct Load {
     workers: Vec<Worker>,
 }
 
 impl Load {
-    /// Workers with sessions and roots on a server, and nothing sent yet.
+    /// Creates the workers, each with a session and a root znode.
     ///
     /// # Errors
-    /// When a worker cannot begin.
+    /// Returns an error if a worker's setup fails.
     pub fn new(address: SocketAddr, workers: u64, seed: u64) -> Result<Load> {
         let begin = |n| Worker::new(address, format!("/w{n:02}"), seed ^ (n << 48));
         Ok(Load { workers: (0..workers).map(begin).collect::<Result<_>>()? })
     }
 
-    /// For an ensemble that any of these may lead.
+    /// Avoids the known bugs of any of `kinds` that may become the leader.
     #[must_use]
     pub fn led_by(mut self, kinds: &[Kind]) -> Load {
         let releases = kinds.iter().filter_map(|kind| match kind {
@@ -115,10 +115,11 @@ impl Load {
         self
     }
 
-    /// Writes until `goal` writes are acknowledged, then has `end` end it, which for [`End::Cut`] ends the server.
+    /// Writes until `goal` writes are acknowledged, then calls `end`. With
+    /// [`BurstEnd::Interrupted`], `end` must cause the workers to be disconnected.
     ///
     /// # Errors
-    /// When an answer is wrong or does not come, or `end` fails.
+    /// Returns an error if a reply is wrong or missing, or if `end` fails.
     pub fn burst(
         &mut self,
         address: SocketAddr,
@@ -138,7 +139,8 @@ impl Load {
         let outcome = thread::scope(|scope| {
             for worker in &mut self.workers {
                 scope.spawn(move || {
-                    // The first word is what counts; a goal that was reached has been told.
+                    // The first message ends the wait. If the goal was reached, that message was
+                    // sent earlier.
                     let _ = control.reached.send(worker.run(address, control));
                 });
             }
@@ -160,10 +162,10 @@ impl Load {
         })
     }
 
-    /// Sees that a tree is what the writes must have left, and comes to know what became of those under way.
+    /// Checks `tree` against the writes, and determines which unacknowledged writes took effect.
     ///
     /// # Errors
-    /// Where it is not, in detail.
+    /// Returns a detailed error if the tree does not match.
     pub fn verify(&mut self, tree: &ObservedTree) -> Result<()> {
         self.workers.iter_mut().try_for_each(|worker| worker.verify(tree))?;
         let roots: BTreeSet<&str> = self.workers.iter().map(Worker::root).collect();
@@ -176,7 +178,7 @@ impl Load {
         self.assert_unique_zxids()
     }
 
-    /// No two writes are the same transaction.
+    /// Checks that no two writes have the same zxid.
     fn assert_unique_zxids(&self) -> Result<()> {
         let mut zxids: Vec<Zxid> = self.workers.iter().flat_map(Worker::zxids).collect();
         zxids.sort_unstable();
@@ -185,15 +187,15 @@ impl Load {
         Ok(())
     }
 
-    /// Comes back to a server that was started again, each worker in its old session.
+    /// Reconnects each worker to its old session.
     ///
     /// # Errors
-    /// When a session that nobody ended is refused.
+    /// Returns an error if the server rejects a session that was not closed.
     pub fn resume(&mut self, address: SocketAddr) -> Result<()> {
         self.workers.iter_mut().try_for_each(|worker| worker.resume(address))
     }
 
-    /// Acknowledged writes, ever, that changed something.
+    /// Returns the total number of acknowledged writes that succeeded.
     #[must_use]
     pub fn successes(&self) -> usize {
         self.workers.iter().map(Worker::successes).sum()

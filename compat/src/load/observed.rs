@@ -1,4 +1,4 @@
-//! A whole tree as a client reads it.
+//! Reads a whole tree through a client session.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -8,27 +8,27 @@ use wire::{Acl, AclResponse, Buffer, OpCode, PathRequest, Stat, Text};
 
 use crate::client::{Session, encoded, reader, watch_body};
 
-/// A node with all that a client can learn of it.
+/// A znode as a client sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObservedNode {
-    /// Its data.
+    /// The data.
     pub data: Option<Vec<u8>>,
-    /// Its ACL.
+    /// The ACL.
     pub acl: Vec<Acl<'static>>,
-    /// Its stat.
+    /// The stat.
     pub stat: Stat,
 }
 
-/// Every node by its path.
+/// All znodes, keyed by path.
 pub type ObservedTree = BTreeMap<String, ObservedNode>;
 
-/// How many nodes are asked for in one go.
+/// Number of znodes whose reads are pipelined together.
 const BATCH: usize = 64;
 
-/// Reads every node of a server.
+/// Reads every znode of a server.
 ///
 /// # Errors
-/// When a node does not answer, or changes meanwhile.
+/// Returns an error if a read fails or a znode changes while it is read.
 pub fn read(address: SocketAddr) -> Result<ObservedTree> {
     let mut session = Session::open(address, 60_000)?;
     let mut tree = ObservedTree::new();
@@ -52,7 +52,7 @@ pub fn read(address: SocketAddr) -> Result<ObservedTree> {
     Ok(tree)
 }
 
-/// The answers about one node, and the names of its children.
+/// Reads the three replies for one znode. Returns the znode and the names of its children.
 fn node(session: &mut Session) -> Result<(ObservedNode, Vec<String>)> {
     let answer = session.reply()?.into_body()?;
     let mut input = reader(&answer);

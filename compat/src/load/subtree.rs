@@ -1,4 +1,4 @@
-//! The nodes below a worker's root, as its writes must have left them.
+//! A model of the znodes below a worker's root.
 
 use std::collections::BTreeMap;
 
@@ -8,25 +8,25 @@ use wire::{CreateMode, ErrorCode, Stat};
 use super::observed::ObservedNode;
 use super::write::{Reply, Write, acl};
 
-/// The place of a write among all that a worker ever sent.
+/// A write's position among all writes of its worker.
 pub type Ordinal = u64;
 
-/// A node.
+/// The expected state of a znode.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
-    /// Its data.
+    /// The data.
     pub data: Vec<u8>,
-    /// Changes of its data.
+    /// The data version.
     pub version: i32,
-    /// The number of its ACL.
+    /// The index of the ACL.
     pub acl: usize,
-    /// Changes of its ACL.
+    /// The ACL version.
     pub aversion: i32,
-    /// Children that it has.
+    /// The current number of children.
     pub children: i32,
-    /// Children that it ever had: what numbers sequential nodes.
+    /// The number of children ever created, which is the next sequence number.
     pub children_created: i32,
-    /// The session that it goes with, or none.
+    /// The owning session, or `SessionId::NONE` if the znode is not ephemeral.
     pub owner: SessionId,
     /// The write that created it.
     pub created_by: Ordinal,
@@ -52,7 +52,7 @@ impl Node {
         }
     }
 
-    /// Whether it is what a client saw, as far as that can be foretold.
+    /// Returns true if the observed znode matches in all predictable fields.
     #[must_use]
     pub fn matches(&self, seen: &ObservedNode) -> bool {
         self.stat(&seen.stat) == seen.stat
@@ -60,7 +60,7 @@ impl Node {
             && seen.acl == acl(self.acl)
     }
 
-    /// Its stat, with zxids and times taken from what was seen.
+    /// Returns the expected stat, with zxids and timestamps copied from `seen`.
     fn stat(&self, seen: &Stat) -> Stat {
         Stat {
             version: self.version,
@@ -74,12 +74,12 @@ impl Node {
     }
 }
 
-/// What a write did.
+/// The predicted effect of a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// The answer that is due.
+    /// The expected reply.
     pub answer: Reply,
-    /// The nodes that are new, changed or gone.
+    /// The paths that were created, modified or deleted.
     pub touched: Vec<String>,
 }
 
@@ -89,30 +89,30 @@ impl Outcome {
     }
 }
 
-/// Who writes, and when.
+/// The origin of a write.
 #[derive(Clone, Copy, Debug)]
 pub struct Writer {
     /// The session.
     pub session: SessionId,
-    /// The place of the write.
+    /// The write's ordinal.
     pub ordinal: Ordinal,
 }
 
-/// A root and all that is below it.
+/// A worker's root and its descendants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subtree {
-    /// All nodes by their paths.
+    /// All znodes, keyed by path.
     pub nodes: BTreeMap<String, Node>,
 }
 
 impl Subtree {
-    /// A root that was just created.
+    /// Creates a subtree that has only its root.
     #[must_use]
     pub fn new(root: &str) -> Subtree {
         Subtree { nodes: [(root.to_owned(), Node::new(b"", 0, SessionId::NONE, 0))].into() }
     }
 
-    /// Does what a write does, with ZooKeeper's order of checks.
+    /// Applies a write, checking for errors in the same order as ZooKeeper.
     pub fn apply(&mut self, writer: Writer, write: &Write) -> Outcome {
         self.try_apply(writer, write).unwrap_or_else(Outcome::failed)
     }
@@ -214,13 +214,12 @@ impl Subtree {
         Outcome { answer: Reply::Done, touched: touched.collect() }
     }
 
-    /// The nodes that go with a session.
+    /// Returns the paths of a session's ephemerals.
     pub fn ephemerals(&self, session: SessionId) -> impl Iterator<Item = &String> {
         self.nodes.iter().filter(move |(_, node)| node.owner == session).map(|(path, _)| path)
     }
 }
 
-/// The path of the node above.
 fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(parent, _)| parent)
 }

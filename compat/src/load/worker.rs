@@ -1,4 +1,4 @@
-//! One connection with many writes under way, and what must have become of them.
+//! A worker that pipelines writes on one connection and verifies their effects.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -14,14 +14,14 @@ use super::subtree::{Node, Ordinal, Subtree, Writer};
 use super::write::{Reply, Write};
 use crate::client::{Frame, Session};
 
-/// How many writes a worker keeps under way.
+/// Maximum number of writes that a worker keeps in flight.
 pub const DEPTH: usize = 64;
-/// So long a session waits for a server that is being started again, in milliseconds.
+/// Session timeout in milliseconds, long enough to outlast a server restart.
 const SESSION_TIMEOUT_MS: i32 = 120_000;
-/// Writes behind the last acknowledged one that a message shows.
+/// Maximum number of writes, and of paths per write, that an error message shows.
 const SHOWN: usize = 12;
 
-/// A write that was sent and not yet settled.
+/// A write that was sent and not yet verified.
 #[derive(Clone, Debug)]
 struct SentWrite {
     writer: Writer,
@@ -30,35 +30,35 @@ struct SentWrite {
     expected: Reply,
 }
 
-/// A session that is the only one to change its subtree.
+/// A session that is the only writer of its subtree.
 ///
-/// So every answer is known before it comes, and after a crash the subtree must be exactly what it was behind one of
-/// the writes: not before the last that was acknowledged.
+/// Every reply is therefore predictable. After a crash, the subtree must equal the result of a
+/// prefix of the writes that includes all acknowledged ones.
 #[derive(Debug)]
 pub struct Worker {
     root: String,
     pub(super) generator: WriteGenerator,
     session: Option<Session>,
-    /// The state behind all writes that are settled.
+    /// The state after all verified writes.
     verified: Subtree,
-    /// The state behind all writes that were sent.
+    /// The state after all sent writes.
     predicted: Subtree,
-    /// Acknowledged since the last settlement.
+    /// Writes acknowledged since the last verification.
     acknowledged: Vec<SentWrite>,
-    /// Under way, or lost with the connection.
+    /// Writes in flight, or lost with the connection.
     outstanding: VecDeque<SentWrite>,
-    /// The transactions of the writes that are known, by replies or by what they left.
+    /// The zxid of each write, as far as known from replies and stats.
     zxids: BTreeMap<Ordinal, Zxid>,
     next: Ordinal,
-    /// How many writes changed something.
+    /// Number of writes that succeeded.
     successes: usize,
 }
 
 impl Worker {
-    /// A worker that has created its root.
+    /// Opens a session and creates the worker's root.
     ///
     /// # Errors
-    /// When there is no session, or the root cannot be created.
+    /// Returns an error if either fails.
     pub fn new(address: SocketAddr, root: String, seed: u64) -> Result<Worker> {
         let mut session = Session::open(address, SESSION_TIMEOUT_MS)?;
         session.create(&root, b"", CreateMode::Persistent)?;
@@ -77,46 +77,46 @@ impl Worker {
         })
     }
 
-    /// Writes that nobody knows the fate of.
+    /// Returns the number of writes with an unknown outcome.
     #[must_use]
     pub fn outstanding(&self) -> usize {
         self.outstanding.len()
     }
 
-    /// Acknowledged writes that changed something.
+    /// Returns the number of acknowledged writes that succeeded.
     #[must_use]
     pub fn successes(&self) -> usize {
         self.successes
     }
 
-    /// The root of its subtree.
+    /// Returns the root of the worker's subtree.
     #[must_use]
     pub fn root(&self) -> &str {
         &self.root
     }
 
-    /// The transactions known to be its writes'.
+    /// Returns the known zxids of the worker's writes.
     pub fn zxids(&self) -> impl Iterator<Item = Zxid> {
         self.zxids.values().copied()
     }
 
-    /// Writes until told to stop, or until the server is gone.
+    /// Writes until `control` ends the burst or the server disconnects.
     ///
     /// # Errors
-    /// When an answer is wrong, or the server goes although nobody ends it.
+    /// Returns an error on a wrong reply or an unexpected disconnect.
     pub fn run(&mut self, address: SocketAddr, control: &Control) -> Result<()> {
         let label = format!("the worker of {}", self.root);
         match self.run_to_end(address, control) {
             Ok(true) => Ok(()),
             Ok(false) if control.is_interrupted() => Ok(()),
             Ok(false) => bail!("{label}: the server hung up"),
-            // Whoever is cut off while it connects learns of it in many ways.
+            // An interruption during the handshake can produce many different errors.
             Err(_) if control.is_interrupted() && self.session.is_none() => Ok(()),
             Err(error) => Err(error.context(label)),
         }
     }
 
-    /// `false` when the server has hung up.
+    /// Returns false if the server disconnected.
     fn run_to_end(&mut self, address: SocketAddr, control: &Control) -> Result<bool> {
         loop {
             if self.session.is_none() {
@@ -138,7 +138,7 @@ impl Worker {
         }
     }
 
-    /// Sends as many writes as may be under way; whether the last one ends the session.
+    /// Fills the pipeline. Returns true if the last write closes the session.
     fn fill(&mut self) -> Result<bool> {
         let Some(session) = &mut self.session else { return Ok(false) };
         let mut closing = false;
@@ -170,11 +170,11 @@ impl Worker {
         Ok(true)
     }
 
-    /// Finds the write up to which the tree shows all and behind which it shows nothing, and goes on from there.
+    /// Finds the prefix of the writes that produces `tree`, and continues from that state.
     ///
     /// # Errors
-    /// When there is none: something acknowledged is missing, or something is there that nobody wrote, twice, in part
-    /// or out of order.
+    /// Returns an error if there is no such prefix: a write was lost, invented, duplicated,
+    /// partially applied or reordered.
     pub fn verify(&mut self, tree: &ObservedTree) -> Result<()> {
         for sent in self.acknowledged.drain(..) {
             self.verified.apply(sent.writer, &sent.write);
@@ -202,7 +202,7 @@ impl Worker {
         self.learn_zxids(tree)
     }
 
-    /// The paths of the subtree where the state behind all settled writes is not what was seen.
+    /// Returns the paths at which the verified state differs from `tree`.
     fn differing(&self, tree: &ObservedTree) -> BTreeSet<String> {
         let below = format!("{}/", self.root);
         let seen = tree.keys().filter(|path| **path == self.root || path.starts_with(&below));
@@ -228,7 +228,8 @@ impl Worker {
         text
     }
 
-    /// Zxids of writes whose answers were lost show in the nodes; all must grow with the writes.
+    /// Recovers the zxids of unacknowledged writes from the stats, and checks that zxids increase
+    /// in write order.
     fn learn_zxids(&mut self, tree: &ObservedTree) -> Result<()> {
         for (path, node) in &self.verified.nodes {
             let stat = tree.get(path).with_context(|| path.clone())?.stat;
@@ -250,16 +251,16 @@ impl Worker {
         Ok(())
     }
 
-    /// Comes back to a server that was started again, in its old session if that may be there.
+    /// Reconnects, in the old session if that may still exist.
     ///
     /// # Errors
-    /// When a session that nobody ended is refused.
+    /// Returns an error if the server rejects a session that was not closed.
     pub fn resume(&mut self, address: SocketAddr) -> Result<()> {
         let ended = self.outstanding.iter().any(|sent| sent.write == Write::Close);
         self.outstanding.clear();
         self.predicted = self.verified.clone();
         let Some(lost) = self.session.take() else { return Ok(()) };
-        // It may have an election behind it, or another one before it.
+        // Retry: the server may have just finished an election or be about to start another.
         let reconnected =
             if ended { lost.reconnect(address) } else { lost.reconnect_with_retry(address) };
         match reconnected {
@@ -283,7 +284,7 @@ impl SentWrite {
     }
 }
 
-/// Whether a node is there and as it should be, or neither.
+/// Returns true if the znode matches the model, or is absent from both.
 fn same(expected: Option<&Node>, seen: Option<&ObservedNode>) -> bool {
     match (expected, seen) {
         (None, None) => true,

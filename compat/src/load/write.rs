@@ -1,4 +1,4 @@
-//! A write as it is sent, and the answer to it as far as it can be foretold.
+//! The workload's write requests and their predictable replies.
 
 use anyhow::{Result, bail, ensure};
 use wire::{
@@ -8,7 +8,7 @@ use wire::{
 
 use crate::client::{Frame, reader};
 
-/// Lists that nodes are given. Each leaves the loader all rights.
+/// The ACLs that the workload uses. Each grants the worker all permissions.
 const LISTS: [&[(i32, &str, &str)]; 4] = [
     &[(31, "world", "anyone")],
     &[(31, "world", "anyone"), (1, "ip", "127.0.0.1")],
@@ -16,75 +16,75 @@ const LISTS: [&[(i32, &str, &str)]; 4] = [
     &[(31, "world", "anyone"), (3, "ip", "10.0.0.0/8"), (16, "digest", "ann:x")],
 ];
 
-/// How many ACLs there are to choose from.
+/// Number of ACLs to choose from.
 pub const ACLS: usize = LISTS.len();
 
-/// The ACL with a number below [`ACLS`].
+/// Returns the ACL with index `number`, which must be below [`ACLS`].
 #[must_use]
 pub fn acl(number: usize) -> Vec<Acl<'static>> {
     let entries = LISTS[number].iter();
     entries.map(|&(perms, scheme, id)| Acl { perms, id: Id::new(scheme, id) }).collect()
 }
 
-/// How long nodes with a time to live have, in milliseconds: longer than any run.
+/// The TTL in milliseconds, longer than any run.
 const TTL_MS: i64 = 24 * 3600 * 1000;
 
-/// A request that changes something, or would.
+/// A write request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Write {
-    /// Any of the four creates, by its mode; `stat` asks for create2 where there is a choice.
+    /// One of the four create operations, selected by `mode` and `stat`.
     Create {
-        /// Without the number of a sequential node.
+        /// The path, without a sequence number.
         path: String,
         /// The node's data.
         data: Vec<u8>,
-        /// The number of its ACL.
+        /// The index of the ACL.
         acl: usize,
-        /// What kind of node.
+        /// The kind of znode.
         mode: CreateMode,
-        /// Whether the answer is to have the stat.
+        /// Requests the stat in the reply (create2), if the mode allows a choice.
         stat: bool,
     },
-    /// delete.
+    /// A delete.
     Delete {
-        /// The node.
+        /// The znode's path.
         path: String,
-        /// The version it must have; -1 for any.
+        /// The expected version, or -1 for any.
         version: i32,
     },
-    /// setData.
+    /// A setData.
     SetData {
-        /// The node.
+        /// The znode's path.
         path: String,
-        /// Its new data.
+        /// The new data.
         data: Vec<u8>,
-        /// The version it must have; -1 for any.
+        /// The expected version, or -1 for any.
         version: i32,
     },
-    /// setACL.
+    /// A setACL.
     SetAcl {
-        /// The node.
+        /// The znode's path.
         path: String,
-        /// The number of its new ACL.
+        /// The index of the new ACL.
         acl: usize,
-        /// The ACL version it must have; -1 for any.
+        /// The expected ACL version, or -1 for any.
         version: i32,
     },
-    /// check, within a multi.
+    /// A check inside a multi.
     Check {
-        /// The node.
+        /// The znode's path.
         path: String,
-        /// The version it must have.
+        /// The expected version.
         version: i32,
     },
-    /// Several as one.
+    /// An atomic group of writes.
     Multi(Vec<Write>),
-    /// The session's end.
+    /// A closeSession.
     Close,
 }
 
 impl Write {
-    /// The request as it goes over the wire.
+    /// Converts the write to its wire form.
     #[must_use]
     pub fn request(&self) -> WriteRequest<'_> {
         match self {
@@ -120,7 +120,7 @@ impl Write {
         }
     }
 
-    /// The operation.
+    /// Returns the opcode.
     #[must_use]
     pub fn op(&self) -> OpCode {
         match self {
@@ -138,29 +138,29 @@ impl Write {
     }
 }
 
-/// What can be foretold of an answer by whoever is the only one to change a subtree.
+/// The part of a reply that the only writer of a subtree can predict.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
     /// An error code.
     Failed(i32),
-    /// The name that the node got.
+    /// The path of the created znode.
     Created(String),
-    /// The version that the data, or the ACL, got.
+    /// The new data version or ACL version.
     Set(i32),
-    /// Just done.
+    /// Success without a result.
     Done,
-    /// Those of a multi's parts.
+    /// The results of a multi's operations.
     Multi(Vec<Reply>),
 }
 
 impl Reply {
-    /// The refusal of a request.
+    /// Returns the reply to a failed request.
     #[must_use]
     pub const fn error(code: ErrorCode) -> Reply {
         Reply::Failed(code.code())
     }
 
-    /// Whether something was changed.
+    /// Returns true if the write, including every operation of a multi, succeeded.
     #[must_use]
     pub fn is_success(&self) -> bool {
         match self {
@@ -170,10 +170,10 @@ impl Reply {
         }
     }
 
-    /// Reads the answer to `write`, and sees that stats in it are those of `frame`'s own transaction.
+    /// Decodes the reply to `write`, and checks that its stats carry the reply's zxid.
     ///
     /// # Errors
-    /// When it is malformed, or a stat is another's.
+    /// Returns an error if the reply is malformed or a stat has a different zxid.
     pub fn decode(write: &Write, frame: &Frame) -> Result<Reply> {
         if frame.header.err != 0 {
             return Ok(Reply::Failed(frame.header.err));

@@ -1,4 +1,4 @@
-//! Client libraries beside each other, on one server of ours.
+//! Benchmarks client libraries against one Rookeeper server.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -18,18 +18,18 @@ const SECONDS: &str = "3";
 const IDLE: &str = "1000";
 const BUILD_DEADLINE: Duration = Duration::from_secs(1800);
 
-/// What each is asked for, and what that is called.
+/// The number of requests in flight and the title of each table row.
 const GETS: [(&str, &str); 2] =
     [("1", "gets a second, one after the other"), ("64", "gets a second, 64 under way")];
 
-/// A program on a client library.
+/// A benchmark program for one client library.
 struct Library {
     name: &'static str,
     args: Vec<PathBuf>,
 }
 
 impl Library {
-    /// Runs it, and reads the figure that it prints.
+    /// Runs the program and parses the number that it prints.
     fn measure(&self, args: &[&str]) -> Result<f64> {
         let mut command = Command::new(&self.args[0]);
         command.env("LD_LIBRARY_PATH", debian().join("usr/lib/x86_64-linux-gnu"));
@@ -41,10 +41,10 @@ impl Library {
     }
 }
 
-/// Measures all in turn, and prints a table.
+/// Measures each library in turn and prints a table.
 ///
 /// # Errors
-/// When one cannot be built, or fails.
+/// Returns an error if a program fails to build or run.
 pub fn compare() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let server = Server::start(Kind::rookeeper(), &Settings::new(folder.path()))?;
@@ -77,7 +77,7 @@ pub fn compare() -> Result<()> {
     Ok(())
 }
 
-/// The median, with the least and the most.
+/// Formats the median with the minimum and maximum.
 fn cell(found: &[f64], unit: f64) -> Result<String> {
     let Spread { min, median, max } = Spread::of(found).context("nothing is measured")?;
     Ok(format!("{:.0} ({:.0}–{:.0})", median / unit, min / unit, max / unit))
@@ -87,7 +87,8 @@ fn debian() -> PathBuf {
     cache().join("deb")
 }
 
-/// Ours, the crate `zookeeper-client`, Apache's C client, and kazoo.
+/// Builds the programs for `rookeeper-client`, the `zookeeper-client` crate, Apache's C client and
+/// kazoo.
 fn build(folder: &Path) -> Result<[Library; 4]> {
     let source = root().join("compat/clients");
     let mut cargo = Command::new("cargo");

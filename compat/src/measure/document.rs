@@ -1,4 +1,4 @@
-//! `docs/benchmarks.md` and its plots, from the records.
+//! Generates `docs/benchmarks.md` and its plots from the records.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -34,7 +34,7 @@ cargo xtask bench --list     what there is
 /// Writes the page and its plots below `docs`.
 ///
 /// # Errors
-/// When they cannot be written.
+/// Returns an error if a file cannot be written.
 pub fn write(docs: &Path, ledger: &RecordStore) -> Result<()> {
     let plots = docs.join("benchmarks");
     fs::create_dir_all(&plots)?;
@@ -127,7 +127,7 @@ fn spread_shown(spread: Spread, unit: Unit) -> String {
     format!("{} ({}–{})", shown(median, unit), shown(min, unit), shown(max, unit))
 }
 
-/// What a server could not do at all.
+/// Lists the measurements that failed.
 fn failures(ledger: &RecordStore) -> String {
     let mut text = String::new();
     for row in ROWS {
@@ -148,7 +148,7 @@ fn failures(ledger: &RecordStore) -> String {
     text
 }
 
-/// On what, when, how often, and how.
+/// Describes the machine, date, rounds and method of each row.
 fn setup(ledger: &RecordStore) -> String {
     let mut text = String::from("\n## How it was measured\n\n");
     text.push_str("| row | rounds | commit | day | machine | taken by others | what it is done on | load |\n|---|---|---|---|---|---|---|---|\n");
@@ -184,7 +184,7 @@ fn setup(ledger: &RecordStore) -> String {
     text
 }
 
-/// The stage in words: what differs from a server as it is by default.
+/// Describes how the row's setup differs from a default server.
 fn describe_setup(row: &Row) -> String {
     let stage = row.setup;
     let mut words = vec![stage.name.to_owned()];
@@ -195,7 +195,7 @@ fn describe_setup(row: &Row) -> String {
     words.join(", ")
 }
 
-/// What `rookeeper bench` was asked, where that says it all.
+/// Describes the row's workload, as a `rookeeper bench` command if possible.
 fn command(row: &Row) -> String {
     match &row.work {
         Work::Fill => "`bench fill -c 32 -p 16`".into(),
@@ -229,7 +229,7 @@ fn command(row: &Row) -> String {
     }
 }
 
-/// Every summary of a row's figures with this key.
+/// Returns the summary of each row's metric named `key`.
 fn summaries<'a>(
     ledger: &'a RecordStore,
     key: &'a str,
@@ -261,7 +261,7 @@ fn latency(ledger: &RecordStore) -> String {
     plot::pairs("Latency, 99th percentile", "milliseconds; medians of all rounds", &lines)
 }
 
-/// What has one figure that people ask for, whatever its unit: as a multiple of ours it fits one axis.
+/// Plots the memory and time metrics. Scaling each to Rookeeper's value puts all units on one axis.
 fn memory_and_time(ledger: &RecordStore) -> String {
     let keys = ["rss_bytes", "bytes_each", "last_us", "elapsed_s", "start_s", "cpu_s_per_million"];
     let lines: Vec<Pair> = keys
@@ -307,7 +307,7 @@ fn steady(ledger: &RecordStore) -> String {
     plot::over_time("Ten minutes of 90 % get, 10 % set, 32x16", "operations per second", &series)
 }
 
-/// A name that fits its place.
+/// Truncates a name to fit the plot's label column.
 fn truncate(name: &str) -> String {
     const ROOM: usize = 36;
     match name.char_indices().nth(ROOM) {

@@ -1,4 +1,4 @@
-//! What clients notice when a leader goes.
+//! Measures the write unavailability during a leader failover.
 
 use std::collections::BTreeSet;
 use std::thread;
@@ -11,23 +11,23 @@ use crate::availability_probe::AvailabilityProbe;
 use crate::client::Session;
 use crate::ensemble::Ensemble;
 
-/// How long there are writes before the leader goes, and at least once it has gone.
+/// How long the probe writes before the failover, and at least how long after it.
 const MARGIN: Duration = Duration::from_millis(500);
 
-/// An epoch that is about to be used up is so within this time.
+/// Time limit for a nearly exhausted epoch to roll over.
 const EPOCH_DEADLINE: Duration = Duration::from_secs(60);
 
-/// The longest time between two acknowledged writes of one client.
+/// Triggers a failover and returns the longest gap between one client's acknowledged writes.
 ///
 /// # Errors
-/// When the leader does not go, or nobody takes over.
+/// Returns an error if the leader does not stop or no new leader is elected.
 pub(super) fn longest_pause(
     ensemble: &mut Ensemble,
     leader: usize,
     cause: FailoverCause,
 ) -> Result<Duration> {
     let count = ensemble.servers.len();
-    // It begins at the next one, which follows.
+    // The probe starts at the next member, which is a follower.
     let probe = AvailabilityProbe::start(
         (1..=count).map(|n| ensemble.addr((leader + n) % count)).collect(),
     );

@@ -1,4 +1,4 @@
-//! How each kind of work is done.
+//! Implements each benchmark workload.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -23,25 +23,25 @@ use super::tool::{RunLength, Tool};
 use super::usage::Usage;
 use crate::{ForeignClient, Kind, Server, bad_clients};
 
-/// Figures of one round by their keys.
+/// The results of one round, keyed by metric.
 pub type Measurements = BTreeMap<String, f64>;
 
-/// How much of everything is done.
+/// The duration and size of the workloads.
 #[derive(Debug, Clone)]
 pub struct Scale {
     /// Measured time of each load.
     pub measured: Duration,
-    /// Time before it that does not count: the JVM compiles meanwhile.
+    /// Unmeasured time before each load, for the JVM's JIT compiler.
     pub warm_up: Duration,
     /// Counts of znodes, sessions, watches and operations are divided by this.
     pub divisor: u32,
 }
 
 impl Scale {
-    /// What the report stands on.
+    /// The scale of published results.
     pub const FULL: Self =
         Self { measured: Duration::from_secs(5), warm_up: Duration::from_secs(3), divisor: 1 };
-    /// Everything once, and hardly: it shows that all rows can be run.
+    /// A minimal scale that only checks that all rows run.
     pub const SMOKE: Self = Self {
         measured: Duration::from_millis(200),
         warm_up: Duration::from_millis(50),
@@ -61,20 +61,20 @@ impl Scale {
     }
 }
 
-/// What the p99 of a client may rise to that something else disturbs.
+/// Returns the highest acceptable p99 latency under interference, given the p99 without it.
 fn allowed_us(alone_us: f64) -> f64 {
     1.25 * alone_us + 2000.0
 }
 
-/// A stage that is set up for one subject.
+/// A setup that is running for one subject.
 pub struct Fixture<'a> {
     setup: &'a Setup,
     subject: Subject,
     scale: &'a Scale,
-    /// For everything that a server of this stage writes.
+    /// Holds all files that the fixture's servers write.
     folder: PathBuf,
     running: RunningServer,
-    /// The tree, and what its filling came to.
+    /// The tree's path and the measurements of its fill.
     filled: Option<(String, Measurements)>,
 }
 
@@ -82,7 +82,7 @@ impl<'a> Fixture<'a> {
     /// Starts the server and fills its tree.
     ///
     /// # Errors
-    /// When the server does not serve, or the tool fails.
+    /// Returns an error if the server does not start serving or the tool fails.
     pub fn set_up(
         setup: &'a Setup,
         subject: Subject,
@@ -120,10 +120,10 @@ impl<'a> Fixture<'a> {
         Ok((path, figures))
     }
 
-    /// Does a piece of work.
+    /// Runs a workload and returns its measurements.
     ///
     /// # Errors
-    /// When a server or the tool fails.
+    /// Returns an error if a server or the tool fails.
     pub fn work(&mut self, work: &Work) -> Result<Measurements> {
         match work {
             Work::Fill => {
@@ -172,7 +172,7 @@ impl<'a> Fixture<'a> {
         self.running.address()
     }
 
-    /// The program on Curator that uses the recipes where ours are not to.
+    /// Starts the Curator client if the subject is Apache ZooKeeper.
     fn foreign_client(&self) -> Result<Option<ForeignClient>> {
         let servers = self.address().to_string();
         (self.subject == Subject::Java)
@@ -180,7 +180,7 @@ impl<'a> Fixture<'a> {
             .transpose()
     }
 
-    /// A load, and beside it a client that asks little and wants to know how late its answers are.
+    /// Runs a load while a low-rate client measures its own latency.
     fn interference(&self, traffic: &Traffic) -> Result<Measurements> {
         let tool = self.tool();
         let whole = self.scale.measured + self.scale.warm_up;
@@ -204,7 +204,7 @@ impl<'a> Fixture<'a> {
         Ok(spent.as_secs_f64() * 1e6 / operations as f64)
     }
 
-    /// Servers with 1, 2 and 4 I/O threads; none but one of them is asked anything at a time.
+    /// Measures servers with 1, 2 and 4 I/O threads, one at a time.
     fn cpu_by_threads(&self, traffic: &Traffic, operations: u64) -> Result<Measurements> {
         let mut found = Measurements::new();
         for threads in [1, 2, 4] {
@@ -224,7 +224,7 @@ impl<'a> Fixture<'a> {
         Ok(found)
     }
 
-    /// The first and the last tenth are compared, so that a run of any length is a run.
+    /// Compares the first and last tenth of the run, which works for any duration.
     fn steady(&self, traffic: &Traffic, seconds: u32) -> Result<Measurements> {
         let measured = Duration::from_secs(seconds.into()) / self.scale.divisor;
         let tool = self.tool();
@@ -242,7 +242,7 @@ impl<'a> Fixture<'a> {
         let timeline = report["timeline"].as_array().context("timeline")?;
         let per_second: Vec<f64> =
             timeline.iter().map(|second| number(second, &["operations"])).collect::<Result<_>>()?;
-        // The last entry is no whole second.
+        // The last entry covers only part of a second.
         let whole = per_second.split_last().map_or(&per_second[..], |(_, whole)| whole);
         let tenth = (whole.len() / 10).max(1);
         let first: f64 = whole.iter().take(tenth).sum();
@@ -254,7 +254,7 @@ impl<'a> Fixture<'a> {
         Ok(found)
     }
 
-    /// Opened and closed once before, so that what the first use of anything costs is not counted.
+    /// Measures the memory per idle session, after a warm-up that excludes one-time allocations.
     fn idle_sessions(&self, count: u32) -> Result<Measurements> {
         let tool = self.tool();
         tool.run("sessions", &["--count", "100"])?;
@@ -286,7 +286,8 @@ impl<'a> Fixture<'a> {
             }
             WatchLayout::Shared { sessions, paths } => {
                 let sessions = self.scale.count(sessions);
-                // The same sessions with one watch each, and with one on every path: the difference is watches alone.
+                // Compare one watch per session with one on every path, so that only the watches
+                // differ.
                 let few = self.shared(sessions, 1)?;
                 let many = self.shared(sessions, paths)?;
                 Ok(figures([("bytes_each", bytes_each(few, many, sessions * (paths - 1)))]))
@@ -294,13 +295,13 @@ impl<'a> Fixture<'a> {
         }
     }
 
-    /// The server's memory while each of `sessions` watches each of `paths`.
+    /// Returns the server's RSS while each of `sessions` watches each of `paths`.
     fn shared(&self, sessions: u32, paths: u32) -> Result<u64> {
         let (sessions, paths) = (sessions.to_string(), paths.to_string());
         self.held(&["--shared", "--sessions", &sessions, "--count", &paths])
     }
 
-    /// The server's memory while such watches are held.
+    /// Returns the server's RSS while the watches described by `arguments` are set.
     fn held(&self, arguments: &[&str]) -> Result<u64> {
         let held = self.tool().hold("watches", arguments)?;
         let rss_bytes = self.running.usage()?.rss_bytes;
@@ -348,7 +349,8 @@ impl<'a> Fixture<'a> {
         ]))
     }
 
-    /// For how long no write was acknowledged when the leader went, and how long it took to come back.
+    /// Measures the write unavailability during a failover, and the time that the old leader takes
+    /// to rejoin.
     fn failover(&mut self, cause: FailoverCause) -> Result<Measurements> {
         let RunningServer::Replicated(ensemble, leader) = &mut self.running else {
             anyhow::bail!("who is alone has nobody to take over");
@@ -360,7 +362,8 @@ impl<'a> Fixture<'a> {
         Ok(figures([("pause_s", left.as_secs_f64()), ("back_s", back.as_secs_f64())]))
     }
 
-    /// How long a member that was killed takes to come back, and how late the leader's answers are meanwhile.
+    /// Measures the time that a killed follower takes to rejoin, and the leader's latency
+    /// meanwhile.
     fn returning(&mut self, traffic: &Traffic, missed: u64) -> Result<Measurements> {
         let (tool, whole) = (self.tool(), self.scale.measured + self.scale.warm_up);
         let alone_us = number(&tool.quiet_client(200, whole)?, &["latency_us", "p99"])?;
@@ -387,12 +390,12 @@ impl<'a> Fixture<'a> {
         ]))
     }
 
-    /// The same load on the same data, first without a snapshot and then with one after the other.
+    /// Runs the same load on the same data, first without snapshots and then with continuous ones.
     fn snapshots(&mut self, traffic: &Traffic) -> Result<Measurements> {
         let extent =
             RunLength::Time { measured: self.scale.measured * 2, warm_up: self.scale.warm_up };
         let quiet = load_figures(&self.tool().load(traffic, extent, self.path())?)?;
-        // The null server takes none: it shows what the machine alone does to the figures.
+        // The null server takes no snapshots, so it shows the machine's own noise.
         if self.subject != Subject::Null {
             self.restart(&["snapCount=1000"])?;
         }
@@ -405,7 +408,8 @@ impl<'a> Fixture<'a> {
         Ok(found)
     }
 
-    /// Ends the server as a service manager does, and starts it on the same data with other lines in its configuration.
+    /// Stops the server with SIGTERM and restarts it on the same data with extra configuration
+    /// lines. Returns the startup time.
     fn restart(&mut self, lines: &[&str]) -> Result<Duration> {
         let RunningServer::Standalone(server) = &mut self.running else {
             anyhow::bail!("the null server has no data to start on");
@@ -460,7 +464,8 @@ impl<'a> Fixture<'a> {
         Ok(found)
     }
 
-    /// Waits until the server is done with what the filling has left it: snapshots, garbage. One that never is, is measured as it is.
+    /// Waits for the snapshots and garbage collection that follow the fill. A server that never
+    /// becomes idle is measured anyway.
     fn wait_until_idle(&self) -> Result<()> {
         const POLLS_MAX: u32 = 20;
         let interval = self.scale.warm_up;
@@ -474,7 +479,8 @@ impl<'a> Fixture<'a> {
         Ok(())
     }
 
-    /// Has a server that does nothing else take a snapshot: its bytes and the seconds that it took, as it says in its log.
+    /// Triggers a snapshot on an otherwise idle server. Returns its size in bytes and its duration
+    /// in seconds, from the log.
     fn one_snapshot(&self) -> Result<(f64, f64)> {
         const ENOUGH: RunLength = RunLength::Operations(1500);
         const DEADLINE: Duration = Duration::from_secs(300);
@@ -493,7 +499,7 @@ impl<'a> Fixture<'a> {
     }
 }
 
-/// What an administrator puts on a machine for this server, in bytes.
+/// Returns the server's installed size in bytes.
 fn installed_bytes(kind: &Kind, scratch: &Path) -> Result<u64> {
     match kind {
         Kind::Rookeeper(binary) => {
@@ -510,7 +516,7 @@ fn installed_bytes(kind: &Kind, scratch: &Path) -> Result<u64> {
     }
 }
 
-/// Bytes and seconds of each snapshot that a log of ours tells of.
+/// Parses the size in bytes and duration in seconds of each snapshot from a Rookeeper log.
 fn logged_snapshots(log: &Path) -> Result<Vec<(f64, f64)>> {
     let text = fs::read_to_string(log)?;
     let field = |line: &str, name: &str| -> Option<f64> {
@@ -525,7 +531,7 @@ fn logged_snapshots(log: &Path) -> Result<Vec<(f64, f64)>> {
         .collect()
 }
 
-/// The figures of a load's report.
+/// Extracts the measurements from a load report.
 fn load_figures(report: &Value) -> Result<Measurements> {
     ensure!(number(report, &["operations"])? > 0.0, "nothing was measured: {report}");
     let latency = |key: &str| number(report, &["latency_us", key]);
@@ -547,7 +553,7 @@ fn number(report: &Value, path: &[&str]) -> Result<f64> {
     found.as_f64().with_context(|| format!("no number {} in {report}", path.join(".")))
 }
 
-/// What each of `count` added.
+/// Returns the memory growth per item, in bytes.
 fn bytes_each(before: u64, after: u64, count: u32) -> f64 {
     after.saturating_sub(before) as f64 / f64::from(count)
 }

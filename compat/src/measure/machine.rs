@@ -1,4 +1,4 @@
-//! What the figures were measured on.
+//! Describes the benchmark machine and its disk.
 
 use std::fmt;
 use std::fs::{self, File};
@@ -10,20 +10,20 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
-/// A machine, as far as it matters; figures of different ones are not mixed in a row.
+/// Identifies a machine. Results from different machines are never mixed in a row.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Machine {
     /// The processor's name and the number of its cores.
     pub cpu: String,
-    /// Memory, kernel and Java.
+    /// Memory size, kernel version and Java version.
     pub system: String,
 }
 
 impl Machine {
-    /// This one.
+    /// Describes the current machine.
     ///
     /// # Errors
-    /// When the system does not say.
+    /// Returns an error if the system information is unavailable.
     pub fn current() -> Result<Self> {
         let cpuinfo = fs::read_to_string("/proc/cpuinfo")?;
         let model = cpuinfo
@@ -46,8 +46,9 @@ impl Machine {
     }
 }
 
-/// Lets the machine get over the server before. A virtual one hands the memory and the blocks that were freed back to its host two
-/// seconds later, and its disk stands meanwhile; nothing tells when that is over.
+/// Waits for the machine to settle after the previous server. A virtual machine returns freed
+/// memory and blocks to its host two seconds later, which stalls its disk, and nothing signals the
+/// end of that.
 pub fn settle() {
     rustix::fs::sync();
     std::thread::sleep(Duration::from_secs(4));
@@ -60,20 +61,20 @@ fn java() -> Result<String> {
     Ok(text.lines().next().unwrap_or("no Java").replace('"', ""))
 }
 
-/// What the disk can do where the servers' data lies.
+/// The performance of the disk that holds the servers' data.
 #[derive(Debug, Clone, Copy)]
 pub struct Disk {
-    /// Median time of fdatasync after 4 KiB were written to a file that is there already.
+    /// Median time of fdatasync after overwriting 4 KiB of an existing file.
     pub sync: Duration,
-    /// Bytes per second of one long write, synced.
+    /// Sequential write rate including the final fsync, in bytes per second.
     pub write_rate: f64,
 }
 
 impl Disk {
-    /// Measures it in `folder`.
+    /// Measures the disk that holds `folder`.
     ///
     /// # Errors
-    /// When it cannot be written.
+    /// Returns an error if `folder` is not writable.
     pub fn measure(folder: &Path) -> Result<Self> {
         const BYTES: f64 = 512.0 * 1024.0 * 1024.0;
         Ok(Self { sync: sync_time(folder)?, write_rate: sequential_write_rate(folder, BYTES)? })
@@ -107,10 +108,10 @@ fn sync_time(folder: &Path) -> Result<Duration> {
     Ok(times[TIMES / 2])
 }
 
-/// Bytes per second of one long write in `folder`, with the sync at its end.
+/// Returns the sequential write rate in `folder` in bytes per second, including a final fsync.
 ///
 /// # Errors
-/// When it cannot be written.
+/// Returns an error if `folder` is not writable.
 pub fn sequential_write_rate(folder: &Path, bytes: f64) -> Result<f64> {
     const CHUNK: usize = 4 << 20;
     let chunk = vec![0xa5; CHUNK];
@@ -128,10 +129,10 @@ pub fn sequential_write_rate(folder: &Path, bytes: f64) -> Result<f64> {
     Ok(rate)
 }
 
-/// Connections that the kernel dropped because a listener's queue was full, since the machine's start.
+/// Returns the number of connections dropped since boot because a listen queue was full.
 ///
 /// # Errors
-/// When the kernel does not say.
+/// Returns an error if the kernel does not report it.
 pub fn listen_drops() -> Result<u64> {
     let text = fs::read_to_string("/proc/net/netstat")?;
     let mut lines = text.lines().filter(|line| line.starts_with("TcpExt:"));
@@ -141,10 +142,10 @@ pub fn listen_drops() -> Result<u64> {
     Ok(value.context("ListenDrops")?.parse()?)
 }
 
-/// CPU time since boot that a hypervisor gave to others, and all of it: `(stolen, all)` in ticks.
+/// Returns the steal time and total CPU time since boot, in ticks.
 ///
 /// # Errors
-/// When the kernel does not say.
+/// Returns an error if the kernel does not report them.
 pub fn ticks() -> Result<(u64, u64)> {
     let text = fs::read_to_string("/proc/stat")?;
     let line = text.lines().next().context("/proc/stat")?;

@@ -1,7 +1,8 @@
-//! The benchmark: ours beside Apache ZooKeeper and a server that does nothing, in turn, in one run.
+//! Benchmarks Rookeeper, Apache ZooKeeper and a null server in alternation within one run.
 //!
-//! What is measured is a table ([`rows::ROWS`]); how, is in [`scene`]; `rookeeper bench` sends all loads. Each measurement is a
-//! line in `docs/benchmarks/records.jsonl` as soon as it is made, from which [`document`] makes the page and the plots.
+//! [`rows::ROWS`] defines what is measured, and [`fixture`] implements it. `rookeeper bench`
+//! generates the load. Each measurement is appended at once to `docs/benchmarks/records.jsonl`,
+//! from which [`document`] generates the page and the plots.
 
 pub mod clients;
 pub mod document;
@@ -37,19 +38,19 @@ pub use self::subject::Subject;
 /// What to measure.
 #[derive(Debug, Clone, Default)]
 pub struct Plan {
-    /// Ids of rows; none means all.
+    /// Row ids. An empty list selects all rows.
     pub rows: Vec<String>,
-    /// Rounds of each; none means as many as each stage asks for.
+    /// Rounds per row. `None` uses each setup's default.
     pub rounds: Option<u32>,
-    /// Whether everything is done once and hardly, and nothing recorded.
+    /// Runs each row once at reduced scale and records nothing.
     pub smoke: bool,
 }
 
 impl Plan {
-    /// The rows that are wanted, stage by stage.
+    /// Returns the selected rows, grouped by setup.
     ///
     /// # Errors
-    /// When there is no such row.
+    /// Returns an error if a row id is unknown.
     pub fn setups(&self) -> Result<Vec<(&'static Setup, Vec<&'static Row>)>> {
         if let Some(unknown) = self.rows.iter().find(|id| !ROWS.iter().any(|row| row.id == **id)) {
             bail!("no row is called {unknown}: --list shows them");
@@ -65,10 +66,10 @@ impl Plan {
         Ok(stages)
     }
 
-    /// Measures, and writes the page.
+    /// Runs the measurements and writes the page.
     ///
     /// # Errors
-    /// When a server or the tool fails; what was measured before is recorded.
+    /// Returns an error if a server or the tool fails. Earlier measurements remain recorded.
     pub fn run(&self) -> Result<()> {
         if self.smoke {
             return self.smoke();
@@ -97,7 +98,7 @@ impl Plan {
         Ok(())
     }
 
-    /// Everything once, at a small part of its size: that it can be run is all that is shown.
+    /// Runs each row once at reduced scale, only to check that it works.
     fn smoke(&self) -> Result<()> {
         for (setup, rows) in self.setups()? {
             for &subject in setup.subjects {
@@ -118,7 +119,7 @@ impl Plan {
 }
 
 impl Row {
-    /// Whether this subject can be asked: the null server holds no tree.
+    /// Returns true if the row applies to `subject`. The null server has no tree to fill.
     fn is_for(&self, subject: Subject) -> bool {
         subject != Subject::Null || !matches!(self.work, row::Work::Fill)
     }
@@ -131,12 +132,12 @@ struct Bench {
     day: String,
     machine: Machine,
     disk: String,
-    /// For everything that the servers write; it goes with the run.
+    /// Holds all files that the servers write. Removed when the run ends.
     scratch: TempDir,
 }
 
 impl Bench {
-    /// Does what is not there yet of a round of a stage.
+    /// Measures the rows of one round that are not yet recorded.
     fn measure(
         &mut self,
         setup: &Setup,
@@ -166,7 +167,8 @@ impl Bench {
             };
             let after = machine::ticks()?;
             let stolen = (after.0 - before.0) as f64 / (after.1 - before.1).max(1) as f64;
-            // What the judge cannot do is a figure as well; what ours cannot do is a fault.
+            // A failure of Apache ZooKeeper is recorded as a result. Any other failure aborts the
+            // run.
             let (figures, failure) = match found {
                 Ok(figures) => (figures, None),
                 Err(error) if subject == Subject::Java => {
@@ -200,7 +202,7 @@ impl Bench {
     }
 }
 
-/// A row's figures in a line.
+/// Formats a row's measurements on one line.
 fn format_figures(row: &Row, figures: &Measurements) -> String {
     let shown = row.metrics.iter().filter_map(|figure| {
         let value = figures.get(figure.key)?;
@@ -213,9 +215,11 @@ fn first_line(text: &str) -> String {
     text.lines().next().unwrap_or_default().to_owned()
 }
 
-/// The commit that last changed what is measured. What is not committed cannot be named, so it is refused.
+/// Returns the last commit that changed the measured code. Fails if that code has uncommitted
+/// changes.
 fn measured_commit() -> Result<String> {
-    // What the binary is made of. The workspace's manifest and lock file are not among it: most of their changes are of other crates.
+    // The binary's sources. The workspace manifest and lock file are omitted, because most of their
+    // changes concern other crates.
     const MEASURED: [&str; 13] = [
         "crates/base",
         "crates/bench",
@@ -236,13 +240,13 @@ fn measured_commit() -> Result<String> {
     git(&[&["log", "-1", "--format=%h", "--abbrev=12", "--"], &MEASURED[..]].concat())
 }
 
-/// As `2026-01-31`.
+/// Returns the date, formatted like `2026-01-31`.
 fn today() -> Result<String> {
     let output = Command::new("date").arg("+%F").output().context("date does not start")?;
     Ok(String::from_utf8(output.stdout)?.trim().to_owned())
 }
 
-/// Where the servers' data lies: on the disk that holds the repository, which `/tmp` need not be.
+/// Returns the directory for server data. It is on the repository's disk, which `/tmp` may not be.
 fn scratch() -> Result<PathBuf> {
     let folder = workspace::cache().join("bench");
     std::fs::create_dir_all(&folder)?;

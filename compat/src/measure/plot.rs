@@ -1,62 +1,62 @@
-//! Plots as SVG: what is better by how much, how late answers are, and how a long run goes.
+//! SVG plots of ratios, latencies and time series.
 
 use std::fmt::Write;
 
-/// Ours.
+/// Rookeeper's color.
 const OURS: &str = "#b7410e";
-/// Apache ZooKeeper's.
+/// Apache ZooKeeper's color.
 const JAVA: &str = "#5b7083";
-/// Goals and lines of the grid.
+/// The color of grid lines.
 const GRID: &str = "#d8d3cc";
 const TEXT: &str = "#2b2b2b";
 const WIDTH: f64 = 860.0;
-/// Room for names at the left.
+/// Width of the label column.
 const LEFT: f64 = 250.0;
 const RIGHT: f64 = 90.0;
 const TOP: f64 = 70.0;
 const LINE: f64 = 30.0;
 
-/// One line of a plot of ratios.
+/// One row of a ratio plot.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Ratio {
-    /// What it is of.
+    /// The label.
     pub name: String,
-    /// The least, the middle and the most of all rounds.
+    /// The minimum, median and maximum over all rounds.
     pub spread: [f64; 3],
-    /// What was to be reached.
+    /// The target ratio.
     pub goal: Option<f64>,
 }
 
-/// One line of a plot of two values.
+/// One row of a plot that compares two values.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Pair {
-    /// What they are of.
+    /// The label.
     pub name: String,
-    /// Apache ZooKeeper's and ours.
+    /// Apache ZooKeeper's value and Rookeeper's.
     pub values: [f64; 2],
-    /// The two as they are to be read.
+    /// Both values, formatted for display.
     pub shown: [String; 2],
 }
 
-/// A line over time.
+/// A time series.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Series {
-    /// Whose.
+    /// The server's name.
     pub name: String,
-    /// Whether it is ours.
+    /// True for Rookeeper's series.
     pub ours: bool,
-    /// Values at equal distances.
+    /// Values at equal time intervals.
     pub values: Vec<f64>,
 }
 
-/// A logarithmic axis from left to right.
+/// A horizontal logarithmic axis.
 struct Axis {
     least: f64,
     most: f64,
 }
 
 impl Axis {
-    /// An axis on which all values have their place.
+    /// Returns an axis that spans all positive values.
     fn over(values: impl Iterator<Item = f64> + Clone) -> Self {
         let values = values.filter(|value| *value > 0.0 && value.is_finite());
         let least = values.clone().fold(f64::MAX, f64::min);
@@ -69,7 +69,7 @@ impl Axis {
         LEFT + share * (WIDTH - LEFT - RIGHT)
     }
 
-    /// 1, 2, 5, 10, 20 … as far as they are on the axis.
+    /// Returns the ticks 1, 2, 5, 10, 20 and so on that lie on the axis.
     fn ticks(&self) -> Vec<f64> {
         let decades = (-9..12).map(|exponent| 10_f64.powi(exponent));
         let all = decades.flat_map(|decade| [1.0, 2.0, 5.0].map(|step| step * decade));
@@ -77,7 +77,7 @@ impl Axis {
     }
 }
 
-/// By how much ours is better, each with its rounds and its goal.
+/// Plots Rookeeper's speedup for each row, with its range and goal.
 #[must_use]
 pub fn ratios(title: &str, lines: &[Ratio]) -> String {
     let goals = lines.iter().filter_map(|line| line.goal);
@@ -124,7 +124,7 @@ pub fn ratios(title: &str, lines: &[Ratio]) -> String {
     end(svg)
 }
 
-/// Two values each, Apache ZooKeeper's and ours, on one logarithmic axis.
+/// Plots Apache ZooKeeper's and Rookeeper's values on one logarithmic axis.
 #[must_use]
 pub fn pairs(title: &str, subtitle: &str, lines: &[Pair]) -> String {
     let axis = Axis::over(lines.iter().flat_map(|line| line.values));
@@ -150,7 +150,7 @@ pub fn pairs(title: &str, subtitle: &str, lines: &[Pair]) -> String {
     end(svg)
 }
 
-/// Lines over time, from nothing up.
+/// Plots time series on a y axis that starts at zero.
 #[must_use]
 pub fn over_time(title: &str, subtitle: &str, series: &[Series]) -> String {
     const LINES: usize = 10;

@@ -1,4 +1,4 @@
-//! Data directories to start on. Both kinds of server get the same bytes.
+//! Prebuilt data directories for startup benchmarks. Both implementations get identical files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,18 +11,18 @@ use super::subject::Subject;
 use super::tool::Tool;
 use crate::{Kind, Release, Server, Settings};
 
-/// Puts a log of `count` creates into `data_dir`, and no snapshot.
+/// Copies a log of `count` creates, without a snapshot of them, into `data_dir`.
 ///
 /// # Errors
-/// When it cannot be made.
+/// Returns an error if the log cannot be built or copied.
 pub fn log(count: u32, data_dir: &Path) -> Result<()> {
     copy(&log_of(count)?, data_dir)
 }
 
-/// Puts a snapshot of `count` znodes into `data_dir`, and no log.
+/// Copies a snapshot of `count` znodes, without a log, into `data_dir`.
 ///
 /// # Errors
-/// When it cannot be made.
+/// Returns an error if the snapshot cannot be built or copied.
 pub fn snapshot(count: u32, data_dir: &Path) -> Result<()> {
     copy(&snapshot_of(count)?, data_dir)
 }
@@ -38,7 +38,7 @@ fn log_of(count: u32) -> Result<PathBuf> {
     })
 }
 
-/// Apache ZooKeeper writes one whenever it starts.
+/// Builds the snapshot with Apache ZooKeeper, which writes one at every start.
 fn snapshot_of(count: u32) -> Result<PathBuf> {
     let log = log_of(count)?;
     cached_dir(&format!("snapshot-{count}"), |folder| {
@@ -48,7 +48,7 @@ fn snapshot_of(count: u32) -> Result<PathBuf> {
         let files = settings.data_dir.join("version-2");
         for file in fs::read_dir(&files)? {
             let file = file?;
-            // What a server that never had a snapshot wrote at its first start is `snapshot.0`.
+            // `snapshot.0` is the empty tree from the server's first start.
             let name = file.file_name();
             if name == "snapshot.0" || !name.to_string_lossy().starts_with("snapshot.") {
                 fs::remove_file(file.path())?;
@@ -58,7 +58,8 @@ fn snapshot_of(count: u32) -> Result<PathBuf> {
     })
 }
 
-/// The data directory `name`, which `make` makes in a folder if it is not there; half of one is never taken for it.
+/// Returns the cached data directory `name`, building it with `make` if needed. A partial build is
+/// never used.
 fn cached_dir(name: &str, make: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
     let all = workspace::cache().join("bench").join("data");
     let folder = all.join(name);
@@ -74,8 +75,8 @@ fn cached_dir(name: &str, make: impl FnOnce(&Path) -> Result<()>) -> Result<Path
     Ok(folder.join("data"))
 }
 
-/// Copies a data directory. It is on the disk then, as what a server finds at its start is: ours syncs the newest log again,
-/// and would be timed for the copy.
+/// Copies a data directory and fsyncs the files. Rookeeper fsyncs the newest log at startup, and
+/// would otherwise be timed for flushing the copy.
 fn copy(from: &Path, to: &Path) -> Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {

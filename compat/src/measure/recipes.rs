@@ -1,4 +1,4 @@
-//! Many who use one recipe at once.
+//! Benchmarks of recipes with many participants.
 
 use std::future::Future;
 use std::net::SocketAddr;
@@ -19,13 +19,13 @@ const LOCK: &str = "/lock";
 const SERVICES: &str = "/services";
 const SERVICE: &str = "orders";
 
-/// How many instances go, and come again.
+/// Number of instances that are removed and registered again.
 const CHANGES: u32 = 11;
 
-/// Requests of one client under way.
+/// Maximum number of requests in flight on one client.
 const IN_FLIGHT_MAX: usize = 256;
 
-/// Hands a lock from one to the next until all have had it.
+/// Measures lock handover through a queue of `count` waiters.
 pub(super) fn waiters(
     address: SocketAddr,
     foreign_client: Option<ForeignClient>,
@@ -48,7 +48,7 @@ pub(super) fn waiters(
     })
 }
 
-/// All who wait for a lock, and give it back at once.
+/// Waiters that each release the lock as soon as they acquire it.
 enum LockWaiters {
     Ours(JoinSet<Result<(), rookeeper_recipes::Error>>),
     Curators(ForeignClient),
@@ -84,7 +84,7 @@ impl LockWaiters {
     }
 }
 
-/// Follows a service while an instance after the other goes, and comes again.
+/// Measures how fast a watcher sees service instances leave and return, one at a time.
 pub(super) fn instances(
     address: SocketAddr,
     foreign_client: Option<ForeignClient>,
@@ -132,7 +132,7 @@ pub(super) fn instances(
     })
 }
 
-/// Where an instance is registered, and as what.
+/// Returns the path and content of an instance's registration.
 fn instance(number: u32) -> (String, ServiceInstance) {
     let id = format!("instance-{number}");
     let path = format!("{SERVICES}/{SERVICE}/{id}");
@@ -145,7 +145,7 @@ async fn register(client: Client, number: u32) -> Result<()> {
     Ok(())
 }
 
-/// Who knows all instances.
+/// A client that tracks all instances of the service.
 enum ServiceWatcher {
     Ours { _instances: Instances, changes: InstanceChanges, count: u32 },
     Curators(ForeignClient),
@@ -163,7 +163,7 @@ impl ServiceWatcher {
         }
     }
 
-    /// Waits until it knows so many.
+    /// Waits until the watcher sees `expected` instances.
     async fn wait_for(&mut self, expected: u32) -> Result<()> {
         match self {
             ServiceWatcher::Curators(foreign_client) => foreign_client
@@ -184,7 +184,7 @@ impl ServiceWatcher {
     }
 }
 
-/// How many watches a server has fired so far.
+/// Returns the number of watches that the server has triggered so far.
 fn watches_fired(address: SocketAddr) -> Result<f64> {
     let monitored = four_letter_word(address, "mntr")?;
     let fired = monitored.lines().filter_map(|line| {

@@ -1,5 +1,7 @@
-//! What was measured, one line of JSON for each row, subject and round. It lies in the repository, so that rows measured on
-//! another day or machine stand beside new ones.
+//! Benchmark records: one JSON line per row, subject and round.
+//!
+//! Records persist across runs, so rows measured on another day or machine appear alongside new
+//! ones.
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -15,30 +17,30 @@ use super::subject::Subject;
 /// One measurement.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Record {
-    /// The id of its row.
+    /// The row's id.
     pub row: String,
-    /// Who was measured.
+    /// The measured server.
     pub subject: Subject,
-    /// Number of the round, from 0.
+    /// The round, counted from 0.
     pub round: u32,
-    /// The commit that last changed what is measured.
+    /// The last commit that changed the measured code.
     pub commit: String,
-    /// The day, as `2026-01-31`.
+    /// The date, formatted like `2026-01-31`.
     pub day: String,
-    /// What it was measured on.
+    /// The benchmark machine.
     pub machine: Machine,
-    /// What its disk could do when the run began.
+    /// The disk's performance at the start of the run.
     pub disk: String,
-    /// Share of the machine's CPU time that others took meanwhile, where a hypervisor says so.
+    /// The fraction of CPU time stolen by the hypervisor, if it reports that.
     pub stolen: f64,
-    /// What was found; empty if the subject could not do it.
+    /// The results, which are empty if the measurement failed.
     pub figures: Measurements,
-    /// Why there are no figures.
+    /// The reason why the measurement failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
 }
 
-/// All records, in the order in which they were made.
+/// All records, oldest first.
 #[derive(Debug, Default)]
 pub struct RecordStore {
     path: PathBuf,
@@ -46,10 +48,10 @@ pub struct RecordStore {
 }
 
 impl RecordStore {
-    /// Reads what is there; no file is an empty ledger.
+    /// Loads the records. A missing file yields an empty store.
     ///
     /// # Errors
-    /// When a line is no record.
+    /// Returns an error if a line is not a valid record.
     pub fn open(path: PathBuf) -> Result<Self> {
         let text = if path.exists() { fs::read_to_string(&path)? } else { String::new() };
         let records = text
@@ -63,11 +65,13 @@ impl RecordStore {
         Ok(Self { path, records })
     }
 
-    /// Adds a record, on disk before it counts. What the row has of another commit on this machine goes, whoever was measured:
-    /// a ratio is of one run.
+    /// Adds a record and writes it to the file.
+    ///
+    /// Removes the row's records from other commits on this machine, for all subjects, because a
+    /// ratio must come from one run.
     ///
     /// # Errors
-    /// When it cannot be written.
+    /// Returns an error if the file cannot be written.
     pub fn add(&mut self, record: Record) -> Result<()> {
         let kept = self.records.len();
         self.records.retain(|old| {
@@ -94,7 +98,7 @@ impl RecordStore {
         Ok(fs::rename(staging, &self.path)?)
     }
 
-    /// Whether this was measured already, on this commit and machine.
+    /// Returns true if this measurement exists for the given commit and machine.
     #[must_use]
     pub fn has(&self, row: &str, subject: Subject, round: u32, at: (&str, &Machine)) -> bool {
         self.records.iter().any(|record| {
@@ -103,7 +107,7 @@ impl RecordStore {
         })
     }
 
-    /// The rounds of a row on the machine on which it was measured last.
+    /// Returns a row's records from the machine on which it was last measured.
     #[must_use]
     pub fn newest(&self, row: &str) -> Vec<&Record> {
         let of_row = || self.records.iter().filter(|record| record.row == row);

@@ -1,174 +1,178 @@
-//! What a row of the benchmark is: a table of data, so that a new one is a few lines.
+//! Declarative definitions of benchmark rows.
 
 use super::subject::Subject;
 
-/// One row: a piece of work, and what its figures have to come to.
+/// A benchmark row: a workload and its metrics.
 #[derive(Debug)]
 pub struct Row {
-    /// Its id, as the goals name it.
+    /// The id used on the command line and in goals.
     pub id: &'static str,
-    /// What it measures, in a few words.
+    /// A short description.
     pub title: &'static str,
-    /// The server and tree that it is done on.
+    /// The server configuration and initial tree.
     pub setup: &'static Setup,
-    /// What is done.
+    /// The workload.
     pub work: Work,
-    /// What is shown of it.
+    /// The metrics to report.
     pub metrics: &'static [Metric],
 }
 
-/// A server that was just started, with the tree that it holds. Rows of one stage share it.
+/// A freshly started server with its initial tree. Rows with the same setup share the server.
 #[derive(Debug, PartialEq)]
 pub struct Setup {
-    /// Its name, for progress.
+    /// The name shown in progress output.
     pub name: &'static str,
-    /// What is there when the work begins.
+    /// The initial tree.
     pub tree: Option<TreeSpec>,
     /// Lines of `zoo.cfg`, for both kinds of server.
     pub lines: &'static [&'static str],
-    /// The largest heap of the JVM, as `-Xmx` takes it.
+    /// The JVM's maximum heap, in `-Xmx` syntax.
     pub heap: &'static str,
-    /// Delay of each fsync and fdatasync that is injected, in microseconds.
+    /// Delay injected into each fsync and fdatasync, in microseconds.
     pub sync_delay_us: u32,
-    /// How many servers there are; one is alone.
+    /// Number of servers. One means standalone.
     pub members: usize,
-    /// Whom it is measured on, in this order.
+    /// The servers to measure, in order.
     pub subjects: &'static [Subject],
-    /// How many rounds there are, unless asked otherwise.
+    /// The default number of rounds.
     pub rounds: u32,
 }
 
 impl Setup {
-    /// Bytes of each value, as far as they are all alike.
+    /// Returns the size of each value in bytes, or 100 if the tree does not fix it.
     #[must_use]
     pub fn value_bytes(&self) -> u32 {
         self.tree.and_then(|tree| tree.value_bytes).unwrap_or(100)
     }
 }
 
-/// A tree as `rookeeper bench fill` makes it.
+/// The parameters of `rookeeper bench fill`.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct TreeSpec {
-    /// Znodes.
+    /// Number of znodes.
     pub keys: u32,
-    /// flat, deep or production.
+    /// `flat`, `deep` or `production`.
     pub shape: &'static str,
-    /// Bytes of each value; none leaves it to the shape.
+    /// Size of each value in bytes. `None` lets the shape decide.
     pub value_bytes: Option<u32>,
 }
 
-/// A load that goes on for a time.
+/// The parameters of a sustained load.
 #[derive(Debug, Clone, Copy)]
 pub struct Traffic {
-    /// The operations and their weights, as `--mix` takes them.
+    /// The operations and their weights, in `--mix` syntax.
     pub mix: &'static str,
-    /// Connections.
+    /// Number of connections.
     pub connections: u32,
-    /// Requests outstanding on each.
+    /// Requests in flight per connection.
     pub outstanding: u32,
-    /// Operations in a multi.
+    /// Operations per multi.
     pub multi_size: u32,
 }
 
-/// What a row does.
+/// The workload of a row.
 #[derive(Debug, Clone, Copy)]
 pub enum Work {
-    /// Nothing more than the stage has done: the filling's own figures, and the memory after it.
+    /// Reports the performance of the setup's fill, and the memory use after it.
     Fill,
-    /// A load on the stage's tree.
+    /// A load on the setup's tree.
     Load(Traffic),
-    /// The same by way of a follower.
+    /// A load sent through a follower.
     LoadOnFollower(Traffic),
-    /// The leader goes, and comes back.
+    /// The leader stops and later rejoins.
     Failover(FailoverCause),
-    /// A follower that was killed comes back after so many operations of a load, while a quiet client asks the leader.
+    /// A killed follower rejoins after missing this many operations, while a low-rate client
+    /// measures the leader's latency.
     Rejoin(Traffic, u64),
-    /// A load beside a quiet client of which it is measured how much it is delayed.
+    /// Measures how much a load delays a low-rate client.
     Interference(Traffic),
-    /// A number of operations, of which the server's CPU time is measured.
+    /// Measures the server's CPU time for this many operations.
     Cpu(Traffic, u64),
-    /// The same with other numbers of I/O threads, each on a server of its own.
+    /// Measures CPU time with different numbers of I/O threads, each on a new server.
     CpuByThreads(Traffic, u64),
-    /// A load for so many seconds, its speed and the server's memory at the begin and at the end.
+    /// Runs a load for this many seconds, and compares throughput and memory at the start and the
+    /// end.
     Steady(Traffic, u32),
-    /// Sessions that do nothing, and what each adds to the server's memory.
+    /// Measures the memory per session for this many idle sessions.
     IdleSessions(u32),
-    /// Watches, and what each adds to the memory.
+    /// Measures the memory per watch.
     Watches(WatchLayout),
-    /// Changes of one znode that so many sessions watch.
+    /// Changes one znode that this many sessions watch.
     FanOut(u32),
-    /// A quiet client, alone and then while so many strangers come.
+    /// Measures a low-rate client's latency before and while this many misbehaving clients connect.
     BadClients(u32),
-    /// So many sessions opened at once.
+    /// Opens this many sessions at once.
     Burst(u32),
-    /// A load with and without snapshots going on all the time.
+    /// Compares a load with and without continuous snapshots.
     Snapshots(Traffic),
-    /// The time from the start of the process until it serves.
+    /// Measures the time from process start until the server serves.
     Start(StartData),
-    /// The bytes that are installed: the stripped binary, or the jars, to which a JVM comes.
+    /// Measures the installed size: the stripped binary, or the jars without a JVM.
     Size,
-    /// So many wait for one lock: Curator's on Apache ZooKeeper, ours on ours.
+    /// This many clients wait for one lock: Curator's on Apache ZooKeeper, Rookeeper's recipe on
+    /// Rookeeper.
     Waiters(u32),
-    /// So many instances of a service are followed, by the same.
+    /// Watches a service with this many instances: with Curator on Apache ZooKeeper, with
+    /// Rookeeper's recipe on Rookeeper.
     Instances(u32),
-    /// What a tree of that size costs: memory, speed, start, snapshot.
+    /// Measures memory, throughput, startup and snapshot time at the setup's tree size.
     Growth,
 }
 
-/// How a server goes.
+/// The event that triggers a failover.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FailoverCause {
     /// SIGKILL.
     Killed,
     /// SIGTERM.
     Terminated,
-    /// The same, and the others after it, each once the one before is back.
+    /// SIGTERM to each member in turn, leader first, once the previous one is back.
     RollingRestart,
-    /// Its epoch has no more zxids.
+    /// The epoch's zxid counter is exhausted.
     ZxidRollover,
 }
 
-/// Where watches are.
+/// The distribution of watches over sessions and paths.
 #[derive(Debug, Clone, Copy)]
 pub enum WatchLayout {
-    /// One session's, each on a znode of its own.
+    /// One session watches this many distinct znodes.
     Sparse(u32),
-    /// The same, each on a path at which there is nothing: the server keeps the path as well.
+    /// One session watches this many nonexistent paths, which the server must also store.
     Missing(u32),
-    /// Those of so many sessions, each on all of so many paths.
+    /// Every session watches every path.
     Shared {
-        /// How many watch each path.
+        /// Number of sessions.
         sessions: u32,
-        /// The paths.
+        /// Number of paths.
         paths: u32,
     },
 }
 
-/// What a server finds when it starts.
+/// The content of the data directory at startup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StartData {
-    /// Nothing.
+    /// An empty directory.
     Nothing,
-    /// A snapshot of so many znodes.
+    /// A snapshot of this many znodes.
     Snapshot(u32),
-    /// A log of so many creates, and no snapshot.
+    /// A log of this many creates, and no snapshot.
     Log(u32),
 }
 
-/// A figure of a row, as it is shown.
+/// A reported metric of a row.
 #[derive(Debug, Clone, Copy)]
 pub struct Metric {
-    /// Its key in the records.
+    /// The key in the records.
     pub key: &'static str,
-    /// Its name, in a few words.
+    /// A short display name.
     pub name: &'static str,
-    /// How it is shown, and whether more of it is better.
+    /// The unit, which also determines whether more is better.
     pub unit: Unit,
-    /// What it has to come to.
+    /// The targets for this metric.
     pub goals: &'static [Goal],
 }
 
-/// How a figure is shown.
+/// The unit of a metric.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unit {
     /// Per second; more is better.
@@ -177,13 +181,13 @@ pub enum Unit {
     Microseconds,
     /// Seconds; less is better.
     Seconds,
-    /// Bytes, shown in a unit that fits; less is better.
+    /// Bytes, shown in a suitable unit; less is better.
     Bytes,
     /// A plain number; less is better.
     Count,
-    /// A share of something, shown as a percentage; less is better.
+    /// A fraction, shown as a percentage; less is better.
     Share,
-    /// A share of what is possible, shown as a percentage; more is better.
+    /// A fraction of the achievable value, shown as a percentage; more is better.
     Reached,
 }
 
@@ -195,17 +199,17 @@ impl Unit {
     }
 }
 
-/// What a figure has to come to.
+/// A target for a metric.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Goal {
-    /// Better than Apache ZooKeeper by this factor in the same run; and what would be better still.
+    /// The required and the stretch factor over Apache ZooKeeper in the same run.
     Times(f64, f64),
-    /// Our median is at most this, in the figure's unit.
+    /// An upper bound on Rookeeper's median, in the metric's unit.
     AtMost(f64),
-    /// Our median is at least this, in the figure's unit.
+    /// A lower bound on Rookeeper's median, in the metric's unit.
     AtLeast(f64),
-    /// Our median is at least this share of the null server's.
+    /// A lower bound on Rookeeper's median, as a fraction of the null server's.
     OfNull(f64),
-    /// Our median is worse than that of another row, by its id, by at most this share.
+    /// Rookeeper's median may be worse than in the row with this id by at most this fraction.
     Near(&'static str, f64),
 }

@@ -1,4 +1,4 @@
-//! The rows: what is measured, on what, and what it has to come to.
+//! The benchmark rows, with their setups and goals.
 
 use super::row::Goal::{AtLeast, AtMost, Near, OfNull, Times};
 use super::row::Unit::{Bytes, Count, Microseconds, PerSecond, Reached, Seconds, Share};
@@ -10,7 +10,7 @@ use super::subject::Subject::{self, Java, Null, Rookeeper};
 const MIB: f64 = 1024.0 * 1024.0;
 const BOTH: &[Subject] = &[Java, Rookeeper];
 const ALL: &[Subject] = &[Java, Rookeeper, Null];
-/// As many operations as a figure of CPU time stands on.
+/// Number of operations over which CPU time is measured.
 const CPU_OPERATIONS: u64 = 2_000_000;
 
 const EMPTY: Setup = Setup {
@@ -47,7 +47,8 @@ static SLOW_DISK: Setup = Setup {
     sync_delay_us: 2000,
     ..EMPTY
 };
-/// Where it is not the burst that is measured, nobody shall spend minutes on connecting: Java's default is 50.
+/// A long listen backlog for rows that do not measure connecting. With Java's default of 50,
+/// connecting takes minutes.
 const LONG_QUEUE: &[&str] = &["clientPortListenBacklog=4096"];
 static IDLE: Setup = Setup { name: "idle sessions", lines: LONG_QUEUE, ..EMPTY };
 static SPARSE: Setup = Setup { name: "sparse watches", ..EMPTY };
@@ -87,7 +88,8 @@ static THREE_SHORT_EPOCHS: Setup = Setup {
     ..EMPTY
 };
 
-/// More than ours remember, and Java's: as many for the fast as for the slow.
+/// More writes than either implementation keeps in memory. The count is fixed, so it does not
+/// depend on a server's speed.
 const MISSED_WRITES: u64 = 100_000;
 
 static THREE_WITH_MILLION: Setup = Setup {
@@ -180,10 +182,10 @@ const fn back(goals: &'static [Goal]) -> Metric {
     figure("back_s", "until it is back", Seconds, goals)
 }
 
-/// Plain latencies, without goals.
+/// Throughput and latencies, without goals.
 const PLAIN: &[Metric] = &[speed(&[]), p50(), p99(&[]), p99_9(&[])];
 
-/// What is asked of three servers, whatever their disks.
+/// The goals for three servers, regardless of disk speed.
 const Q1: &[Metric] = &[speed(&[Times(4.0, 6.0)]), p50(), p99(&[]), p99_9(&[])];
 const Q2: &[Metric] = &[speed(&[Times(2.3, 3.0)]), p50(), p99(&[]), p99_9(&[])];
 const Q2_ALONE: &[Metric] = &[speed(&[Times(1.8, 2.5)]), p50(), p99(&[]), p99_9(&[])];
@@ -205,7 +207,7 @@ const GROWN: &[Metric] = &[
     figure("start_s", "start", Seconds, &[]),
 ];
 
-/// Two hundred times as many znodes may cost no more than this.
+/// The allowed slowdown with 200 times as many znodes.
 const AS_100K: &[Goal] = &[Near("N1-100k", 0.4)];
 
 const GROWN_20M: &[Metric] = &[
@@ -219,7 +221,7 @@ const GROWN_20M: &[Metric] = &[
     figure("snapshot_of_disk", "rate of a snapshot to that of the disk", Reached, &[AtLeast(0.7)]),
 ];
 
-/// All rows; those of one stage together.
+/// All rows. Rows with the same setup must be adjacent.
 pub static ROWS: &[Row] = &[
     Row {
         id: "W4",

@@ -1,4 +1,4 @@
-//! A server while it is measured.
+//! Starts and observes the server that is being measured.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -16,7 +16,7 @@ use crate::ensemble::Ensemble;
 use crate::slow_disk::with_fsync_delay;
 use crate::{Server, Settings};
 
-/// How a server of this stage is set up, in `folder`.
+/// Returns the settings of a server for `setup` in `folder`.
 #[must_use]
 pub fn settings(setup: &Setup, folder: &Path) -> Settings {
     let mut settings =
@@ -28,12 +28,12 @@ pub fn settings(setup: &Setup, folder: &Path) -> Settings {
     settings
 }
 
-/// A server that runs. Dropping it kills it.
+/// A running server or ensemble, which is killed on drop.
 #[derive(Debug)]
 pub enum RunningServer {
-    /// Ours or Java's.
+    /// A standalone Rookeeper or Apache ZooKeeper server.
     Standalone(Server),
-    /// Several of them, with the number of the one that leads.
+    /// An ensemble and the index of its leader.
     Replicated(Ensemble, usize),
     /// The null server.
     Null(NullServer),
@@ -47,10 +47,10 @@ pub struct NullServer {
 }
 
 impl RunningServer {
-    /// Starts the server that a stage asks for.
+    /// Starts the server or ensemble for `setup`.
     ///
     /// # Errors
-    /// When it does not serve.
+    /// Returns an error if it does not start serving.
     pub fn start(subject: Subject, setup: &Setup, folder: &Path) -> Result<Self> {
         match subject.kind() {
             Some(kind) if setup.members > 1 => {
@@ -66,7 +66,7 @@ impl RunningServer {
         }
     }
 
-    /// Where it listens; of several, the leader.
+    /// Returns the client address of the server, or of the ensemble's leader.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         match self {
@@ -76,7 +76,7 @@ impl RunningServer {
         }
     }
 
-    /// Where another than the leader listens.
+    /// Returns the client address of a follower, if there is one.
     #[must_use]
     pub fn follower(&self) -> Option<SocketAddr> {
         match self {
@@ -87,10 +87,10 @@ impl RunningServer {
         }
     }
 
-    /// What its process has used so far.
+    /// Returns the resource usage of the server, or of the ensemble's leader.
     ///
     /// # Errors
-    /// When there is no such process any more.
+    /// Returns an error if the process no longer exists.
     pub fn usage(&self) -> Result<Usage> {
         Usage::of(match self {
             Self::Standalone(server) => server.pid(),
@@ -112,7 +112,7 @@ impl NullServer {
         let stdout = child.stdout.take().context("no pipe")?;
         BufReader::new(stdout).read_line(&mut line)?;
         let Some(address) = line.trim().strip_prefix("listening on ") else {
-            // The child has said why on stderr.
+            // The child has printed the reason to stderr.
             let _ = child.kill();
             bail!("the null server does not listen: {line}");
         };
@@ -122,7 +122,7 @@ impl NullServer {
 
 impl Drop for NullServer {
     fn drop(&mut self) {
-        // Gone already is good as well.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

@@ -1,10 +1,10 @@
-//! What is measured: Apache ZooKeeper, ours, and the server that does nothing.
+//! The benchmarked servers: Apache ZooKeeper, Rookeeper and the null server.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Kind, Release};
 
-/// Who is measured.
+/// A benchmarked server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Subject {
@@ -17,7 +17,7 @@ pub enum Subject {
 }
 
 impl Subject {
-    /// As the report calls it.
+    /// Returns the name used in the report.
     #[must_use]
     pub fn title(self) -> &'static str {
         match self {
@@ -27,7 +27,7 @@ impl Subject {
         }
     }
 
-    /// Which server of the harness it is; the null server is none of them.
+    /// Returns the harness's kind for this server, or `None` for the null server.
     #[must_use]
     pub fn kind(self) -> Option<Kind> {
         match self {

@@ -1,22 +1,22 @@
-//! What the rounds of a row come to.
+//! Summarizes the rounds of a row.
 
 use super::record::{Record, RecordStore};
 use super::row::{Goal, Metric, Row, Unit};
 use super::subject::Subject;
 
-/// The least, the middle and the most of some rounds.
+/// The minimum, median and maximum over several rounds.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Spread {
-    /// The least.
+    /// The minimum.
     pub min: f64,
-    /// The median; of an even number the upper of the two in the middle.
+    /// The median. For an even count, this is the upper of the two middle values.
     pub median: f64,
-    /// The most.
+    /// The maximum.
     pub max: f64,
 }
 
 impl Spread {
-    /// Of some values; none of no values.
+    /// Returns the spread of `values`, or `None` if there are none.
     #[must_use]
     pub fn of(values: &[f64]) -> Option<Self> {
         let mut sorted = values.to_vec();
@@ -26,38 +26,38 @@ impl Spread {
     }
 }
 
-/// A figure of a row, of everyone.
+/// One metric of a row, for all subjects.
 #[derive(Debug, Clone)]
 pub struct Summary {
-    /// Which figure.
+    /// The metric.
     pub figure: Metric,
-    /// Apache ZooKeeper's.
+    /// Apache ZooKeeper's results.
     pub java: Option<Spread>,
-    /// Ours.
+    /// Rookeeper's results.
     pub ours: Option<Spread>,
-    /// The null server's.
+    /// The null server's results.
     pub null: Option<Spread>,
-    /// By how much ours is better than Java's, round by round.
+    /// Rookeeper's improvement factor over Apache ZooKeeper, computed per round.
     pub times: Option<Spread>,
-    /// Our median in the row that a goal compares with.
+    /// Rookeeper's median in the row that a `Goal::Near` refers to.
     pub near: Option<f64>,
 }
 
-/// Whether a goal is met, and by how much it is not.
+/// The result of comparing a metric with a goal.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Verdict {
-    /// Better than the goal asks, as far as what would be better still.
+    /// The stretch goal is met.
     Beyond,
-    /// Met.
+    /// The goal is met.
     Met,
-    /// Short of it by this share.
+    /// The goal is missed by this fraction.
     Short(f64),
     /// Not measured.
     Unknown,
 }
 
 impl Summary {
-    /// Of a figure of a row.
+    /// Summarizes one metric of a row.
     #[must_use]
     pub fn of(row: &Row, figure: Metric, ledger: &RecordStore) -> Self {
         let values = |row, subject| -> Vec<(u32, f64)> {
@@ -78,7 +78,7 @@ impl Summary {
                 let &(_, java) = java.iter().find(|(other, _)| *other == round)?;
                 Some(if figure.unit.more_is_better() { ours / java } else { java / ours })
             })
-            // Of nothing, or of less, nothing is a multiple.
+            // A ratio with a zero or negative value is meaningless.
             .filter(|times| times.is_finite() && *times > 0.0)
             .collect();
         let spread =
@@ -93,20 +93,20 @@ impl Summary {
         }
     }
 
-    /// Our share of what the null server does.
+    /// Returns Rookeeper's performance as a fraction of the null server's.
     #[must_use]
     pub fn of_null(&self) -> Option<f64> {
         let (ours, null) = (self.ours?.median, self.null?.median);
         Some(if self.figure.unit.more_is_better() { ours / null } else { null / ours })
     }
 
-    /// By which share ours is worse than in the row that a goal compares with.
+    /// Returns the fraction by which Rookeeper is worse than in the reference row.
     fn worse_than_near(&self) -> Option<f64> {
         let (ours, near) = (self.ours?.median, self.near?);
         Some(if self.figure.unit.more_is_better() { 1.0 - ours / near } else { ours / near - 1.0 })
     }
 
-    /// What became of a goal.
+    /// Compares the metric with a goal.
     #[must_use]
     pub fn verdict(&self, goal: Goal) -> Verdict {
         let reached = |value: Option<f64>, asked: f64| match value {
@@ -130,14 +130,14 @@ impl Summary {
             Goal::AtMost(most) => match ours {
                 None => Verdict::Unknown,
                 Some(ours) if ours <= most => Verdict::Met,
-                // Of a goal of nothing at all there is no share.
+                // A goal of zero has no relative error.
                 Some(ours) => Verdict::Short(if most > 0.0 { ours / most - 1.0 } else { 1.0 }),
             },
         }
     }
 }
 
-/// A value as people read it.
+/// Formats a value for display.
 #[must_use]
 pub fn shown(value: f64, unit: Unit) -> String {
     match unit {
@@ -153,7 +153,7 @@ pub fn shown(value: f64, unit: Unit) -> String {
     }
 }
 
-/// Three digits that count.
+/// Formats a value with about three significant digits.
 fn digits(value: f64) -> String {
     match value.abs() {
         size if size >= 100.0 => format!("{value:.0}"),
@@ -162,7 +162,7 @@ fn digits(value: f64) -> String {
     }
 }
 
-/// A whole number with its thousands apart.
+/// Formats a whole number with thousands separators.
 fn grouped(value: f64) -> String {
     let plain = format!("{value:.0}");
     let mut text = String::new();

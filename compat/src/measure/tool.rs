@@ -1,4 +1,4 @@
-//! `rookeeper bench`, run as a user would.
+//! Runs `rookeeper bench` as a subprocess.
 
 use std::io::{BufRead, BufReader, Read};
 use std::net::SocketAddr;
@@ -12,31 +12,31 @@ use serde_json::Value;
 use super::row::{Traffic, TreeSpec};
 use super::subject::Subject;
 
-/// Seconds that a server may be silent before a run fails: a collection of a large heap takes some.
+/// Reply timeout in seconds, long enough for garbage collection of a large heap.
 const TIMEOUT_S: &str = "120";
 
-/// The tool, pointed at a server.
+/// The benchmark tool, configured for one server.
 #[derive(Debug, Clone, Copy)]
 pub struct Tool {
-    /// The server.
+    /// The server's address.
     pub address: SocketAddr,
-    /// What it is: of the null server no value can be checked.
+    /// The kind of server. The null server's values cannot be checked.
     pub subject: Subject,
-    /// Bytes of the values that the null server is sent; others have a tree that knows.
+    /// Value size in bytes for the null server. For other servers the tree determines it.
     pub value_bytes: u32,
 }
 
-/// How long a load goes on.
+/// The length of a load.
 #[derive(Debug, Clone, Copy)]
 pub enum RunLength {
-    /// A time after a warm-up.
+    /// A fixed duration after a warm-up.
     Time {
-        /// The time that counts.
+        /// The measured duration.
         measured: Duration,
-        /// The time before it.
+        /// The unmeasured duration before it.
         warm_up: Duration,
     },
-    /// A number of operations, all of which count.
+    /// A fixed number of operations, all measured.
     Operations(u64),
 }
 
@@ -49,10 +49,10 @@ impl Tool {
         command
     }
 
-    /// Makes a tree and hands back where it is, with the report.
+    /// Creates a tree. Returns its path and the report.
     ///
     /// # Errors
-    /// When the tool fails.
+    /// Returns an error if the tool fails.
     pub fn fill(&self, tree: TreeSpec) -> Result<(String, Value)> {
         let mut command = self.command("fill");
         command.args(["-c", "32", "-p", "16", "--keys", &tree.keys.to_string()]);
@@ -65,10 +65,10 @@ impl Tool {
         Ok((path, report))
     }
 
-    /// Sends a load, to the tree at `path` or else to a small one of its own.
+    /// Runs a load on the tree at `path`, or on a small tree that the tool creates.
     ///
     /// # Errors
-    /// When the tool fails.
+    /// Returns an error if the tool fails.
     pub fn load(&self, traffic: &Traffic, extent: RunLength, path: Option<&str>) -> Result<Value> {
         let mut command = self.command("load");
         command.args(["--mix", traffic.mix, "-c", &traffic.connections.to_string()]);
@@ -93,10 +93,10 @@ impl Tool {
         finish(command)
     }
 
-    /// A quiet client: `per_second` gets at fixed times.
+    /// Runs a low-rate client that sends `per_second` gets on a fixed schedule.
     ///
     /// # Errors
-    /// When the tool fails.
+    /// Returns an error if the tool fails.
     pub fn quiet_client(&self, per_second: u32, extent: Duration) -> Result<Value> {
         let mut command = self.command("load");
         command.args(["-c", "4", "--keys", "100", "--rate", &per_second.to_string()]);
@@ -104,20 +104,20 @@ impl Tool {
         finish(command)
     }
 
-    /// Another command of the tool.
+    /// Runs any subcommand of the tool and returns its report.
     ///
     /// # Errors
-    /// When the tool fails.
+    /// Returns an error if the tool fails.
     pub fn run(&self, name: &str, arguments: &[&str]) -> Result<Value> {
         let mut command = self.command(name);
         command.args(arguments);
         finish(command)
     }
 
-    /// A command that makes something ready and keeps it until it is let go.
+    /// Runs a subcommand with `--hold`, which keeps its sessions and watches until released.
     ///
     /// # Errors
-    /// When the tool fails before all is ready.
+    /// Returns an error if the tool fails before it is ready.
     pub fn hold(&self, name: &str, arguments: &[&str]) -> Result<HeldResources> {
         let mut command = self.command(name);
         command.arg("--hold").args(arguments).stdin(Stdio::piped()).stderr(Stdio::inherit());
@@ -132,7 +132,7 @@ impl Tool {
     }
 }
 
-/// Something that the tool keeps. Dropping it kills the tool.
+/// Sessions and watches that the tool keeps open. Dropping this kills the tool.
 #[derive(Debug)]
 pub struct HeldResources {
     child: Child,
@@ -141,10 +141,10 @@ pub struct HeldResources {
 }
 
 impl HeldResources {
-    /// Lets it go and hands back the report.
+    /// Releases the resources and returns the tool's report.
     ///
     /// # Errors
-    /// When the tool fails on the way out.
+    /// Returns an error if the tool fails while exiting.
     pub fn release(mut self) -> Result<Value> {
         self.stdin = None;
         let mut text = String::new();
@@ -157,13 +157,13 @@ impl HeldResources {
 
 impl Drop for HeldResources {
     fn drop(&mut self) {
-        // Gone already is good as well.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// Runs it to its end and reads its one object.
+/// Runs the command to completion and parses its JSON report.
 fn finish(mut command: Command) -> Result<Value> {
     let output = command.output().context("the tool does not start")?;
     let args: Vec<_> = command.get_args().map(|word| word.to_string_lossy()).collect();

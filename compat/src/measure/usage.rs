@@ -1,17 +1,17 @@
-//! What a process has used, by `/proc`.
+//! Reads a process's resource usage from `/proc`.
 
 use std::fs;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 
-/// Clock ticks per second in `/proc`: the kernel's ABI on every platform that we build for.
+/// Clock ticks per second in `/proc`, fixed by the kernel ABI on all supported platforms.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// What a process has used since it began.
+/// The resource usage of a process since it started.
 #[derive(Debug, Clone, Copy)]
 pub struct Usage {
-    /// CPU time of all its threads, user and system.
+    /// User and system CPU time of all threads.
     pub cpu: Duration,
     /// `VmRSS`, in bytes.
     pub rss_bytes: u64,
@@ -20,13 +20,13 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// Of the process `pid`.
+    /// Reads the usage of process `pid`.
     ///
     /// # Errors
-    /// When there is none.
+    /// Returns an error if the process does not exist.
     pub fn of(pid: u32) -> Result<Self> {
         let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
-        // The name before ')' may hold anything; user and system time are fields 14 and 15.
+        // The name before ')' may contain any character. User and system time are fields 14 and 15.
         let (_, rest) = stat.rsplit_once(')').context("/proc/PID/stat")?;
         let fields: Vec<&str> = rest.split_whitespace().collect();
         let ticks = |index: usize| -> Result<f64> {

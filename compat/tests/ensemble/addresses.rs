@@ -82,7 +82,7 @@ fn an_ensemble_forms_while_its_ipv6_addresses_drop_packets() -> Result<()> {
     )
 }
 
-/// Java and ours share an ensemble, so each also parses the other's member list.
+/// Apache ZooKeeper and Rookeeper share an ensemble, so each also parses the other's member list.
 #[test]
 fn ipv6_addresses_are_read_and_written_as_java_does() -> Result<()> {
     Network::run_isolated("addresses::ipv6_addresses_are_read_and_written_as_java_does", 0, |_| {
@@ -145,7 +145,8 @@ fn a_proxy_in_front_of_a_dead_member_is_dialed_with_a_backoff() -> Result<()> {
     Ok(())
 }
 
-/// Servers 2 to 4 run. One with an id below or above theirs joins, and only its own file names it.
+/// Servers 2 to 4 form an ensemble. Server `id` joins, although only its own configuration lists
+/// it.
 fn assert_unlisted_server_follows(kind: Kind, id: usize, role: &str) -> Result<()> {
     let (folder, first) = (tempfile::tempdir()?, ports::free(12));
     let line = |id: usize, role: &str| {
@@ -162,7 +163,7 @@ fn assert_unlisted_server_follows(kind: Kind, id: usize, role: &str) -> Result<(
     create(&mut ensemble, 3, "/after")?;
     assert_same_tree(&mut ensemble, 3)?;
 
-    // It has no vote: with the leader it is no quorum.
+    // The unlisted server has no vote, so it forms no quorum with the leader.
     let leader = ensemble.leader()?;
     let kind = if role == "observer" { "observers" } else { "non_voting_followers" };
     let rows = ensemble.servers[leader].four_letter("mntr")?;

@@ -1,4 +1,5 @@
-//! Ensembles as people set them up to see what they do.
+//! Ensembles as users deploy them: `rookeeper ensemble`, monitoring output, `leaderServes` and
+//! weights.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Read};
@@ -17,10 +18,10 @@ use wire::{CreateMode, OpCode, PathRequest};
 
 use crate::ours;
 
-/// How far `rookeeper ensemble` puts the ports apart by which servers reach each other.
+/// The offsets of the quorum and election ports from the client port in `rookeeper ensemble`.
 const DISTANCES: [u16; 2] = [707, 1707];
 
-/// A command in a terminal that Ctrl-C is pressed in.
+/// A foreground command that the test can interrupt with SIGINT.
 struct Terminal(Child);
 
 impl Terminal {
@@ -31,7 +32,7 @@ impl Terminal {
 
 impl Drop for Terminal {
     fn drop(&mut self) {
-        // It has ended already, unless the test has failed.
+        // The process has exited already, unless the test failed.
         if matches!(self.0.try_wait(), Ok(None)) {
             let _ = self.press_ctrl_c();
             let _ = self.0.wait();
@@ -60,7 +61,7 @@ fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let port = ports::free_with(4, &DISTANCES);
     for is_first in [true, false] {
-        // The second time one of Apache's goes on with the files of one of ours.
+        // In the second run, an Apache server takes over the files of a Rookeeper server.
         let (mut terminal, mut stdout) = spawn_ensemble(port, folder.path(), !is_first)?;
         let mut line = String::new();
         stdout.read_line(&mut line)?;
@@ -112,7 +113,7 @@ fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
 
 #[test]
 fn four_letter_words_match_java_in_every_role() -> Result<()> {
-    /// C-043
+    /// Metrics that Rookeeper does not export (C-043).
     const LEFT_OUT: [&str; 2] = ["_learner_handler_qp_", "_zookeeper_write_per_namespace"];
     const EQUAL: [&str; 12] = [
         "zk_observer_master_id",
@@ -145,15 +146,16 @@ fn four_letter_words_match_java_in_every_role() -> Result<()> {
     Ok(())
 }
 
-/// What a member tells.
+/// A member's replies to four-letter words.
 struct MemberStatus {
-    /// Of `mntr`.
+    /// The rows of `mntr`.
     rows: BTreeMap<String, String>,
-    /// Of `stat`, `cons` and `dump`.
+    /// The outlines of `stat`, `cons` and `dump`.
     outlines: Vec<BTreeSet<String>>,
 }
 
-/// The kinds of lines that a text has: values are left out, and so are lines that come and go with the time and with who asks.
+/// Returns the kinds of lines in `text`, without values and without lines that depend on timing or
+/// on the requesting connection.
 fn outline(text: &str) -> BTreeSet<String> {
     let is_volatile = |line: &str| {
         let is_own_connection = line.contains("queued=") && !line.contains("sid=");
@@ -174,7 +176,7 @@ fn outline(text: &str) -> BTreeSet<String> {
         .collect()
 }
 
-/// What a leader, its follower and an observer tell, behind one write.
+/// Returns the status of a leader, a follower and an observer after one write.
 fn words(kind: Kind) -> Result<[MemberStatus; 3]> {
     let folder = tempfile::tempdir()?;
     let all = Ensemble::start_with_observers(&vec![kind; 3], folder.path(), load::settings, 1)?;
@@ -202,7 +204,7 @@ fn leader_serves_false_accepts_clients() -> Result<()> {
     check_leader_serves("false", true)
 }
 
-/// `leaderServes=no`, in the words that Java takes for it: anything else means that it does.
+/// As in Java, only `leaderServes=no` stops the leader from serving clients.
 fn check_leader_serves(word: &str, serves: bool) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = |folder: &std::path::Path| {
@@ -227,7 +229,8 @@ fn weights_decide_the_quorum_with_an_apache_member() -> Result<()> {
     check_weighted_quorum(Kind::Java(Release::V3_9))
 }
 
-/// One group in which the first server has more than half of the votes: it decides alone, and nobody decides without it.
+/// The first server has more than half of the group's weight, so it is a quorum alone and is part
+/// of every quorum.
 fn check_weighted_quorum(first: Kind) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = |folder: &std::path::Path| {
@@ -251,7 +254,7 @@ fn check_weighted_quorum(first: Kind) -> Result<()> {
     }
     ensemble.servers[0].kill9()?;
     ensemble.wait_until_not_serving(&[1, 2])?;
-    // For as long as five elections would take.
+    // Long enough for five elections.
     let end = Instant::now() + Duration::from_secs(1);
     while Instant::now() < end {
         ensure!(Session::open(ensemble.addr(2), 30_000).is_err(), "the light ones go on alone");

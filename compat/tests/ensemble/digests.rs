@@ -17,15 +17,16 @@ use crate::{names, ours, wait_for_log};
 const MISMATCH: &str = "digest mismatch";
 const RESYNC: &str = "resyncing by snapshot";
 
-/// A learner asks to resync at each ping, which is twice a tick.
+/// A learner requests a resync at each ping, which is twice per tick.
 const TICK: Duration = Duration::from_millis(1000);
 
 fn files(server: &Server) -> PathBuf {
     server.data_dir().join("version-2")
 }
 
-/// Epoch 2 happens twice: member 3 has `/only-at-3` from the first time, and the others have
-/// `/acknowledged` from the second. Each time has so many more writes. All members are down.
+/// Makes epoch 2 happen twice: member 3 has `/only-at-3` from the first time, and the others have
+/// `/acknowledged` from the second. `writes` gives the number of extra writes each time. All
+/// members are down afterwards.
 fn fork(folder: &Path, writes: [usize; 2]) -> Result<Ensemble> {
     let settings =
         |folder: &Path| load::settings(folder).line(format!("tickTime={}", TICK.as_millis()));

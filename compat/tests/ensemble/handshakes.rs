@@ -1,4 +1,4 @@
-//! What each role tells a new client about its zxid.
+//! Tests how each role handles and reports zxids when a client connects.
 
 use anyhow::{Result, ensure};
 use base::{SessionId, Zxid};

@@ -1,5 +1,5 @@
-//! Servers that are killed under load, the leader, followers, or all at once: nothing that was acknowledged is lost, and all hold the
-//! same in the end.
+//! Ensemble tests. The main ones kill the leader, followers or all members under load, and check
+//! that no acknowledged write is lost and all members converge.
 
 mod addresses;
 mod deployments;
@@ -33,15 +33,15 @@ use wire::{
     session_password,
 };
 
-/// Kills in the gate. `ROOKEEPER_KILLS` asks for more.
+/// Default number of kills. `ROOKEEPER_KILLS` overrides it.
 const KILLS: usize = 12;
 
-/// Apache's servers take seconds to start.
+/// Fewer kills, because Apache servers take seconds to start.
 const KILLS_BESIDE_JAVA: usize = 6;
 
 const WORKERS: u64 = 8;
 
-/// Writes that are acknowledged before somebody is killed.
+/// Writes that are acknowledged before each kill.
 const ACKNOWLEDGED: usize = 1000;
 
 fn ours(count: usize) -> Vec<Kind> {
@@ -73,7 +73,7 @@ fn kills(usually: usize) -> Result<usize> {
     Ok(std::env::var("ROOKEEPER_KILLS").map_or(Ok(usually), |given| given.parse())?)
 }
 
-/// One of Apache's among them: it follows, leads, and dies like the others.
+/// One member is an Apache server, which follows, leads and is killed like the others.
 #[test]
 fn mixed_ensemble_keeps_acknowledged_writes_through_kills() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -81,12 +81,13 @@ fn mixed_ensemble_keeps_acknowledged_writes_through_kills() -> Result<()> {
     check_kills(Ensemble::start(&kinds, folder.path())?, &kinds, kills(KILLS_BESIDE_JAVA)?)
 }
 
-/// Kills under load, so often: the leader, followers, or all. But for the last, no more than a majority can do without.
+/// Runs `kills` rounds of kills under load. Each round kills either a minority, with or without the
+/// leader, or all members.
 fn check_kills(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<()> {
     let seed = workspace::seed()?;
     let (mut prng, count) = (Prng::new(seed), kinds.len());
     let mut any = |count: usize| usize::try_from(prng.below(count as u64)).unwrap_or(0);
-    // Where the clients are.
+    // The member that the clients connect to.
     let mut at = any(count);
     let mut load = Load::new(ensemble.addr(at), WORKERS, seed)?.led_by(kinds);
     let (begun, mut acknowledged, mut outstanding) = (Instant::now(), 0, 0);
@@ -100,7 +101,7 @@ fn check_kills(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<(
             2 => others.take((count - 1) / 2).collect(),
             _ => (0..count).collect(),
         };
-        // Who has another server, and that its leader, notices nothing.
+        // Clients notice nothing if their server and the leader both survive.
         let how = if victims.contains(&leader) { BurstEnd::Interrupted } else { BurstEnd::Drained };
         let servers = &mut ensemble.servers;
         let burst = load.burst(address, goal, how, || {
@@ -111,7 +112,7 @@ fn check_kills(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<(
         })?;
         victims.iter().try_for_each(|victim| ensemble.servers[*victim].respawn())?;
         if how == BurstEnd::Drained {
-            // They come back under load.
+            // The killed members rejoin under load.
             load.burst(address, goal, how, || Ok(())).with_context(|| ensemble.logs())?;
         }
         ensemble.wait_until_serving()?;
@@ -141,19 +142,21 @@ fn check_kills(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<(
     Ok(())
 }
 
-/// Only the leader knows what was acknowledged elsewhere: a follower does not answer a sync by itself.
+/// Only the leader knows what was acknowledged elsewhere, so a follower must not answer a `sync` on
+/// its own.
 #[test]
 fn a_sync_waits_for_the_leader() -> Result<()> {
     check_sync_blocks(1, &[0])
 }
 
-/// Others may have chosen another meanwhile, and written.
+/// The other members may have elected a new leader and committed writes in the meantime.
 #[test]
 fn a_sync_waits_until_a_majority_has_confirmed_the_leader() -> Result<()> {
     check_sync_blocks(0, &[1, 2])
 }
 
-/// Members are counted from the leader.
+/// Checks that a `sync` at member `at` blocks while the `paused` members are stopped. Members are
+/// counted from the leader.
 fn check_sync_blocks(at: usize, paused: &[usize]) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
@@ -177,7 +180,7 @@ fn check_sync_blocks(at: usize, paused: &[usize]) -> Result<()> {
     Ok(())
 }
 
-/// If it may (`readonlymode.enabled`), a server without a leader shows what it has to those who only read.
+/// With `readonlymode.enabled`, a server without a leader serves read-only clients.
 #[test]
 fn read_only_mode_serves_reads_without_a_leader() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -216,7 +219,7 @@ fn read_only_mode_serves_reads_without_a_leader() -> Result<()> {
     writer.delete("/a")
 }
 
-/// What is said to a reader whose session this server has not heard of, and who has seen so much.
+/// Returns the response to a read-only client whose session is unknown to the server.
 fn reconnect_unknown_session(
     address: SocketAddr,
     last_zxid_seen: Zxid,
@@ -251,7 +254,8 @@ fn wait_for_log(server: &Server, pattern: &str) -> Result<()> {
     Ok(())
 }
 
-/// Whoever leads next goes on with the tree that it has, however large that is: nothing is written down first.
+/// The new leader continues with its in-memory tree, however large, without writing a snapshot
+/// first.
 #[test]
 fn an_election_takes_no_snapshot() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -270,7 +274,7 @@ fn an_election_takes_no_snapshot() -> Result<()> {
     Ok(())
 }
 
-/// The files whose names begin so, in the order of their zxids.
+/// Returns the file names that start with `prefix`, in zxid order.
 fn names(files: &Path, prefix: &str) -> Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in fs::read_dir(files)? {

@@ -1,4 +1,5 @@
-//! Members that are there and of no use: they stand still, or their disks are full or slow. The others do without them.
+//! Members that are paused, or whose disks are full or slow. The rest of the ensemble must keep
+//! working.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -22,15 +23,17 @@ use wire::{CreateMode, LearnerInfo, PacketKind, QuorumPacket};
 
 use crate::{ACKNOWLEDGED, WORKERS, names, ours, wait_for_log};
 
-/// Who lacks more than is kept does not get it from the log.
+/// Disables syncing from the log, so a learner that is behind the in-memory history gets a
+/// snapshot.
 const FORCE_SNAP_SYNC: &str = "snapshotSizeFactor=-1";
 
-/// The others soon notice: five ticks.
+/// Uses a short tick, so that failures are detected quickly (`syncLimit` is five ticks).
 fn settings(folder: &Path) -> Settings {
     load::settings(folder).line("tickTime=500")
 }
 
-/// The leader is struck while another member's clients write; they go on as soon as somebody else leads.
+/// Injects a fault at the leader while a follower's clients write, and checks that writes resume
+/// under a new leader.
 fn replace_the_leader(
     ensemble: &mut Ensemble,
     inject_fault: impl FnOnce(&mut Ensemble, usize) -> Result<()>,
@@ -57,7 +60,7 @@ fn replace_the_leader(
     ensemble.assert_converged(&mut load).context("with the old leader")
 }
 
-/// What it has under way when it goes on counts for nothing.
+/// The old leader's uncommitted proposals must have no effect when it resumes.
 #[test]
 fn paused_leader_is_replaced() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -83,7 +86,7 @@ fn terminated_leader_hands_over() -> Result<()> {
     )
 }
 
-/// It ends, and comes back once there is room.
+/// The leader exits, and rejoins once there is free space.
 #[test]
 fn a_leader_whose_disk_is_full_is_replaced() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -107,7 +110,7 @@ fn a_leader_whose_disk_is_full_is_replaced() -> Result<()> {
     )
 }
 
-/// Neither its silence nor what it has to catch up with holds the others up.
+/// Neither the pause nor the follower's catch-up blocks the other members.
 #[test]
 fn paused_follower_does_not_block_writes() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -133,7 +136,8 @@ fn a_slow_leader_disk_does_not_delay_writes() -> Result<()> {
     check_slow_disk(2, true)
 }
 
-/// One server's syncs take a fifth of a second each. Whether it follows or leads, the disks of the others decide, and they do not lose it.
+/// Each fsync of one server takes 200 ms. Whether it follows or leads, writes commit on the other
+/// two disks and the slow server stays in the ensemble.
 fn check_slow_disk(slow: usize, leads: bool) -> Result<()> {
     const WRITES: usize = 200;
     let folder = tempfile::tempdir()?;
@@ -144,7 +148,7 @@ fn check_slow_disk(slow: usize, leads: bool) -> Result<()> {
     let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
     let first = ensemble.leader()?;
     if (first == slow) != leads {
-        // Of the two that are left the greater id wins.
+        // Of the two remaining members, the higher id wins.
         ensemble.servers[first].kill9()?;
         ensemble.leader()?;
         ensemble.servers[first].respawn()?;
@@ -183,7 +187,7 @@ fn a_snapshot_sync_that_outlasts_init_limit_completes() -> Result<()> {
     Ok(())
 }
 
-/// The follower stops reading from the leader, whose pings then wait behind the proposals.
+/// The follower stops reading from the leader, whose pings then queue after the proposals.
 #[test]
 fn a_follower_with_a_stalled_disk_keeps_its_sessions_alive() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -212,8 +216,8 @@ fn a_follower_with_a_stalled_disk_keeps_its_sessions_alive() -> Result<()> {
     Ok(())
 }
 
-/// A Java leader gives up after `initLimit`, however far the member is. Each attempt must free what
-/// the one before has staged.
+/// A Java leader aborts a sync after `initLimit`, regardless of progress. Each attempt must free
+/// the snapshot that the previous one staged.
 #[test]
 fn aborted_snapshot_transfers_do_not_accumulate() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -226,7 +230,7 @@ fn aborted_snapshot_transfers_do_not_accumulate() -> Result<()> {
     let lost = (leader + 1) % 3;
     ensemble.servers[lost].kill9()?;
     let mut load = Load::new(address, WORKERS, workspace::seed()?)?;
-    // More transactions than are kept for others.
+    // Write more transactions than the leader keeps for learners.
     load.burst(address, 3000, BurstEnd::Drained, || Ok(()))?;
     let settings = with_fsync_delay(ensemble.servers[lost].settings().clone(), 5_000_000);
     let mut slow = Server::spawn(Kind::under_test(), &settings)?;
@@ -238,7 +242,7 @@ fn aborted_snapshot_transfers_do_not_accumulate() -> Result<()> {
             snapshot_receiver_threads(&slow)?,
             names(&slow.data_dir().join("version-2"), "taken.")?,
         );
-        // One that has let go needs a moment to end.
+        // An aborted receiver thread needs a moment to exit.
         overlapping_polls = if threads > 1 { overlapping_polls + 1 } else { 0 };
         ensure!(
             overlapping_polls < 25 && files.len() <= 1,
@@ -252,7 +256,8 @@ fn aborted_snapshot_transfers_do_not_accumulate() -> Result<()> {
     ensemble.assert_converged(&mut load)
 }
 
-/// Nothing comes of it any more, and nobody says why: whoever was just taking its state goes on with the third member.
+/// The leader stalls without closing its connection. The learner that was receiving its snapshot
+/// must form a quorum with the third member.
 #[test]
 fn learner_abandons_a_stalled_snapshot_transfer() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -279,7 +284,7 @@ fn learner_abandons_a_stalled_snapshot_transfer() -> Result<()> {
     ensemble.wait_until_serving()?;
     let mut trees = (0..3).map(|member| ensemble.read(member)).collect::<Result<Vec<_>>>()?;
     for tree in &mut trees {
-        // With wires between them each knows the others by other ports.
+        // With the proxy, each member's configuration has different peer ports.
         tree.remove("/zookeeper/config");
     }
     for tree in &trees {
@@ -290,7 +295,8 @@ fn learner_abandons_a_stalled_snapshot_transfer() -> Result<()> {
     Ok(())
 }
 
-/// More transactions than are kept for others, and more bytes than a socket takes.
+/// Writes more transactions than the leader keeps for learners, and more bytes than a socket
+/// buffers.
 fn write_much(session: &mut Session) -> Result<()> {
     for (count, size) in [(600, 0), (40, 900_000)] {
         for n in 0..count {
@@ -300,7 +306,8 @@ fn write_much(session: &mut Session) -> Result<()> {
     Ok(())
 }
 
-/// How many threads of a server take a leader's state. They come and go meanwhile.
+/// Returns the number of threads that are receiving a snapshot. Threads may start or exit during
+/// the count.
 fn snapshot_receiver_threads(server: &Server) -> Result<usize> {
     let threads = fs::read_dir(format!("/proc/{}/task", server.pid()))?;
     let names =
@@ -308,7 +315,7 @@ fn snapshot_receiver_threads(server: &Server) -> Result<usize> {
     Ok(names.filter(|name| name.trim() == "take-state").count())
 }
 
-/// In a member's place somebody asks for everything, and takes nothing of it: its socket is soon full.
+/// A fake learner requests a snapshot and never reads it, so its socket fills up.
 #[test]
 fn fault_21_2201_3531_a_learner_that_does_not_read_blocks_no_writes() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -325,7 +332,7 @@ fn fault_21_2201_3531_a_learner_that_does_not_read_blocks_no_writes() -> Result<
         let packet =
             QuorumPacket { kind: kind as i32, zxid: Zxid(0), data: Some(data), identities: None };
         socket.write_all(&encoded(&packet))?;
-        // The answer's kind, zxid and data length; then the data and an empty identity list.
+        // The reply's kind, zxid and data length, then the data and an empty identity list.
         let mut header = [0; 16];
         socket.read_exact(&mut header)?;
         let [.., a, b, c, d] = header;

@@ -1,4 +1,4 @@
-//! Whom members call, and whom they let in.
+//! Tests how members connect to peers and which peers they accept.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -20,7 +20,7 @@ use wire::{CreateMode, ElectionGreeting, LearnerInfo, OpCode, PacketKind, Quorum
 
 use crate::{ACKNOWLEDGED, WORKERS, ours, wait_for_log};
 
-/// Garbage, silence and other protocols at both ports for members.
+/// Sends garbage, nothing, and other protocols to the quorum and election ports.
 #[test]
 fn bad_clients_on_peer_ports_cause_no_election() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -69,7 +69,8 @@ fn send_and_wait_for_close(address: SocketAddr, payload: &[u8]) -> Result<()> {
     socket.read_to_end(&mut Vec::new()).map(drop).context("it is not hung up on")
 }
 
-/// One of three is down: whatever kept the leader from counting itself would show.
+/// One of three members is down, so the quorum is lost if an invalid peer displaces the leader's
+/// own vote.
 #[test]
 fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
     use PacketKind::{Ack, FollowerInfo, ObserverInfo, Request};
@@ -102,7 +103,8 @@ fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
     Ok(())
 }
 
-/// As a pod does. Of two members the one with the greater id has to call, and that one keeps running.
+/// Models a rescheduled pod. The member with the higher id initiates the connection, and that
+/// member keeps running.
 #[test]
 fn a_member_comes_back_under_its_name_with_another_address() -> Result<()> {
     let (folder, first) = (tempfile::tempdir()?, ports::free(6));
@@ -127,7 +129,8 @@ fn a_member_comes_back_under_its_name_with_another_address() -> Result<()> {
     ensemble.wait_for_write(0)
 }
 
-/// Two call one whose machine is gone. With the usual five seconds the first would have given up by the time that the second does.
+/// Two members connect to an unreachable host. If `cnxTimeout` were ignored, the first would also
+/// have timed out (after five seconds) by the time the second does.
 #[test]
 fn a_call_is_given_up_after_cnx_timeout() -> Result<()> {
     const GIVEN_UP: &str = "connect timed out";
@@ -161,7 +164,7 @@ fn loading_member_rejects_peers_and_clients() -> Result<()> {
     ensemble.servers[0].kill9()?;
     let files = ensemble.servers[0].data_dir().join("version-2");
     fs::remove_dir_all(&files)?;
-    // It does not get past its first sync.
+    // The server blocks in its first fsync.
     let settings = with_fsync_delay(ensemble.servers[0].settings().clone(), 100_000_000);
     let mut loading = Server::spawn(Kind::under_test(), &settings)?;
     let end = Instant::now() + Duration::from_secs(60);
@@ -172,7 +175,7 @@ fn loading_member_rejects_peers_and_clients() -> Result<()> {
     for address in ensemble.peer_addrs(0) {
         ensure!(TcpStream::connect(address).is_err(), "{address} takes calls");
     }
-    // C-045.
+    // A loading server answers four-letter words and closes client connections (C-045).
     ensure!(loading.four_letter("ruok")? == "imok");
     ensure!(loading.four_letter("srvr")?.contains("not currently serving"));
     let mut client = TcpStream::connect(loading.addr())?;

@@ -1,4 +1,5 @@
-//! What readers see while servers die: a read behind a sync shows all that was acknowledged anywhere, and nobody sees time going backwards.
+//! Read consistency under kills: a read after a `sync` sees every acknowledged write, and each
+//! client's reads are monotonic.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicUsize, Ordering};
@@ -12,32 +13,32 @@ use wire::{CreateMode, OpCode, PathRequest};
 
 use crate::ours;
 
-/// Each of them is a leader twice, and then a follower.
+/// Number of kills. Two of every three hit the leader, and the third hits a follower.
 const KILLS: usize = 9;
 
-/// Reads that are right before a server is killed, and again before it comes back.
+/// Correct reads required before each kill, and again before each restart.
 const READS: usize = 300;
 
 /// The znode that is written and read.
 const PATH: &str = "/counted";
 
-/// How long a server may take for an answer before another is tried.
+/// Time to wait for a reply before trying the next server.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The pause before the next server is tried, and between two looks at how far readers are.
+/// Delay before trying the next server, and between checks of the readers' progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// What the writer and the readers know of each other.
+/// State shared by the writer and the readers.
 #[derive(Default)]
 struct Progress {
-    /// The newest version that is acknowledged.
+    /// The highest acknowledged version.
     version: AtomicI32,
     reads: AtomicUsize,
     stop: AtomicBool,
 }
 
 impl Progress {
-    /// Waits until so many more reads were right.
+    /// Waits for `READS` more correct reads.
     fn wait_for_reads(&self) -> Result<()> {
         let (goal, end) =
             (self.reads.load(Ordering::SeqCst) + READS, Instant::now() + 20 * REQUEST_TIMEOUT);
@@ -49,8 +50,8 @@ impl Progress {
         Ok(())
     }
 
-    /// Keeps a session, at one server after the other, until all is over or `work` has failed.
-    /// `work` returns as soon as a request gets no answer.
+    /// Runs `work` in one session, moving from server to server, until `stop` is set or `work`
+    /// fails. `work` returns as soon as a request gets no reply.
     fn run_client(
         &self,
         servers: &[SocketAddr],
@@ -61,7 +62,7 @@ impl Progress {
             if self.stop.load(Ordering::SeqCst) {
                 break;
             }
-            // It may be dead, or behind what this client has seen.
+            // The server may be down, or behind the client's last seen zxid.
             if let Ok(renewed) = session.reconnect(*server) {
                 session = renewed;
                 session.connection.set_timeout(REQUEST_TIMEOUT)?;
@@ -80,7 +81,7 @@ impl Progress {
         }
     }
 
-    /// Returns when the server is gone.
+    /// Reads and checks versions until the connection is lost.
     fn read(&self, session: &mut Session, seen: &mut i32) -> Result<()> {
         let sync = encoded(&PathRequest { path: PATH.into() });
         while !self.stop.load(Ordering::SeqCst) {

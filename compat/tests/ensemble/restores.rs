@@ -88,7 +88,7 @@ fn assert_stays_out(reset: fn(&Path, &Path) -> Result<()>) -> Result<()> {
     ensemble.servers[leader].kill9()?;
     ensemble.servers[2].respawn()?;
     let log = ensemble.servers[2].log_path();
-    // Its first vote is cast right before it logs that it is looking.
+    // The member casts its first vote just before it logs that it is looking.
     let is_looking_again = |log: String| {
         log.split(QUARANTINED).nth(2).is_some_and(|rest| rest.contains("looking for a leader"))
     };

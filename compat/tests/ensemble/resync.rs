@@ -1,4 +1,4 @@
-//! Members that come back with less than they had, or than the others have.
+//! Members that rejoin with missing, damaged or outdated data.
 
 use std::fs;
 use std::path::Path;
@@ -14,13 +14,13 @@ use wire::CreateMode;
 
 use crate::{WORKERS, names, ours, wait_for_log};
 
-/// A new disk, say.
+/// Models a disk replacement.
 #[test]
 fn wiped_server_resyncs_by_snapshot() -> Result<()> {
     check_resync(|files| Ok(fs::remove_dir_all(files)?)).map(drop)
 }
 
-/// It says so, has no say before it is whole again, and keeps what was damaged.
+/// The server logs the damage, does not vote until it has resynced, and keeps the damaged file.
 #[test]
 fn server_with_corrupt_log_resyncs_by_snapshot() -> Result<()> {
     let mut bytes = Vec::new();
@@ -28,7 +28,7 @@ fn server_with_corrupt_log_resyncs_by_snapshot() -> Result<()> {
         let logs = names(files, "log.")?;
         let newest = files.join(logs.last().context("there is no log")?);
         bytes = fs::read(&newest)?;
-        // In the first entry, behind the file's header.
+        // This offset is in the first entry, after the file header.
         bytes[60] ^= 1;
         Ok(fs::write(newest, &bytes)?)
     })?;
@@ -40,7 +40,8 @@ fn server_with_corrupt_log_resyncs_by_snapshot() -> Result<()> {
     Ok(())
 }
 
-/// A server that has run alone comes to an ensemble that has begun without it, as with Java: but what it had is still there.
+/// A former standalone server joins a running ensemble. It takes the leader's state as Java does,
+/// but keeps its old files.
 #[test]
 fn former_standalone_server_keeps_its_old_files() -> Result<()> {
     let alone = tempfile::tempdir()?;
@@ -63,7 +64,8 @@ fn former_standalone_server_keeps_its_old_files() -> Result<()> {
     Ok(())
 }
 
-/// Something happens to the files of a server that is down, and it comes back. Returns the folder with all that is there then.
+/// Applies `damage` to a stopped server's files, restarts it, and checks that it resyncs by
+/// snapshot. Returns the ensemble's directory.
 fn check_resync(damage: impl FnOnce(&Path) -> Result<()>) -> Result<TempDir> {
     let seed = workspace::seed()?;
     let folder = tempfile::tempdir()?;
@@ -71,7 +73,7 @@ fn check_resync(damage: impl FnOnce(&Path) -> Result<()>) -> Result<TempDir> {
     let leader = ensemble.leader()?;
     let mut load = Load::new(ensemble.addr(leader), WORKERS, seed)?;
     let lost = (leader + 1) % 3;
-    // It has heard of what was written, so there is a log.
+    // The read ensures that the member has received writes, so it has a log.
     ensemble.read(lost)?;
     ensemble.servers[lost].kill9()?;
     load.burst(ensemble.addr(leader), 3000, BurstEnd::Drained, || Ok(()))?;
@@ -81,7 +83,7 @@ fn check_resync(damage: impl FnOnce(&Path) -> Result<()>) -> Result<TempDir> {
     ensemble.assert_converged(&mut load)?;
     let log_text = ensemble.servers[lost].log();
     ensure!(log_text.contains("whole state was taken"), "{log_text}");
-    // It holds all that durably, and does without others' help the next time.
+    // The resynced state is durable and survives a restart of all members.
     ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
     ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
     ensemble.wait_until_serving()?;
@@ -94,7 +96,8 @@ fn server_with_corrupt_epoch_resyncs_by_snapshot() -> Result<()> {
     check_resync(|files| Ok(fs::write(files.join("currentEpoch"), [0xff])?)).map(drop)
 }
 
-/// With its epoch it would win against the one that has missed an election, and empty both others.
+/// If the server voted, its epoch would beat the member that missed an election, and it would wipe
+/// both other members.
 #[test]
 fn server_with_only_epoch_files_does_not_vote_until_synced() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -110,12 +113,13 @@ fn server_with_only_epoch_files_does_not_vote_until_synced() -> Result<()> {
     for name in names(&files, "")?.iter().filter(|name| !name.ends_with("Epoch")) {
         fs::remove_file(files.join(name))?;
     }
-    // Ours are a majority long before Apache's is there, and must wait for it.
+    // The Rookeeper servers form a majority long before the Java server starts, but must wait for
+    // it.
     ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
     ensemble.wait_until_serving()?;
     ensure!(ensemble.leader()? == whole, "another leads\n{}", ensemble.logs());
     wait_for_log(&ensemble.servers[emptied], "[only-epochs]")?;
-    // Now there is no majority without it.
+    // Now every quorum needs the resynced server.
     ensemble.servers[whole].kill9()?;
     for member in [emptied, stale] {
         ensemble.wait_for_write(member)?;
@@ -134,14 +138,16 @@ fn a_former_leader_restarted_as_apache_syncs_from_the_log() -> Result<()> {
     check_former_leader_syncs_from_log(Kind::Java(Release::V3_9))
 }
 
-/// It has missed an election, and more than its leader remembers.
+/// The former leader has missed an election, and more transactions than the new leader keeps in
+/// memory.
 fn check_former_leader_syncs_from_log(kind: Kind) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = |folder: &Path| load::settings(folder).line("snapshotSizeFactor=0");
     let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
     let old = ensemble.leader()?;
     ensemble.wait_for_write(old)?;
-    // Killed, it might not have logged anything yet: the others decide without it.
+    // Stop it gracefully. After a kill its log might be empty, because the followers can form the
+    // quorum without it.
     ensemble.servers[old].terminate()?;
     let new = ensemble.leader()?;
     let mut session = Session::open(ensemble.addr(new), 30_000)?;

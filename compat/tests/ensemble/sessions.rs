@@ -1,4 +1,5 @@
-//! Sessions among servers: known to one or to all, and gone everywhere when they end, whoever dies meanwhile.
+//! Local and global sessions in an ensemble. A session that ends must disappear from all members,
+//! even across kills.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -13,7 +14,7 @@ use wire::{Acl, CreateMode, CreateRequest, OpCode, PathRequest, Perms, WriteRequ
 
 use crate::ours;
 
-/// Names that a server has below the root, once it has heard of all that was decided.
+/// Returns the root's children at `member` after a `sync`.
 fn names(ensemble: &Ensemble, member: usize) -> Result<BTreeSet<String>> {
     let mut session = Session::open(ensemble.addr(member), 30_000)?;
     session.call(OpCode::Sync, &encoded(&PathRequest { path: "/".into() }))?.into_body()?;
@@ -22,7 +23,8 @@ fn names(ensemble: &Ensemble, member: usize) -> Result<BTreeSet<String>> {
     Ok(names)
 }
 
-/// Waits until all servers have these names below the root, and nobody else's. One that loses its leader just now hangs up, and is asked again.
+/// Waits until the root has exactly the `expected` children on all members. A member that
+/// disconnects during an election is retried.
 fn wait_for_children(ensemble: &Ensemble, expected: &BTreeSet<String>) -> Result<()> {
     let end = Instant::now() + Duration::from_secs(60);
     loop {
@@ -35,7 +37,7 @@ fn wait_for_children(ensemble: &Ensemble, expected: &BTreeSet<String>) -> Result
     }
 }
 
-/// Sessions end while the leader dies: some by their clients, some since these are gone. No server keeps what was theirs.
+/// Sessions are closed or expire while the leader is killed. No server may keep their ephemerals.
 #[test]
 fn fault_25_4541_4837_5010_dead_sessions_leave_nothing_anywhere() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -64,7 +66,7 @@ fn fault_25_4541_4837_5010_dead_sessions_leave_nothing_anywhere() -> Result<()> 
     Ok(())
 }
 
-/// Whatever it created there would stay for ever.
+/// An ephemeral created in a revived session would never be deleted.
 #[test]
 fn fault_23_2355_no_server_accepts_a_closed_session() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -81,7 +83,7 @@ fn fault_23_2355_no_server_accepts_a_closed_session() -> Result<()> {
     Ok(())
 }
 
-/// A local session gets its first node, another within a multi, and ends, all in one breath.
+/// A local session pipelines an ephemeral create, a multi with more ephemerals, and its close.
 #[test]
 fn fault_26_3471_2725_3113_a_session_becomes_global_while_it_writes_and_ends() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -104,7 +106,7 @@ fn fault_26_3471_2725_3113_a_session_becomes_global_while_it_writes_and_ends() -
         let mut session = Session::open(ensemble.addr(round % 3), 30_000)?;
         let first = create_body("/first", None, CreateMode::Ephemeral);
         let requests = [(OpCode::Create, &first[..]), (OpCode::Multi, &multi)];
-        // A multi is the first that needs a global session every other time.
+        // In every other round, the multi triggers the upgrade to a global session.
         for (op, body) in requests.iter().cycle().skip(round % 2).take(2) {
             session.queue(*op, body);
         }
@@ -151,13 +153,14 @@ fn local_session_settings(folder: &Path) -> Settings {
     settings.line("localSessionsUpgradingEnabled=true")
 }
 
-/// A session that only its server knows costs no transaction and cannot move, until it owns a node.
+/// A local session needs no transaction and cannot move to another server, until it owns an
+/// ephemeral.
 #[test]
 fn a_session_is_local_until_it_owns_a_node() -> Result<()> {
     check_session_upgrade(&ours(3))
 }
 
-/// Either kind leads the other.
+/// Runs with each implementation as the leader of the other.
 #[test]
 fn a_session_is_local_among_both_kinds() -> Result<()> {
     let (rookeeper, java) = (Kind::rookeeper(), Kind::Java(Release::V3_9));
@@ -168,7 +171,7 @@ fn a_session_is_local_among_both_kinds() -> Result<()> {
 fn check_session_upgrade(kinds: &[Kind]) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ensemble = Ensemble::start_with(kinds, folder.path(), local_session_settings)?;
-    // Through the leader and through others.
+    // Connect through the leader and through each follower.
     for at in 0..3 {
         let (here, elsewhere) = (ensemble.addr(at), ensemble.addr((at + 1) % 3));
         let mut session = Session::open(here, 30_000)?;
@@ -190,7 +193,7 @@ fn check_session_upgrade(kinds: &[Kind]) -> Result<()> {
     Ok(())
 }
 
-/// A client that goes on elsewhere may leave a connection behind whose end nobody is told of.
+/// A client that moves to another server may leave a half-open connection behind.
 #[test]
 fn follower_closes_an_idle_connection() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -212,7 +215,7 @@ fn follower_closes_an_idle_connection() -> Result<()> {
     }
 }
 
-/// Whatever it has read of that when it dies.
+/// The session must end regardless of how much of the close the killed server had received.
 #[test]
 fn fault_23_2355_a_session_ends_on_a_server_that_dies_meanwhile() -> Result<()> {
     let folder = tempfile::tempdir()?;

@@ -1,5 +1,7 @@
-//! Real servers killed, stopped and cut off under the simulator's clients, and judged by its checkers: every answer and every event is
-//! held against the log that the servers leave.
+//! History checks on real servers.
+//!
+//! The simulator's clients run while servers are killed, paused and partitioned. The simulator's
+//! checkers then verify every reply and event against the servers' transaction log.
 
 mod members;
 mod socket_client;
@@ -22,15 +24,15 @@ use storage::{FileName, LogReader, LogStep, RealDisk};
 
 const CLIENTS: usize = 12;
 
-/// Answers between two blows; half of them are to writes.
+/// Number of replies between two faults. Half of them are to writes.
 pub(crate) const ANSWERS: usize = 2500;
 
-/// What a kill must leave unanswered to count as one under load.
+/// A kill counts as under load only if it interrupts this many requests.
 const INTERRUPTED_MIN: usize = 256;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// `ROOKEEPER_KILLS` asks for more than ten.
+/// Runs ten kills by default. `ROOKEEPER_KILLS` overrides that.
 #[test]
 fn standalone_server_passes_history_checks_under_kills() -> Result<()> {
     let kills = std::env::var("ROOKEEPER_KILLS").map_or(Ok(10), |text| text.parse())?;
@@ -57,7 +59,7 @@ fn standalone_server_passes_history_checks_under_kills() -> Result<()> {
     Ok(())
 }
 
-/// What clients have seen while something was done to their servers.
+/// Runs the clients while `inject_faults` executes, and returns their session histories.
 fn run_clients(
     servers: Vec<SocketAddr>,
     inject_faults: impl FnOnce(&Workload) -> Result<()>,
@@ -82,14 +84,14 @@ fn run_clients(
     })
 }
 
-/// Until everybody is served, and enough is answered.
+/// Waits until every client has received a reply, and then for `ANSWERS` more replies.
 fn wait_until_all_served(workload: &Workload) -> Result<()> {
     workload.served.store(0, Ordering::Relaxed);
     wait_until("all are served", || workload.served.load(Ordering::Relaxed) == (1 << CLIENTS) - 1)?;
     wait_for_replies(workload)
 }
 
-/// Until enough is answered, to whoever it may be.
+/// Waits for `ANSWERS` more replies, to any clients.
 fn wait_for_replies(workload: &Workload) -> Result<()> {
     workload.answered.store(0, Ordering::Relaxed);
     wait_until("requests are answered", || workload.answered.load(Ordering::Relaxed) >= ANSWERS)
@@ -108,14 +110,15 @@ fn check_history(history: &History) -> Result<usize> {
     sim::checkers::check(history).map_err(|violation| anyhow!("{violation}"))
 }
 
-/// A server's tree and its log, of one moment: sessions that end meanwhile change both.
+/// Reads a server's tree and log at the same zxid. Retries if an expiring session changes them
+/// meanwhile.
 fn read_history(server: &Server) -> Result<History> {
     let mut session = Session::open(server.addr(), 60_000)?;
     let end = Instant::now() + TIMEOUT;
     loop {
         let before = session.ping()?.header.zxid;
         let tree = observed::read(server.addr());
-        // The reader's session has begun and ended, and nothing else has happened.
+        // The only transactions in between opened and closed the reader's session.
         if session.ping()?.header.zxid == before.next().next()
             && let Ok(tree) = tree
         {
@@ -131,7 +134,8 @@ fn read_history(server: &Server) -> Result<History> {
     }
 }
 
-/// What the files have so far: a leader may have decided more, by the disks of others.
+/// Reads the log entries up to `upto`. A leader's log may lag its commits, because the followers
+/// can form the quorum.
 fn read_log(dir: &Path, upto: Zxid) -> Result<Vec<(Zxid, Vec<u8>)>> {
     let names = fs::read_dir(dir)?.filter_map(|it| FileName::parse(it.ok()?.file_name().to_str()?));
     let mut logs: Vec<FileName> = names.filter(|name| matches!(name, FileName::Log(_))).collect();

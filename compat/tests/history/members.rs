@@ -1,5 +1,7 @@
-//! Ensembles, each member on a host of its own. Clients are at all of them and never rest: a leader that is stopped or cut off still has
-//! some when it is none any more, and they ask it for syncs and reads.
+//! History checks on ensembles, with each member on its own host.
+//!
+//! Clients keep sending to all members, so a paused or partitioned leader still receives syncs and
+//! reads after it has been replaced.
 
 use std::ops::Range;
 use std::path::Path;
@@ -16,7 +18,7 @@ use sim::history::History;
 use crate::socket_client::Workload;
 use crate::{check_history, read_history, run_clients, wait_for_replies, wait_until_all_served};
 
-/// What is done to an ensemble. Members are counted from the leader.
+/// A fault to inject. Members are counted from the leader.
 #[derive(Clone, Debug)]
 enum Fault {
     Kill(Range<usize>),
@@ -39,7 +41,7 @@ fn five_servers_pass_history_checks_under_faults() -> Result<()> {
     })
 }
 
-/// `ROOKEEPER_ROUNDS` asks for more than one.
+/// Runs one round by default. `ROOKEEPER_ROUNDS` overrides that.
 fn rounds(network: &Network, servers: usize, partitions: &'static [Partition]) -> Result<()> {
     let spare = servers / 2;
     let kills = [Fault::Kill(0..spare), Fault::Kill(1..spare + 1), Fault::KillAll];
@@ -75,13 +77,14 @@ fn run_scenario(network: &Network, servers: usize, faults: &[Fault]) -> Result<(
     Ok(())
 }
 
-/// Nobody gets a state in the place of its log.
+/// Returns settings under which no member syncs by snapshot, so every log is complete.
 fn without_snapshots(folder: &Path) -> Settings {
     let settings = load::settings(folder).line("tickTime=500");
     settings.line("snapCount=100000000").line("commitLogCount=100000000")
 }
 
-/// Mends it only when the others have gone on alone. Returns how long they were without writes.
+/// Injects a fault, and repairs it once the remaining members have made progress. Returns how long
+/// writes were unavailable.
 fn inject_fault(
     ensemble: &mut Ensemble,
     network: &Network,

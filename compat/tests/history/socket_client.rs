@@ -1,4 +1,4 @@
-//! One of the simulator's clients, on a real socket and by a real clock.
+//! Runs a simulator client on a real socket with a real clock.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -11,23 +11,24 @@ use sim::{Client, ClientAction, ClientEvent, LinkId, SimClient};
 
 use crate::ANSWERS;
 
-/// Requests that each keeps under way.
+/// Requests that each client keeps in flight.
 const DEPTH: usize = 64;
 
-/// How long it listens before it looks at its clock.
+/// Read timeout, after which the client checks its timers.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// It has one at a time.
+/// A client has only one connection at a time.
 const LINK: LinkId = LinkId(1);
 
-/// What all of them share.
+/// State shared by all clients.
 pub(crate) struct Workload {
     pub(crate) servers: Vec<SocketAddr>,
     pub(crate) begun: Instant,
-    /// Requests that were answered, and those that were sent and never will be.
+    /// Number of answered requests. `interrupted` counts those that were sent and will never be
+    /// answered.
     pub(crate) answered: AtomicUsize,
     pub(crate) interrupted: AtomicUsize,
-    /// Who was answered since somebody last asked that, a bit each.
+    /// One bit for each client that has received a reply since the last reset.
     pub(crate) served: AtomicUsize,
     pub(crate) stop: AtomicBool,
 }
@@ -37,7 +38,8 @@ pub(crate) struct SocketClient<'v> {
     number: usize,
     client: Client,
     socket: Option<TcpStream>,
-    /// How many facts of its present life are counted, and how many requests they leave under way.
+    /// Number of entries of the current session's history that have been counted. `in_flight` is
+    /// the number of those still unanswered.
     counted: usize,
     in_flight: usize,
 }
@@ -48,11 +50,12 @@ impl<'v> SocketClient<'v> {
         SocketClient { workload, number, client, socket: None, counted: 0, in_flight: 0 }
     }
 
-    /// Asks for anything until the visit is over; what it has seen.
+    /// Sends random requests until the workload stops. Returns the client's session histories.
     pub(crate) fn run(mut self) -> Vec<SessionHistory> {
         let mut buffer = vec![0; 64 << 10];
         while !self.workload.stop.load(Ordering::Relaxed) {
-            // While others wait for a server it goes slowly: all that it sees has to be kept and judged.
+            // Slow down while other clients wait for a server, because the whole history must be
+            // stored and checked.
             let is_full_speed = self.workload.answered.load(Ordering::Relaxed) < 2 * ANSWERS;
             if !is_full_speed {
                 std::thread::sleep(POLL_INTERVAL);
@@ -62,7 +65,7 @@ impl<'v> SocketClient<'v> {
             }
             self.handle_event(ClientEvent::TimePassed);
             match self.socket.as_mut().map(|socket| socket.read(&mut buffer)) {
-                // The session rests between its attempts.
+                // The session is backing off between connection attempts.
                 None => std::thread::sleep(POLL_INTERVAL),
                 Some(Ok(len @ 1..)) => {
                     self.handle_event(ClientEvent::Received(LINK, &buffer[..len]))
@@ -83,14 +86,14 @@ impl<'v> SocketClient<'v> {
         u64::try_from(self.workload.begun.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// Tells the client, and does what it wants then.
+    /// Passes an event to the client and executes the resulting actions.
     fn handle_event(&mut self, event: ClientEvent<'_>) {
         self.client.handle(self.now_us(), event);
         while let Some(action) = self.client.poll_action(self.now_us()) {
             match action {
                 ClientAction::Connect(server) => self.connect(server),
                 ClientAction::Disconnect(_) => self.socket = None,
-                // The next read finds out if this has failed.
+                // The next read detects a failed write.
                 ClientAction::Send(_, bytes) => {
                     drop(self.socket.as_mut().map(|it| it.write_all(&bytes)))
                 }
@@ -115,7 +118,7 @@ impl<'v> SocketClient<'v> {
     fn count(&mut self) {
         let facts = &self.client.history().events;
         if facts.len() < self.counted {
-            // It has another session.
+            // The client has started a new session.
             (self.counted, self.in_flight) = (0, 0);
         }
         for (_, fact) in &facts[self.counted..] {

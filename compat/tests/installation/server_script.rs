@@ -1,4 +1,4 @@
-//! `zkServer.sh` and `doctor` report what is true, also when something is wrong.
+//! `zkServer.sh` and `doctor` report the true state, including failures.
 
 use std::fs;
 use std::process::Command;

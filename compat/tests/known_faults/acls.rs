@@ -1,4 +1,4 @@
-//! Access control lists: counted wrong, lost, or shown to those who must not see them.
+//! ACL faults: wrong reference counts, lost ACLs and leaked password hashes.
 
 use base::SessionId;
 use compat::fixtures::{Node, Snapshot, created, entry, log};
@@ -6,11 +6,11 @@ use wire::{Acl, CreateMode, CreateTxn, ErrorCode, Perms, SetAclRequest, Txn, Wri
 
 use crate::{Fixture, acl_of, create, digest, open, write};
 
-/// What `user:secret` is as an id, and how it is shown to those who may not administer.
+/// The digest id of `user:secret`. Clients without ADMIN permission see `MASKED` instead.
 const USER: &str = "user:5w9W4eL3797Y4Wq8AcKUPPk8ha4=";
 const MASKED: &str = "user:x";
 
-/// A list is shared by all nodes that have the same one: it must be there as long as any of them.
+/// Znodes with equal ACLs share one entry, which must exist as long as any of them does.
 #[test]
 fn fault_28_3306_shared_lists_stay_as_long_as_they_are_used() {
     let fixture = Fixture::new().property("zookeeper.snapCount=20");
@@ -27,7 +27,7 @@ fn fault_28_3306_shared_lists_stay_as_long_as_they_are_used() {
         })
     };
     assert_eq!(write(&mut session, &create("/first", &shared, 0)), 0);
-    // Every snapshot has these, wherever it falls, and nothing in the log behind it brings their list back.
+    // Every snapshot contains these znodes, and no later log entry restores their ACL.
     for path in ["/twin", "/untouched"] {
         assert_eq!(write(&mut session, &create(path, &[Acl::world(Perms::READ)], 0)), 0);
     }
@@ -53,7 +53,7 @@ fn fault_28_3306_shared_lists_stay_as_long_as_they_are_used() {
     assert!(anonymous.set_data("/first", b"x").is_err());
 }
 
-/// The fresh tree, with one more node whose list has a number that the snapshot does not explain.
+/// Returns a fresh tree plus one znode whose ACL id is missing from the snapshot.
 fn snapshot_without_list() -> Snapshot {
     let mut snapshot = Snapshot::fresh();
     let root = snapshot.nodes[0].clone();
@@ -61,8 +61,8 @@ fn snapshot_without_list() -> Snapshot {
     snapshot
 }
 
-/// 4846, 4689: Java lists the ACLs before the nodes, so a node made meanwhile names one that is not there. The log
-/// behind the snapshot has it.
+/// ZOOKEEPER-4846, ZOOKEEPER-4689: Java serializes ACLs before znodes, so a znode created in
+/// between refers to a missing ACL. The log after the snapshot contains it.
 #[test]
 fn fault_28_4846_a_list_that_a_snapshot_lacks_comes_from_the_log() {
     let fixture = Fixture::new();
@@ -78,7 +78,8 @@ fn fault_28_4846_a_list_that_a_snapshot_lacks_comes_from_the_log() {
     assert!(!log.contains("WARN"), "{log}");
 }
 
-/// C-024. Where no file has the list, nobody may but the super user; and the server says so.
+/// If no file has the ACL, only the superuser can access the znode, and the server logs this
+/// (C-024).
 #[test]
 fn fault_28_4846_a_node_whose_list_is_lost_is_closed_to_all() {
     let superuser =
@@ -102,7 +103,7 @@ fn fault_28_4846_a_node_whose_list_is_lost_is_closed_to_all() {
     superuser.set_data("/kept", b"x").unwrap();
 }
 
-/// CVE-2019-0201: getACL told hashes of passwords to whoever could read, or to everybody.
+/// CVE-2019-0201: getACL revealed password hashes to any reader, or to every client.
 #[test]
 fn cve_2019_0201_hashes_are_shown_to_administrators_alone() {
     let fixture = Fixture::new();

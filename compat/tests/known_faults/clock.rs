@@ -1,4 +1,4 @@
-//! A wall clock that jumps: sessions live and die by the time that passes, not by the time of day.
+//! Wall clock jumps. Session expiry must depend only on monotonic time.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -12,7 +12,8 @@ use crate::{Fixture, open};
 const TIMEOUT_MS: i32 = 3000;
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
-/// 1366, 1626: a day forwards ended every session, a day back let the dead live on.
+/// ZOOKEEPER-1366, ZOOKEEPER-1626: a jump forward expired every session, and a jump back kept dead
+/// sessions alive.
 #[test]
 fn fault_35_1366_1626_jumps_of_the_wall_clock_do_not_touch_sessions() {
     let mut fixture = Fixture::new().line("tickTime=200");
@@ -56,7 +57,7 @@ fn fault_35_1366_1626_jumps_of_the_wall_clock_do_not_touch_sessions() {
     assert!(watcher.exists("/living", false).unwrap().is_some());
 }
 
-/// The server's time of day, as it stamps a node.
+/// Returns the server's wall clock time, from the `ctime` of a new znode.
 fn now_on(session: &mut Session, path: &str) -> i64 {
     session.create(path, b"", CreateMode::Ephemeral).unwrap();
     session.exists(path, false).unwrap().unwrap().ctime

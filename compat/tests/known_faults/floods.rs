@@ -1,4 +1,4 @@
-//! More connections, more bytes and more requests than anybody needs.
+//! Floods of connections, bytes and requests.
 
 use std::io::Write;
 use std::net::{Shutdown, TcpStream};
@@ -12,7 +12,7 @@ use crate::{Fixture, TIMEOUT, open};
 
 const MIB: usize = 1 << 20;
 
-/// What the server holds in memory, in bytes.
+/// Returns the server's RSS in bytes.
 fn resident(server: &Server) -> usize {
     usize::try_from(server.usage().unwrap().rss_bytes).unwrap()
 }
@@ -29,7 +29,7 @@ fn wait_until(what: &str, mut seen: impl FnMut() -> bool) {
     }
 }
 
-/// 2146: what a client says that it will send is not made room for.
+/// ZOOKEEPER-2146: the server must not allocate memory for a frame's declared length.
 #[test]
 fn fault_34_2146_claimed_lengths_take_no_memory() {
     const CLIENTS: usize = 400;
@@ -60,7 +60,7 @@ fn fault_34_2146_claimed_lengths_take_no_memory() {
     assert!(grown < 32 * MIB, "{grown} bytes for {} claims", claiming.len() + sessions.len());
 }
 
-/// 3242: a limit on all connections holds, and costs those who are in nothing.
+/// ZOOKEEPER-3242: the total connection limit is enforced without affecting established clients.
 #[test]
 fn fault_34_3242_a_flood_of_connections_is_turned_away() {
     let fixture = Fixture::new().line("maxCnxns=20");
@@ -74,7 +74,8 @@ fn fault_34_3242_a_flood_of_connections_is_turned_away() {
     wait_until("there is room again", || Session::open(server.addr(), 30_000).is_ok());
 }
 
-/// 3243: who asks and does not listen holds back itself alone, and memory stays what it is.
+/// ZOOKEEPER-3243: a client that does not read its replies blocks only itself, and memory stays
+/// bounded.
 #[test]
 fn fault_34_3243_replies_to_a_slow_reader_use_bounded_memory() {
     const ANSWER: usize = 500_000;
@@ -84,7 +85,7 @@ fn fault_34_3243_replies_to_a_slow_reader_use_bounded_memory() {
     other.create("/large", &vec![1; ANSWER], CreateMode::Persistent).unwrap();
     let before = resident(&server);
     let mut slow_reader = open(&server);
-    // 1 GB of answers, if they were made.
+    // The replies would total 1 GB if they were all buffered.
     for _ in 0..2000 {
         slow_reader.queue(OpCode::GetData, &watch_body("/large", false));
     }
@@ -94,13 +95,13 @@ fn fault_34_3243_replies_to_a_slow_reader_use_bounded_memory() {
     }
     let grown = resident(&server).saturating_sub(before);
     assert!(grown < 64 * MIB, "{grown} bytes");
-    // It gets all of them once it listens.
+    // The client gets every reply once it starts reading.
     for _ in 0..2000 {
         assert!(slow_reader.reply().unwrap().body.len() > ANSWER);
     }
 }
 
-/// The same for writes: what is under way has a bound, and all of it is done in the end.
+/// ZOOKEEPER-3243: the writes in flight are bounded, and all of them complete eventually.
 #[test]
 fn fault_34_3243_a_flood_of_writes_uses_bounded_memory() {
     const CLIENTS: usize = 8;
@@ -135,7 +136,7 @@ fn fault_34_3243_a_flood_of_writes_uses_bounded_memory() {
     assert!(peak < 256 * MIB, "{peak} bytes");
 }
 
-/// 4736, 3112: connections that end in any way leave no descriptor behind.
+/// ZOOKEEPER-4736, ZOOKEEPER-3112: no way of ending a connection leaks a file descriptor.
 #[test]
 fn fault_34_4736_3112_no_descriptor_is_left_behind() {
     const ROUNDS: usize = 60;

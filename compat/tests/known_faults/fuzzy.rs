@@ -1,5 +1,5 @@
-//! Snapshots that Java wrote while transactions went on: parts of them are newer than their name, and the log behind
-//! them makes them whole.
+//! Java's fuzzy snapshots. Parts of such a snapshot are newer than its zxid, and log replay makes
+//! it consistent.
 
 use base::{Prng, SessionId};
 use compat::client::Session;
@@ -16,7 +16,7 @@ use crate::{Fixture, create, digest, open};
 const STAYS: SessionId = SessionId(0x0100_0000_0000_0001);
 const GOES: SessionId = SessionId(0x0100_0000_0000_0002);
 
-/// Ways in which a snapshot can have been overtaken that are tried.
+/// Number of random interleavings of a snapshot with transactions.
 const TRIALS: u64 = 400;
 
 fn set<'a>(path: &'a str, data: &'a [u8]) -> WriteRequest<'a> {
@@ -36,8 +36,10 @@ fn create2<'a>(path: &'a str, acl: &[Acl<'a>]) -> WriteRequest<'a> {
     }
 }
 
-/// Everything that was once wrong after such a snapshot: sessions begun and ended meanwhile (3144), pzxids (3145),
-/// cversions (3249), multis half in it (3127), ACLs that it does not list (3306, 4846), nodes deleted and made anew.
+/// Builds a history with every case that once broke after a fuzzy snapshot: sessions opened and
+/// closed during it (ZOOKEEPER-3144), pzxids (ZOOKEEPER-3145), cversions (ZOOKEEPER-3249),
+/// partially included multis (ZOOKEEPER-3127), missing ACLs (ZOOKEEPER-3306, ZOOKEEPER-4846), and
+/// recreated znodes.
 fn history() -> History {
     let mut history = History::new();
     let open = [Acl::world(Perms::ALL)];
@@ -79,7 +81,8 @@ fn history() -> History {
     history.write(STAYS, &delete("/p/x"));
     history.write(STAYS, &create("/p/x", &mine, 0));
     history.write(STAYS, &set("/p/x", b"the last"));
-    // What nobody counts again: a node that the snapshot may hold with the children of its successor.
+    // The snapshot may hold this znode with the children of its recreated successor, and no later
+    // transaction corrects the counts.
     for path in ["/r", "/r/x", "/r/x/c"] {
         history.write(STAYS, &create(path, &open, 0));
     }
@@ -90,7 +93,8 @@ fn history() -> History {
     history
 }
 
-/// Lays down the snapshot `begun` and the log behind it, as a server leaves them that rolled the log there.
+/// Writes a fuzzy snapshot at `begun` and the log after it, as a server that rolled its log there
+/// would.
 fn write_files(fixture: &Fixture, history: &History, begun: usize, prng: &mut Prng) {
     let snapshot = history.fuzzy_snapshot(begun, prng);
     fixture.put(&format!("snapshot.{begun:x}"), &snapshot.encode());
@@ -130,8 +134,8 @@ fn difference(actual: &State, expected: &State) -> String {
     nodes.chain(sessions).collect::<Vec<_>>().join("\n")
 }
 
-/// Where Apache's servers lose a node since 3.9.4: the log deletes `/x`, which leaves its successor's child without a parent, and so the
-/// child cannot be created again.
+/// Apache servers lose a znode here since 3.9.4. Replay deletes `/x`, which orphans the child of
+/// the recreated `/x`, so the child's create fails.
 #[test]
 fn fault_24_a_recreated_node_keeps_its_children() {
     let fixture = Fixture::new();
@@ -151,7 +155,7 @@ fn fault_24_a_recreated_node_keeps_its_children() {
     assert_eq!(open(&fixture.start()).children("/x", false).unwrap(), ["c"]);
 }
 
-/// The same by way of the process: what clients see, and what they do next.
+/// Checks fuzzy snapshot recovery end to end, through a server process and a client.
 #[test]
 fn fault_24_3249_sequence_numbers_continue_after_a_fuzzy_snapshot() {
     let history = history();
@@ -166,7 +170,7 @@ fn fault_24_3249_sequence_numbers_continue_after_a_fuzzy_snapshot() {
     let expected = history.end().nodes["/p"].1;
     let stat = session.exists("/p", false).unwrap().unwrap();
     assert_eq!((stat.mzxid, stat.version), (expected.mzxid, expected.version));
-    // The session that stays is in the log behind the snapshot at most: its owner may come back.
+    // The surviving session is recovered from the snapshot or the log, so its client can reconnect.
     let back = Session::reconnect_by_id(server.addr(), STAYS).unwrap();
     assert_eq!(back.id, STAYS);
     assert!(Session::reconnect_by_id(server.addr(), GOES).is_err());

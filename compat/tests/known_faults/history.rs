@@ -1,4 +1,4 @@
-//! A history of transactions, with the state after each: what files that a server might have left are made from.
+//! A transaction history with the state after each transaction, for building snapshots and logs.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use compat::fixtures::{Node, Snapshot, TIME_MS};
 use tree::{Authenticator, DigestScheme, Overlay, Rules, Tree, TxnContext};
 use wire::{Acl, Id, Limits, LogEntry, StatPersisted, WriteRequest};
 
-/// A node as it was: data, stat, ACL.
+/// A znode's data, stat and ACL.
 pub type NodeState = (Option<Vec<u8>>, StatPersisted, Vec<Acl<'static>>);
 
 /// The tree and the sessions after a transaction.
@@ -40,7 +40,7 @@ impl State {
     }
 }
 
-/// Children come in the order of a hash set.
+/// Shuffles children, because Java visits them in hash set order.
 fn shuffle(paths: &mut [String], prng: &mut Prng) {
     for n in 1..paths.len() {
         let other = usize::try_from(prng.below(n as u64 + 1)).unwrap_or(n);
@@ -54,7 +54,7 @@ pub struct History {
     overlay: Overlay,
     /// Framed log entries; the first has zxid 1.
     pub entries: Vec<Vec<u8>>,
-    /// The state after each, that before all included.
+    /// The initial state, followed by the state after each transaction.
     pub states: Vec<State>,
     identities: Vec<Id<'static>>,
 }
@@ -111,8 +111,9 @@ impl History {
         self.states.push(State::of(&mut self.tree));
     }
 
-    /// A snapshot as Java writes it while transactions go on: sessions and ACLs as they are when it begins, after
-    /// `begun`; then nodes from the root down, each with what it is when its turn comes.
+    /// Builds a fuzzy snapshot as Java writes it. Sessions and ACLs come from the state after
+    /// `begun` transactions. Znodes are visited from the root down, each in its state at the time
+    /// of the visit.
     pub fn fuzzy_snapshot(&self, begun: usize, prng: &mut Prng) -> Snapshot {
         let lists = self.lists();
         let first = &self.states[begun];
@@ -131,7 +132,7 @@ impl History {
         let mut turns = vec![String::new()];
         while let Some(path) = turns.pop() {
             let rest = self.states.len() - 1 - now;
-            // Mostly nothing happens between two nodes, now and then a lot.
+            // Usually no transaction commits between two znodes, and occasionally several do.
             let passed = if prng.one_in(4) { prng.below(8) } else { 0 };
             now += usize::try_from(passed).unwrap_or(rest).min(rest);
             let state = &self.states[now];
@@ -146,7 +147,7 @@ impl History {
         snapshot
     }
 
-    /// Every list that a node ever had, in the order of their first use.
+    /// Returns every ACL that a znode ever had, in order of first use.
     fn lists(&self) -> Vec<Vec<Acl<'static>>> {
         let mut lists: Vec<Vec<Acl<'static>>> = Vec::new();
         for (.., acl) in self.states.iter().flat_map(|state| state.nodes.values()) {

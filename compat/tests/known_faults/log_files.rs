@@ -1,4 +1,4 @@
-//! Logs with a hole, with a cut end, with a backup beside them, with a block of zeros.
+//! Damaged logs: gaps, truncated files, stray backups and zeroed blocks.
 
 use std::fs;
 
@@ -9,7 +9,8 @@ use wire::{CreateMode, Txn};
 
 use crate::{Fixture, open};
 
-/// A start that must be refused with words that name file, zxid and the row of the decision table.
+/// Asserts that the start fails, and that the message names `file` and contains `words`, such as a
+/// zxid and the recovery label.
 #[track_caller]
 fn assert_start_fails(fixture: &Fixture, file: &str, words: &[&str]) {
     let refusal = fixture.start_failure();
@@ -20,7 +21,7 @@ fn assert_start_fails(fixture: &Fixture, file: &str, words: &[&str]) {
     }
 }
 
-/// The names of the nodes, the server's own aside, and what the server said.
+/// Starts the server. Returns the root's children except `zookeeper`, and the server's log.
 fn started(fixture: &Fixture) -> (Vec<String>, String) {
     let server = fixture.start();
     let mut names = open(&server).children("/", false).unwrap();
@@ -28,7 +29,7 @@ fn started(fixture: &Fixture) -> (Vec<String>, String) {
     (names, server.log())
 }
 
-/// 1277, 2789: where the low half of the zxid is used up, the high one takes over, and nothing is lost.
+/// ZOOKEEPER-1277, ZOOKEEPER-2789: the zxid counter carries into the epoch, and nothing is lost.
 #[test]
 fn fault_22_1277_the_counter_of_zxids_rolls_over() {
     let fixture = Fixture::new();
@@ -48,7 +49,7 @@ fn fault_22_1277_the_counter_of_zxids_rolls_over() {
     assert_eq!(session.last_zxid.0, 0x1_0000_0002);
 }
 
-/// 1489: what stood behind the cut must not be read when new entries have been written before it.
+/// ZOOKEEPER-1489: truncated entries must not reappear after new entries are written.
 #[test]
 fn fault_30_1489_nothing_stale_is_read_after_a_truncation() {
     let fixture = Fixture::new().initialized();
@@ -73,7 +74,7 @@ fn fault_30_1489_nothing_stale_is_read_after_a_truncation() {
     }
 }
 
-/// C-016. Older servers replayed over it in silence; 3.9 refuses as well.
+/// Older Apache servers silently replayed across the gap, and 3.9 also refuses to start (C-016).
 #[test]
 fn fault_31_a_missing_log_file_stops_the_start_with_file_and_zxid() {
     let fixture = Fixture::new().initialized();
@@ -84,7 +85,7 @@ fn fault_31_a_missing_log_file_stops_the_start_with_file_and_zxid() {
     assert_eq!(started(&fixture).0, ["n1", "n2", "n3", "n4", "n5"]);
 }
 
-/// The file that a snapshot's successor begins with is missing: its name says that there was one.
+/// The first log after the snapshot is missing, as the next log's name shows.
 #[test]
 fn fault_31_a_missing_first_log_stops_the_start_too() {
     let fixture = Fixture::new().initialized();
@@ -92,7 +93,7 @@ fn fault_31_a_missing_first_log_stops_the_start_too() {
     assert_start_fails(&fixture, "log.3", &["0x0", "log-gap"]);
 }
 
-/// C-016. Java logs an error and goes on with two histories in one.
+/// Java logs an error and continues with two histories mixed (C-016).
 #[test]
 fn fault_31_a_zxid_that_goes_backwards_stops_the_start() {
     let fixture = Fixture::new().initialized();
@@ -109,7 +110,7 @@ fn fault_31_two_transactions_of_one_zxid_stop_the_start() {
     assert_start_fails(&fixture, "log.1", &["0x2", "log-conflict"]);
 }
 
-/// C-015. Nothing in such a file was ever acknowledged; Java does not start.
+/// Nothing in such a file was ever acknowledged. Java fails to start (C-015).
 #[test]
 fn fault_31b_1621_a_newest_log_cut_in_its_header_does_not_stop_the_start() {
     for bytes in [&[][..], &LOG_HEADER[..3], &LOG_HEADER[..15], &[0; 9000]] {
@@ -120,7 +121,7 @@ fn fault_31b_1621_a_newest_log_cut_in_its_header_does_not_stop_the_start() {
         assert_eq!(names, ["n1", "n2"]);
         let file = fixture.file("log.3").display().to_string();
         assert!(server_log.contains(&file) && server_log.contains("WARN"), "{server_log}");
-        // It goes on from there, and again.
+        // The server accepts writes and survives another restart.
         let mut server = fixture.start();
         let mut session = open(&server);
         session.create("/n4", b"", CreateMode::Persistent).unwrap();
@@ -129,7 +130,7 @@ fn fault_31b_1621_a_newest_log_cut_in_its_header_does_not_stop_the_start() {
     }
 }
 
-/// An older file without its header held transactions once: the next file's name says which.
+/// An older log without a header once held transactions, as the next log's name shows.
 #[test]
 fn fault_31b_1621_an_older_log_cut_in_its_header_stops_the_start() {
     let fixture = Fixture::new().initialized();
@@ -138,7 +139,7 @@ fn fault_31b_1621_an_older_log_cut_in_its_header_stops_the_start() {
     assert_start_fails(&fixture, "log.1", &["log-header-lost"]);
 }
 
-/// C-014. Java reads `log.5.bak` as `log.5`.
+/// Java reads `log.5.bak` as `log.5` (C-014).
 #[test]
 fn fault_31b_a_backup_of_a_log_is_no_log() {
     let fixture = Fixture::new().initialized();
@@ -159,8 +160,8 @@ fn fault_31b_a_backup_of_a_log_is_no_log() {
     }
 }
 
-/// A zero length means the end of a file to Java, which goes on with the next one: whatever stood behind a zeroed
-/// block is gone without a word.
+/// Java treats a zero length as the end of the file and continues with the next one, silently
+/// losing the entries after a zeroed block.
 #[test]
 fn fault_32_a_zeroed_block_stops_the_start_or_is_logged() {
     let whole = log(&[create(1, "/n1"), create(2, "/n2"), create(3, "/n3"), create(4, "/n4")]);
@@ -169,13 +170,13 @@ fn fault_32_a_zeroed_block_stops_the_start_or_is_logged() {
     let mut zeroed = whole.clone();
     zeroed[second..third].fill(0);
 
-    // Followed by another file: what is missing shows.
+    // If another log follows, the gap is detected.
     let fixture = Fixture::new().initialized();
     fixture.put("log.1", &zeroed);
     fixture.put("log.5", &log(&[create(5, "/n5")]));
     assert_start_fails(&fixture, "log.5", &["0x1", "log-gap"]);
 
-    // At the end of everything: it looks like a write cut short, but it is said.
+    // In the newest log, the block looks like a torn write, but the server logs it.
     let fixture = Fixture::new().initialized();
     fixture.put("log.1", &zeroed);
     let (names, server_log) = started(&fixture);
@@ -193,7 +194,7 @@ fn fault_32_a_damaged_entry_stops_the_start_with_its_offset() {
     assert_start_fails(&fixture, "log.1", &["0x1", &format!("at offset {second}"), "log-checksum"]);
 }
 
-/// A tail that a crash tore is no damage: what was acknowledged stands before it.
+/// A tail torn by a crash is not corruption: all acknowledged entries precede it.
 #[test]
 fn fault_32_a_torn_tail_is_ignored_and_logged() {
     let whole = log(&[create(1, "/n1"), create(2, "/n2"), create(3, "/n3")]);

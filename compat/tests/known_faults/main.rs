@@ -1,5 +1,7 @@
-//! Faults that Apache ZooKeeper is known to have or to have had, as scenarios under the numbers of its issues. Each
-//! test shows that ours does right; `docs/design/known-faults.md` lists them all, those of ensembles too.
+//! Regression tests for known Apache ZooKeeper bugs, named by their issue numbers.
+//!
+//! Each test shows that Rookeeper does not have the bug. `docs/design/known-faults.md` lists them
+//! all, including the ensemble tests.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -27,10 +29,10 @@ use compat::{Kind, Server, Settings, StartFailure};
 use tempfile::TempDir;
 use wire::{Acl, AclResponse, CreateRequest, ErrorCode, Id, OpCode, PathRequest, WriteRequest};
 
-/// How long anything may take on a busy machine before it counts as never.
+/// A generous time limit for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A server's own client port and directory, with short logs.
+/// A server's directory and settings, with small log preallocation.
 struct Fixture {
     folder: TempDir,
     settings: Settings,
@@ -43,24 +45,24 @@ impl Fixture {
         Fixture { folder, settings }
     }
 
-    /// With another line in the configuration file.
+    /// Adds a line to the configuration file.
     fn line(mut self, line: &str) -> Fixture {
         self.settings = self.settings.line(line);
         self
     }
 
-    /// With another system property.
+    /// Adds a system property.
     fn property(mut self, property: &str) -> Fixture {
         self.settings = self.settings.property(property);
         self
     }
 
-    /// A file among the data.
+    /// Returns the path of a file in `version-2`.
     fn file(&self, name: &str) -> PathBuf {
         self.settings.data_dir.join("version-2").join(name)
     }
 
-    /// Puts a file among the data.
+    /// Writes a file into `version-2`.
     fn put(&self, name: &str, bytes: &[u8]) {
         let path = self.file(name);
         fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
@@ -71,14 +73,14 @@ impl Fixture {
         Server::start(Kind::under_test(), &self.settings).expect("the server starts")
     }
 
-    /// Starts once, so that there is a database, and ends.
+    /// Starts and stops the server once, to create a database.
     fn initialized(self) -> Fixture {
         self.start().terminate().expect("the server ends");
         fs::remove_file(self.folder.path().join("server.log")).expect("a log");
         self
     }
 
-    /// The words of a start that must be refused, and its code.
+    /// Starts a server that must fail to start, and returns its exit code and output.
     fn start_failure(&self) -> StartFailure {
         Server::start_expecting_failure(&Kind::rookeeper(), &self.settings)
             .expect("the server ends")
@@ -96,7 +98,7 @@ fn write(session: &mut Session, request: &WriteRequest<'_>) -> i32 {
     session.call(request.op(), &body).expect("a reply").header.err
 }
 
-/// A node with an ACL of its own.
+/// Builds a create request with the given ACL.
 fn create<'a>(path: &'a str, acl: &[Acl<'a>], flags: i32) -> WriteRequest<'a> {
     WriteRequest::Create(CreateRequest {
         op: OpCode::Create,
@@ -112,7 +114,7 @@ fn digest(perms: i32, id: &str) -> Acl<'_> {
     Acl { perms, id: Id::new("digest", id) }
 }
 
-/// What getACL answers, as `perms scheme:id`, or the error.
+/// Returns a znode's ACL as `perms scheme:id` strings, or the error code.
 fn acl_of(session: &mut Session, path: &str) -> Result<Vec<String>, i32> {
     let body = encoded(&PathRequest { path: path.into() });
     let reply = session.call(OpCode::GetAcl, &body).expect("a reply");
@@ -124,15 +126,15 @@ fn acl_of(session: &mut Session, path: &str) -> Result<Vec<String>, i32> {
     Ok(response.acl.iter().map(text).collect())
 }
 
-/// The error of a request that must fail.
+/// Returns the error code of a failed request.
 fn error_of<T>(answer: anyhow::Result<T>) -> Option<ErrorCode> {
     answer.err()?.downcast().ok()
 }
 
-/// A session that some file made by hand speaks of.
+/// The session id used in generated log entries.
 const FIXTURE_SESSION: SessionId = SessionId(0x0100_0000_0000_0007);
 
-/// The document names every test, and no test that is not there.
+/// The document must list exactly the `fault_` and `cve_` tests that exist.
 #[test]
 fn the_document_lists_what_is_tested() {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));

@@ -1,4 +1,4 @@
-//! What nobody may read in a log, and doors that are not there.
+//! Secrets must not be logged, and unimplemented services must not open ports.
 
 use std::fs;
 
@@ -8,7 +8,7 @@ use wire::{Acl, AuthPacket, ErrorCode, Id, OpCode, Perms, ReplyHeader, RequestHe
 
 use crate::{Fixture, create, digest, error_of, open, write};
 
-/// CVE-2026-24308: values of keys that hold secrets, and what clients prove themselves with.
+/// CVE-2026-24308: neither secret configuration values nor client credentials may be logged.
 #[test]
 fn cve_2026_24308_no_secret_is_logged_at_trace_level() {
     const SUPER: &str = "D/InIHSb7yEEbrWz8b9l71RjZJU=";
@@ -43,7 +43,7 @@ fn cve_2026_24308_no_secret_is_logged_at_trace_level() {
     assert!(log.contains("ssl.keyStore.password"), "the key may be named:\n{log}");
 }
 
-/// Credentials of the scheme `ip` are not believed: the address is that of the socket.
+/// The `ip` scheme ignores the client's credentials and uses the socket's address.
 #[test]
 fn an_address_cannot_be_claimed() {
     let fixture = Fixture::new();
@@ -62,8 +62,9 @@ fn an_address_cannot_be_claimed() {
     assert!(identities.contains("127.0.0.1") && !identities.contains("10.0.0.1"), "{identities}");
 }
 
-/// CVE-2018-8012, 2023-44981, 2024-51504, 2025-58457, 2026-24281: quorum ports, the admin server and TLS are not
-/// there yet, so none of their doors may be.
+/// CVE-2018-8012, 2023-44981, 2024-51504, 2025-58457, 2026-24281: these concern quorum ports, the
+/// admin server and TLS. A standalone server has none of them, so it must listen only on its client
+/// port.
 #[test]
 fn cve_2024_51504_no_port_is_open_but_the_clients() {
     let first = ports::free(4);

@@ -1,4 +1,4 @@
-//! Sessions and connections: who may end whom.
+//! Faults in the handling of sessions and connections.
 
 use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,7 +23,8 @@ fn connect_request(session: SessionId, password: &[u8; PASSWORD_LEN]) -> Connect
     }
 }
 
-/// C-002. Ids are public in every ephemeral's stat: who knows one and not the password must not cut its owner off.
+/// Session ids are visible in every ephemeral's stat, so a client that knows an id but not its
+/// password must not disconnect the owner (C-002).
 #[test]
 fn fault_25b_a_wrong_password_does_not_end_the_owners_connection() {
     let fixture = Fixture::new();
@@ -44,20 +45,20 @@ fn fault_25b_a_wrong_password_does_not_end_the_owners_connection() {
     open(&server).set_data("/mine", b"x").unwrap();
     owner.ping().unwrap();
     assert_eq!(owner.events.len(), 1, "its watches are as they were");
-    // With the right one the session moves.
+    // With the correct password, the session moves.
     let renewed = owner.reconnect(server.addr()).unwrap();
     assert!(owner.connection.drain_to_end().unwrap().is_empty());
     assert_eq!(renewed.id, owner.id);
 }
 
-/// The limit is counted where connections are taken, not a moment later.
+/// The limit is enforced at accept time, so concurrent connects cannot exceed it.
 #[test]
 fn fault_25b_2738_a_burst_of_connects_does_not_overrun_the_limit() {
     const LIMIT: usize = 7;
     let fixture = Fixture::new().line(&format!("maxClientCnxns={LIMIT}"));
     let server = fixture.start();
     let address = server.addr();
-    // The harness asked whether it serves: that connection must be gone first.
+    // The harness's readiness probe must have disconnected first.
     wait_until_no_clients(&server);
     let connect = || {
         let mut connection = Connection::open(address).unwrap();
@@ -72,14 +73,14 @@ fn fault_25b_2738_a_burst_of_connects_does_not_overrun_the_limit() {
     assert_eq!(taken.len(), LIMIT);
     assert!(connect().is_none());
     drop(taken);
-    // Places are free again once their connections are gone.
+    // Closed connections no longer count toward the limit.
     let end = Instant::now() + TIMEOUT;
     while connect().is_none() {
         assert!(Instant::now() < end, "no place is ever free again");
     }
 }
 
-/// Waits until nobody is connected but who asks.
+/// Waits until the only connection is that of the `srvr` request.
 fn wait_until_no_clients(server: &Server) {
     let end = Instant::now() + TIMEOUT;
     while !server.four_letter("srvr").unwrap().contains("Connections: 1\n") {
@@ -87,7 +88,7 @@ fn wait_until_no_clients(server: &Server) {
     }
 }
 
-/// Nothing is made for a session whose end is under way: its nodes would stay for ever.
+/// A closing session must not create ephemerals, because they would never be deleted.
 #[test]
 fn fault_25_1496_no_ephemeral_is_created_after_close_session() {
     let fixture = Fixture::new();
@@ -112,7 +113,7 @@ fn fault_25_1496_no_ephemeral_is_created_after_close_session() {
     assert_eq!(open(&server).children("/", false).unwrap(), ["zookeeper"]);
 }
 
-/// The same at a restart: whatever the log says of a session that is not there any more, its ephemerals are gone.
+/// The ephemerals of a closed session stay deleted after log replay.
 #[test]
 fn fault_25_1367_ephemerals_of_dead_sessions_do_not_come_back() {
     let fixture = Fixture::new();
@@ -132,7 +133,8 @@ fn fault_25_1367_ephemerals_of_dead_sessions_do_not_come_back() {
     assert_eq!(open(&server).children("/", false).unwrap(), ["zookeeper"]);
 }
 
-/// Many sessions end at once, with many nodes; one that is alive keeps being heard meanwhile.
+/// Many sessions with many ephemerals expire at once. The server must keep processing a live
+/// session's pings meanwhile.
 #[test]
 fn fault_27_1049_mass_expiry_spares_live_sessions() {
     const SESSIONS: usize = 200;
@@ -162,7 +164,7 @@ fn fault_27_1049_mass_expiry_spares_live_sessions() {
             })
             .collect();
         for mut session in silent {
-            // Whatever it still has to say, and then the end that its silence brought.
+            // Read the remaining replies until the expiry closes the connection.
             session.connection.drain_to_end().unwrap();
         }
         ended.store(true, Ordering::Relaxed);
@@ -172,7 +174,7 @@ fn fault_27_1049_mass_expiry_spares_live_sessions() {
     living.create("/still", b"", CreateMode::Ephemeral).unwrap();
 }
 
-/// Replies of one session come in the order of its requests while others write as well.
+/// A session's replies arrive in request order while other sessions write.
 #[test]
 fn fault_27_1863_4537_replies_are_neither_lost_nor_out_of_order() {
     const CLIENTS: usize = 8;
@@ -210,7 +212,7 @@ fn fault_27_1863_4537_replies_are_neither_lost_nor_out_of_order() {
     });
 }
 
-/// 3905 and its like: who is turned away at the handshake has no session, and leaves none behind.
+/// ZOOKEEPER-3905: a rejected handshake must not leave a session behind.
 #[test]
 fn fault_3905_a_refused_handshake_leaves_no_session_behind() {
     let fixture = Fixture::new();

@@ -1,4 +1,4 @@
-//! Snapshots that are gone or damaged: an empty tree must not be invented.
+//! Missing or damaged snapshots. The server must never fall back to an empty tree.
 
 use std::fs;
 
@@ -8,7 +8,7 @@ use wire::CreateMode;
 
 use crate::{Fixture, open};
 
-/// A directory with three snapshots and the logs behind them, as a server leaves it.
+/// Builds a data directory with three snapshots after the initial one, and their logs.
 fn with_snapshots() -> Fixture {
     let fixture = Fixture::new().property("zookeeper.snapCount=10");
     let mut server = fixture.start();
@@ -52,7 +52,8 @@ fn assert_start_fails(fixture: &Fixture, label: &str) {
     assert!(log.contains(label), "{label} is missing:\n{log}");
 }
 
-/// 2325, 3644: logs whose snapshots are gone are not replayed into an empty tree, unless the operator says so.
+/// ZOOKEEPER-2325, ZOOKEEPER-3644: logs without a snapshot are not replayed onto an empty tree,
+/// unless the operator allows it.
 #[test]
 fn fault_30_2325_a_log_without_any_snapshot_stops_the_start() {
     let fixture = Fixture::new();
@@ -78,7 +79,7 @@ fn fault_30_2325_snapshots_that_are_all_damaged_stop_the_start() {
     assert_start_fails(&fixture, "no-valid-snapshot");
 }
 
-/// A snapshot that a crash cut is passed over only because the log makes up for it.
+/// A snapshot truncated by a crash is skipped only because the log covers it.
 #[test]
 fn fault_30_a_newest_snapshot_cut_short_is_made_up_for_by_the_log() {
     let fixture = with_snapshots();
@@ -95,7 +96,8 @@ fn fault_30_a_newest_snapshot_cut_short_is_made_up_for_by_the_log() {
     );
 }
 
-/// C-016. Where it does not, what was committed would be gone without a word.
+/// If the log does not cover a damaged snapshot, skipping it would silently lose committed writes
+/// (C-016).
 #[test]
 fn fault_30_a_newest_snapshot_that_the_log_does_not_reach_stops_the_start() {
     let fixture = Fixture::new().initialized();
@@ -104,7 +106,7 @@ fn fault_30_a_newest_snapshot_that_the_log_does_not_reach_stops_the_start() {
     assert_start_fails(&fixture, "snapshot-beyond-log");
 }
 
-/// 3231: purging never takes the last snapshot that can be loaded, whatever lies beside it.
+/// ZOOKEEPER-3231: a purge never removes the last valid snapshot, even if newer ones are damaged.
 #[test]
 fn fault_30_3231_a_purge_keeps_what_a_start_needs() {
     let fixture = with_snapshots();

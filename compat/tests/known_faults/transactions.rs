@@ -1,4 +1,4 @@
-//! Transactions that are written and then cannot be read, or cannot be applied.
+//! Transactions that can be logged but not read back or applied.
 
 use base::SessionId;
 use compat::client::create_body;
@@ -11,10 +11,10 @@ use wire::{
 
 use crate::{FIXTURE_SESSION, Fixture, create, error_of, open, write};
 
-/// Longer than any entry that Java reads by default: twice `jute.maxbuffer`.
+/// The longest entry that Java reads by default: twice `jute.maxbuffer`.
 const ENTRY_BYTES_MAX: usize = 2 * 0xf_ffff;
 
-/// C-005. Java writes all the paths into one transaction, which nobody can read again.
+/// Java writes all paths into one transaction, which is then too large to read (C-005).
 #[test]
 fn fault_31b_4306_a_session_may_leave_more_ephemerals_than_a_transaction_holds() {
     const NAME: usize = 1000;
@@ -43,8 +43,8 @@ fn fault_31b_4306_a_session_may_leave_more_ephemerals_than_a_transaction_holds()
     }
 }
 
-/// C-005. The lists of a request grow while it is prepared: an entry `auth` becomes all that its owner has proved to
-/// be. What counts is how long the transaction will be.
+/// ACLs grow during preparation, because `auth` expands to all of the client's identities. So the
+/// limit must apply to the transaction's size (C-005).
 #[test]
 fn fault_33_3496_a_transaction_too_long_to_be_read_is_rejected() {
     const PARTS: usize = 300;
@@ -58,7 +58,7 @@ fn fault_33_3496_a_transaction_too_long_to_be_read_is_rejected() {
     let multi = WriteRequest::Multi(paths.iter().map(|path| create(path, &own, 0)).collect());
     let code = write(&mut session, &multi);
     assert_eq!(code, ErrorCode::BadArguments.code());
-    // The session lives on, nothing was done, and what does fit is taken.
+    // The session survives, nothing was created, and a smaller multi succeeds.
     assert_eq!(session.children("/", false).unwrap(), ["zookeeper"]);
     let half = WriteRequest::Multi(paths[..PARTS / 2].iter().map(|p| create(p, &own, 0)).collect());
     assert_eq!(write(&mut session, &half), 0);
@@ -69,7 +69,7 @@ fn fault_33_3496_a_transaction_too_long_to_be_read_is_rejected() {
     }
 }
 
-/// The same where `jute.maxbuffer` is small: what is written fits what is read.
+/// With a small `jute.maxbuffer`, every logged transaction must still be readable.
 #[test]
 fn fault_33_3496_the_limit_is_that_of_the_configuration() {
     let fixture = Fixture::new().property("jute.maxbuffer=2000");
@@ -100,7 +100,8 @@ fn create_ttl(path: &str, flags: i32, ttl_ms: i64) -> WriteRequest<'_> {
     })
 }
 
-/// C-004. Java takes such a request, and then every server that applies it exits, at each start anew.
+/// Java accepts such a request, and every server that applies it then exits, again at each restart
+/// (C-004).
 #[test]
 fn fault_33b_a_ttl_that_no_server_can_apply_is_refused() {
     for extended in [false, true] {
@@ -127,7 +128,8 @@ fn fault_33b_a_ttl_that_no_server_can_apply_is_refused() {
     }
 }
 
-/// C-004. A log of Java's that holds one does not end ours, and what stands behind it is not lost.
+/// Rookeeper starts on a Java log with an invalid TTL transaction, and keeps the entries after it
+/// (C-004).
 #[test]
 fn fault_33b_a_log_of_javas_with_a_poisonous_transaction_is_survived() {
     let poison = |path: &'static str| CreateTtlTxn {
@@ -164,7 +166,7 @@ fn fault_33b_a_log_of_javas_with_a_poisonous_transaction_is_survived() {
     }
 }
 
-/// A transaction of a type that no one knows: refused with its place, rather than passed over.
+/// An unknown transaction type is not skipped. The start fails and reports its position.
 #[test]
 fn fault_33b_an_unknown_transaction_stops_the_start_with_file_and_zxid() {
     let fixture = Fixture::new().initialized();
@@ -181,7 +183,7 @@ fn fault_33b_an_unknown_transaction_stops_the_start_with_file_and_zxid() {
     }
 }
 
-/// A judge of the judge: Java itself does not survive what ours refuses, so the rows above are needed.
+/// Validates the invalid TTL tests: Java itself fails on the transaction that Rookeeper rejects.
 #[test]
 fn fault_33b_java_itself_does_not_start_on_such_a_log() {
     let fixture = Fixture::new().initialized();

@@ -1,4 +1,4 @@
-//! Watches that told too much, too little, or the wrong ones.
+//! Watches that sent too many events, too few, or sent them to the wrong clients.
 
 use compat::client::{Session, encoded, event};
 use wire::{
@@ -8,7 +8,7 @@ use wire::{
 
 use crate::{Fixture, create, open, write};
 
-/// Events that have come, as type and path; a ping behind them shows that there are no more.
+/// Returns the type and path of all pending events. A ping ensures that no more are on the way.
 fn received_events(session: &mut Session) -> Vec<(i32, String)> {
     session.ping().unwrap();
     let events = session.events.drain(..).map(|frame| {
@@ -37,7 +37,7 @@ fn of(event: EventType, path: &str) -> (i32, String) {
     (event as i32, path.to_owned())
 }
 
-/// A client that comes back hears what it missed, once, and nothing that it had heard.
+/// A reconnecting client gets each missed event once, and none that it had already received.
 #[test]
 fn fault_26_1412_watches_set_again_fire_for_what_was_missed_alone() {
     let fixture = Fixture::new();
@@ -76,7 +76,7 @@ fn fault_26_1412_watches_set_again_fire_for_what_was_missed_alone() {
             of(EventType::NodeChildrenChanged, "/parent"),
         ]
     );
-    // What had nothing to tell is armed, what has told is not.
+    // Watches that did not fire are armed, and those that fired are not.
     let mut other = open(&server);
     other.set_data("/same", b"x").unwrap();
     other.create("/unborn", b"", CreateMode::Persistent).unwrap();
@@ -113,15 +113,15 @@ fn fault_26_4475_a_recursive_watch_gets_no_children_changed_event() {
             ]
         );
     }
-    // Also when the same connection has a standard watch on the children.
+    // A standard child watch on the same connection still fires, once.
     session.children("/a", true).unwrap();
     other.create("/a/c", b"", CreateMode::Persistent).unwrap();
     let both = [of(EventType::NodeCreated, "/a/c"), of(EventType::NodeChildrenChanged, "/a")];
     assert_eq!(received_events(&mut session), both);
 }
 
-/// CVE-2024-23944: a persistent watch told the names of nodes that its owner may not read. The ACL is looked at when
-/// the watch fires, for each watcher by itself.
+/// CVE-2024-23944: a persistent watch revealed the names of znodes that its owner could not read.
+/// The ACL is checked for each watcher when the watch fires.
 #[test]
 fn cve_2024_23944_watch_events_require_read_permission() {
     let fixture = Fixture::new();
@@ -152,7 +152,7 @@ fn cve_2024_23944_watch_events_require_read_permission() {
             of(EventType::NodeDeleted, "/a/hidden"),
         ]
     );
-    // Who proves to be the owner later is told from then on.
+    // A client that authenticates later gets events from then on.
     anonymous.auth_digest("owner:secret").unwrap();
     assert_eq!(write(&mut owner, &create("/a/hidden", &own, 0)), 0);
     assert_eq!(received_events(&mut anonymous), [of(EventType::NodeCreated, "/a/hidden")]);

@@ -1,4 +1,4 @@
-//! Four-letter words: whom they cost what.
+//! Denial of service through four-letter words.
 
 use std::time::{Duration, Instant};
 
@@ -13,8 +13,8 @@ const WORDS: [&str; 17] = [
     "stat", "stmk", "wchc", "wchp", "wchs",
 ];
 
-/// CVE-2017-5637: anybody could keep the server busy with `wchp` and `wchc`. None is answered but `srvr` unless the
-/// operator lists it.
+/// CVE-2017-5637: any client could overload the server with `wchp` and `wchc`. Only `srvr` is
+/// answered without being whitelisted.
 #[test]
 fn cve_2017_5637_words_are_answered_only_if_they_are_listed() {
     let fixture = Fixture::new().line("4lw.commands.whitelist=");
@@ -30,7 +30,7 @@ fn cve_2017_5637_words_are_answered_only_if_they_are_listed() {
     assert!(server.four_letter("wchp").unwrap().contains("not in the whitelist"));
 }
 
-/// Listed, they still must not stop the server.
+/// Even when whitelisted, expensive words must not block clients.
 #[test]
 fn cve_2017_5637_costly_words_do_not_hold_up_clients() {
     const WATCHES: usize = 5_000;

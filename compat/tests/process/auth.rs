@@ -10,7 +10,8 @@ use crate::{folder, settings, start};
 
 const PACKAGE: &str = "org.apache.zookeeper.server.auth";
 
-/// The error code of the reply, or `None` if the connection is closed without one.
+/// Authenticates with the `ensemble` scheme. Returns the reply's error code, or `None` if the
+/// server disconnects instead.
 fn expect_ensemble(server: &Server, name: &str) -> Option<i32> {
     let mut session = Session::open(server.addr(), 30_000).unwrap();
     let packet =

@@ -1,5 +1,5 @@
-//! Ten thousand connections that want nothing good, and more clients than there are files for: whoever behaves is served
-//! all the same, and everything is given back.
+//! Ten thousand misbehaving connections, and more clients than file descriptors. Healthy clients
+//! must still be served, and all resources must be released.
 
 use std::fs;
 use std::net::{SocketAddr, TcpStream};
@@ -16,12 +16,12 @@ fn files(server: &Server) -> usize {
     server.open_files().unwrap()
 }
 
-/// What the server holds in memory, in kilobytes.
+/// Returns the server's RSS in KiB.
 fn resident_kb(server: &Server) -> u64 {
     server.usage().unwrap().rss_bytes >> 10
 }
 
-/// A session, and more watches than anybody needs.
+/// Opens a session and sets 200 watches.
 fn watch_everything(server: SocketAddr, number: usize) -> Session {
     let mut session = Session::open(server, 30_000).unwrap();
     for path in 0..200 {
@@ -31,7 +31,7 @@ fn watch_everything(server: SocketAddr, number: usize) -> Session {
     session
 }
 
-/// Says that it is over, even if that is because the test has failed.
+/// Sets the stop flag on drop, even if the test panics.
 struct StopGuard<'a>(&'a AtomicBool);
 
 impl Drop for StopGuard<'_> {
@@ -40,7 +40,8 @@ impl Drop for StopGuard<'_> {
     }
 }
 
-/// Does something to a server while a client that behaves writes, reads and waits for a znode: that must not notice.
+/// Runs `disturb` while a healthy client writes, reads and holds a watch, and asserts that this
+/// client is unaffected.
 pub(crate) fn with_healthy_client(server: &Server, disturb: impl FnOnce()) {
     let mut client = Session::open(server.addr(), 30_000).unwrap();
     let values = [("/n", vec![1]), ("/long", vec![2; 500_000])];
@@ -97,7 +98,8 @@ fn bad_clients_do_not_affect_a_healthy_client() {
     });
 }
 
-/// C-030: the server keeps some files for itself: it logs and writes snapshots whatever clients take.
+/// The server reserves file descriptors, so it can write logs and snapshots however many clients
+/// connect (C-030).
 #[test]
 fn clients_cannot_take_the_last_file() {
     let folder = folder();
@@ -118,7 +120,7 @@ fn clients_cannot_take_the_last_file() {
     wait_until("there is room again", || Session::open(server.addr(), 30_000).is_ok());
 }
 
-/// Each has a session and asks for much with few words, and takes nothing of it.
+/// Each client sends a small request with a huge reply, and never reads it.
 #[test]
 fn slow_readers_are_disconnected_before_memory_fills() {
     let folder = folder();
@@ -141,7 +143,7 @@ fn slow_readers_are_disconnected_before_memory_fills() {
     drop(slow_readers);
 }
 
-/// C-036: whoever proves to be one after the other is sent away before that costs others anything.
+/// A connection that keeps adding identities is closed before it affects other clients (C-036).
 #[test]
 fn identities_per_connection_are_limited() {
     let folder = folder();

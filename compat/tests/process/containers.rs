@@ -1,4 +1,5 @@
-//! Life in a container: probes during the start, signals, a log that is not read, foreign files.
+//! Running in a container: probes during startup, signals, an unread log, and files of another
+//! user.
 
 use std::fs::{self, File, Permissions};
 use std::io::{Read, Write};
@@ -20,7 +21,8 @@ fn wrapped(settings: Settings, wrapper: &[&str]) -> Settings {
     Settings { wrapper: wrapper.iter().map(|word| (*word).to_owned()).collect(), ..settings }
 }
 
-/// A member whose own address is not there yet. It is only ever bound, never connected to.
+/// Returns the settings of a member whose own address does not exist yet. The address is only
+/// bound, never connected to.
 fn waiting_member(folder: &TempDir) -> Settings {
     let first = ports::free(2);
     let mut settings =

@@ -1,4 +1,5 @@
-//! Disks that are full or fail: the server stops and says so, nothing acknowledged is lost, and it starts again.
+//! Full or failing disks. The server must log the error and exit, lose no acknowledged write, and
+//! be able to restart.
 
 use std::time::{Duration, Instant};
 
@@ -10,17 +11,17 @@ use wire::{CreateMode, OpCode, ReplyHeader, RequestHeader};
 
 use crate::{TIMEOUT, folder, settings, start, wait_until};
 
-/// How the server ends when its disk fails (C-012).
+/// The exit code after a disk failure (C-012).
 const DISK_FAILED: Option<i32> = Some(10);
 
-/// Creates nodes one at a time until the server is gone; returns how many it acknowledged.
+/// Creates znodes one at a time until a create fails. Returns the number acknowledged.
 fn create_until_gone(session: &mut Session, data: &[u8]) -> usize {
     (0..2000)
         .find(|n| session.create(&format!("/n{n}"), data, CreateMode::Persistent).is_err())
         .expect("the disk never failed")
 }
 
-/// Everything acknowledged is there and whole; nothing is there but what was asked for.
+/// Checks that all acknowledged znodes are intact, and that no unrequested ones exist.
 fn check(server: &Server, acknowledged: usize, data: &[u8]) {
     let mut session = Session::open(server.addr(), 30_000).unwrap();
     for n in 0..acknowledged {
@@ -28,7 +29,7 @@ fn check(server: &Server, acknowledged: usize, data: &[u8]) {
         assert!(found.as_deref() == Some(data), "/n{n} is not what was written");
     }
     let there = session.children("/", false).unwrap().len() - 1;
-    // The create that was under way may be there or not.
+    // The create that was in flight may or may not have committed.
     assert!((acknowledged..=acknowledged + 1).contains(&there), "{there} of {acknowledged}");
     session.create("/goes-on", b"", CreateMode::Persistent).unwrap();
 }
@@ -57,8 +58,8 @@ fn fault_29_3701_a_full_disk_stops_the_server_and_room_starts_it_again() {
     check(&server, acknowledged, &data);
 }
 
-/// Makes the system answer `call` of a thread with `error` from its `nth` time on; strace's `others` may say which
-/// calls are meant.
+/// Makes each thread's `call` fail with `error` from the `nth` call on. `others` are extra strace
+/// arguments, such as a path filter.
 fn failing(settings: &Settings, call: &str, error: &str, nth: u32, others: &[&str]) -> Settings {
     let fault = format!("--inject={call}:error={error}:when={nth}+");
     let trace = format!("--trace={call}");
@@ -66,8 +67,8 @@ fn failing(settings: &Settings, call: &str, error: &str, nth: u32, others: &[&st
     traced(settings.clone(), &arguments)
 }
 
-/// Calls are counted for each thread by itself, and here only those on the log. Its new file is synced once before the
-/// first group; then there is one group for the session, and one for each create.
+/// strace counts calls per thread, here only those on the log. A new log is fsynced once before the
+/// first batch. Then there is one batch for the session and one for each create.
 #[test]
 fn fault_29_2247_a_failed_write_or_sync_is_never_acknowledged() {
     for (call, error, words) in [
@@ -79,7 +80,7 @@ fn fault_29_2247_a_failed_write_or_sync_is_never_acknowledged() {
         println!("case: {call} fails with {error}");
         let folder = folder();
         let settings = settings(&folder);
-        // A database that is there already: what is counted is the log's.
+        // Create the database first, so that only the log's calls are counted.
         start(&settings).terminate().unwrap();
         let nth = match call {
             "ftruncate" => 2,
@@ -104,7 +105,7 @@ fn fault_29_2247_a_failed_write_or_sync_is_never_acknowledged() {
     }
 }
 
-/// A snapshot is for the next start to be faster: without it the log has everything.
+/// A snapshot only speeds up the next start. The log still has every transaction.
 #[test]
 fn a_snapshot_that_cannot_be_written_does_not_end_the_server() {
     let folder = folder();
@@ -127,14 +128,15 @@ fn a_snapshot_that_cannot_be_written_does_not_end_the_server() {
     check(&start(&settings), 31, b"x");
 }
 
-/// A client with many requests under way is not read while the disk does nothing. That is no silence of its own.
+/// Backpressure stops the server from reading a client's pings while the disk stalls. The session
+/// must not expire because of that.
 #[test]
 fn stalled_disk_expires_no_session() {
     let folder = folder();
     let settings = settings(&folder).line("tickTime=500");
     start(&settings).terminate().unwrap();
     let log = folder.path().canonicalize().unwrap().join("data/version-2/log.1");
-    // The header, the session, one create, and then what comes at once.
+    // The fourth fsync stalls: it follows those of the header, the session and one create.
     let stall = "--inject=fdatasync:delay_exit=8000000:when=4";
     let on_log = format!("--trace-path={}", log.display());
     let stall = ["-qq", "-o", "/dev/null", "--trace=fdatasync", stall, &on_log];
@@ -147,7 +149,7 @@ fn stalled_disk_expires_no_session() {
             .queue(OpCode::Create, &create_body(&format!("/n{n}"), None, CreateMode::Persistent));
     }
     let ping = RequestHeader { xid: ReplyHeader::PING_XID, op: OpCode::Ping.code() };
-    // Longer than its timeout, and no longer than the disk stands, however slow this machine is.
+    // Longer than the session timeout, and shorter than the stall even on a slow machine.
     let (begun, mut pings) = (Instant::now(), 0);
     while begun.elapsed() < Duration::from_secs(5) {
         pings += 1;

@@ -1,4 +1,4 @@
-//! Bytes that are no requests: they cost their sender its connection, and nobody else anything.
+//! Malformed input. It may close the sender's connection, but must not affect other clients.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -18,12 +18,12 @@ fn open(server: SocketAddr) -> TcpStream {
     stream
 }
 
-/// All that the server says until it hangs up.
+/// Reads until the server disconnects.
 fn read_until_closed(mut stream: TcpStream) -> Vec<u8> {
     let mut words = Vec::new();
     match stream.read_to_end(&mut words) {
         Ok(_) => words,
-        // It hung up without having read everything.
+        // The server closed the connection with unread input.
         Err(error) if error.kind() == std::io::ErrorKind::ConnectionReset => words,
         Err(error) => panic!("the server does not hang up: {error}"),
     }
@@ -40,7 +40,7 @@ fn invalid_handshake_closes_the_connection_without_a_reply() {
         b"SSH-2.0-OpenSSH_9.2\r\n".as_slice(),
         tls_hello,
         &[0xff; 64],
-        // A negative length, one beyond the limit, frames that hold no connect request.
+        // A negative length, a length above the limit, and frames that are not connect requests.
         &(-2i32).to_be_bytes(),
         &0x10_0000i32.to_be_bytes(),
         &[0, 0, 0, 0],
@@ -75,7 +75,7 @@ fn a_frame_at_the_limit_is_taken_and_one_beyond_ends_the_connection() {
     session.queue(OpCode::SetData, &body);
     session.connection.flush().unwrap();
     assert!(session.connection.drain_to_end().unwrap().is_empty());
-    // It cost the connection; the session is as it was.
+    // Only the connection was closed. The session is intact.
     let mut session = session.reconnect(server.addr()).unwrap();
     assert_eq!(session.get_data("/n", false).unwrap().1.version, 1);
 }
@@ -101,7 +101,7 @@ fn partial_frame_closes_only_its_connection() {
     assert!(bystander.exists("/mine", false).unwrap().is_some());
 }
 
-/// Who says nothing, or not enough, is no client.
+/// A connection that does not complete the handshake times out.
 #[test]
 fn a_connection_without_a_session_is_closed_in_time() {
     let folder = folder();
@@ -125,7 +125,7 @@ fn a_connection_without_a_session_is_closed_in_time() {
 fn an_unknown_operation_is_refused_and_ends_the_connection() {
     let folder = folder();
     let server = start(&settings(&folder));
-    // Unused numbers, and such as are no client's to send (C-010).
+    // Unassigned opcodes, and opcodes that clients may not send (C-010).
     for op in [10, 23, 99, 108, -5, 0, 13, -1, -10, i32::MAX, i32::MIN] {
         let mut session = Session::open(server.addr(), 30_000).unwrap();
         session.connection.queue(RequestHeader { xid: 7, op }, &[]);
@@ -137,7 +137,7 @@ fn an_unknown_operation_is_refused_and_ends_the_connection() {
     }
 }
 
-/// A body that cannot be read is the request's fault, not the connection's.
+/// A malformed body fails only the request and keeps the connection open.
 #[test]
 fn an_unreadable_body_is_answered_in_its_turn() {
     let folder = folder();

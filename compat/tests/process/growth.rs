@@ -84,7 +84,7 @@ fn deleting_interleaved_large_znodes_ends_the_refusal() {
     check_deleting_ends_the_refusal(1200);
 }
 
-/// C-051
+/// Reads are served and memory stays bounded during a mass expiry (C-051).
 #[test]
 fn a_mass_expiry_stays_within_the_limit() {
     const COUNT: usize = 150_000;

@@ -1,5 +1,5 @@
-//! The server as a process: how it starts, refuses to start and ends, what it does when its disk fails, and how it
-//! keeps the client protocol on real sockets.
+//! Tests of the server process: startup, failed starts, shutdown, disk failures, and the client
+//! protocol on real sockets.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -20,14 +20,14 @@ use std::time::{Duration, Instant};
 use compat::{Kind, Server, Settings};
 use tempfile::TempDir;
 
-/// How long anything may take on a busy machine before it counts as never.
+/// A generous time limit for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn folder() -> TempDir {
     tempfile::tempdir().expect("a folder")
 }
 
-/// Short logs: what a test looks through is small.
+/// Returns settings with small log preallocation, to keep the files small.
 fn settings(folder: &TempDir) -> Settings {
     Settings::new(folder.path()).property("zookeeper.preAllocSize=64")
 }
@@ -36,7 +36,7 @@ fn start(settings: &Settings) -> Server {
     Server::start(Kind::under_test(), settings).expect("the server starts")
 }
 
-/// Looks until `seen` is there; for what nobody tells.
+/// Polls until `condition` is true.
 fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     let end = Instant::now() + TIMEOUT;
     while !condition() {

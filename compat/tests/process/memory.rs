@@ -1,4 +1,5 @@
-//! Clients that would take several times the memory that a server has (C-042): it stays within that, whoever behaves goes on, and all is given back.
+//! Clients that demand several times the server's memory (C-042). The server must stay within its
+//! limit, keep serving healthy clients, and release the memory afterwards.
 
 use std::io::Write;
 use std::net::TcpStream;
@@ -22,7 +23,7 @@ fn within_limit(mut settings: Settings) -> Settings {
     settings
 }
 
-/// With a large znode.
+/// Starts a server with a memory limit and one large znode.
 fn limited(folder: &TempDir) -> Server {
     let server = start(&within_limit(settings(folder)));
     open(&server).create("/large", &large(), CreateMode::Persistent).unwrap();
@@ -37,7 +38,8 @@ fn open(server: &Server) -> Session {
     Session::open(server.addr(), 30_000).unwrap()
 }
 
-/// The system would have killed it otherwise.
+/// Asserts that memory is released and that the peak stayed below the limit, at which the OOM
+/// killer would act.
 fn assert_memory_released(server: &Server) {
     wait_until("memory is given back", || server.usage().unwrap().rss_bytes < LIMIT_BYTES / 4);
     let peak = server.usage().unwrap().peak_bytes;
@@ -51,7 +53,7 @@ fn clients_that_exceed_memory_budgets_are_disconnected() {
     let folder = folder();
     let server = limited(&folder);
     let almost = [&1_000_000_u32.to_be_bytes()[..], &vec![0; 999_999]].concat();
-    // Those who are cut off notice that while they send.
+    // Clients that the server disconnects get an error while sending.
     let flood = |count, ask: &dyn Fn(usize, &mut Session)| -> Vec<Session> {
         let each = |number| {
             let mut session = open(&server);
@@ -107,13 +109,13 @@ fn full_memory_rejects_creates_and_allows_deletes() {
         wait_until("it is taken again", || create(0).is_none());
     });
     assert_memory_released(&server);
-    // What the allocator gives back may end a shortage for a moment.
+    // Memory that the allocator releases may end the shortage briefly.
     let counts =
         ["memory is short", "memory again"].map(|words| server.log().matches(words).count());
     assert!((1..10).contains(&counts[0]) && counts[0] == counts[1], "{}", server.log());
 }
 
-/// What is left of a long request or reply is not kept in the buffer of all of it.
+/// A few leftover bytes of a large request or reply must not keep the whole buffer allocated.
 #[test]
 fn large_buffers_are_released() {
     let folder = folder();

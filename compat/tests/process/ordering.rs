@@ -1,4 +1,4 @@
-//! What a session may rely on: the order of its answers, and of events among them.
+//! Ordering guarantees for a session's replies and watch events.
 
 use base::Zxid;
 use compat::client::{Frame, Session, event, reader, watch_body};
@@ -18,7 +18,7 @@ fn data_and_stat(frame: &Frame) -> (Vec<u8>, Stat) {
     (data.unwrap().to_vec(), input.read().unwrap())
 }
 
-/// Reads wait for the session's own writes before them, and do not see those behind them.
+/// A read sees the session's earlier writes and none of its later ones.
 #[test]
 fn pipelined_requests_are_answered_in_order_and_see_each_other() {
     const ROUNDS: i32 = 400;
@@ -47,7 +47,8 @@ fn pipelined_requests_are_answered_in_order_and_see_each_other() {
     }
 }
 
-/// However reads and another session's writes meet: whoever watches hears of a change before it sees it.
+/// However reads interleave with another session's writes, a watcher gets the event before it can
+/// read the change.
 #[test]
 fn an_event_comes_before_any_reply_that_shows_the_change() {
     const WRITES: i32 = 1000;

@@ -1,4 +1,4 @@
-//! Sessions: their beginning, their end by silence, and their moves from connection to connection.
+//! Session creation, expiry and reconnection.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -25,7 +25,7 @@ fn request(session: SessionId, password: &[u8]) -> ConnectRequest<'_> {
     }
 }
 
-/// A server whose sessions may be short.
+/// Allows short session timeouts.
 fn quick(settings: Settings) -> Settings {
     settings.line("tickTime=100").line("minSessionTimeout=200").line("maxSessionTimeout=30000")
 }
@@ -58,7 +58,8 @@ fn a_silent_session_expires_with_its_nodes_and_its_connection() {
     assert_eq!(watcher.exists("/mine", false).unwrap(), None);
 }
 
-/// C-031: a server that was stopped, or whose machine was, has not heard what clients said meanwhile: that is read first.
+/// After a pause of its process or machine, the server reads pending pings before it expires
+/// sessions (C-031).
 #[test]
 fn server_pause_expires_no_session() {
     let folder = folder();
@@ -80,7 +81,7 @@ fn server_pause_expires_no_session() {
     wait_until("it is said", || server.log().contains("ms late"));
 }
 
-/// It had so much under way that it was not read for a while: once it has all answers, its silence counts again.
+/// Backpressure suspends expiry. Once all replies are sent, the idle session must expire normally.
 #[test]
 fn idle_session_expires_after_backpressure_ends() {
     let folder = folder();
@@ -130,7 +131,7 @@ fn a_session_taken_over_leaves_its_old_connection_and_watches_behind() {
     new.set_data("/mine", b"x").unwrap();
     new.ping().unwrap();
     assert!(new.events.is_empty(), "the watch went with its connection");
-    // Watches set again tell what was missed.
+    // setWatches triggers the missed events.
     let mut body = Vec::new();
     let missed = SetWatchesRequest {
         relative_zxid: old.last_zxid,
@@ -158,7 +159,7 @@ fn a_closed_session_cannot_be_renewed() {
     assert_eq!((response.timeout_ms, response.session), (0, SessionId::NONE));
 }
 
-/// A client that has seen more than this server must find one that has as well.
+/// A client that has seen a later zxid must connect to a server that has it too.
 #[test]
 fn client_with_a_later_zxid_is_rejected() {
     let folder = folder();
@@ -180,7 +181,7 @@ fn timeouts_are_negotiated_within_the_limits() {
     }
 }
 
-/// Clients up to 3.3 leave the last byte out, and must not be given one.
+/// Clients up to 3.3 omit the read-only byte, and the response must omit it too.
 #[test]
 fn an_old_client_neither_sends_nor_gets_the_read_only_byte() {
     let folder = folder();
@@ -207,7 +208,7 @@ fn encoded_len(request: &ConnectRequest<'_>) -> usize {
     out.len()
 }
 
-/// Clients send what they have to say right behind the handshake, and count on it.
+/// Real clients pipeline requests after the handshake without waiting for its response.
 #[test]
 fn requests_pipelined_after_the_handshake_are_answered_in_order() {
     let folder = folder();
@@ -238,7 +239,7 @@ fn requests_pipelined_after_the_handshake_are_answered_in_order() {
         bytes.extend_from_slice(&body);
         wire::end_frame(&mut bytes, start);
     }
-    // In two pieces that end within a frame, so that one waits half read for the handshake.
+    // Split inside a frame, so that a partial frame is buffered while the handshake completes.
     let cut = bytes.len() - 30;
     connection.queue_bytes(&bytes[..cut]);
     connection.flush().unwrap();
@@ -254,7 +255,7 @@ fn requests_pipelined_after_the_handshake_are_answered_in_order() {
     assert!(String::from_utf8_lossy(&frames[6].body).contains("user"));
 }
 
-/// The brain must not mix up who asked: many at once, each gets its own.
+/// The server core must match each new session to the connection that requested it.
 #[test]
 fn sessions_opened_at_once_are_all_different() {
     let folder = folder();

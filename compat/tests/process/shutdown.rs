@@ -1,4 +1,4 @@
-//! A server that is told to end, and the one that comes after it.
+//! Shutdown on a signal, and the following restart.
 
 use compat::client::{Session, create_body};
 use compat::slow_disk::with_fsync_delay;
@@ -8,7 +8,7 @@ use wire::{CreateMode, OpCode};
 
 use crate::{folder, settings, start};
 
-/// Requests under way when the signal comes.
+/// Number of requests in flight when the signal arrives.
 const IN_FLIGHT: usize = 500;
 
 #[test]
@@ -26,7 +26,7 @@ fn sighup_exits_with_129_and_keeps_acknowledged_writes() {
     check_shutdown_on_signal(Signal::HUP, 129);
 }
 
-/// C-007: the codes are those of a JVM.
+/// The exit codes match those of a JVM (C-007).
 fn check_shutdown_on_signal(signal: Signal, code: i32) {
     let folder = folder();
     let mut server = start(&with_signal_disposition(&settings(&folder), "--default-signal"));
@@ -57,13 +57,14 @@ fn check_shutdown_on_signal(signal: Signal, code: i32) {
     assert!(session.exists("/mine", false).unwrap().is_some(), "its session lives on");
 }
 
-/// Whoever runs the tests may ignore signals, and processes inherit that.
+/// Sets the signal dispositions explicitly, because the server would inherit any that the test
+/// runner ignores.
 fn with_signal_disposition(settings: &Settings, how: &str) -> Settings {
     let wrapper = ["env", &format!("{how}=INT,TERM,HUP")].map(String::from).into();
     Settings { wrapper, ..settings.clone() }
 }
 
-/// As `nohup` starts it: closing the terminal does not end it.
+/// Models `nohup`: closing the terminal must not stop the server.
 #[test]
 fn a_signal_that_was_ignored_at_its_start_does_not_end_it() {
     let folder = folder();
@@ -74,7 +75,7 @@ fn a_signal_that_was_ignored_at_its_start_does_not_end_it() {
     server.kill9().unwrap();
 }
 
-/// The disk that has the log may be full, or whoever read it may be gone: that ends nobody who serves.
+/// The log's disk may be full or its reader may be gone. Neither may stop the server.
 #[test]
 fn server_survives_unwritable_stderr() {
     let folder = folder();
@@ -117,7 +118,8 @@ fn restart_preserves_state() {
     assert_ne!(other.id, session.id);
 }
 
-/// The log has all that it would hold, and whoever stops a server with a large tree does not wait until that is written down.
+/// The log has everything that the snapshot would, so shutdown does not wait for a large tree to be
+/// written.
 #[test]
 fn shutdown_aborts_a_snapshot_in_progress() {
     let folder = folder();

@@ -1,4 +1,5 @@
-//! Directories and ports that a server must not use: each its own words and exit code, and nothing is touched.
+//! Unusable directories and ports. Each case must fail with its own message and exit code, and
+//! modify nothing.
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
@@ -12,8 +13,9 @@ use wire::CreateMode;
 
 use crate::{folder, settings, start};
 
-/// The end of a start that must come to nothing and leave the data as it was. Who has to look into the directory
-/// locks it meanwhile: a lock that was there before is no data, and one that was not does not stay.
+/// Asserts that the start fails with `code` and `words`, and leaves the data unchanged. The server
+/// locks the directory to inspect it, so an existing lock file is ignored, and a new one must not
+/// remain.
 #[track_caller]
 fn assert_start_fails(settings: &Settings, code: i32, words: &[&str]) {
     let lock = settings.data_dir.join("version-2/rookeeper.lock");
@@ -35,7 +37,7 @@ fn assert_start_fails(settings: &Settings, code: i32, words: &[&str]) {
     assert_eq!(data(), before, "something was touched\n{log}");
 }
 
-/// Data that a server wrote and left.
+/// Populates the data directory by running a server.
 fn with_data(settings: &Settings) {
     let mut server = start(settings);
     let mut session = Session::open(server.addr(), 30_000).unwrap();
@@ -64,7 +66,7 @@ fn a_taken_port_is_named() {
     }
 }
 
-/// Root obeys modes once it has given up the capability not to.
+/// Drops the capabilities that let root bypass file permissions.
 pub fn without_privilege(mut settings: Settings) -> Settings {
     if rustix::process::geteuid().is_root() {
         let capabilities = "--bounding-set=-dac_override,-dac_read_search";
@@ -108,7 +110,7 @@ fn a_directory_of_another_server_of_ours_is_named_with_its_process() {
     assert_eq!(first.four_letter("ruok").unwrap(), "imok");
 }
 
-/// Java takes no lock: its open files and its command line tell.
+/// Java takes no lock, so it is detected by its open files and command line.
 #[test]
 fn a_directory_of_a_live_java_server_is_named_with_its_process() {
     let folder = folder();

@@ -1,4 +1,4 @@
-//! The subcommands for scripts.
+//! The recipe subcommands of the command line.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -11,20 +11,20 @@ use rustix::process::Signal;
 
 use crate::{block_on, expect, sessions, start, within};
 
-/// `rookeeper` with these arguments, for this server.
+/// Starts `rookeeper` with `arguments` against `server`.
 pub fn spawn(server: &Server, arguments: &[&str]) -> Result<ChildProcess> {
     let mut command = Command::new(workspace::binary());
     command.args(arguments).env("ROOKEEPER_SERVER", server.addr().to_string());
     ChildProcess::start(&mut command)
 }
 
-/// What it says and what it ends with.
+/// Runs the command and returns its output and exit code.
 pub fn run(server: &Server, arguments: &[&str]) -> Result<(String, Option<i32>)> {
     let (status, output) = spawn(server, arguments)?.finish()?;
     Ok((output, status.code()))
 }
 
-/// Runs it again and again until it says something that is as it should be.
+/// Repeats the command until its output satisfies `is_right`.
 fn wait_for_output(
     server: &Server,
     arguments: &[&str],
@@ -40,7 +40,7 @@ fn wait_for_output(
     }
 }
 
-/// Runs it, and has it say just this and end well.
+/// Checks that the command prints exactly `expected` and exits with 0.
 pub fn expect_output(server: &Server, arguments: &[&str], expected: &str) -> Result<()> {
     expect(&arguments.join(" "), &run(server, arguments)?, &(expected.to_owned(), Some(0)))
 }
@@ -189,7 +189,7 @@ fn job_watch_prints_changes() -> Result<()> {
     watcher.wait_for_line("done\t100%\tbook").map(drop)
 }
 
-/// Several instances of one id are told apart, and have one status.
+/// Sequential instances with the same id are listed separately, and a status update applies to all.
 #[test]
 fn numbered_instances_may_have_one_id() -> Result<()> {
     let (_folder, server) = start()?;
@@ -259,7 +259,7 @@ fn a_revocable_lock_is_released_on_request() -> Result<()> {
     Ok(())
 }
 
-/// Three at once read a number and write the next.
+/// Three concurrent scripts increment a number in a file.
 #[test]
 fn a_lock_serializes_scripts() -> Result<()> {
     let (folder, server) = start()?;
@@ -278,7 +278,7 @@ fn a_lock_serializes_scripts() -> Result<()> {
     expect("number", &std::fs::read_to_string(file)?.trim(), &"15")
 }
 
-/// Whoever loses the lock is ended, whether the lock goes or the program that holds it.
+/// The command is terminated when the lock znode is deleted or `rookeeper lock` is killed.
 #[test]
 fn losing_a_lock_ends_the_command() -> Result<()> {
     let (_folder, server) = start()?;
@@ -300,7 +300,7 @@ fn losing_a_lock_ends_the_command() -> Result<()> {
     Ok(())
 }
 
-/// Nobody has what is waited for, and nobody can say so.
+/// If the server dies during a wait, the exit code is 125 (failure), not 124 (timeout).
 #[test]
 fn server_loss_is_not_reported_as_a_wait_timeout() -> Result<()> {
     let (_folder, mut server) = start()?;
@@ -317,7 +317,7 @@ fn server_loss_is_not_reported_as_a_wait_timeout() -> Result<()> {
     Ok(())
 }
 
-/// What a script has started has as much time to end as the script.
+/// Processes that a script started get the same grace period as the script.
 #[test]
 fn child_processes_get_the_grace_period() -> Result<()> {
     let (folder, server) = start()?;
@@ -338,11 +338,11 @@ fn child_processes_get_the_grace_period() -> Result<()> {
     Ok(())
 }
 
-/// At a terminal, whatever a command has started ends with it.
+/// On a terminal, the command's child processes are terminated with it.
 #[test]
 fn losing_a_lock_ends_child_processes_on_a_terminal() -> Result<()> {
     let (_folder, server) = start()?;
-    // Whoever is left holds the pipe open, and `finish` waits for that.
+    // A surviving process would keep the pipe open, and `finish` would wait for it.
     let lock = format!(
         "{} lock /locks/a -- sh -c 'echo here; sh -c \"sleep 1000; true\"; echo still here'",
         workspace::binary().display()
@@ -380,7 +380,7 @@ fn losing_a_queue_item_ends_the_command() -> Result<()> {
     expect_output(&server, &["queue", "take", "/parcels"], "a")
 }
 
-/// A new instance takes the name of an old one, which goes without it.
+/// A new instance takes over the id, and keeps it when the old instance exits.
 #[test]
 fn a_new_instance_replaces_one_with_the_same_id() -> Result<()> {
     let (_folder, server) = start()?;
@@ -395,7 +395,7 @@ fn a_new_instance_replaces_one_with_the_same_id() -> Result<()> {
     expect_output(&server, &["service", "list", "shop"], "10.0.0.1:2\tUP\ta")
 }
 
-/// Who takes one item after the other ends with a signal, even if none is there.
+/// A `--forever` worker exits on a signal even while the queue is empty.
 #[test]
 fn a_queue_worker_exits_on_sigterm() -> Result<()> {
     let (_folder, server) = start()?;
@@ -415,7 +415,7 @@ fn a_queue_worker_exits_on_sigterm() -> Result<()> {
     expect("its end", &worker.finish()?.0.code(), &Some(128 + 15))
 }
 
-/// A job that fails is done again, and what its command says is reported.
+/// A failed job is retried, and the command's output appears in the job's status.
 #[test]
 fn failed_jobs_are_retried_and_reported() -> Result<()> {
     let (_folder, server) = start()?;
@@ -429,7 +429,7 @@ fn failed_jobs_are_retried_and_reported() -> Result<()> {
     let is_reported = list.starts_with("done\t100%\tbook") && list.ends_with("3 sheets of book");
     ensure!(is_reported, "{list}");
 
-    // One that always fails does not keep the others from being done.
+    // A job that always fails does not block the others.
     expect_output(&server, &["job", "assign", "/tasks", "bad", "bad"], "")?;
     expect_output(&server, &["job", "assign", "/tasks", "good", "good"], "")?;
     let script =
@@ -442,13 +442,13 @@ fn failed_jobs_are_retried_and_reported() -> Result<()> {
     ensure!(output.contains("waiting") && output.contains("it has ended with 1: last"), "{output}");
     worker.signal(Signal::TERM)?;
     worker.finish()?;
-    // That was not its fault: it keeps its place, and is not said to have failed.
+    // The worker was stopped, so the job keeps its position and is not marked as failed.
     let (output, _) = run(&server, &list)?;
     ensure!(output.contains("waiting\t60%\tgood") && !output.contains("143"), "{output}");
     Ok(())
 }
 
-/// An operator has taken an instance out: it stays out when its program loses its session.
+/// An operator's OUT_OF_SERVICE status survives the loss of the instance's session.
 #[test]
 fn out_of_service_status_survives_session_loss() -> Result<()> {
     let (_folder, server) = start()?;
@@ -457,7 +457,8 @@ fn out_of_service_status_survives_session_loss() -> Result<()> {
     let list = ["service", "list", "bank"];
     let out = "10.0.0.1:1\tOUT_OF_SERVICE\ta";
     wait_for_output(&server, &list, |output| output == "10.0.0.1:1\tUP\ta")?;
-    // Its program has heard of that and watches again. Once it has done so twice, it has taken in what it heard first.
+    // The instance sets its watch again after each event. After the second time, it has processed
+    // the first event.
     for _ in 0..2 {
         expect_output(&server, &["service", "status", "bank", "a", "OUT_OF_SERVICE"], "")?;
         let end = Instant::now() + Duration::from_secs(30);
@@ -474,7 +475,7 @@ fn out_of_service_status_survives_session_loss() -> Result<()> {
     Ok(())
 }
 
-/// Settings that were all deleted since a version was read have changed, however long ago.
+/// Deleting all settings after a version was read counts as a change, however long ago it happened.
 #[test]
 fn deleted_settings_count_as_a_change() -> Result<()> {
     let (_folder, server) = start()?;
@@ -483,13 +484,13 @@ fn deleted_settings_count_as_a_change() -> Result<()> {
     let version = versioned.lines().next().and_then(|line| line.strip_prefix("# version "));
     let version = version.context("no version")?;
     expect_output(&server, &["config", "set", "bank", "--remove", "a"], "")?;
-    // So long an empty container stays.
+    // Long enough for the reaper to delete an empty container.
     std::thread::sleep(Duration::from_millis(1200));
     let late = run(&server, &["config", "set", "bank", "--since", version, "a=2"])?;
     expect("a late change", &late.1, &Some(1))
 }
 
-/// One leads, and the other once that one is gone.
+/// The second candidate leads once the first has exited.
 #[test]
 fn leadership_passes_to_the_next_candidate() -> Result<()> {
     let (_folder, server) = start()?;
@@ -511,7 +512,7 @@ fn leadership_passes_to_the_next_candidate() -> Result<()> {
     })?;
     expect_output(&server, &["elect", "/office"], "leads\tfirst\nwaits\tsecond")?;
     first.signal(Signal::TERM)?;
-    // The signal has ended the command, and that tells the rest.
+    // The signal terminated the command, whose status becomes the exit code.
     expect("end", &first.finish()?.0.code(), &Some(128 + 15))?;
     second.wait_for_line("leads")?;
     second.signal(Signal::TERM)?;

@@ -1,4 +1,4 @@
-//! One tree with a program on Curator 5.9.
+//! Interoperability of the recipes with a program that uses Curator 5.9.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -92,7 +92,7 @@ async fn multi_lock(sessions: &Sessions, java: &mut ForeignClient) -> Result<()>
     expect("counted", &client.get("/count-multi").await?.data, b"40")
 }
 
-/// Whoever has a lock is asked for it, and gives it back.
+/// Each side revokes a lock that the other holds.
 async fn revocation(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     let (client, mutex) = (sessions.client(), Mutex::new(sessions, "/locks/wanted"));
     java.send("give-back /locks/wanted")?;
@@ -218,7 +218,7 @@ async fn counters(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     expect("different numbers", &all.len(), &60)
 }
 
-/// What each keeps is there as long as one of them lives who wants it.
+/// A persistent or TTL node exists as long as at least one side maintains it.
 async fn persistent_nodes(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     let client = sessions.client();
     let wait_for_data = async |path: &str, data: &[u8]| {
@@ -238,9 +238,9 @@ async fn persistent_nodes(sessions: &Sessions, java: &mut ForeignClient) -> Resu
     let ours = TtlNode::new(sessions, "/touched", b"rust", Duration::from_millis(1500));
     within("a node that two keep", wait_for_data("/touched", b"rust")).await?;
     java.call("let-go /touched")?;
-    // Nobody may have touched it yet.
+    // The `touch` child may not exist yet.
     let touches = async || client.get("/touched/touch").await.map_or(0, |node| node.stat.version);
-    // Each comes in half the time that the node has.
+    // A touch happens every half TTL.
     let last = touches().await + 4;
     let touched = async {
         while touches().await < last {
@@ -266,7 +266,7 @@ async fn caches_and_groups(sessions: &Sessions, java: &mut ForeignClient) -> Res
     client.create("/seen/a", b"1").await?;
     client.create("/seen/a/b", b"2").await?;
     client.set("/seen/a", b"3").await?;
-    // Each of them hears of it a moment later.
+    // Both caches are updated asynchronously.
     let expected = "{/seen=top, /seen/a=3, /seen/a/b=2}";
     let both = async {
         while java.call("seen /seen")? != expected || ours.entries().len() < 3 {

@@ -1,4 +1,4 @@
-//! Recipes while connections break, sessions end and leaders die.
+//! Recipes under broken connections, expired sessions and killed leaders.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -20,7 +20,7 @@ use wire::OpCode;
 use crate::{block_on, expect, start, within};
 
 const WORKERS: usize = 4;
-/// How often each of them has the lock.
+/// Lock acquisitions per worker.
 const ROUNDS: usize = 150;
 const ITEMS: usize = 200;
 const FAULTS: usize = 24;
@@ -28,7 +28,7 @@ const FAULTS: usize = 24;
 const LOCK: &str = "/lock";
 const QUEUE: &str = "/queue";
 
-/// Something outside of the tree. It remembers the greatest number that it was shown, and refuses whoever comes with a lesser one.
+/// An external resource. It remembers the highest fencing token and rejects lower ones.
 #[derive(Debug, Default)]
 struct FencedCounter {
     fence: i64,
@@ -42,13 +42,13 @@ impl FencedCounter {
     }
 }
 
-/// What all workers have done.
+/// The results of all workers.
 #[derive(Debug)]
 struct SharedState {
     counter: Mutex<FencedCounter>,
     counted: watch::Sender<usize>,
     taken: Mutex<BTreeSet<Vec<u8>>>,
-    /// Items that somebody has taken out, and knows it.
+    /// Items whose removal was confirmed to a worker.
     done: Mutex<BTreeSet<Vec<u8>>>,
     is_empty: watch::Sender<bool>,
 }
@@ -113,12 +113,12 @@ fn locks_exclude_and_queues_lose_nothing_under_faults() -> Result<()> {
     })
 }
 
-/// Has the lock again and again, and counts while it does.
+/// Repeatedly acquires the lock and increments the counter while holding it.
 async fn count(sessions: Sessions, shared: Arc<SharedState>) -> Result<()> {
     let lock = Lock::new(&sessions, LOCK);
     let mut rounds = 0;
     while rounds < ROUNDS {
-        // There may be no server for long.
+        // The ensemble may be unavailable for a long time.
         let Ok(held) = lock.acquire().await else { continue };
         let fence = held.fencing_token().0;
         let counted = held.run(async {
@@ -126,7 +126,7 @@ async fn count(sessions: Sessions, shared: Arc<SharedState>) -> Result<()> {
                 let mut counter = locked(&shared.counter);
                 counter.check_token(fence).then_some(counter.count)?
             };
-            // Others may come in here, if they can.
+            // A round trip gives other workers a chance to interleave if exclusion is broken.
             let _ = sessions.client().exists(LOCK).await;
             let mut counter = locked(&shared.counter);
             counter.check_token(fence).then(|| counter.count = seen + 1)
@@ -139,13 +139,13 @@ async fn count(sessions: Sessions, shared: Arc<SharedState>) -> Result<()> {
             Ok(None) => within("word of a loss", held.lost()).await?,
             Err(error) => ensure!(matches!(error, Error::Lost { .. }), "{error}"),
         }
-        // If nobody knows whether it was given back, it will be.
+        // If the outcome of the release is unknown, the lock is released eventually.
         let _ = held.release().await;
     }
     Ok(())
 }
 
-/// Takes items until there are no more.
+/// Takes items until the queue is empty.
 async fn drain_queue(sessions: Sessions, shared: Arc<SharedState>, number: usize) -> Result<()> {
     let _alive = PersistentNode::new(&sessions, &format!("/alive/{number}"), b"");
     let queue = Queue::new(&sessions, QUEUE);
@@ -159,7 +159,7 @@ async fn drain_queue(sessions: Sessions, shared: Arc<SharedState>, number: usize
         let Ok(taken) = taken else { continue };
         let item = taken.items()[0].clone();
         locked(&shared.taken).insert(item.clone());
-        // If somebody else has it, or nobody knows, the queue tells in the end.
+        // If the claim was lost or the outcome is unknown, the final check of the queue decides.
         if taken.done().await.is_ok() {
             let is_first = locked(&shared.done).insert(item.clone());
             ensure!(is_first, "two have taken {item:?} out");
@@ -191,13 +191,13 @@ struct FaultInjector<'e> {
 
 impl FaultInjector<'_> {
     fn below(&mut self, count: usize) -> usize {
-        // Knuth's multiplier: its upper bits are as good as any.
+        // A linear congruential generator with Knuth's multiplier; only the upper bits are used.
         self.random_state =
             self.random_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         usize::try_from(self.random_state >> 33).unwrap_or(0) % count
     }
 
-    /// Six of eight are connections that break within a request or an answer.
+    /// Injects one fault. Six of eight break a connection within a request or reply.
     async fn inject(&mut self, number: usize, sessions: &Sessions) -> Result<()> {
         let victim = self.below(WORKERS);
         match number % 8 {
@@ -216,13 +216,13 @@ impl FaultInjector<'_> {
         }
     }
 
-    /// Lets a worker have no connection until its session is over.
+    /// Blocks a worker's connections until its session expires.
     async fn end_session(&mut self, victim: usize, sessions: &Sessions) -> Result<()> {
         let (client, path) = (sessions.client(), format!("/alive/{victim}"));
         self.cutters[victim].set_blocked(true);
         let gone = async {
             loop {
-                // Its own server may be looking for a leader.
+                // This client's server may be in an election.
                 let looked = Retry::exponential().run(&client, || client.exists_and_watch(&path));
                 let (stat, mut change) = looked.await?;
                 if stat.is_none() {
@@ -237,7 +237,7 @@ impl FaultInjector<'_> {
     }
 }
 
-/// Sessions of which the first ends when it first gives something back.
+/// Returns sessions of which the first is closed when it sends its first delete.
 async fn sessions_expiring_on_delete(server: &Server) -> Result<Sessions> {
     let cutter = ConnectionCutter::default();
     let client = Client::connect(&server.addr().to_string()).runtime(Arc::new(cutter.clone()));

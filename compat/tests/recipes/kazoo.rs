@@ -1,4 +1,4 @@
-//! One tree with a program on kazoo 2.11.
+//! Interoperability of the recipes with a program that uses kazoo 2.11.
 
 use anyhow::Result;
 use compat::ForeignClient;
@@ -85,7 +85,7 @@ async fn queues(sessions: &Sessions, python: &mut ForeignClient) -> Result<()> {
     expect("popped", &within("an item", queue.pop()).await??[0], b"a")?;
     queue.put(7, b"c").await?;
     expect("taken", &python.call("take queue /queues/plain 2")?, &"['c', 'b']")?;
-    // Its other queue keeps its items one level below, and who has them beside.
+    // kazoo's `LockingQueue` keeps items in `entries` and claims in `taken`.
     let queue: Queue<Kazoo> = Queue::ordered(sessions, "/queues/locking/entries");
     let queue = queue.claims("/queues/locking/taken");
     python.call("put locking /queues/locking 100:b 5:a")?;

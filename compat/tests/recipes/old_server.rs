@@ -8,7 +8,7 @@ use wire::CreateMode;
 
 use crate::{block_on, expect, sessions, within};
 
-/// A server that knows no watches that stay: each znode has its own, one after the other.
+/// ZooKeeper 3.4 has no persistent watches, so the cache sets one-shot watches on each znode.
 #[test]
 fn a_cache_follows_an_old_server() -> Result<()> {
     let folder = tempfile::tempdir()?;

@@ -1,4 +1,4 @@
-//! What two who share something do at the same time.
+//! Concurrency checks between a Rust recipe and a program that uses another client.
 
 use anyhow::{Context, Result, ensure};
 use compat::ForeignClient;
@@ -7,17 +7,17 @@ use rookeeper_recipes::{Error, LockGuard, ReadWriteLock, Semaphore, Sessions};
 
 use crate::{expect, within};
 
-/// How often each of them counts.
+/// Iterations per side.
 const TIMES: usize = 40;
 
-/// Reads a number and writes the next, which loses some unless one does it at a time.
+/// Increments a counter non-atomically, so updates are lost without mutual exclusion.
 pub async fn count(client: &Client, counter: &str) -> Result<()> {
     let number: u64 = String::from_utf8(client.get(counter).await?.data)?.parse()?;
     client.set(counter, (number + 1).to_string().as_bytes()).await?;
     Ok(())
 }
 
-/// Both count under what should have them do it one at a time.
+/// Both sides increment a counter under the same lock, and no update may be lost.
 pub async fn check_mutual_exclusion(
     sessions: &Sessions,
     foreign_client: &mut ForeignClient,
@@ -38,7 +38,7 @@ pub async fn check_mutual_exclusion(
     expect(kind, &counted, &(2 * TIMES).to_string())
 }
 
-/// Two leases among two programs, each of which asks for the second of the other's.
+/// Two programs compete for a semaphore with two leases.
 pub async fn check_two_leases(foreign_client: &mut ForeignClient, two: &Semaphore) -> Result<()> {
     let (lease, back) = ("lease /locks/two 2", "return-lease /locks/two");
     let ours = two.acquire().await?;
@@ -53,7 +53,7 @@ pub async fn check_two_leases(foreign_client: &mut ForeignClient, two: &Semaphor
     Ok(())
 }
 
-/// One writes two znodes one after the other, and nobody who reads sees them differ.
+/// A writer updates two znodes in sequence, and no reader may see them differ.
 pub async fn check_read_write_lock(
     sessions: &Sessions,
     foreign_client: &mut ForeignClient,

@@ -1,4 +1,4 @@
-//! One tree with an application of Spring Boot and Spring Cloud Zookeeper.
+//! Interoperability with a Spring Boot application that uses Spring Cloud Zookeeper.
 
 use anyhow::{Context, Result};
 use compat::ForeignClient;
@@ -27,7 +27,7 @@ fn interoperates_with_a_spring_boot_application() -> Result<()> {
     })
 }
 
-/// It reads what we publish, and follows.
+/// Spring reads the published configuration and follows its changes.
 async fn check_configuration(
     configuration: &Configuration,
     spring: &mut ForeignClient,
@@ -42,7 +42,7 @@ async fn check_configuration(
     within("the new configuration", follows).await?
 }
 
-/// It finds our instance while that takes requests.
+/// Spring discovers the Rust instance while it is in service.
 async fn check_spring_discovers_us(sessions: &Sessions, spring: &mut ForeignClient) -> Result<()> {
     let services = Services::new(sessions, "/services");
     let mine = ServiceInstance::new("stock", "rust-1", "127.0.0.1", 81);
@@ -60,7 +60,7 @@ async fn check_spring_discovers_us(sessions: &Sessions, spring: &mut ForeignClie
     expect("our instance", &spring.call("instances stock")?, &"[]")
 }
 
-/// We find it while it is there, and can take it out of service.
+/// The Rust client discovers the Spring instance and can take it out of service.
 async fn check_we_discover_spring(sessions: &Sessions, mut spring: ForeignClient) -> Result<()> {
     let services = Services::new(sessions, "/services");
     let it = services.instances("shop").await?.pop().context("it is not registered")?;

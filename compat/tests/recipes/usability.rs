@@ -1,4 +1,4 @@
-//! The recipe commands ignore no option, escape stored text, and say what they wait for.
+//! The recipe commands ignore no option, escape stored text, and report what they wait for.
 
 use std::process::Command;
 

@@ -1,4 +1,5 @@
-//! Apache ZooKeeper's own shell, `ZooKeeperMain`: one command at a time and a whole session.
+//! Shell tests: Apache's `ZooKeeperMain` and `rookeeper shell`, with single commands and whole
+//! sessions.
 
 mod subtree;
 mod terminal;
@@ -10,7 +11,7 @@ use anyhow::{Context, Result};
 use compat::workspace;
 use compat::{ChildProcess, Kind, Release, Server, Settings, java};
 
-/// A session: what is typed, and what the answer has to contain.
+/// Input lines, each with text that its output must contain.
 const SESSION: &[(&str, &str)] = &[
     ("create /a one", "Created /a"),
     ("create -s /a/s- x", "Created /a/s-0000000000"),
@@ -118,7 +119,7 @@ fn check_single_commands(shell: impl Fn(&Server) -> Command) -> Result<()> {
     Ok(())
 }
 
-/// What goes into a file is what was asked for, and nothing of the session.
+/// Redirected output contains only the export, without connection messages.
 #[test]
 fn an_export_can_be_imported_again() -> Result<()> {
     let folder = tempfile::tempdir()?;

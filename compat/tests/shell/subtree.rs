@@ -1,4 +1,4 @@
-//! What our shell has beyond Apache's: whole subtrees, and much at once.
+//! The commands that Rookeeper's shell adds to Apache's: subtree operations and bulk data.
 
 use std::fs;
 use std::io::Write;
@@ -12,7 +12,7 @@ use compat::workspace;
 use serde_json::{Value, json};
 use wire::CreateMode;
 
-/// What is said to some lines, on both streams.
+/// Runs `lines` in the shell and returns stdout followed by stderr.
 fn run_script(server: &Server, folder: &Path, lines: &str) -> Result<String> {
     let mut shell = Command::new(workspace::binary());
     shell.args(["shell", "-server", &server.addr().to_string()]).current_dir(folder);
@@ -61,19 +61,19 @@ fn subtrees_are_shown_copied_and_compared() -> Result<()> {
     let exported = fs::read_to_string(folder.path().join("app.json"))?;
     ensure!(exported.contains(r#""base64": "AP8=""#), "{exported}");
     expect("import app.json /back\nget -b /back/web\ndiff /app /back", &["AP8=\n"])?;
-    // Data that is no text, in all ways; what there never was stays so.
+    // Binary data in every input form. Null data stays null.
     fs::write(folder.path().join("bytes"), [1, 0, 255])?;
     expect(
         "create -x /hex 0100ff\ncreate -file bytes /file\ncreate /null\nset -file bytes /null\ndiff /hex /file\nget -b /null",
         &["AQD/\n"],
     )?;
     expect("create /none\ncp /none /none2\nget /none2", &["null\n"])?;
-    // What is above others may be closed to those who create, once they are there.
+    // A parent's read-only ACL is applied only after its children are copied.
     expect(
         "create /ro x\ncreate /ro/k y\nsetAcl /ro world:anyone:r\ncp /ro /ro2\nget /ro2/k\ngetAcl /ro2\ndeleteall /ro",
         &["y\n", ": r\n"],
     )?;
-    // Whoever may not read it is not let in by a copy.
+    // A copy keeps the ACL, so it grants no additional access.
     let secret = "addauth digest u:p\ncreate /secret top auth::cdrwa\ncp /secret /copied\nexport /secret secret.json\nimport secret.json /imported\nimport secret.json /";
     expect(secret, &["1 znodes are copied"])?;
     for path in ["/secret", "/copied", "/imported"] {
@@ -82,13 +82,13 @@ fn subtrees_are_shown_copied_and_compared() -> Result<()> {
     expect(&format!("diff -server {} /app /back", server.addr()), &[])?;
     expect(&format!("diff -server {} /app /", server.addr()), &["> /hex", "they differ"])?;
     expect("export / all.json\nimport all.json /all\nls /all", &["[app, "])?;
-    // What goes with a session is nobody else's to take.
+    // Ephemeral znodes are neither copied nor moved.
     let ephemeral = "create -e /app/me\ncp /app /other\nls /other\nmv /app /elsewhere\nls /";
     expect(ephemeral, &["1 are not", "[db, web]", "/app stays where it is", "[all, app, "])?;
     expect("deleteall /app\nls /", &["[all, back, "])
 }
 
-/// A session that takes a part of the tree for the whole, and bytes that are no text.
+/// Errors for input that is not UTF-8, and for quotas under a chroot.
 #[test]
 fn reports_invalid_utf8_and_chroot_limits() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -160,7 +160,7 @@ fn handles_large_trees_and_values() -> Result<()> {
         "not all is listed"
     );
     ensure!(printed.contains(&format!("{COUNT} znodes")), "not all is drawn");
-    // As much as a znode may hold.
+    // Close to the maximum size of a znode.
     let large = "x".repeat(1_000_000);
     let printed = run_script(
         &server,

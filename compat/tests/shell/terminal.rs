@@ -1,4 +1,4 @@
-//! Our shell at a terminal: what is typed is completed, repeated and edited.
+//! Rookeeper's shell on a terminal: completion, history and line editing.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Write};
@@ -16,14 +16,14 @@ use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use wire::CreateMode;
 
-/// How long an answer may take.
+/// Limit on waiting for output.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A terminal, and a shell that believes in it.
+/// A shell that runs on a pseudoterminal.
 struct Terminal {
     keyboard: File,
     screen: Receiver<Vec<u8>>,
-    /// What nobody has waited for yet.
+    /// Output that no expectation has consumed yet.
     unmatched: String,
     shell: Child,
 }
@@ -50,7 +50,7 @@ impl Terminal {
         let (shown, screen) = mpsc::channel();
         thread::spawn(move || {
             let mut bytes = [0; 4096];
-            // It fails once nobody has the terminal any more.
+            // The read fails once no process has the terminal open.
             while let Ok(count @ 1..) = output.read(&mut bytes) {
                 if shown.send(bytes[..count].to_vec()).is_err() {
                     break;
@@ -60,7 +60,7 @@ impl Terminal {
         Ok(Terminal { keyboard, screen, unmatched: String::new(), shell })
     }
 
-    /// Types, and waits until something is shown behind what was waited for before.
+    /// Types `keys`, then waits for `expected` in the output after the previous match.
     fn send_and_expect(&mut self, keys: &str, expected: &str) -> Result<()> {
         self.keyboard.write_all(keys.as_bytes())?;
         loop {
@@ -77,7 +77,7 @@ impl Terminal {
 
 impl Drop for Terminal {
     fn drop(&mut self) {
-        // It may have ended.
+        // The shell may already have exited.
         let _ = self.shell.kill();
         let _ = self.shell.wait();
     }
@@ -94,7 +94,7 @@ fn completion_and_history_work() -> Result<()> {
     terminal.send_and_expect("", "2] ")?;
     terminal.send_and_expect("get /fir\t\r", "hello")?;
     terminal.send_and_expect("", "3] ")?;
-    // The line before the last one once more, with another end.
+    // Recall the second-to-last line and change its end.
     terminal.send_and_expect(
         "\x1b[A\x1b[A\x7f\x7f\x7f\x7f\x7fagain\r",
         "Node already exists: /first-of-all",
@@ -102,7 +102,7 @@ fn completion_and_history_work() -> Result<()> {
     terminal.send_and_expect("", "4] ")?;
     terminal.send_and_expect("nonsense\r", "Command not found")?;
     terminal.send_and_expect("", "5] ")?;
-    // Ctrl-C leaves a line, Ctrl-D the shell.
+    // Ctrl-C cancels the line, and Ctrl-D exits the shell.
     terminal.send_and_expect("get \x03", "5] ")?;
     terminal.keyboard.write_all(b"\x04")?;
     let end = Instant::now() + TIMEOUT;
@@ -128,7 +128,7 @@ fn watch_event_preserves_the_input_line() -> Result<()> {
     let mut terminal = Terminal::open(&server, folder.path())?;
     terminal.send_and_expect("", "(CONNECTED) 0] ")?;
     terminal.send_and_expect("get -w /app\r", "1] ")?;
-    // The cursor stands before the last letter.
+    // Move the cursor before the last letter.
     terminal.send_and_expect("set /app thre\x1b[D", "thre")?;
     others.set_data("/app", b"two")?;
     terminal.send_and_expect("", "type:NodeDataChanged path:/app")?;
@@ -170,15 +170,15 @@ fn watch_and_edit_commands_work() -> Result<()> {
     terminal.send_and_expect("", "Created /app/db")?;
     others.set_data("/app", b"two")?;
     terminal.send_and_expect("", "DataChanged /app")?;
-    // It is not this terminal's own program, which Ctrl-C would reach.
+    // This is not the shell's controlling terminal, so Ctrl-C would not signal it.
     kill_process(Pid::from_child(&terminal.shell), Signal::INT)?;
     terminal.send_and_expect("", "1] ")?;
-    // What stands in for an editor.
+    // A script replaces the editor.
     let editor = folder.path().join("editor");
     fs::write(&editor, "printf ', three' >> $1")?;
     terminal.send_and_expect("edit /app\r", "2] ")?;
     ensure!(others.get_data("/app", false)?.0.as_deref() == Some(b"two, three"), "it is not set");
-    // While this one writes, somebody else does.
+    // Another client writes while the editor is open.
     fs::write(&editor, "printf mine > $1; echo typing; read line")?;
     terminal.send_and_expect("edit /app\r", "typing")?;
     others.set_data("/app", b"four")?;

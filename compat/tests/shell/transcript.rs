@@ -1,4 +1,5 @@
-//! Our shell and Apache's are given the same lines, each with a server of its own, and say the same.
+//! Rookeeper's shell and Apache's produce the same output for the same input, each against its own
+//! server.
 
 use std::fs;
 use std::io::Write;
@@ -8,17 +9,17 @@ use anyhow::{Context, Result, ensure};
 use compat::workspace;
 use compat::{Release, Server, java};
 
-/// Every command, its options, and what may go wrong with it.
+/// Every command, with its options and error cases.
 const LINES: &str = include_str!("lines.txt");
 
-/// Where ours says something else, and why: a line, and the row of `docs/compat.md`.
+/// Known differences: the input line, and the row of `docs/compat.md` that explains it.
 const DIFFERENT: &[(&str, &str)] = &[];
 
-/// Said behind each command on either stream, so that it is known where its answer ends.
+/// Markers printed after each command, on stdout and on stderr, to delimit its output.
 const END_OF_OUTPUT: &str = "printwatches is off";
 const END_OF_ERRORS: &str = "Node does not exist: /end-of-errors";
 
-/// What is said to each line: on the one stream, and on the other.
+/// The stdout and stderr of each input line.
 type Outputs = Vec<(String, String)>;
 
 fn run_lines(mut shell: Command, lines: &[&str]) -> Result<Outputs> {
@@ -29,7 +30,7 @@ fn run_lines(mut shell: Command, lines: &[&str]) -> Result<Outputs> {
         script += &format!("{line}\nprintwatches\ndelete /end-of-errors\n");
     }
     let mut input = child.stdin.take().context("it listens")?;
-    // It may answer before all is said.
+    // Write from a thread, because the shell produces output before it has read all input.
     let writer = std::thread::spawn(move || input.write_all(script.as_bytes()));
     let output = child.wait_with_output()?;
     writer.join().map_err(|_| anyhow::anyhow!("nobody types"))??;
@@ -48,21 +49,21 @@ fn run_lines(mut shell: Command, lines: &[&str]) -> Result<Outputs> {
     };
     let stdout = parts(&output.stdout, END_OF_OUTPUT);
     let stderr = parts(&output.stderr, END_OF_ERRORS);
-    // The first command is the mark itself.
+    // The first command prints the marker itself.
     let stdout = stdout.into_iter().skip(2);
     let outputs: Outputs = stdout.zip(stderr.into_iter().skip(1)).take(lines.len()).collect();
     ensure!(outputs.len() == lines.len(), "{} answers: {outputs:#?}", outputs.len());
     Ok(outputs)
 }
 
-/// A line of Java's log, which goes the same way.
+/// True for a line of Java's log, which shares the stream.
 fn is_log(line: &str) -> bool {
     let is_time =
         line.get(..12).is_some_and(|time| time.as_bytes()[2] == b':' && time.as_bytes()[8] == b'.');
     is_time || line.starts_with("\tat ")
 }
 
-/// The same without what differs by its nature: moments, and who owns an ephemeral znode.
+/// Removes values that vary between runs: times, ephemeral owners and the version.
 fn normalize(line: &str) -> String {
     for key in ["ctime = ", "mtime = ", "ephemeralOwner = 0x1", "ZooKeeper CLI version: "] {
         if line.starts_with(key) {
@@ -118,7 +119,8 @@ fn ours_survives_a_relative_watch_path() -> Result<()> {
     check_survives("addWatch nopath")
 }
 
-/// Apache's shell dies of `line` with an exception. Ours reports the error and continues (C-034).
+/// Apache's shell exits with an exception on `line`. Rookeeper's reports the error and continues
+/// (C-034).
 fn check_survives(line: &str) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let server = super::start(&folder)?;
@@ -131,7 +133,7 @@ fn check_survives(line: &str) -> Result<()> {
     Ok(())
 }
 
-/// Without its terminal library, so that it does not repeat what is typed.
+/// Apache's shell without JLine, so that it does not echo its input.
 fn theirs(server: &Server) -> Result<Command> {
     let folder = workspace::cache().join("java").join(Release::V3_9.line());
     let jars = fs::read_dir(folder.join("lib"))?.map(|jar| Ok(jar?.path().display().to_string()));

@@ -1,12 +1,14 @@
+//! Identifiers: epochs, zxids, session ids and server ids.
+
 use core::fmt;
 
-/// A leader's term: the high 32 bits of every zxid that it hands out.
+/// A leader's term: the high 32 bits of every zxid that the leader assigns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Epoch(pub u32);
 
 /// A transaction id: epoch in the high 32 bits, counter in the low 32.
 ///
-/// Signed as on the wire; -1 is the zxid of a database that has no state at all.
+/// Signed, as on the wire. -1 means that the server has no database.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Zxid(pub i64);
 
@@ -14,29 +16,30 @@ impl Zxid {
     /// The zxid of an empty database.
     pub const ZERO: Zxid = Zxid(0);
 
-    /// Where there is no database.
+    /// The zxid of a server that has no database.
     pub const NONE: Zxid = Zxid(-1);
 
-    /// The transaction id that follows within the same epoch.
+    /// The next zxid in the same epoch.
     #[must_use]
     pub const fn next(self) -> Zxid {
         Zxid(self.0.wrapping_add(1))
     }
 
-    /// Whether a log that ends with `last` may go on with this: there is no gap within an epoch, and a new one begins with 1.
+    /// True if this zxid may directly follow `last` in a log: an epoch has no gaps, and a new epoch
+    /// starts at counter 1.
     #[must_use]
     pub fn follows(self, last: Zxid) -> bool {
         let (mine, before) = (self.epoch(), last.epoch());
         mine == before && self == last.next() || mine > before && self.counter() == 1
     }
 
-    /// The term in which the transaction was proposed.
+    /// The epoch in which the transaction was proposed.
     #[must_use]
     pub const fn epoch(self) -> Epoch {
         Epoch(Self::halves(self)[0])
     }
 
-    /// The transaction's place within its epoch.
+    /// The transaction's sequence number within its epoch.
     #[must_use]
     pub const fn counter(self) -> u32 {
         Self::halves(self)[1]

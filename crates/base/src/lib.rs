@@ -1,7 +1,7 @@
-//! Nouns that every crate shares, without logic of their own: transaction ids, session ids, server
-//! ids, instants, seeded randomness.
+//! Basic types that every crate shares: zxids, session ids, server ids, timestamps and a seeded
+//! random number generator.
 //!
-//! This crate reads no clock and has no ambient randomness: both come in as values.
+//! This crate reads no clock and no source of entropy: callers pass both in as values.
 #![no_std]
 
 #[cfg(rookeeper_mutants)]

@@ -12,23 +12,24 @@ pub const HAS_MUTANTS: bool = cfg!(rookeeper_mutants);
 
 macro_rules! mutants {
     ($($name:ident $what:literal)*) => {
-        /// A bug: one that ZooKeeper had, by its issue's number, or one of our own invention.
+        /// A bug that can be enabled. Numbers in the descriptions are Apache ZooKeeper issues;
+        /// mutants without one are synthetic.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Mutant {
             $(#[doc = $what] $name,)*
         }
 
         impl Mutant {
-            /// All of them.
+            /// All mutants.
             pub const ALL: &[Mutant] = &[$(Mutant::$name,)*];
 
-            /// Its name, as it is written here.
+            /// The name of the variant.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Mutant::$name => stringify!($name),)* }
             }
 
-            /// What goes wrong.
+            /// A one-line description of the bug.
             #[must_use]
             pub const fn what(self) -> &'static str {
                 match self { $(Mutant::$name => $what,)* }
@@ -50,7 +51,7 @@ mutants! {
     CutLogStays "what is to be cut off a log stays there (1489, 3701)"
     OldNumberRefused "who was killed between an epoch's history and its number does not start (1653, 2354)"
 
-    // The order of writes and reads.
+    // Ordering of writes and reads.
     AnsweredBeforeDurable "writes are answered before they are durable"
     CommitRunsAhead "what is written later is committed with what is durable"
     ReadsOvertakeWrites "reads do not wait for the writes before them (1863)"
@@ -78,7 +79,7 @@ mutants! {
     SnapshotShowsLater "a snapshot shows what was changed while it was written (3144)"
     AclUsesUncounted "a start does not count who uses an access control list (3306)"
 
-    // The ensemble.
+    // Replication and elections.
     AckedBeforeLogged "a follower acknowledges a transaction before it is durable"
     TailNotTakenBack "a server that comes back keeps what nobody else has (1154)"
     LeaderCountsEarly "a leader counts itself before it has logged"
@@ -114,7 +115,7 @@ mutants! {
     ClientsOutliveLeader "clients keep their connections when their server loses its leader"
     ShownBeforeSynced "a sync does not wait for what was proposed before it"
     AheadMemberDeposes "a member that is ahead of a restored quorum deposes its leader"
-    // The client library, as programs that use recipes meet it.
+    // The client library and the recipes.
     LostCreateMadeAgain "what may have been created is created again, and nobody looks for the first"
     DeletionTriedOnce "what could not be deleted stays for as long as its session"
     LossOverlooked "a client hears only from a server that its session may be over"
@@ -131,19 +132,19 @@ mod planted {
         static PLANTED: Cell<Option<Mutant>> = Cell::new(from_environment());
     }
 
-    /// For a run of the unit tests with a bug: `ROOKEEPER_MUTANT` has its name.
+    /// Reads the name of a mutant from `ROOKEEPER_MUTANT`, to run the unit tests with it.
     fn from_environment() -> Option<Mutant> {
         let name = std::env::var("ROOKEEPER_MUTANT").ok()?;
         let named = Mutant::ALL.iter().find(|mutant| mutant.name() == name);
         Some(*named.unwrap_or_else(|| panic!("ROOKEEPER_MUTANT: there is no {name}")))
     }
 
-    /// Plants a bug for this thread, or takes it out.
+    /// Enables a mutant on the current thread. `None` disables it.
     pub fn plant(mutant: Option<Mutant>) {
         PLANTED.set(mutant);
     }
 
-    /// Whether the bug is planted.
+    /// True if the mutant is enabled on the current thread.
     #[must_use]
     pub fn is_planted(mutant: Mutant) -> bool {
         PLANTED.get() == Some(mutant)
@@ -153,7 +154,7 @@ mod planted {
 #[cfg(rookeeper_mutants)]
 pub use planted::{is_planted, plant};
 
-/// Whether the bug is planted: never, in this build.
+/// Always false, because this build has no mutants.
 #[cfg(not(rookeeper_mutants))]
 #[must_use]
 pub const fn is_planted(_: Mutant) -> bool {

@@ -1,3 +1,5 @@
+//! A deterministic pseudorandom number generator.
+
 /// A seeded source of randomness (SplitMix64): equal seeds give equal sequences on every machine.
 ///
 /// Not for secrets. (Steele, Lea, Flood: "Fast splittable pseudorandom number generators", 2014.)
@@ -5,7 +7,7 @@
 pub struct Prng(u64);
 
 impl Prng {
-    /// A generator whose sequence depends on `seed` alone.
+    /// Creates a generator whose sequence depends only on `seed`.
     #[must_use]
     pub const fn new(seed: u64) -> Prng {
         Prng(seed)
@@ -25,7 +27,7 @@ impl Prng {
         ((self.bits() as u128 * bound as u128) >> 64) as u64
     }
 
-    /// A place in a list of `len`; 0 when that is empty.
+    /// A random index into a list of length `len`; 0 if the list is empty.
     pub fn pick(&mut self, len: usize) -> usize {
         usize::try_from(self.below(len as u64)).unwrap_or(0)
     }

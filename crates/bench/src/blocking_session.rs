@@ -1,4 +1,4 @@
-//! Single requests, waited for: what stands before and after a load.
+//! Blocking requests for setup and cleanup around a load.
 
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
@@ -21,7 +21,7 @@ impl BlockingSession {
         Ok(Self { connection: Connection::open(target, 0)?, timeout: target.timeout })
     }
 
-    /// Creates a znode; returns the name that the server gave it.
+    /// Creates a znode and returns the path that the server assigned.
     pub(crate) fn create(
         &mut self,
         path: &str,
@@ -44,7 +44,6 @@ impl BlockingSession {
         }
     }
 
-    /// The value of a znode.
     pub(crate) fn get(&mut self, path: &str) -> Result<Vec<u8>, BenchError> {
         self.send(opcode::GET, |e| e.read(text(path), false))?;
         self.wait_for_reply(|mut reply| {
@@ -53,7 +52,7 @@ impl BlockingSession {
         })
     }
 
-    /// Deletes a znode whatever its version; `false` if it is not there or has children.
+    /// Deletes any version of a znode. Returns `false` if it is missing or has children.
     pub(crate) fn delete(&mut self, path: &str) -> Result<bool, BenchError> {
         self.send(opcode::DELETE, |e| e.any_version(text(path)))?;
         self.wait_for_reply(|reply| match reply.code {
@@ -75,7 +74,7 @@ impl BlockingSession {
         })
     }
 
-    /// Sends a ping; returns how long its answer took.
+    /// Sends a ping and returns its latency.
     pub(crate) fn ping(&mut self) -> Result<Duration, BenchError> {
         let sent = Instant::now();
         self.connection.ping();
@@ -91,7 +90,6 @@ impl BlockingSession {
         Err(BenchError::Timeout(self.timeout))
     }
 
-    /// Ends the session.
     pub(crate) fn close(mut self) -> Result<(), BenchError> {
         self.connection.request_close();
         self.connection.flush()?;
@@ -117,7 +115,7 @@ impl BlockingSession {
     ) -> Result<R, BenchError> {
         let started = Instant::now();
         loop {
-            // What came is looked at before more is waited for.
+            // Process buffered messages before blocking for more.
             match self.connection.next_message()? {
                 Some(Message::Reply(reply)) => return read(reply),
                 Some(Message::Event(_) | Message::Pong) => continue,
@@ -131,7 +129,7 @@ impl BlockingSession {
     }
 }
 
-/// The names below a znode that a reply to getChildren2 lists.
+/// Parses a `getChildren2` reply. Returns the number of children and their encoded names.
 pub(crate) fn names(mut body: Decoder<'_>) -> Result<(u32, &[u8]), BenchError> {
     let (count, names) = body.strings()?;
     let stat = body.stat()?;

@@ -1,8 +1,8 @@
-//! Removes a subtree that may hold anything.
+//! Pipelined removal of an arbitrary subtree.
 //!
-//! Each znode is first deleted as if it had no children, which is true of nearly all. One that has is listed, its children are
-//! deleted, and when the last of them is gone it is deleted again. What is remembered of a directory is the list that the server
-//! sent, not a string for each name.
+//! Each znode is first deleted as if it were a leaf, which nearly all are. A znode with children is
+//! listed, its children are deleted, and then it is deleted again. To save memory, a directory
+//! keeps the encoded list from the server instead of one string per name.
 
 use std::time::{Duration, Instant};
 
@@ -19,19 +19,19 @@ use crate::target::Target;
 /// Requests outstanding on the one connection.
 const OUTSTANDING: usize = 512;
 
-/// What a removal did.
+/// The result of `clear`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClearReport {
     /// Znodes deleted.
     pub znodes: u64,
-    /// Time that it took.
+    /// Duration of the removal.
     pub elapsed: Duration,
 }
 
-/// Deletes the znode `path` and all below it.
+/// Deletes the znode `path` and all its descendants.
 ///
 /// # Errors
-/// When the server fails a request; what is left then is a smaller subtree.
+/// Returns an error if the server fails a request. Part of the subtree then remains.
 pub fn clear(
     target: &Target,
     path: &str,
@@ -48,37 +48,39 @@ pub fn clear(
     Ok(ClearReport { znodes: deletion.deleted, elapsed: measured.elapsed })
 }
 
-/// A znode with children, and how far they are gone.
+/// A znode whose children are being deleted.
 struct Directory {
     path: String,
-    /// Where it stands in the one above; `None` at the top.
+    /// Slot of the parent in `directories`; `None` for the subtree's root.
     parent: Option<usize>,
-    /// The names, each behind its length.
+    /// The children's names, each prefixed with its length.
     names: Vec<u8>,
-    /// Where the next name begins that was not asked to be deleted.
+    /// Offset in `names` of the next child to delete.
     next: usize,
-    /// Children that are not gone yet.
+    /// Number of children not yet deleted.
     remaining: u32,
 }
 
-/// What a request was about.
+/// Identifies a pending request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum DeleteRequest {
-    /// Delete the child whose name begins there.
-    DeleteChild { directory: usize, name: usize },
-    /// Delete a directory that is empty by now.
+    /// Delete the child whose name starts at offset `name`.
+    DeleteChild {
+        directory: usize,
+        name: usize,
+    },
+    /// Delete a directory whose children have been deleted.
     DeleteDirectory(usize),
-    /// List a directory.
     ListChildren(usize),
 }
 
 struct SubtreeDeletion {
     directories: Vec<Directory>,
-    /// Places in `directories` that can be used again.
+    /// Reusable slots in `directories`.
     free: Vec<usize>,
-    /// Directories with names that were not asked to be deleted; the deepest last.
+    /// Directories that still have children to request deletes for, deepest last.
     open: Vec<usize>,
-    /// Requests about directories that come before any child.
+    /// Directory requests, which are sent before any further child delete.
     urgent: Vec<DeleteRequest>,
     deleted: u64,
 }
@@ -96,7 +98,7 @@ impl SubtreeDeletion {
         deletion
     }
 
-    /// A znode that has, or may have, children.
+    /// Starts tracking a znode that may have children, and queues its listing.
     fn add_directory(&mut self, path: String, parent: Option<usize>) {
         let directory = Directory { path, parent, names: Vec::new(), next: 0, remaining: 0 };
         let slot = self.free.pop().unwrap_or(self.directories.len());
@@ -143,7 +145,7 @@ impl SubtreeDeletion {
 
 impl Directory {
     fn name(&self, at: usize) -> &[u8] {
-        // The list was checked when it came.
+        // The list was validated on receipt.
         Decoder::new(&self.names[at..], "name").buffer().unwrap_or_default()
     }
 
@@ -195,7 +197,7 @@ impl Workload for SubtreeDeletion {
                 self.add_directory(path, Some(directory));
             }
             (DeleteRequest::DeleteChild { directory, .. }, code) => {
-                // An ephemeral may have gone by itself.
+                // An ephemeral znode may have vanished with its session.
                 if code != code::NO_NODE {
                     reply.check_ok("delete")?;
                     self.deleted += 1;

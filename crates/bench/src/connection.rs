@@ -1,3 +1,7 @@
+//! One client session: handshake, pipelined requests and replies.
+//!
+//! Replies must arrive in request order, and their zxids must never decrease.
+
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 use std::net::SocketAddr;
@@ -12,12 +16,13 @@ use crate::frame::{EVENT_XID, PING_XID, REPLY_HEADER_BYTES, code, opcode};
 use crate::read_buffer::{READ_BYTES_MAX, ReadBuffer};
 use crate::target::Target;
 
-/// Asked of the server; far longer than any pause of a busy connection, so that it needs no pings.
+/// Requested session timeout. Far longer than any pause of a busy connection, which therefore needs
+/// no pings.
 const SESSION_TIMEOUT_MS: i32 = 30_000;
-/// Read at once from the socket of a session in a crowd.
+/// Initial read size for a session in a `SessionPool`.
 const IDLE_READ_BYTES: usize = 512;
 
-/// A request without a reply.
+/// A request that awaits its reply.
 #[derive(Debug)]
 struct Outstanding<T> {
     xid: i32,
@@ -25,21 +30,21 @@ struct Outstanding<T> {
     tag: T,
 }
 
-/// What a server sends.
+/// A message from the server.
 pub(crate) enum Message<'a, T> {
-    /// The answer to the oldest request.
+    /// The reply to the oldest outstanding request.
     Reply(Reply<'a, T>),
-    /// A watch fired: type, state and path.
+    /// A watch event: type, state and path.
     Event(Decoder<'a>),
-    /// The answer to a ping.
+    /// The reply to a ping.
     Pong,
 }
 
-/// The answer to a request. Its xid and zxid are checked, its error code and body are not.
+/// The reply to a request. Its xid and zxid have been checked; its error code and body have not.
 pub(crate) struct Reply<'a, T> {
-    /// What the sender attached to the request.
+    /// The tag that the caller attached to the request.
     pub(crate) tag: T,
-    /// The time from which the latency counts.
+    /// Start of the latency measurement.
     pub(crate) since: Instant,
     /// Zero, or an error code.
     pub(crate) code: i32,
@@ -47,7 +52,7 @@ pub(crate) struct Reply<'a, T> {
 }
 
 impl<T> Reply<'_, T> {
-    /// An error if the server answered with one.
+    /// Returns an error if the reply has an error code.
     #[inline]
     pub(crate) fn check_ok(&self, operation: &'static str) -> Result<(), BenchError> {
         if self.code == code::OK {
@@ -58,8 +63,8 @@ impl<T> Reply<'_, T> {
     }
 }
 
-/// One session on its own socket: `mio`'s under load, a blocking one for single requests. `T` is what is remembered of a request
-/// until its reply comes.
+/// One session on its own socket: a `mio` socket under load, a blocking one for single requests.
+/// `T` is the tag stored with each outstanding request.
 pub(crate) struct Connection<T, S = TcpStream> {
     socket: S,
     input: ReadBuffer,
@@ -73,7 +78,7 @@ pub(crate) struct Connection<T, S = TcpStream> {
     close_state: CloseState,
 }
 
-/// How far a session's end has come.
+/// Progress of closing the session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum CloseState {
     Open,
@@ -104,7 +109,7 @@ impl<T> Connection<T, std::net::TcpStream> {
         Err(BenchError::Timeout(timeout))
     }
 
-    /// Gives a session to an event loop.
+    /// Converts the connection for use in an event loop.
     pub(crate) fn into_nonblocking(self) -> Result<Connection<T>, BenchError> {
         self.socket.set_nonblocking(true)?;
         Ok(Connection {
@@ -122,7 +127,8 @@ impl<T> Connection<T, std::net::TcpStream> {
 }
 
 impl<T> Connection<T> {
-    /// Begins to connect; the session is asked for with [`greet`](Self::greet).
+    /// Starts a non-blocking connect. Request the session with
+    /// [`queue_handshake`](Self::queue_handshake).
     pub(crate) fn connect(server: SocketAddr) -> io::Result<Self> {
         Ok(Self::from_socket(TcpStream::connect(server)?, IDLE_READ_BYTES))
     }
@@ -152,12 +158,12 @@ impl<T, S: Read + Write> Connection<T, S> {
         self.outstanding.len()
     }
 
-    /// What the server granted.
+    /// The negotiated session timeout.
     pub(crate) fn session_timeout(&self) -> Duration {
         self.session_timeout
     }
 
-    /// Queues the request for a session, and the target's credentials.
+    /// Queues the connect request and the target's credentials.
     pub(crate) fn queue_handshake(&mut self, target: &Target) {
         Encoder::new(&mut self.output).connect(SESSION_TIMEOUT_MS);
         if let Some((scheme, id)) = &target.credentials {
@@ -166,7 +172,8 @@ impl<T, S: Read + Write> Connection<T, S> {
         }
     }
 
-    /// Reads from the socket. Returns true once all replies to [`greet`](Self::greet) have come.
+    /// Reads from the socket. Returns true once all replies to
+    /// [`queue_handshake`](Self::queue_handshake) have arrived.
     pub(crate) fn receive_handshake(&mut self) -> Result<bool, BenchError> {
         // A server disconnects after it rejects credentials, so its replies are checked first.
         let received = self.receive();
@@ -204,14 +211,14 @@ impl<T, S: Read + Write> Connection<T, S> {
         self.outstanding.push_back(Outstanding { xid, since, tag });
     }
 
-    /// Queues the end of the session. Nothing may be outstanding, and nothing can be asked any more.
+    /// Queues `closeSession`. No request may be outstanding or be sent afterwards.
     pub(crate) fn request_close(&mut self) {
         let xid = self.next_xid();
         Encoder::new(&mut self.output).request(xid, opcode::CLOSE, |_| ());
         self.close_state = CloseState::Requested(xid);
     }
 
-    /// Reads the answer to [`request_end`](Self::request_end), if it is there.
+    /// Processes the reply to [`request_close`](Self::request_close), if it has arrived.
     pub(crate) fn read_close_reply(&mut self) -> Result<(), BenchError> {
         while let (CloseState::Requested(expected), Some(payload)) =
             (self.close_state, self.input.next_frame()?)
@@ -231,23 +238,22 @@ impl<T, S: Read + Write> Connection<T, S> {
         Ok(())
     }
 
-    /// Whether the server has confirmed the session's end.
+    /// True once the server has confirmed `closeSession`.
     pub(crate) fn is_closed(&self) -> bool {
         self.close_state == CloseState::Closed
     }
 
     fn next_xid(&mut self) -> i32 {
-        // The Java client wraps round to 1 as well.
+        // The Java client also wraps around to 1.
         self.last_xid = self.last_xid.checked_add(1).unwrap_or(1);
         self.last_xid
     }
 
-    /// Queues a ping.
     pub(crate) fn ping(&mut self) {
         Encoder::new(&mut self.output).ping();
     }
 
-    /// Sends as much of what is queued as the socket takes.
+    /// Writes as much queued output as the socket accepts.
     pub(crate) fn flush(&mut self) -> Result<(), BenchError> {
         let mut sent = 0;
         while sent < self.output.len() {
@@ -263,7 +269,7 @@ impl<T, S: Read + Write> Connection<T, S> {
         Ok(())
     }
 
-    /// Takes in what the socket has; it is then read with [`next_message`](Self::next_message).
+    /// Buffers the available bytes for [`next_message`](Self::next_message).
     pub(crate) fn receive(&mut self) -> Result<(), BenchError> {
         match self.input.fill(&mut self.socket) {
             Ok(true) => Ok(()),
@@ -272,7 +278,7 @@ impl<T, S: Read + Write> Connection<T, S> {
         }
     }
 
-    /// The next whole message. A reply is checked against the oldest request, which it must belong to.
+    /// Returns the next complete message. A reply must match the oldest outstanding request.
     #[inline]
     pub(crate) fn next_message(&mut self) -> Result<Option<Message<'_, T>>, BenchError> {
         let Some(payload) = self.input.next_frame()? else {
@@ -310,7 +316,7 @@ mod tests {
     use super::*;
     use crate::encoder::text;
 
-    /// A peer that has sent these bytes and takes any.
+    /// A fake socket that yields these bytes and discards writes.
     struct Peer(io::Cursor<Vec<u8>>);
 
     impl Read for Peer {

@@ -1,13 +1,15 @@
+//! A minimal Jute decoder for the replies and requests that the benchmark uses.
+
 use crate::error::BenchError;
 use crate::frame::opcode;
 
-/// Bytes of a `Stat`.
+/// Encoded size of a `Stat`.
 pub(crate) const STAT_BYTES: usize = 68;
-/// Where a `Stat` has the length of the data and the number of children: after four longs and three ints, an int and a long.
+/// Offsets of `dataLength` and `numChildren` in a `Stat`. They follow four longs, three ints and
+/// one more long.
 const DATA_LENGTH_AT: usize = 52;
 const CHILDREN_AT: usize = 56;
 
-/// What a reply says before its body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ReplyHeader {
     pub(crate) xid: i32,
@@ -15,14 +17,14 @@ pub(crate) struct ReplyHeader {
     pub(crate) code: i32,
 }
 
-/// The fields of a `Stat` that a run can foretell.
+/// The `Stat` fields that a run can predict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stat {
     pub(crate) data_bytes: i32,
     pub(crate) children: i32,
 }
 
-/// Reads a payload from the front.
+/// Decodes a payload front to back.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Decoder<'a> {
     bytes: &'a [u8],
@@ -30,7 +32,7 @@ pub(crate) struct Decoder<'a> {
 }
 
 impl<'a> Decoder<'a> {
-    /// `what` names the payload in the error of a malformed one.
+    /// `what` names the payload in `Malformed` errors.
     pub(crate) fn new(bytes: &'a [u8], what: &'static str) -> Self {
         Self { bytes, what }
     }
@@ -39,7 +41,7 @@ impl<'a> Decoder<'a> {
         Ok(ReplyHeader { xid: self.int()?, zxid: self.long()?, code: self.int()? })
     }
 
-    /// Checks the answer to a ConnectRequest; returns the session's timeout in milliseconds.
+    /// Checks a `ConnectResponse` and returns the session timeout in milliseconds.
     pub(crate) fn connect_response(mut self) -> Result<u32, BenchError> {
         self.int()?;
         let timeout_ms = self.int()?;
@@ -57,7 +59,7 @@ impl<'a> Decoder<'a> {
         Ok(Stat { data_bytes: int_at(DATA_LENGTH_AT), children: int_at(CHILDREN_AT) })
     }
 
-    /// The value and stat that getData answers; their lengths must agree.
+    /// Reads the value and stat of a `getData` reply, and checks that their lengths agree.
     pub(crate) fn value_and_stat(&mut self) -> Result<&'a [u8], BenchError> {
         let value = self.buffer()?;
         let stat = self.stat()?;
@@ -71,7 +73,7 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// Reads a list of texts; returns how many there are, and their bytes as they stand.
+    /// Reads a list of strings. Returns their number and their encoded bytes.
     pub(crate) fn strings(&mut self) -> Result<(u32, &'a [u8]), BenchError> {
         let count = u32::try_from(self.int()?).map_err(|_| BenchError::Malformed(self.what))?;
         let before = self.bytes;
@@ -85,7 +87,7 @@ impl<'a> Decoder<'a> {
         Ok((count, &before[..before.len() - self.bytes.len()]))
     }
 
-    /// Reads the header of a result of a multi that must be `expected`.
+    /// Reads the header of one multi result, whose opcode must be `expected`.
     pub(crate) fn expect_multi_result(
         &mut self,
         expected: i32,
@@ -108,17 +110,17 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// Type, whether it is the end, and error code.
+    /// Returns the opcode, the end flag and the error code.
     pub(crate) fn multi_header(&mut self) -> Result<(i32, bool, i32), BenchError> {
         Ok((self.int()?, self.flag()?, self.int()?))
     }
 
-    /// Nothing may follow.
+    /// Fails if any bytes remain.
     pub(crate) fn end(self) -> Result<(), BenchError> {
         if self.bytes.is_empty() { Ok(()) } else { Err(BenchError::Malformed(self.what)) }
     }
 
-    /// Reads a length and as many bytes.
+    /// Reads a length-prefixed byte string.
     #[inline]
     pub(crate) fn buffer(&mut self) -> Result<&'a [u8], BenchError> {
         let length = usize::try_from(self.int()?).map_err(|_| BenchError::Malformed(self.what))?;
@@ -137,7 +139,7 @@ impl<'a> Decoder<'a> {
         self.chunk().map(i64::from_be_bytes)
     }
 
-    /// What has not been read.
+    /// The unread bytes.
     pub(crate) fn rest(&self) -> &'a [u8] {
         self.bytes
     }
@@ -157,7 +159,7 @@ impl<'a> Decoder<'a> {
     }
 }
 
-/// Passes over the body of an operation within a multi, as far as the null server needs to know it.
+/// Skips the body of one operation of a multi and returns its path. Used by the null server.
 pub(crate) fn skip_multi_op<'a>(
     input: &mut Decoder<'a>,
     opcode: i32,

@@ -1,8 +1,10 @@
+//! A minimal Jute encoder that writes frames directly into an output buffer.
+
 use crate::frame::{AUTH_XID, PING_XID, opcode};
 
 const PASSWORD_BYTES: usize = 16;
 
-/// How long a created znode lives, and who names it; the numbers are ZooKeeper's flags.
+/// The kind of znode to create. The values are ZooKeeper's create flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CreateMode {
     Persistent = 0,
@@ -20,7 +22,7 @@ impl<'a> Encoder<'a> {
         Self { out }
     }
 
-    /// A request for a new session, as the Java client sends it.
+    /// A `ConnectRequest` for a new session, as the Java client sends it.
     pub(crate) fn connect(&mut self, timeout_ms: i32) {
         self.frame(|e| {
             e.int(0);
@@ -84,20 +86,20 @@ impl<'a> Encoder<'a> {
         self.int(mode as i32);
     }
 
-    /// The body of delete, and of check within a multi: any version will do.
+    /// The body of `delete`, or of `check` in a multi, with version -1 (any).
     pub(crate) fn any_version(&mut self, path: impl FnOnce(&mut Vec<u8>)) {
         self.buffer_with(path);
         self.int(-1);
     }
 
-    /// What precedes each operation and each result of a multi.
+    /// The header before each operation and each result of a multi.
     pub(crate) fn multi_header(&mut self, opcode: i32) {
         self.int(opcode);
         self.flag(false);
         self.int(if opcode < 0 { opcode } else { 0 });
     }
 
-    /// What ends a multi.
+    /// The terminator of a multi.
     pub(crate) fn multi_end(&mut self) {
         self.int(-1);
         self.flag(true);
@@ -132,7 +134,7 @@ impl<'a> Encoder<'a> {
         self.bytes(bytes);
     }
 
-    /// A buffer with the length of whatever `fill` appends.
+    /// Writes the bytes that `fill` appends, prefixed with their length.
     #[inline]
     pub(crate) fn buffer_with(&mut self, fill: impl FnOnce(&mut Vec<u8>)) {
         let start = self.out.len();
@@ -147,12 +149,12 @@ impl<'a> Encoder<'a> {
     }
 }
 
-/// Appends a text: for paths that are at hand.
+/// Returns a closure that appends `text`, for paths that already exist as strings.
 pub(crate) fn text(text: &str) -> impl FnOnce(&mut Vec<u8>) {
     |out| out.extend_from_slice(text.as_bytes())
 }
 
-/// Lengths here are of values that a run has bounded and of paths that it made itself.
+/// Cannot overflow: a run limits its values and generates its own paths.
 fn wire_length(length: usize) -> i32 {
     i32::try_from(length).expect("requests are far below two gigabytes")
 }

@@ -1,14 +1,16 @@
+//! The error type of all benchmark commands.
+
 use std::io;
 use std::time::Duration;
 
-/// Why a run gave no report.
+/// The reason why a run failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BenchError {
-    /// The load asks for nothing, or for more than can be counted.
+    /// A load parameter is zero or out of range.
     #[error("{0}")]
     InvalidLoad(&'static str),
-    /// A subtree does not say what it holds, so it was not made by a fill.
+    /// A subtree's root has no description, so a fill did not create it.
     #[error("{0} was not left by a fill")]
     NotFilled(String),
     /// A socket or a file failed.
@@ -20,16 +22,16 @@ pub enum BenchError {
         /// Requests of that connection without a reply.
         outstanding: usize,
     },
-    /// The server refused the session: its timeout came back as zero.
+    /// The server refused the session by returning a session timeout of zero.
     #[error("server refused the session")]
     Refused,
     /// The server rejected the credentials.
     #[error("server rejected the credentials")]
     AuthFailed,
-    /// No reply came on any connection for the time that the load allows.
+    /// No reply arrived on any connection within the target's timeout.
     #[error("no reply for {0:?} with requests outstanding")]
     Timeout(Duration),
-    /// Replies of one connection did not come in the order of the requests.
+    /// A connection's replies did not arrive in request order.
     #[error("reply has xid {found}, expected {expected}")]
     OutOfOrder {
         /// Xid of the oldest outstanding request.
@@ -37,7 +39,7 @@ pub enum BenchError {
         /// Xid of the reply.
         found: i32,
     },
-    /// A reply came without a request.
+    /// A reply arrived while no request was outstanding.
     #[error("reply with xid {found} to no request")]
     UnexpectedReply {
         /// Xid of the reply.
@@ -51,7 +53,7 @@ pub enum BenchError {
         /// Zxid of the reply.
         after: i64,
     },
-    /// The server answered with an error code.
+    /// The server replied with an error code.
     #[error("{operation} failed with error {code}")]
     Code {
         /// The request's name.
@@ -67,31 +69,31 @@ pub enum BenchError {
         /// Bytes of the reply.
         found: usize,
     },
-    /// A value is none that was written to its znode.
+    /// A read returned a value that was never written to that znode.
     #[error("value of key {key} {fault}")]
     Value {
         /// The key that was read.
         key: u64,
-        /// What gives the value away.
+        /// Which check the value failed.
         fault: &'static str,
     },
-    /// A reply is well formed, but not the answer to its request.
+    /// A reply is well formed, but does not match its request.
     #[error("{operation} was answered wrongly: {what}")]
     WrongReply {
         /// The request's name.
         operation: &'static str,
-        /// What is wrong with the answer.
+        /// What is wrong with the reply.
         what: &'static str,
     },
     /// A reply ends early, is too long or has an impossible length.
     #[error("malformed {0}")]
     Malformed(&'static str),
-    /// A run failed after it had made znodes, which are left.
+    /// A run failed after creating znodes, which remain on the server.
     #[error("{cause} ({path} is left behind)")]
     Abandoned {
         /// The subtree of the run.
         path: String,
-        /// What went wrong.
+        /// The underlying error.
         cause: Box<BenchError>,
     },
 }

@@ -1,3 +1,5 @@
+//! The watch fan-out benchmark: how long one change takes to reach many watchers.
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
@@ -18,55 +20,57 @@ use crate::sessions::{Sessions, open_sessions};
 use crate::subtree::{create_numbered, remove, with_leftover_path};
 use crate::target::Target;
 
-/// The event of a znode whose data was set.
+/// The watch event type `NodeDataChanged`.
 const NODE_DATA_CHANGED: i32 = 3;
-/// The mode of addWatch that fires again and again.
+/// The `addWatch` mode for a persistent, non-recursive watch.
 const PERSISTENT: i32 = 0;
-/// How long the prober rests between two pings.
+/// Delay between two pings of the prober.
 const PROBE_INTERVAL: Duration = Duration::from_millis(1);
-/// How long watchers rest between two looks at their sockets. Asleep in epoll, this process would be woken for nearly every event,
-/// at the cost of the server that sends it; ten thousand watchers on machines of their own cost it no such thing.
+/// Delay between two polls of the watchers' sockets. If this process blocked in epoll, nearly every
+/// event would wake it, at the expense of the sending server. Real watchers on other machines do
+/// not cause that cost.
 const WATCHER_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
-/// One change told to many watchers.
+/// Parameters of a fan-out benchmark.
 #[derive(Debug, Clone)]
 pub struct FanOut {
-    /// Whom the sessions go to.
+    /// The servers to connect to.
     pub target: Target,
-    /// Sessions that watch the one znode.
+    /// Number of sessions that watch the znode.
     pub watchers: usize,
-    /// How often it is changed.
+    /// Number of changes to the znode.
     pub events: usize,
-    /// Persistent watches instead of ones that are registered again after each event.
+    /// Use persistent watches instead of setting one-shot watches again after each event.
     pub persistent: bool,
 }
 
-/// When one change reached its watchers: microseconds from its sending, as this process read the events.
+/// Delivery times of one change, in microseconds from sending the write until this process read the
+/// event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct DeliveryTimes {
     /// The first watcher.
     pub first_us: u64,
-    /// The one in the middle.
+    /// The median watcher.
     pub median_us: u64,
-    /// The last.
+    /// The last watcher.
     pub last_us: u64,
 }
 
-/// What a fan-out measured.
+/// The result of a fan-out benchmark.
 #[derive(Debug, Clone)]
 pub struct FanOutReport {
-    /// `fan-out 10000`.
+    /// The name in reports, such as `fan-out 10000`.
     pub name: String,
-    /// Sessions that watched.
+    /// Number of watching sessions.
     pub watchers: usize,
-    /// Each change.
+    /// Delivery times of each change.
     pub events: Vec<DeliveryTimes>,
-    /// The longest that a ping of another session took while events were on their way, in microseconds.
+    /// The highest ping latency of a separate session during event delivery, in microseconds.
     pub ping_late_us_max: u64,
 }
 
 impl FanOutReport {
-    /// Minimum, median and maximum of the times at which the last watcher knew, in microseconds.
+    /// Returns the minimum, median and maximum delivery time to the last watcher, in microseconds.
     #[must_use]
     pub fn last_us(&self) -> (u64, u64, u64) {
         let mut last: Vec<u64> = self.events.iter().map(|event| event.last_us).collect();
@@ -75,7 +79,7 @@ impl FanOutReport {
         (at(0), at(last.len() / 2), at(last.len().saturating_sub(1)))
     }
 
-    /// A line for each change, and what they come to.
+    /// Formats one line per change and a summary.
     #[must_use]
     pub fn table(&self) -> String {
         let mut table = format!(
@@ -96,7 +100,7 @@ impl FanOutReport {
         table
     }
 
-    /// One JSON object.
+    /// Returns the report as a JSON object.
     #[must_use]
     pub fn json(&self) -> serde_json::Value {
         let (min, median, max) = self.last_us();
@@ -110,10 +114,11 @@ impl FanOutReport {
     }
 }
 
-/// Lets many sessions watch one znode, changes it, and measures when each of them knows.
+/// Sets a watch on one znode from many sessions, changes the znode, and measures when each session
+/// receives the event.
 ///
 /// # Errors
-/// Anything wrong in any reply or event; the znode is then left behind.
+/// Returns an error if any reply or event is wrong. The znode then remains on the server.
 pub fn fan_out(fan_out: &FanOut, on_progress: ProgressFn<'_>) -> Result<FanOutReport, BenchError> {
     if fan_out.watchers == 0 || fan_out.events == 0 {
         return Err(BenchError::InvalidLoad("watchers and events must not be zero"));
@@ -180,13 +185,13 @@ fn change(
     writer.begin_set(path, "after")?;
     pool.run(&mut awaiting)?;
     writer.end_set()?;
-    // They were noted in the order in which they came.
+    // Recorded in arrival order, so already sorted.
     let us = awaiting.latencies_us;
     let at = |index: usize| us.get(index).copied().unwrap_or(0);
     Ok(DeliveryTimes { first_us: at(0), median_us: at(us.len() / 2), last_us: at(us.len() - 1) })
 }
 
-/// Every session registers its watch.
+/// Registers one watch per session.
 struct RegisterWatches<'a> {
     path: &'a str,
     persistent: bool,
@@ -234,7 +239,7 @@ impl SessionTask for RegisterWatches<'_> {
     }
 }
 
-/// Every session is told once.
+/// Waits for exactly one event per session.
 struct AwaitEvents<'a> {
     path: &'a str,
     sent: Instant,
@@ -278,7 +283,8 @@ impl SessionTask for AwaitEvents<'_> {
     }
 }
 
-/// A session of its own, on a thread of its own, that pings all the time: the work of reading events does not delay it.
+/// A separate session that pings continuously. It has its own thread, so reading events does not
+/// delay it.
 struct Prober {
     thread: JoinHandle<Result<Duration, BenchError>>,
     stop: Sender<()>,
@@ -297,7 +303,7 @@ impl Prober {
         Ok(Self { thread, stop, counting, pings_started: started })
     }
 
-    /// Pings count that are begun from now on; returns once there is one.
+    /// Counts the pings that start from now on. Returns once one has started.
     fn start_counting(&self) {
         self.counting.store(true, Ordering::Relaxed);
         let before = self.pings_started.load(Ordering::Relaxed);
@@ -306,12 +312,12 @@ impl Prober {
         }
     }
 
-    /// Pings that are begun from now on do not count.
+    /// Ignores the pings that start from now on.
     fn stop_counting(&self) {
         self.counting.store(false, Ordering::Relaxed);
     }
 
-    /// The longest that a ping took while it was counted.
+    /// Stops the thread and returns the highest counted ping latency.
     fn stop(self) -> Result<Duration, BenchError> {
         drop(self.stop);
         self.thread.join().unwrap_or(Err(BenchError::InvalidLoad("the prober panicked")))

@@ -1,19 +1,19 @@
-//! What every message has: a length before it, and numbers for its kind.
+//! Length-prefixed framing, opcodes, error codes and special xids.
 
 use crate::error::BenchError;
 
-/// Bytes of the length before each payload.
+/// Size of the length prefix of a frame.
 pub(crate) const FRAME_HEADER_BYTES: usize = 4;
 /// Bytes of xid, zxid and error code before a reply's body.
 pub(crate) const REPLY_HEADER_BYTES: usize = 16;
-/// Longest frame accepted, in bytes. The names of twenty million children fit into it, and since a buffer grows only with the
-/// bytes that come in, a false length costs nothing.
+/// Largest accepted frame, enough for the names of twenty million children. A false length costs no
+/// memory, because the buffer grows only as bytes arrive.
 const FRAME_BYTES_MAX: usize = 1 << 30;
 
-/// The xid of credentials and of their reply.
+/// Xid of an auth request and its reply.
 pub(crate) const AUTH_XID: i32 = -4;
 
-/// The numbers of requests on the wire.
+/// Request opcodes.
 pub(crate) mod opcode {
     pub(crate) const CREATE: i32 = 1;
     pub(crate) const DELETE: i32 = 2;
@@ -33,7 +33,7 @@ pub(crate) mod opcode {
     pub(crate) const CLOSE: i32 = -11;
 }
 
-/// Error codes that a run knows what to do with.
+/// The error codes that the benchmark handles.
 pub(crate) mod code {
     pub(crate) const OK: i32 = 0;
     pub(crate) const UNIMPLEMENTED: i32 = -6;
@@ -42,9 +42,9 @@ pub(crate) mod code {
     pub(crate) const NOT_EMPTY: i32 = -111;
 }
 
-/// Xid of what a watch sends.
+/// Xid of a watch event.
 pub(crate) const EVENT_XID: i32 = -1;
-/// Xid of a ping and of its answer.
+/// Xid of a ping and its reply.
 pub(crate) const PING_XID: i32 = -2;
 
 /// The payload of the first frame in `bytes`, or `None` while it is incomplete.
@@ -59,7 +59,7 @@ pub(crate) fn first_frame(bytes: &[u8]) -> Result<Option<&[u8]>, BenchError> {
     Ok(rest.get(..length))
 }
 
-/// Reads `text` as hexadecimal digits, for tests that write frames out.
+/// Parses the hexadecimal digits in `text`, for tests with literal frames.
 #[cfg(test)]
 pub(crate) fn hex(text: &str) -> Vec<u8> {
     let digits: Vec<u8> = text.bytes().filter(u8::is_ascii_hexdigit).collect();

@@ -1,13 +1,18 @@
-//! Load generator that shares no client code with what it measures: the library behind `rookeeper bench`.
+//! The load generator behind `rookeeper bench`. It shares no client code with the system under
+//! test.
 //!
-//! It speaks ZooKeeper's client protocol over its own sockets, from one thread. Nothing in it is particular to one server: Apache
-//! ZooKeeper is measured with the same command. Every reply is checked (order of xids, error code, zxid never falling, shape of
-//! the body, and that a value read is one that was written to that znode), so that a server cannot be fast by being wrong.
+//! It speaks ZooKeeper's client protocol over its own sockets, from one thread, so the same command
+//! also measures Apache ZooKeeper. It checks every reply (xid order, error code, non-decreasing
+//! zxid, body format, and that a value read was written to that znode), so a server cannot be fast
+//! by being wrong.
 //!
-//! - [`run()`] sends a [`Mix`] of operations to a tree of a [`TreeShape`], in a closed loop or an open one ([`Pace`]).
-//! - [`fill`] and [`clear()`] make and remove trees; the former is the measure of `create`.
-//! - [`fan_out()`], [`open_sessions`] and [`register_watches`] are about many sessions that each do little ([`Crowd`]).
-//! - [`NullServer`] does what every server must and nothing else: the ceiling to compare with.
+//! - [`run()`] sends a [`Mix`] of operations to a tree of a [`TreeShape`], in a closed or open loop
+//!   ([`Pace`]).
+//! - [`fill`] and [`clear()`] create and remove trees. `fill` is also the benchmark of `create`.
+//! - [`fan_out()`], [`open_sessions`] and [`register_watches`] use many mostly idle sessions
+//!   ([`SessionPool`]).
+//! - [`NullServer`] does only the work that no server can avoid, and gives an upper bound for
+//!   comparison.
 //!
 //! ```no_run
 //! let load = bench::Load { connections: 32, outstanding: 16, ..bench::Load::default() };

@@ -1,3 +1,5 @@
+//! The parameters of a load, and their validation.
+
 use std::time::Duration;
 
 use crate::error::BenchError;
@@ -6,21 +8,22 @@ use crate::pace::Pace;
 use crate::target::Target;
 use crate::tree::Keys;
 
-/// ZooKeeper's default for `jute.maxbuffer`, less what a request holds beside its value.
+/// ZooKeeper's default `jute.maxbuffer`, minus room for the rest of the request.
 const VALUE_BYTES_MAX: usize = 0xf_ffff - 512;
-/// Operations of a multi, at most: more than any server takes by default.
+/// Maximum operations per multi; more than any server accepts by default.
 const MULTI_SIZE_MAX: u32 = 100_000;
 
-/// What to send, and how much of it.
+/// Parameters of a load benchmark.
 #[derive(Debug, Clone)]
 pub struct Load {
-    /// Whom it goes to.
+    /// The servers to connect to.
     pub target: Target,
-    /// Which requests are measured.
+    /// The operations to send and measure.
     pub mix: Mix,
     /// Sessions opened, each on its own connection.
     pub connections: usize,
-    /// Requests that each connection has outstanding: always in a closed loop, at most in an open one.
+    /// Outstanding requests per connection: constant in a closed loop, an upper limit in an open
+    /// loop.
     pub outstanding: usize,
     /// Znodes created before the measurement; reads and writes pick among them at random.
     pub keys: Keys,
@@ -28,17 +31,19 @@ pub struct Load {
     pub pace: Pace,
     /// When the measurement ends.
     pub limit: Limit,
-    /// Time at the start of the load whose operations are left out of the report.
+    /// Initial period whose operations are excluded from the report.
     pub warm_up: Duration,
     /// Operations in each multi and multiRead.
     pub multi_size: u32,
-    /// Seed of the choice of keys and operations.
+    /// Random seed for choosing keys and operations.
     pub seed: u64,
-    /// A subtree that a fill left, to be used and left again instead of one that is made and removed.
+    /// An existing subtree from a fill, which the run uses and keeps. With `None`, the run creates
+    /// and removes its own.
     pub at: Option<String>,
-    /// Leave the subtree behind.
+    /// Keep the subtree after the run.
     pub keep: bool,
-    /// Check only the form of what is read, since the server (a [null server](crate::NullServer)) remembers nothing.
+    /// Check only the format of replies, for a server that stores nothing (a [null
+    /// server](crate::NullServer)).
     pub unchecked_values: bool,
 }
 
@@ -63,7 +68,8 @@ impl Default for Load {
 }
 
 impl Load {
-    /// The mix with connections x outstanding, and the rate of an open loop.
+    /// Returns the name in reports: the mix, connections x outstanding, and the rate of an open
+    /// loop.
     #[must_use]
     pub fn name(&self) -> String {
         let name = format!("{} {}x{}", self.mix, self.connections, self.outstanding);

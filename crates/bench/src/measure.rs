@@ -1,4 +1,4 @@
-//! What is counted while a phase runs.
+//! Latency and throughput recording during a phase.
 
 use std::time::{Duration, Instant};
 
@@ -10,22 +10,22 @@ use crate::report::SecondStats;
 /// Latencies are recorded up to ten minutes, with three significant digits.
 const LATENCY_US_MAX: u64 = 600_000_000;
 
-/// How a run is going, once a second.
+/// The progress of a run, reported once per second.
 #[derive(Debug, Clone, Copy)]
 pub struct ProgressUpdate {
-    /// What the run does: `filling`, `measuring`, …
+    /// The current stage, such as `filling` or `measuring`.
     pub stage: &'static str,
-    /// Since this stage began.
+    /// Time since the stage started.
     pub elapsed: Duration,
-    /// In the last second.
+    /// Throughput during the last second.
     pub operations_per_second: u64,
     /// 99th percentile of the last second's latencies, in microseconds.
     pub p99_us: u64,
-    /// How much of the stage is done, and its total, if that is known.
+    /// Completed and total work of the stage, if known.
     pub progress: Option<(u64, u64)>,
 }
 
-/// Told every [`Moment`] of a run.
+/// A callback that receives each [`ProgressUpdate`] of a run.
 pub type ProgressFn<'a> = &'a mut dyn FnMut(&ProgressUpdate);
 
 pub(crate) fn new_histogram() -> Histogram<u64> {
@@ -36,19 +36,19 @@ pub(crate) fn in_us(latency: Duration) -> u64 {
     u64::try_from(latency.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// What was measured between warm-up and end.
+/// Measurements between the warm-up and the end of a phase.
 pub(crate) struct PhaseStats {
-    /// By the index that the plan gave; `None` where nothing was recorded.
+    /// Latencies, indexed by `Workload::kind`; `None` for a kind without records.
     pub(crate) by_kind: Vec<Option<Histogram<u64>>>,
     pub(crate) elapsed: Duration,
     pub(crate) timeline: Vec<SecondStats>,
-    /// CPU time of this process meanwhile.
+    /// CPU time of this process during the measurement.
     pub(crate) cpu: Duration,
-    /// Requests of an open loop that were due and never sent.
+    /// Open-loop requests that were due but never sent.
     pub(crate) missed: u64,
 }
 
-/// The latencies of one kind of request: of this second, and of those before.
+/// Latencies of one kind of request, for the current second and for all earlier ones.
 struct KindHistograms {
     current: Histogram<u64>,
     total: Histogram<u64>,
@@ -60,7 +60,7 @@ pub(crate) struct Recorder<'a> {
     last: Instant,
     kinds: Vec<Option<KindHistograms>>,
     timeline: Vec<SecondStats>,
-    /// When the second under way is over; during the warm-up, when the first begins.
+    /// End of the current second. During the warm-up, the start of the first second.
     next_second: Instant,
     is_warmed_up: bool,
     cpu_before: Duration,
@@ -71,7 +71,7 @@ pub(crate) struct Recorder<'a> {
 }
 
 impl<'a> Recorder<'a> {
-    /// Counts from `begin` on, to `end` or else to the last record.
+    /// Records from `begin` until `end`, or until the last reply if there is no end.
     pub(crate) fn new(
         stage: &'static str,
         begin: Instant,
@@ -97,19 +97,20 @@ impl<'a> Recorder<'a> {
         Self { budget, ..self }
     }
 
-    /// Whether the time is over.
+    /// True once the time limit has passed.
     #[inline]
     pub(crate) fn is_over(&self, now: Instant) -> bool {
         self.end.is_some_and(|end| now >= end)
     }
 
-    /// When [`tick`](Self::tick) has something to do again.
+    /// The next time at which [`tick`](Self::tick) has work to do.
     pub(crate) fn next_tick(&self) -> Instant {
         self.next_second
     }
 
-    /// Counts a reply that came `now`. In an open loop (`by_due`) all that was due before the end counts, however late its reply:
-    /// to leave out what is late would be to leave out the worst.
+    /// Records a reply received at `now`. In an open loop (`by_due`), every request that was due
+    /// before the end counts, however late its reply: dropping late replies would hide the worst
+    /// latencies.
     #[inline]
     pub(crate) fn record(&mut self, kind: usize, since: Instant, now: Instant, by_due: bool) {
         self.last = now;
@@ -126,7 +127,7 @@ impl<'a> Recorder<'a> {
         kind.current.saturating_record(in_us(now - since));
     }
 
-    /// Ends the seconds that are over by `now`; to be called before the first record of a second.
+    /// Closes the seconds that have ended by `now`. Call it before the first record of each second.
     #[inline]
     pub(crate) fn tick(&mut self, now: Instant) {
         while now >= self.next_second && self.end.is_none_or(|end| self.next_second < end) {
@@ -161,7 +162,7 @@ impl<'a> Recorder<'a> {
         self.timeline.push(second);
     }
 
-    /// Moves this second's latencies to those before.
+    /// Merges the current second's latencies into the totals.
     fn fold(&mut self) -> SecondStats {
         let mut all = new_histogram();
         for kind in self.kinds.iter_mut().flatten().filter(|kind| !kind.current.is_empty()) {
@@ -208,7 +209,7 @@ mod tests {
         Duration::from_millis(ms)
     }
 
-    /// A reply at each of these milliseconds, a millisecond after its request.
+    /// Records a reply with 1 ms latency at each time in `replies`, in milliseconds.
     fn measured(warm_up_ms: u64, end_ms: Option<u64>, replies: &[u64]) -> (PhaseStats, Vec<u64>) {
         let start = Instant::now();
         let mut reported = Vec::new();

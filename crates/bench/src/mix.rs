@@ -1,9 +1,11 @@
+//! Operations, and weighted mixes of them.
+
 use std::fmt;
 use std::str::FromStr;
 
 use crate::random::Random;
 
-/// What a load can ask of a server.
+/// An operation that a load can send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Operation {
     /// `getData` of a random key.
@@ -16,11 +18,11 @@ pub enum Operation {
     Children,
     /// `create` of a new znode.
     Create,
-    /// `create` of a znode that the server numbers.
+    /// `create` of a sequential znode.
     CreateSequential,
-    /// `create` of a znode that ends with the session.
+    /// `create` of an ephemeral znode.
     CreateEphemeral,
-    /// `delete` of the oldest znode that the connection created; if there is none it creates one.
+    /// `delete` of the oldest znode that the connection created, or a `create` if there is none.
     Delete,
     /// `sync`.
     Sync,
@@ -30,7 +32,7 @@ pub enum Operation {
     MultiSet,
     /// A multiRead of `getData`.
     MultiRead,
-    /// A multi with nothing but the check of one version.
+    /// A multi with a single version check.
     Check,
 }
 
@@ -72,7 +74,7 @@ impl Operation {
         }
     }
 
-    /// The place in [`ALL`](Self::ALL).
+    /// The index in [`ALL`](Self::ALL).
     pub(crate) fn index(self) -> usize {
         self as usize
     }
@@ -89,16 +91,16 @@ impl FromStr for Operation {
     }
 }
 
-/// Which operations a load sends, and how often each: `get=90,set=10`.
+/// The operations of a load with their weights, such as `get=90,set=10`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mix {
-    /// Operations with their weights; none twice, no weight zero.
+    /// Each operation appears at most once, and no weight is zero.
     weights: Vec<(Operation, u32)>,
     total: u32,
 }
 
 impl Mix {
-    /// Nothing but one operation.
+    /// Returns a mix of a single operation.
     #[must_use]
     pub fn only(operation: Operation) -> Self {
         Self { weights: vec![(operation, 1)], total: 1 }
@@ -130,7 +132,7 @@ impl Mix {
 impl FromStr for Mix {
     type Err = String;
 
-    /// Reads `OPERATION=WEIGHT,…`; a weight may be left out and is 1 then.
+    /// Parses `OPERATION=WEIGHT,…`. A missing weight is 1.
     fn from_str(text: &str) -> Result<Self, String> {
         let mut weights: Vec<(Operation, u32)> = Vec::new();
         let mut total = 0_u32;
@@ -156,7 +158,7 @@ impl FromStr for Mix {
 }
 
 impl fmt::Display for Mix {
-    /// As it is read; a mix of one operation is only its name.
+    /// Writes the syntax that `from_str` parses. A single operation has no weight.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let [(only, _)] = self.weights.as_slice() {
             return f.write_str(only.name());

@@ -1,8 +1,8 @@
-//! The null server: the ceiling that a real server can approach.
+//! The null server: an upper bound on the performance of a real server.
 //!
-//! It does what every server must and nothing else: takes frames apart, gives out sessions, answers reads with a constant, and
-//! for writes appends the request to a file that is there already and calls fdatasync, once for all that one turn of its event
-//! loop has collected. It remembers no znode, so a load against it must not check values.
+//! It does only unavoidable work. It parses frames, assigns sessions and answers reads with a
+//! constant. It appends writes to a preallocated file and calls fdatasync once per event loop
+//! iteration (group commit). It stores no znodes, so a load against it must not check values.
 
 mod client;
 mod log;
@@ -26,18 +26,18 @@ use crate::frame::EVENT_XID;
 const LISTENER: Token = Token(usize::MAX);
 const WAKER: Token = Token(usize::MAX - 1);
 
-/// How a null server is set up.
+/// Configuration of a null server.
 #[derive(Debug, Clone)]
 pub struct NullSettings {
-    /// Where it listens; port 0 lets the system choose.
+    /// The listen address. With port 0, the system chooses a port.
     pub address: SocketAddr,
-    /// The directory of its file.
+    /// The directory of the log file.
     pub dir: PathBuf,
-    /// Length of the value that every read answers, in bytes.
+    /// Length of the value that every read returns, in bytes.
     pub value_bytes: usize,
 }
 
-/// A server that remembers nothing.
+/// A server that speaks the client protocol but stores no znodes.
 pub struct NullServer {
     poll: Poll,
     listener: mio::net::TcpListener,
@@ -45,7 +45,7 @@ pub struct NullServer {
     free: Vec<usize>,
     log: Log,
     responder: Responder,
-    /// Clients whose writes of this turn are not on disk.
+    /// Clients whose output waits for this iteration's fsync.
     waiting: Vec<usize>,
     stop: Arc<AtomicBool>,
     waker: Arc<Waker>,
@@ -59,10 +59,10 @@ pub struct NullStopper {
 }
 
 impl NullStopper {
-    /// Ends [`NullServer::serve`] after its turn.
+    /// Makes [`NullServer::serve`] return after its current iteration.
     ///
     /// # Errors
-    /// When the server cannot be woken.
+    /// Returns an error if the event loop cannot be woken.
     pub fn stop(&self) -> Result<(), BenchError> {
         self.stop.store(true, Ordering::Release);
         Ok(self.waker.wake()?)
@@ -70,13 +70,13 @@ impl NullStopper {
 }
 
 impl NullServer {
-    /// Listens, and makes the file.
+    /// Binds the listener and creates the log file.
     ///
     /// # Errors
-    /// When the address is taken or the file cannot be written.
+    /// Returns an error if the address is in use or the file cannot be written.
     pub fn bind(settings: &NullSettings) -> Result<Self, BenchError> {
         let listener = TcpListener::bind(settings.address)?;
-        // The standard library asks for a queue of 128 connections; a burst of sessions needs more.
+        // The standard library uses a backlog of 128; a burst of sessions needs more.
         rustix::net::listen(&listener, 4096).map_err(io::Error::from)?;
         listener.set_nonblocking(true)?;
         let poll = Poll::new()?;
@@ -96,24 +96,25 @@ impl NullServer {
         })
     }
 
-    /// Where it listens.
+    /// Returns the listen address.
     ///
     /// # Errors
-    /// When the system does not say.
+    /// Returns an error if the socket's address cannot be read.
     pub fn address(&self) -> Result<SocketAddr, BenchError> {
         Ok(self.listener.local_addr()?)
     }
 
-    /// Its off switch.
+    /// Returns a handle that stops the server.
     #[must_use]
     pub fn stopper(&self) -> NullStopper {
         NullStopper { stop: Arc::clone(&self.stop), waker: Arc::clone(&self.waker) }
     }
 
-    /// Serves until it is stopped.
+    /// Serves until stopped.
     ///
     /// # Errors
-    /// When the file cannot be written or the system fails; what a client does wrong costs only its connection.
+    /// Returns an error if writing the log or a system call fails. A client's error only closes its
+    /// connection.
     pub fn serve(&mut self) -> Result<(), BenchError> {
         let mut events = Events::with_capacity(4096);
         while !self.stop.load(Ordering::Acquire) {
@@ -156,7 +157,8 @@ impl NullServer {
         }
     }
 
-    /// Answers all that a client has sent; what waits for the disk is sent at the end of the turn.
+    /// Handles all buffered requests of a client. Replies to writes are sent after this iteration's
+    /// fsync.
     fn handle_client(&mut self, slot: usize) {
         let Some(client) = self.clients.get_mut(slot).and_then(Option::as_mut) else { return };
         let open = client.receive();
@@ -185,7 +187,7 @@ impl NullServer {
         }
     }
 
-    /// Tells everybody who watches `path`, once the change is on disk.
+    /// Queues an event for each client that watches `path`, to be sent once the change is durable.
     fn trigger_watches(&mut self, path: &[u8]) {
         for (slot, client) in self.clients.iter_mut().enumerate() {
             let Some(client) = client else { continue };

@@ -1,3 +1,5 @@
+//! Closed-loop and open-loop pacing of requests.
+
 use std::time::{Duration, Instant};
 
 const NANOS_PER_SECOND: u128 = 1_000_000_000;
@@ -5,17 +7,18 @@ const NANOS_PER_SECOND: u128 = 1_000_000_000;
 /// When requests are sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pace {
-    /// As soon as a reply has made room: what the server can do.
+    /// Closed loop: each reply triggers the next request. Measures the server's capacity.
     Closed,
-    /// At times fixed beforehand, whatever the server does: what its users see. Latency counts from the time at which a request
-    /// was due, so that a request held up behind a slow one is as slow as it was for whoever waited.
+    /// Open loop: requests follow a fixed schedule, whatever the server does. Latency counts from
+    /// the time a request was due, so it includes waiting behind slow requests (no coordinated
+    /// omission).
     Open {
-        /// Requests per second, on all connections together; not zero.
+        /// Requests per second over all connections. Must not be zero.
         per_second: u32,
     },
 }
 
-/// The times at which the requests of an open loop are due, at equal distances.
+/// The evenly spaced due times of an open loop's requests.
 #[derive(Debug, Clone)]
 pub(crate) struct Schedule {
     start: Instant,
@@ -30,12 +33,12 @@ impl Schedule {
 
     /// When the next request is due.
     pub(crate) fn next_due(&self) -> Instant {
-        // From the start each time, so that no rounding adds up.
+        // Computed from the start each time, so that rounding errors do not accumulate.
         let nanos = u128::from(self.issued) * NANOS_PER_SECOND / u128::from(self.per_second);
         self.start + Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
     }
 
-    /// The next request if it is due by `now`: the time from which its latency counts.
+    /// Takes the next request if it is due by `now`, and returns its due time.
     pub(crate) fn take(&mut self, now: Instant) -> Option<Instant> {
         let due = self.next_due();
         (due <= now).then(|| {

@@ -1,4 +1,5 @@
-//! One stretch of a run: connections that work off a plan, in a closed loop or an open one.
+//! One phase of a run: an event loop that drives a workload over several connections, in a closed
+//! or open loop.
 
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::time::{Duration, Instant};
@@ -18,17 +19,18 @@ use crate::measure::{PhaseStats, ProgressFn, Recorder};
 use crate::pace::{Pace, Schedule};
 use crate::target::Target;
 
-/// The token of the timer of an open loop; those of connections are their indices.
+/// Token of the open-loop timer. A connection's token is its index.
 const TIMER: Token = Token(usize::MAX);
-/// How often the idle connections of an open loop are pinged: sessions live for thirty seconds.
+/// Ping interval in an open loop, whose connections may be idle. Sessions time out after 30
+/// seconds.
 const PING_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What a phase does.
+/// Generates the requests of a phase and checks their replies.
 pub(crate) trait Workload {
-    /// What is remembered of a request until its reply comes.
+    /// State kept with each outstanding request.
     type Tag;
 
-    /// Queues the next request; `false` if there is none, now or ever.
+    /// Queues the next request. Returns `false` if there is none at the moment.
     fn queue_request(
         &mut self,
         index: usize,
@@ -40,16 +42,16 @@ pub(crate) trait Workload {
     fn handle_reply(&mut self, index: usize, reply: Reply<'_, Self::Tag>)
     -> Result<(), BenchError>;
 
-    /// Under which index the latency is recorded.
+    /// The index of the histogram that records this request's latency.
     fn kind(&self, _tag: &Self::Tag) -> usize {
         0
     }
 }
 
-/// How much a phase sends, and which part of it counts.
+/// The concurrency, pace and length of a phase.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PhaseConfig {
-    /// Named in the progress.
+    /// The stage name in progress updates.
     pub(crate) stage: &'static str,
     pub(crate) connections: usize,
     pub(crate) outstanding: usize,
@@ -59,7 +61,7 @@ pub(crate) struct PhaseConfig {
 }
 
 impl PhaseConfig {
-    /// All that a plan has, as fast as it goes.
+    /// A closed loop that runs until the workload is exhausted.
     pub(crate) fn unlimited(stage: &'static str, connections: usize, outstanding: usize) -> Self {
         Self {
             stage,
@@ -72,7 +74,8 @@ impl PhaseConfig {
     }
 }
 
-/// Sends what `plan` says over new sessions until the limit, then waits for the last replies and closes them.
+/// Runs `workload` on new sessions until the limit, waits for the last replies, and closes the
+/// sessions.
 pub(crate) fn run_phase<P: Workload>(
     target: &Target,
     config: &PhaseConfig,
@@ -92,7 +95,7 @@ struct Phase<'a, P: Workload> {
     poll: Poll,
     connections: Vec<Connection<P::Tag>>,
     outstanding: usize,
-    /// Requests still to send; ends early when time is up.
+    /// Requests still to send. Set to zero when time is up.
     budget: u64,
     unanswered: usize,
     open_loop: Option<OpenLoop>,
@@ -102,11 +105,11 @@ struct Phase<'a, P: Workload> {
     recorder: Recorder<'a>,
 }
 
-/// What an open loop has beside a closed one.
+/// Additional state of an open loop.
 struct OpenLoop {
     schedule: Schedule,
     timer: OwnedFd,
-    /// The connection whose turn it is.
+    /// The next connection in round-robin order.
     cursor: usize,
     next_ping: Instant,
 }
@@ -162,7 +165,7 @@ impl<'a, P: Workload> Phase<'a, P> {
         Ok(())
     }
 
-    /// Goes on until the limit, then until the last reply.
+    /// Runs until the limit is reached and the last reply has arrived.
     fn drain(&mut self) -> Result<(), BenchError> {
         let mut events = Events::with_capacity(1024);
         loop {
@@ -181,7 +184,7 @@ impl<'a, P: Workload> Phase<'a, P> {
         }
     }
 
-    /// Reads one socket's replies and, in a closed loop, answers each with a new request.
+    /// Reads one socket's replies. In a closed loop, sends a new request for each.
     fn handle_replies(&mut self, index: usize) -> Result<(), BenchError> {
         self.connections[index].receive()?;
         let now = Instant::now();
@@ -218,7 +221,7 @@ impl<'a, P: Workload> Phase<'a, P> {
         }
     }
 
-    /// Sends the requests of an open loop that are due, as far as connections have room for them.
+    /// Sends the open-loop requests that are due, while connections have capacity.
     fn dispatch(&mut self, now: Instant) -> Result<(), BenchError> {
         let Some(open_loop) = &mut self.open_loop else { return Ok(()) };
         let mut touched = Vec::new();
@@ -256,7 +259,8 @@ impl<'a, P: Workload> Phase<'a, P> {
         Ok(())
     }
 
-    /// Waits for events, the end of a second or the next request that is due. A server that stays silent is given up.
+    /// Waits for socket events, the end of the current second or the next due request. Fails if no
+    /// reply arrives within the timeout.
     fn wait(&mut self, events: &mut Events) -> Result<(), BenchError> {
         let now = Instant::now();
         if let Some(open_loop) = &self.open_loop {
@@ -316,12 +320,12 @@ impl OpenLoop {
         Ok(Self { schedule, timer, cursor: 0, next_ping: now + PING_INTERVAL })
     }
 
-    /// Sets the timer to the next request that is due. epoll itself waits for whole milliseconds only.
+    /// Sets the timer to the next due time. An epoll timeout has only millisecond resolution.
     fn arm(&self, now: Instant, is_needed: bool) -> std::io::Result<()> {
         if !is_needed {
             return Ok(());
         }
-        // Zero would disarm it.
+        // Zero would disarm the timer.
         let wait =
             (self.schedule.next_due().saturating_duration_since(now)).max(Duration::from_nanos(1));
         let value = Timespec {
@@ -334,7 +338,7 @@ impl OpenLoop {
     }
 }
 
-/// Waits for events; an interrupted wait has none.
+/// Waits for events. An interrupted wait returns no events.
 pub(crate) fn poll(
     poll: &mut Poll,
     events: &mut Events,

@@ -1,4 +1,6 @@
-/// SplitMix64: one addition and three multiplications, so that choosing costs nothing beside a request.
+//! A fast, seeded pseudorandom number generator.
+
+/// SplitMix64, whose cost is negligible next to a request.
 #[derive(Debug, Clone)]
 pub(crate) struct Random(pub(crate) u64);
 

@@ -1,13 +1,15 @@
+//! A socket read buffer that yields complete frames.
+
 use std::io::{self, Read};
 
 use crate::error::BenchError;
 use crate::frame::{FRAME_HEADER_BYTES, first_frame};
 
-/// Read from a busy socket at once.
+/// Largest read size, which busy sockets use.
 pub(crate) const READ_BYTES_MAX: usize = 64 * 1024;
 
-/// Bytes received, and how far frames were taken from them. A frame longer than one read grows the buffer only as its bytes come
-/// in.
+/// Received bytes and the offset up to which they are consumed. For a frame longer than one read,
+/// the buffer grows only as bytes arrive.
 pub(crate) struct ReadBuffer {
     bytes: Vec<u8>,
     filled: usize,
@@ -16,12 +18,12 @@ pub(crate) struct ReadBuffer {
 }
 
 impl ReadBuffer {
-    /// Reads about `read_bytes` at once, and more when that turns out to be too little.
+    /// Starts with reads of about `read_bytes`. The size doubles when a read fills the buffer.
     pub(crate) fn new(read_bytes: usize) -> Self {
         Self { bytes: Vec::new(), filled: 0, consumed: 0, read_bytes }
     }
 
-    /// Reads until the socket is empty; `false` at its end.
+    /// Reads until the socket is drained. Returns `false` at the end of the stream.
     pub(crate) fn fill(&mut self, socket: &mut impl Read) -> io::Result<bool> {
         loop {
             self.reserve();
@@ -32,8 +34,8 @@ impl ReadBuffer {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 Err(error) => return Err(error),
             }
-            // A read that leaves room found the end of what there was, and epoll tells of everything later: no second call is
-            // needed to hear "would block".
+            // A short read drained the socket, and epoll reports later data, so no second call is
+            // needed to see `WouldBlock`.
             if self.filled < self.bytes.len() {
                 return Ok(true);
             }
@@ -54,7 +56,7 @@ impl ReadBuffer {
         self.filled -= self.consumed;
         self.consumed = 0;
         if self.bytes.len() - self.filled < self.read_bytes / 2 {
-            // Doubled once it is large: a long frame must not be moved at every read.
+            // Grow geometrically, so that a long frame is not copied on every read.
             let more = self.read_bytes.max(self.filled);
             self.bytes.resize(self.filled + more, 0);
         }
@@ -69,7 +71,7 @@ mod tests {
 
     const READ_BYTES: usize = 1024;
 
-    /// Gives its chunks one read at a time, then blocks.
+    /// Returns one chunk per read, then `WouldBlock`.
     struct Chunks(VecDeque<Vec<u8>>);
 
     impl Read for Chunks {

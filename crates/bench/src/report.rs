@@ -1,3 +1,5 @@
+//! The result of a load, as a table or as JSON.
+
 use std::fmt::Write;
 use std::time::Duration;
 
@@ -7,47 +9,48 @@ use serde::Serialize;
 use crate::measure::{PhaseStats, new_histogram};
 use crate::mix::Operation;
 
-/// Width of the column of names.
+/// Width of the name column.
 const NAME_COLUMNS: usize = 24;
 
-/// What a load measured after its warm-up.
+/// The measurements of a load, excluding its warm-up.
 #[derive(Debug, Clone)]
 pub struct Report {
     /// The mix with connections x outstanding: `get 32x16`.
     pub name: String,
-    /// Operations answered in the measured time.
+    /// Operations completed during the measured time.
     pub operations: u64,
     /// The measured time.
     pub elapsed: Duration,
-    /// In microseconds, from encoding a request to reading its reply; in an open loop, from when the request was due.
+    /// Latency in microseconds, from encoding a request (in an open loop, from its due time) to
+    /// reading its reply.
     pub latency_us: Histogram<u64>,
-    /// The same for each operation that the mix had.
+    /// Latency in microseconds for each operation of the mix.
     pub by_operation: Vec<(Operation, Histogram<u64>)>,
-    /// Each second of the measured time.
+    /// Statistics for each second of the measured time.
     pub timeline: Vec<SecondStats>,
     /// CPU time of this process in the measured time.
     pub client_cpu: Duration,
     /// The subtree that was used.
     pub path: String,
-    /// Requests of an open loop that were due and were never sent, because the server did not keep up.
+    /// Open-loop requests that were due but never sent, because the server did not keep up.
     pub missed: u64,
 }
 
-/// One second of a run.
+/// Statistics for one second of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct SecondStats {
-    /// Its number, from 0.
+    /// Index of the second, from 0.
     pub second: u64,
-    /// Replies in it.
+    /// Replies received during the second.
     pub operations: u64,
-    /// Their 99th percentile, in microseconds.
+    /// 99th percentile latency, in microseconds.
     pub p99_us: u64,
-    /// Their maximum, in microseconds.
+    /// Maximum latency, in microseconds.
     pub max_us: u64,
 }
 
 impl Report {
-    /// `kinds` says what each index of the measure stands for.
+    /// `kinds` gives the operation for each index of `measured.by_kind`.
     pub(crate) fn new(
         name: String,
         path: String,
@@ -87,10 +90,11 @@ impl Report {
         self.latency_us.value_at_percentile(percentile)
     }
 
-    /// A heading, a line, and if the load was mixed a line for each operation; and what an open loop could not send.
+    /// Formats a heading, a total row, a row per operation of a mixed load, and the number of
+    /// missed open-loop requests.
     #[must_use]
     pub fn table(&self) -> String {
-        // A long name has a line of its own, so that the figures stay under their heading.
+        // A long name gets its own line, so that the columns stay aligned.
         let mut table = if self.name.len() > NAME_COLUMNS {
             let total = row("", self.operations_per_second(), &self.latency_us);
             format!("{}\n{}\n{total}\n", Self::heading(), self.name)
@@ -130,7 +134,7 @@ impl Report {
         row(&self.name, self.operations_per_second(), &self.latency_us)
     }
 
-    /// One JSON object.
+    /// Returns the report as a JSON object.
     #[must_use]
     pub fn json(&self) -> serde_json::Value {
         let by_operation = self.by_operation.iter().map(|(operation, latency_us)| {
@@ -155,20 +159,20 @@ impl Report {
     }
 }
 
-/// Latencies in microseconds, as they stand in JSON.
+/// The latency summary in JSON reports, in microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub struct Latency {
-    /// The shortest.
+    /// The minimum.
     pub min: u64,
     /// The median.
     pub p50: u64,
-    /// 90 % took no longer.
+    /// The 90th percentile.
     pub p90: u64,
-    /// 99 % took no longer.
+    /// The 99th percentile.
     pub p99: u64,
-    /// 99.9 % took no longer.
+    /// The 99.9th percentile.
     pub p99_9: u64,
-    /// The longest.
+    /// The maximum.
     pub max: u64,
     /// The mean.
     pub mean: f64,

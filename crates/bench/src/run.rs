@@ -1,3 +1,5 @@
+//! Runs a load from start to finish: setup, measurement and cleanup.
+
 use crate::error::BenchError;
 use crate::load::Load;
 use crate::measure::{PhaseStats, ProgressFn, ProgressUpdate};
@@ -10,7 +12,7 @@ use crate::subtree::{
 use crate::traffic::{Traffic, TrafficOptions};
 use crate::tree::Tree;
 
-/// Connections and requests outstanding on each while a load's keys are created.
+/// Connections, and outstanding requests per connection, for creating a load's keys.
 const FILL_CONNECTIONS: usize = 2;
 const FILL_OUTSTANDING: usize = 256;
 
@@ -23,18 +25,18 @@ const CREATING: [Operation; 5] = [
     Operation::Multi,
 ];
 
-/// Prepares a subtree of `/bench`, measures the load, removes the subtree and reports.
+/// Prepares a subtree of `/bench`, measures the load, removes the subtree and returns the report.
 ///
 /// # Errors
-/// Anything wrong in any reply ends the run; the subtree is then left behind. See [`BenchError`].
+/// Returns a [`BenchError`] if any reply is wrong. The subtree then remains on the server.
 pub fn run(load: &Load) -> Result<Report, BenchError> {
     run_with_progress(load, &mut |_: &ProgressUpdate| ())
 }
 
-/// [`run`], telling how it goes.
+/// Like [`run`], with progress updates.
 ///
 /// # Errors
-/// As [`run`].
+/// See [`run`].
 pub fn run_with_progress(load: &Load, on_progress: ProgressFn<'_>) -> Result<Report, BenchError> {
     load.check()?;
     let tree = match &load.at {
@@ -61,7 +63,7 @@ fn create_tree(load: &Load, on_progress: ProgressFn<'_>) -> Result<Tree, BenchEr
     Ok(tree)
 }
 
-/// Runs the measured phase; what it creates is removed in any case.
+/// Runs the measured phase, then removes the znodes that it created, even with `keep` or `at`.
 fn measure(load: &Load, tree: Tree, on_progress: ProgressFn<'_>) -> Result<PhaseStats, BenchError> {
     let creates = CREATING.into_iter().any(|operation| load.mix.has(operation));
     let new_directory =

@@ -1,4 +1,4 @@
-//! Many sessions at once, each of which does little.
+//! A pool of many mostly idle sessions on one event loop.
 
 use std::time::{Duration, Instant};
 
@@ -12,14 +12,14 @@ use crate::measure::{ProgressFn, ProgressUpdate, in_us, new_histogram};
 use crate::phase::poll;
 use crate::target::Target;
 
-/// Requests that one session has outstanding.
+/// Maximum outstanding requests per session.
 const OUTSTANDING: usize = 64;
-/// How often it is looked whether a session is to be pinged.
+/// Interval between checks for sessions that need a ping.
 const PING_CHECK: Duration = Duration::from_millis(100);
 
-/// What the sessions of a crowd do together.
+/// Work that all sessions of a pool perform together.
 pub(crate) trait SessionTask {
-    /// Queues the next request of a session; `false` if it has none.
+    /// Queues the next request of session `index`. Returns `false` if there is none.
     fn queue_request(
         &mut self,
         index: usize,
@@ -30,7 +30,7 @@ pub(crate) trait SessionTask {
     /// Checks a reply.
     fn handle_reply(&mut self, index: usize, reply: Reply<'_, u64>) -> Result<(), BenchError>;
 
-    /// Takes an event that came `now`.
+    /// Handles a watch event received at `now`.
     fn handle_event(
         &mut self,
         _index: usize,
@@ -40,16 +40,16 @@ pub(crate) trait SessionTask {
         Ok(())
     }
 
-    /// Whether all is done.
+    /// True when the task is complete.
     fn is_done(&self) -> bool;
 
-    /// How long to rest before looking for messages again.
+    /// Delay before the next poll of the sockets.
     fn poll_delay(&self) -> Duration {
         Duration::ZERO
     }
 }
 
-/// An errand with nothing to do.
+/// A task that sends nothing and never completes.
 struct IdleTask;
 
 impl SessionTask for IdleTask {
@@ -68,11 +68,11 @@ impl SessionTask for IdleTask {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// Waits for TCP and then for the session; since when.
+    /// Connecting or in the handshake since this time.
     OpenProgress(Instant),
-    /// Was sent something last.
+    /// Established. Holds the time of the last send.
     Open(Instant),
-    /// Refused, or cut off while it opened.
+    /// Refused or disconnected before the handshake completed.
     Failed,
 }
 
@@ -82,7 +82,7 @@ struct PooledSession {
     handshake_sent: bool,
 }
 
-/// Sessions on one event loop. They are pinged, and stay open until they are [closed](Self::close).
+/// Sessions on one event loop. Pings keep them open until they are [closed](Self::close).
 pub struct SessionPool {
     poll: Poll,
     events: Events,
@@ -91,12 +91,12 @@ pub struct SessionPool {
     timeout: Duration,
 }
 
-/// How the opening of a crowd went.
+/// Statistics from opening a pool.
 #[derive(Debug)]
 pub(crate) struct OpenStats {
-    /// From the first connect to the last session granted.
+    /// Time from the first connect to the last established session.
     pub(crate) elapsed: Duration,
-    /// Of each session, from its connect.
+    /// Time from connect to established session, per session.
     pub(crate) latency_us: Histogram<u64>,
     /// Connections that were refused or closed before they had a session.
     pub(crate) refused: u64,
@@ -144,22 +144,23 @@ impl SessionPool {
         Ok((pool, opening.opened))
     }
 
-    /// How many sessions are open.
+    /// Returns the number of open sessions.
     #[must_use]
     pub fn len(&self) -> usize {
         self.sessions.iter().filter(|session| matches!(session.state, State::Open(_))).count()
     }
 
-    /// Whether no session is open.
+    /// Returns true if no session is open.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Keeps the sessions alive until `stop` says so; it is asked several times a second.
+    /// Keeps the sessions alive until `stop` returns true. `stop` is called several times per
+    /// second.
     ///
     /// # Errors
-    /// When the server closes a session.
+    /// Returns an error if the server closes a session.
     pub fn hold(&mut self, stop: &mut dyn FnMut() -> bool) -> Result<(), BenchError> {
         while !stop() {
             self.wait()?;
@@ -168,16 +169,16 @@ impl SessionPool {
         Ok(())
     }
 
-    /// Ends all sessions.
+    /// Closes all sessions.
     ///
     /// # Errors
-    /// When the server does not confirm it.
+    /// Returns an error if the server does not confirm a close.
     pub fn close(mut self) -> Result<(), BenchError> {
         self.sessions.retain(|session| matches!(session.state, State::Open(_)));
         for (index, session) in self.sessions.iter_mut().enumerate() {
             session.connection.request_close();
             let interest = Interest::READABLE | Interest::WRITABLE;
-            // Indices have moved.
+            // `retain` changed the indices, which serve as tokens.
             self.poll.registry().reregister(session.connection.socket(), Token(index), interest)?;
             session.connection.flush()?;
         }
@@ -204,7 +205,7 @@ impl SessionPool {
         Ok(())
     }
 
-    /// Lets every session ask what the errand has for it, and goes on until it is done.
+    /// Runs `task` on every session until it is done.
     pub(crate) fn run(&mut self, task: &mut impl SessionTask) -> Result<(), BenchError> {
         for index in 0..self.sessions.len() {
             self.send_requests(index, task)?;
@@ -234,7 +235,7 @@ impl SessionPool {
         Ok(())
     }
 
-    /// One step of a session that opens.
+    /// Advances the handshake of one session.
     fn advance(
         &mut self,
         target: &Target,
@@ -243,7 +244,7 @@ impl SessionPool {
     ) -> Result<(), BenchError> {
         let session = &mut self.sessions[index];
         let State::OpenProgress(since) = session.state else {
-            // Open sessions are only pinged meanwhile.
+            // Established sessions are only pinged while the pool opens.
             return self.receive(index, &mut IdleTask).map(drop);
         };
         match session.step(target) {
@@ -263,7 +264,7 @@ impl SessionPool {
         Ok(())
     }
 
-    /// Waits a little; pings whoever has been silent for a third of its session's time.
+    /// Polls briefly, then pings each session that has been idle for a third of its timeout.
     fn wait(&mut self) -> Result<(), BenchError> {
         poll(&mut self.poll, &mut self.events, PING_CHECK)?;
         let now = Instant::now();
@@ -282,7 +283,7 @@ impl SessionPool {
         Ok(())
     }
 
-    /// Reads from all sockets that have something; whether there was anything.
+    /// Reads from all ready sockets. Returns true if a reply or watch event arrived.
     fn handle_events(&mut self, task: &mut impl SessionTask) -> Result<bool, BenchError> {
         let events = std::mem::replace(&mut self.events, Events::with_capacity(0));
         let mut received = false;
@@ -337,7 +338,7 @@ impl SessionPool {
 }
 
 impl PooledSession {
-    /// Goes on with connecting; `true` once the session is granted.
+    /// Advances the connect and handshake. Returns true once the session is established.
     fn step(&mut self, target: &Target) -> Result<bool, BenchError> {
         let socket = self.connection.socket();
         if let Some(error) = socket.take_error()? {
@@ -357,7 +358,7 @@ impl PooledSession {
     }
 }
 
-/// What is counted while a crowd opens.
+/// Counters kept while a pool opens.
 struct OpenProgress<'a> {
     opened: OpenStats,
     started: Instant,

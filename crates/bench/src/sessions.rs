@@ -1,3 +1,5 @@
+//! The benchmark of session establishment.
+
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
@@ -8,37 +10,37 @@ use crate::report::{Latency, Report, row};
 use crate::session_pool::SessionPool;
 use crate::target::Target;
 
-/// Connects under way at once when nobody says otherwise: more only fill the server's queue of connections.
+/// Default limit on concurrent connects. More would only fill the server's listen backlog.
 pub(crate) const IN_FLIGHT_DEFAULT: usize = 2000;
 
-/// Sessions to be opened as fast as the server can.
+/// Parameters for opening many sessions as fast as possible.
 #[derive(Debug, Clone)]
 pub struct Sessions {
-    /// Whom they go to.
+    /// The servers to connect to.
     pub target: Target,
-    /// How many.
+    /// Number of sessions.
     pub count: usize,
-    /// Connects under way at once; `None` for all, up to 2,000.
+    /// Limit on concurrent connects; `None` means 2,000.
     pub in_flight: Option<usize>,
 }
 
-/// How the opening went.
+/// The result of `open_sessions`.
 #[derive(Debug, Clone)]
 pub struct SessionsReport {
-    /// `sessions 10000`.
+    /// The name in reports, such as `sessions 10000`.
     pub name: String,
     /// Sessions opened.
     pub sessions: u64,
-    /// From the first connect to the last session granted.
+    /// Time from the first connect to the last established session.
     pub elapsed: Duration,
-    /// In microseconds, of each session from its connect.
+    /// Time from connect to established session, in microseconds.
     pub latency_us: Histogram<u64>,
     /// Connections that were refused, or closed before they had a session.
     pub refused: u64,
 }
 
 impl SessionsReport {
-    /// A heading and a line.
+    /// Formats the report as a table.
     #[must_use]
     pub fn table(&self) -> String {
         let elapsed = self.elapsed.as_secs_f64();
@@ -52,7 +54,7 @@ impl SessionsReport {
         )
     }
 
-    /// One JSON object.
+    /// Returns the report as a JSON object.
     #[must_use]
     pub fn json(&self) -> serde_json::Value {
         serde_json::json!({
@@ -65,10 +67,11 @@ impl SessionsReport {
     }
 }
 
-/// Opens the sessions; they stay open until the crowd is closed or dropped.
+/// Opens the sessions. They stay open until the pool is closed or dropped.
 ///
 /// # Errors
-/// When the server is silent, or answers something other than a session. That it refuses some is counted, and no error.
+/// Returns an error if the server times out or sends an invalid handshake reply. Refused sessions
+/// are only counted.
 pub fn open_sessions(
     sessions: &Sessions,
     on_progress: ProgressFn<'_>,

@@ -1,4 +1,4 @@
-//! Making a subtree, finding one that is there, and removing it.
+//! Creates, finds and removes the subtrees that benchmarks use.
 
 use std::time::{Duration, Instant};
 
@@ -17,17 +17,18 @@ use crate::report::Report;
 use crate::target::Target;
 use crate::tree::{Keys, Tree};
 
-/// The znode under which every run makes its own subtree.
+/// The parent of every run's subtree.
 pub(crate) const ROOT: &str = "/bench";
-/// Requests outstanding while directories are created, on one connection: parents come before their children.
+/// Outstanding requests while directories are created. One connection is used, so that parents
+/// precede their children.
 const DIRECTORIES_OUTSTANDING: usize = 256;
 
-/// A tree to be created and left: the measure of `create`.
+/// Parameters for creating and keeping a tree, which is the benchmark of `create`.
 #[derive(Debug, Clone)]
 pub struct Fill {
-    /// Whom the requests go to.
+    /// The servers to connect to.
     pub target: Target,
-    /// The znodes.
+    /// The znodes to create.
     pub keys: Keys,
     /// Sessions, each on its own connection.
     pub connections: usize,
@@ -35,10 +36,11 @@ pub struct Fill {
     pub outstanding: usize,
 }
 
-/// Creates a tree as fast as the server can, and leaves it; the report says where. Directories come first and are not measured.
+/// Creates a tree as fast as possible and keeps it. The report holds its path. Directories are
+/// created first and are not measured.
 ///
 /// # Errors
-/// Anything wrong in any reply ends the fill; what was created is left. See [`BenchError`].
+/// Returns a [`BenchError`] if any reply is wrong. The znodes created so far remain.
 pub fn fill(fill: &Fill, on_progress: ProgressFn<'_>) -> Result<Report, BenchError> {
     check_concurrency(fill.connections, fill.outstanding)?;
     check_keys(&fill.keys)?;
@@ -51,14 +53,14 @@ pub fn fill(fill: &Fill, on_progress: ProgressFn<'_>) -> Result<Report, BenchErr
     Ok(Report::new(name, tree.root, measured, &[Operation::Create]))
 }
 
-/// Lets the server choose a free name, so that runs side by side do not meet.
+/// Creates the root as a sequential znode, so that concurrent runs do not collide.
 pub(crate) fn create_root(target: &Target, keys: Keys) -> Result<Tree, BenchError> {
     let description = keys.to_string();
     let root = create_numbered(target, "r", &description)?;
     Ok(Tree::new(root, keys))
 }
 
-/// Creates a znode below [`ROOT`] that no other run has.
+/// Creates a sequential znode below [`ROOT`].
 pub(crate) fn create_numbered(
     target: &Target,
     name: &str,
@@ -72,7 +74,8 @@ pub(crate) fn create_numbered(
     Ok(path)
 }
 
-/// The tree that a fill left at `path`. Where the server remembers nothing, it is taken to be as `keys` says.
+/// Returns the tree that a fill left at `path`. Unless `has_data` is set, a root without a
+/// description is assumed to match `keys`.
 pub(crate) fn find(
     target: &Target,
     path: &str,
@@ -110,7 +113,7 @@ pub(crate) fn fill_tree(
     run_phase(&fill.target, &config, &mut CreateKeys { tree, next: 0 }, on_progress)
 }
 
-/// Removes a subtree; and [`ROOT`] too, if no other run is in it.
+/// Removes a subtree, and also [`ROOT`] if no other run uses it.
 pub(crate) fn remove(
     target: &Target,
     path: &str,
@@ -122,7 +125,7 @@ pub(crate) fn remove(
     session.close()
 }
 
-/// Says in an error that `path` is left behind.
+/// Runs `work`, and adds to its error that `path` remains on the server.
 pub(crate) fn with_leftover_path<R>(
     path: &str,
     work: impl FnOnce() -> Result<R, BenchError>,

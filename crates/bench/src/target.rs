@@ -1,21 +1,23 @@
+//! The servers under test, and the parser for their connect string.
+
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
 const DEFAULT_PORT: u16 = 2181;
 
-/// The servers that are measured, and how long they may be silent.
+/// The servers under test and how to connect to them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
-    /// Client ports; connections go to them in turn. Never empty.
+    /// Client addresses, which connections use round-robin. Never empty.
     pub servers: Vec<SocketAddr>,
-    /// How long a server may be silent with requests outstanding before the run fails.
+    /// The run fails if requests are outstanding and no reply arrives for this long.
     pub timeout: Duration,
     /// The scheme and id that every session authenticates with.
     pub credentials: Option<(String, String)>,
 }
 
 impl Target {
-    /// One server.
+    /// Returns a target with one server, a 10-second timeout and no credentials.
     #[must_use]
     pub fn one(server: SocketAddr) -> Self {
         Self { servers: vec![server], timeout: Duration::from_secs(10), credentials: None }
@@ -33,10 +35,11 @@ impl Default for Target {
     }
 }
 
-/// Reads `HOST:PORT,HOST:PORT…`; the default port is 2181. Of a host with several addresses the first IPv4 address is taken, or else the first.
+/// Parses `HOST:PORT,HOST:PORT…`. The default port is 2181. A host resolves to its first IPv4
+/// address, or else to its first address.
 ///
 /// # Errors
-/// Says which part is no address.
+/// Returns a message that names the invalid part.
 pub fn parse_servers(text: &str) -> Result<Vec<SocketAddr>, String> {
     if text.trim_end_matches('/').contains('/') {
         return Err(format!("`{text}`: bench does not support a chroot"));

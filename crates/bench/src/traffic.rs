@@ -1,4 +1,4 @@
-//! The requests of a load, and what each of them must be answered.
+//! Generates the requests of a load and verifies their replies.
 
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -16,39 +16,39 @@ use crate::tree::Tree;
 use crate::tree_shape::append_digits;
 use crate::value;
 
-/// What is remembered of a request: which operation, and of which key, directory or new znode.
+/// Identifies a pending request: its operation and the number of its key, directory or new znode.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RequestTag {
     operation: Operation,
     number: u64,
 }
 
-/// A znode that a connection created: its kind is the operation that did.
+/// Identifies a znode that a connection created. `kind` is the creating operation.
 #[derive(Debug, Clone, Copy)]
 struct Name {
     kind: Operation,
     number: u64,
 }
 
-/// What one connection created.
+/// The znodes that one connection created.
 #[derive(Debug, Default)]
 struct CreatedNodes {
     next: u64,
-    /// Confirmed and not asked to be deleted, the oldest first.
+    /// Created and not yet being deleted, oldest first.
     live: VecDeque<Name>,
 }
 
-/// What a load is made of, apart from the keys.
+/// The parameters of a load other than its keys.
 pub(crate) struct TrafficOptions {
     pub(crate) mix: Mix,
     pub(crate) multi_size: u32,
     pub(crate) seed: u64,
     pub(crate) unchecked_values: bool,
-    /// The directory for what is created; unused if the mix creates nothing.
+    /// The parent of created znodes; unused if the mix creates nothing.
     pub(crate) new_directory: String,
 }
 
-/// The plan of a load.
+/// The workload of the measured phase.
 pub(crate) struct Traffic {
     tree: Tree,
     options: TrafficOptions,
@@ -156,7 +156,7 @@ impl Traffic {
         });
     }
 
-    /// Creates, each followed by its delete; an odd operation at the end is a check.
+    /// Sends a multi of create and delete pairs. An odd `multi_size` adds a check.
     fn multi(&mut self, index: usize, connection: &mut Connection<RequestTag>, since: Instant) {
         let pairs = u64::from(self.options.multi_size / 2);
         let first = self.created[index].next;
@@ -183,7 +183,7 @@ impl Traffic {
         });
     }
 
-    /// A multi or multiRead of keys that follow each other.
+    /// Sends a multi or multiRead on consecutive keys.
     fn multi_of_keys(
         &mut self,
         operation: Operation,
@@ -220,7 +220,7 @@ impl Traffic {
         if self.options.unchecked_values { Ok(()) } else { self.tree.check_value(found, key) }
     }
 
-    /// The stat of a key: its data length is known.
+    /// Checks the data length in a key's stat.
     fn check_stat(
         &self,
         body: &mut Decoder<'_>,
@@ -239,7 +239,7 @@ impl Traffic {
         })
     }
 
-    /// The names of a directory: only their number is known, for there may be millions.
+    /// Checks only the number of children, because there may be millions.
     fn check_children(&self, body: Decoder<'_>, directory_index: u64) -> Result<(), BenchError> {
         let (count, _) = names(body)?;
         let directory = usize::try_from(directory_index).unwrap_or(0);
@@ -252,7 +252,7 @@ impl Traffic {
         })
     }
 
-    /// The path of a new znode, which is remembered to be deleted.
+    /// Checks the path of a new znode and records it for deletion.
     fn check_created(
         &mut self,
         index: usize,
@@ -361,7 +361,7 @@ impl Workload for Traffic {
     }
 }
 
-/// The opcodes of a request on several keys, and of each of its parts.
+/// Returns the opcode of a multi-key request and the opcode of its operations.
 fn multi_opcodes(operation: Operation) -> (i32, i32) {
     match operation {
         Operation::MultiRead => (opcode::MULTI_READ, opcode::GET),
@@ -370,7 +370,7 @@ fn multi_opcodes(operation: Operation) -> (i32, i32) {
     }
 }
 
-/// Appends what stands before the number of a new znode: different for each connection and kind.
+/// Appends a new znode's path up to its number. The prefix is unique per connection and kind.
 fn append_prefix(out: &mut Vec<u8>, directory: &str, index: usize, kind: Operation) {
     out.extend_from_slice(directory.as_bytes());
     out.extend_from_slice(match kind {
@@ -387,7 +387,7 @@ fn append_name(out: &mut Vec<u8>, directory: &str, index: usize, name: Name) {
     append_digits::<10>(out, name.number);
 }
 
-/// The ten digits that a server puts behind a prefix.
+/// Parses the ten-digit sequence number that follows `prefix`.
 fn parse_sequence_number(path: &[u8], prefix: &[u8]) -> Option<u64> {
     let digits = path.strip_prefix(prefix).filter(|digits| digits.len() == 10)?;
     std::str::from_utf8(digits).ok()?.parse().ok()

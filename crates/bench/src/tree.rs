@@ -1,20 +1,22 @@
+//! The paths and expected values of a run's znodes.
+
 use std::fmt;
 
 use crate::error::BenchError;
 use crate::tree_shape::{Directory, Layout, TreeShape, append_key_name, value_bytes};
 use crate::value;
 
-/// What begins the value of a subtree's root, before the description of what stands below it.
+/// Prefix of the tree description that is stored in a subtree's root.
 const DESCRIPTION_PREFIX: &str = "rookeeper-bench";
 
-/// The znodes that a load picks from, apart from where they stand.
+/// Describes the znodes that a load reads and writes, independent of their root.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Keys {
-    /// How many.
+    /// Number of keys.
     pub count: u32,
-    /// Over which directories they are spread.
+    /// How the keys are distributed over directories.
     pub shape: TreeShape,
-    /// Length of every value, in bytes; `None` leaves it to the shape.
+    /// Length of every value, in bytes. With `None`, the shape decides.
     pub value_bytes: Option<usize>,
 }
 
@@ -25,7 +27,7 @@ impl Default for Keys {
 }
 
 impl Keys {
-    /// Reads what [`Display`](fmt::Display) wrote.
+    /// Parses the output of [`Display`](fmt::Display).
     pub(crate) fn read(text: &[u8]) -> Option<Self> {
         let text = std::str::from_utf8(text).ok()?;
         let mut words = text.strip_prefix(DESCRIPTION_PREFIX)?.split_whitespace();
@@ -42,7 +44,7 @@ impl Keys {
 }
 
 impl fmt::Display for Keys {
-    /// What the root's value says, so that a later run knows what it finds.
+    /// Writes the description stored in the root, from which a later run learns the tree's shape.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{DESCRIPTION_PREFIX} {} {} ", self.shape, self.count)?;
         match self.value_bytes {
@@ -52,30 +54,30 @@ impl fmt::Display for Keys {
     }
 }
 
-/// One run's znodes: where they stand, and which values they have.
+/// The paths and values of one run's znodes.
 pub(crate) struct Tree {
     pub(crate) root: String,
     pub(crate) keys: Keys,
     layout: Layout,
-    /// Writes of this run to any key; the fill is number 0.
+    /// Number of this run's latest write to any key. The fill is write 0.
     writes: u64,
-    /// Whether others may have written before, with numbers that this run cannot know.
+    /// True if earlier runs may have written values, with write numbers unknown to this run.
     inherited: bool,
 }
 
 impl Tree {
-    /// The tree below `root`, made by this run.
+    /// A tree below `root` that this run creates.
     pub(crate) fn new(root: String, keys: Keys) -> Self {
         let layout = Layout::new(keys.shape, keys.count, &root);
         Self { root, keys, layout, writes: 0, inherited: false }
     }
 
-    /// The tree that another run has left below `root`.
+    /// A tree below `root` that an earlier run created.
     pub(crate) fn inherit(root: String, keys: Keys) -> Self {
         Self { inherited: true, ..Self::new(root, keys) }
     }
 
-    /// All directories but the root, parents first.
+    /// All directories, parents first, starting with the root.
     pub(crate) fn directories(&self) -> &[Directory] {
         &self.layout.directories
     }
@@ -86,12 +88,11 @@ impl Tree {
         append_key_name(out, self.keys.shape, key);
     }
 
-    /// The value that the fill writes.
+    /// Appends the value that the fill writes.
     pub(crate) fn append_first_value(&self, out: &mut Vec<u8>, key: u32) {
         value::append(out, key.into(), 0, self.keys.value_bytes(key));
     }
 
-    /// Numbers the next write.
     pub(crate) fn next_write_number(&mut self) -> u64 {
         self.writes += 1;
         self.writes

@@ -1,18 +1,22 @@
+//! Deterministic directory layouts, key names and value lengths for each tree shape.
+
 use std::fmt;
 use std::str::FromStr;
 
 use crate::random::Random;
 
-/// Keys in one directory of a deep tree, and directories below one another.
+/// Keys per directory in a deep tree, and the length of its directory chains.
 const DEEP_KEYS: u32 = 64;
 const DEEP_LEVELS: u32 = 16;
-/// Keys of the one large directory of a production tree: a tenth of all, but so many if half of the keys are as many.
+/// The large directory of a production tree holds a tenth of the keys, but at least this many, or
+/// half of the keys if that is less.
 const LARGE_KEYS: u32 = 100_000;
 /// Keys in each other directory of a production tree.
 const LEAF_KEYS: u32 = 20;
-/// Every how many of those a directory of the first, second and third level begins.
+/// Number of leaf directories below one directory of the first, second and third level.
 const LEAVES_BELOW: [u32; 3] = [1024, 64, 8];
-/// Bytes of a production tree's directory names; four of them, with the root and the key's name, make 115 bytes.
+/// Length of a production tree's directory names. Four of them, the root and the key's name add up
+/// to 115 bytes.
 const DIRECTORY_NAME_BYTES: usize = 17;
 const LETTERS: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
 
@@ -21,10 +25,11 @@ const LETTERS: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
 pub enum TreeShape {
     /// All keys in one directory, 100 bytes each.
     Flat,
-    /// 64 keys in a directory, and 16 directories one below the other.
+    /// 64 keys per directory, in chains of 16 nested directories.
     Deep,
-    /// As in a large user's snapshot: paths of about 115 bytes whose last name has about 24, values of 46 bytes of which 43 % are
-    /// empty, one directory of 100,000 children or a tenth of the keys, the rest in directories of 20, four levels down.
+    /// Modeled on a large production snapshot. Paths have about 115 bytes, with about 24 in the
+    /// last component. Values average 46 bytes, and 43% are empty. One directory holds 100,000 keys
+    /// or a tenth of all keys; the rest are in directories of 20, four levels down.
     Production,
 }
 
@@ -51,7 +56,7 @@ impl fmt::Display for TreeShape {
     }
 }
 
-/// A directory, with the slash at its end, and how many children it has.
+/// A directory's path, with a trailing slash, and its number of children.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Directory {
     pub(crate) path: String,
@@ -62,19 +67,20 @@ pub(crate) struct Directory {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Layout {
     pub(crate) directories: Vec<Directory>,
-    /// Places in `directories`, in the order of the keys.
+    /// Indices in `directories` of those that hold keys, in key order.
     key_directories: Vec<u32>,
-    /// Their paths once more, one behind the other, and where each is: among a million the load would wait for memory longer than the
-    /// server does.
+    /// A contiguous copy of those directories' paths, with end offsets in `ends`. With a million
+    /// keys, cache misses would otherwise cost the generator more than the server.
     paths: Vec<u8>,
     ends: Vec<usize>,
-    /// Keys of the first holder, and of each other.
+    /// Number of keys in the first key directory, and in each of the others.
     first_keys: u32,
     other_keys: u32,
 }
 
 impl Layout {
-    /// The directories below `root` for so many keys. The root is the first and is taken to exist.
+    /// Lays out the directories below `root` for `keys` keys. The root comes first and is assumed
+    /// to exist.
     pub(crate) fn new(shape: TreeShape, keys: u32, root: &str) -> Self {
         let mut layout = Self::default();
         layout.directories.push(Directory { path: format!("{root}/"), children: 0 });
@@ -93,13 +99,13 @@ impl Layout {
         layout
     }
 
-    /// The place of the directory that holds a key.
+    /// The index of the directory that holds `key`.
     #[inline]
     pub(crate) fn directory_of(&self, key: u32) -> usize {
         index(self.key_directories[self.slot(key)])
     }
 
-    /// Its path.
+    /// The path of the directory that holds `key`.
     #[inline]
     pub(crate) fn directory_path(&self, key: u32) -> &[u8] {
         let slot = self.slot(key);
@@ -159,7 +165,7 @@ impl Layout {
     }
 }
 
-/// Appends the last name of a key's path.
+/// Appends the last component of a key's path.
 #[inline]
 pub(crate) fn append_key_name(out: &mut Vec<u8>, shape: TreeShape, key: u32) {
     match shape {
@@ -171,21 +177,21 @@ pub(crate) fn append_key_name(out: &mut Vec<u8>, shape: TreeShape, key: u32) {
             append_digits::<8>(out, u64::from(key));
             out.push(b'-');
             let mut random = Random(u64::from(key));
-            // Nine bytes stand already, so names have 18 to 30, and 24 in the middle.
+            // With the nine bytes already written, names have 18 to 30 bytes, 24 on average.
             let letters = 9 + index(random.below(13));
             append_letters(out, &mut random, letters);
         }
     }
 }
 
-/// How long a key's value is when nobody asks for a length, in bytes.
+/// The default length of a key's value, in bytes.
 #[inline]
 pub(crate) fn value_bytes(shape: TreeShape, key: u32) -> usize {
     match shape {
         TreeShape::Flat | TreeShape::Deep => 100,
         TreeShape::Production => {
             let mut random = Random(u64::from(key) ^ 0x5eed);
-            // The others have 62 to 100 bytes, so that all together have 46 on average.
+            // Non-empty values have 62 to 100 bytes, so the overall mean is 46.
             if random.below(100) < 43 { 0 } else { index(62 + random.below(39)) }
         }
     }
@@ -215,7 +221,7 @@ fn append_letters(out: &mut Vec<u8>, random: &mut Random, count: usize) {
     }
 }
 
-/// A name of a fixed length that says a little and differs from its neighbours'.
+/// Returns a fixed-length name made of `word`, `number` and pseudorandom padding.
 fn directory_name(word: &str, number: u32) -> String {
     let mut name = format!("{word}-{number}-").into_bytes();
     let missing = DIRECTORY_NAME_BYTES.saturating_sub(name.len());

@@ -1,15 +1,16 @@
-//! Values that say whose they are.
+//! Self-verifying znode values.
 //!
-//! The first eight bytes are the key's number, the next eight the number of the write, and what follows is computed from both.
-//! So whoever reads one can tell a value that was never written to that znode: of another key, of a write that was never
-//! sent, or torn. Values of less than sixteen bytes are cut off and only their length can be checked.
+//! A value starts with the key number and the write number, eight bytes each, and the rest is
+//! computed from both. A reader can therefore detect a value that belongs to another key, was never
+//! sent, or is torn. Values shorter than sixteen bytes are truncated, and only their length is
+//! checked.
 
 use crate::error::BenchError;
 
-/// Bytes that name the key and the write.
+/// Size of the key number and write number.
 const HEADER_BYTES: usize = 16;
 
-/// Appends `length` bytes that say that they are write number `write` of `key`.
+/// Appends the value of write number `write` to `key`, `length` bytes long.
 #[inline]
 pub(crate) fn append(out: &mut Vec<u8>, key: u64, write: u64, length: usize) {
     let end = out.len() + length;
@@ -23,7 +24,8 @@ pub(crate) fn append(out: &mut Vec<u8>, key: u64, write: u64, length: usize) {
     out.truncate(end);
 }
 
-/// Checks that `value` is what [`append`] wrote to `key` with this length, and with a write no later than `last_write`.
+/// Checks that [`append`] produced `value` for `key` and `length`, with a write number of at most
+/// `last_write`.
 #[inline]
 pub(crate) fn check(
     value: &[u8],
@@ -55,7 +57,8 @@ pub(crate) fn check(
     }
 }
 
-/// The words after the name: cheap to compute, and different wherever key, write or position is.
+/// Generates the words after the header. They are cheap to compute and depend on key, write and
+/// position.
 struct Filler(u64);
 
 impl Filler {

@@ -1,3 +1,5 @@
+//! The benchmark of watch registration.
+
 use std::time::{Duration, Instant};
 
 use crate::connection::{Connection, Reply};
@@ -11,49 +13,50 @@ use crate::subtree::{Fill, create_root, fill_tree, find, remove, with_leftover_p
 use crate::target::Target;
 use crate::tree::{Keys, Tree};
 
-/// Watches to be registered and kept.
+/// Parameters for registering and holding many watches.
 #[derive(Debug, Clone)]
 pub struct Watches {
-    /// Whom they go to.
+    /// The servers to connect to.
     pub target: Target,
-    /// Paths that are watched.
+    /// Number of watched paths.
     pub count: u32,
-    /// A tree that a fill left, with as many znodes at least; else one is made, and removed.
+    /// An existing tree from a fill, with at least `count` keys. With `None`, a tree is created and
+    /// later removed.
     pub at: Option<String>,
-    /// Where they are.
+    /// How the watches are distributed.
     pub distribution: WatchDistribution,
     /// Sessions that hold the watches.
     pub sessions: usize,
 }
 
-/// What is watched.
+/// How watches are distributed over paths and sessions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WatchDistribution {
-    /// Znodes that are created first and hold nothing, each watched by every session.
+    /// Existing znodes, each watched by every session.
     Shared,
-    /// Such znodes, each watched by one session.
+    /// Existing znodes, each watched by one session.
     Spread,
-    /// Paths at which there is nothing, each watched by one session.
+    /// Nonexistent paths, each watched by one session.
     Missing,
 }
 
-/// How the registration went.
+/// The result of registering watches.
 #[derive(Debug, Clone)]
 pub struct WatchesReport {
-    /// `watches shared`.
+    /// The name in reports, such as `watches shared`.
     pub name: String,
     /// Watches registered.
     pub watches: u64,
-    /// Sessions that hold them.
+    /// Sessions that hold the watches.
     pub sessions: u64,
-    /// Time that the registration took.
+    /// Duration of the registration.
     pub elapsed: Duration,
-    /// The subtree.
+    /// The root of the watched subtree.
     pub path: String,
 }
 
 impl WatchesReport {
-    /// A line.
+    /// Formats the report as one line.
     #[must_use]
     pub fn table(&self) -> String {
         let Self { name, watches, sessions, elapsed, path } = self;
@@ -63,7 +66,7 @@ impl WatchesReport {
         )
     }
 
-    /// One JSON object.
+    /// Returns the report as a JSON object.
     #[must_use]
     pub fn json(&self) -> serde_json::Value {
         serde_json::json!({
@@ -78,20 +81,20 @@ impl WatchesReport {
 
 /// Registered watches; they last until they are released.
 pub struct RegisteredWatches {
-    /// The sessions that hold them.
+    /// The sessions that hold the watches.
     pub pool: SessionPool,
-    /// How it went.
+    /// Statistics of the registration.
     pub report: WatchesReport,
-    /// Whether the tree was made for this.
+    /// True if the tree was created for these watches.
     owns_tree: bool,
     target: Target,
 }
 
 impl RegisteredWatches {
-    /// Ends the sessions, and removes the subtree if it was made for them.
+    /// Closes the sessions, and removes the subtree if it was created for them.
     ///
     /// # Errors
-    /// When the server does not confirm it.
+    /// Returns an error if the server does not confirm a close or a delete.
     pub fn release(self, on_progress: ProgressFn<'_>) -> Result<(), BenchError> {
         self.pool.close()?;
         if self.owns_tree { remove(&self.target, &self.report.path, on_progress) } else { Ok(()) }
@@ -101,7 +104,7 @@ impl RegisteredWatches {
 /// Opens the sessions and registers the watches.
 ///
 /// # Errors
-/// Anything wrong in any reply; the subtree is then left behind.
+/// Returns an error if any reply is wrong. The subtree then remains on the server.
 pub fn register_watches(
     watches: &Watches,
     on_progress: ProgressFn<'_>,
@@ -157,12 +160,12 @@ fn register(
     Ok(RegisteredWatches { pool, report, owns_tree: made, target: watches.target.clone() })
 }
 
-/// Each session takes every so-manyth path, or all of them.
+/// Registers a watch on every `step`th path from each session.
 struct RegisterTask {
     tree: Tree,
     distribution: WatchDistribution,
     paths: u64,
-    /// From a path of a session to its next.
+    /// Distance between two consecutive paths of a session.
     step: u64,
     watches: u64,
     answered: u64,

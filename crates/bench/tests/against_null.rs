@@ -1,4 +1,4 @@
-//! Every command of the benchmark, shortly, against the null server in the same process.
+//! A short run of every benchmark command against an in-process null server.
 
 use std::net::SocketAddr;
 use std::thread::JoinHandle;

@@ -1,3 +1,5 @@
+//! Parsing and formatting of ACLs in the shell's syntax, `scheme:id:cdrwa,...`.
+
 use rookeeper_client::{Acl, Id, Perms};
 
 use tools::eprint_line;
@@ -10,12 +12,12 @@ const PERMISSION_LETTERS: [(char, i32); 5] = [
     ('a', Perms::ADMIN),
 ];
 
-/// Reads `scheme:id:cdrwa,...`. What has no such form is said and left out, as ZooKeeper's shell does.
+/// Parses `scheme:id:cdrwa,...`. Like Apache's shell, reports and skips malformed entries.
 pub(crate) fn parse(text: &str) -> Vec<Acl<'static>> {
     text.split(',').filter_map(parse_entry).collect()
 }
 
-/// Reads one entry, and refuses what [`parse`] would skip.
+/// Parses one entry, and rejects what [`parse`] would skip.
 pub(crate) fn parse_entry_strictly(text: &str) -> Result<Acl<'static>, String> {
     let letters = text.rsplit(':').next().unwrap_or_default();
     let is_known = |letter| PERMISSION_LETTERS.iter().any(|(known, _)| *known == letter);
@@ -24,13 +26,13 @@ pub(crate) fn parse_entry_strictly(text: &str) -> Result<Acl<'static>, String> {
     entry.ok_or_else(|| format!("the ACL entry {text:?} does not have the form scheme:id:cdrwa"))
 }
 
-/// Reads `scheme:id:cdrwa,...`, and refuses what [`parse`] would skip.
+/// Parses `scheme:id:cdrwa,...`, and rejects what [`parse`] would skip.
 pub(crate) fn parse_strictly(text: &str) -> Result<Vec<Acl<'static>>, String> {
     text.split(',').map(parse_entry_strictly).collect()
 }
 
 pub(crate) fn parse_entry(text: &str) -> Option<Acl<'static>> {
-    // The id may have colons of its own.
+    // The id may itself contain colons.
     let parts =
         text.split_once(':').and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once(':')?)));
     let Some((scheme, (id, letters))) = parts else {
@@ -51,12 +53,12 @@ pub(crate) fn parse_entry(text: &str) -> Option<Acl<'static>> {
     Some(Acl { perms, id: Id::new(scheme.to_owned(), id.to_owned()) })
 }
 
-/// The same entry as it is typed.
+/// Formats an entry as `scheme:id:cdrwa`.
 pub(crate) fn text(entry: &Acl<'_>) -> String {
     format!("{}:{}:{}", entry.id.scheme(), entry.id.name(), letters(entry.perms))
 }
 
-/// The letters of what is permitted.
+/// Formats permission bits as letters from `cdrwa`.
 pub(crate) fn letters(perms: i32) -> String {
     PERMISSION_LETTERS
         .iter()

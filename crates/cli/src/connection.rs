@@ -9,10 +9,11 @@ use rookeeper_client::{Client, ClientBuilder, Server};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// A server that works grants a session well within this time, so it is never probed.
+/// Delay before the servers are probed. A healthy server grants a session sooner, so it is never
+/// probed.
 const PROBE_DELAY: Duration = Duration::from_millis(200);
 
-/// How long a server may be silent before that is reported.
+/// How long a server may take to respond before that is reported.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The servers and credentials of a command.
@@ -88,7 +89,8 @@ impl fmt::Debug for Credentials {
 pub(crate) enum ConnectProblem {
     /// No server accepts a connection.
     Unreachable(String),
-    /// A server is silent, or accepts connections and grants no session. An election may end that.
+    /// A server does not respond, or accepts connections but grants no session, as during an
+    /// election.
     NoSession(String),
 }
 

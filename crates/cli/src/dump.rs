@@ -1,11 +1,11 @@
-//! How data and stats are shown.
+//! Formatting of stats and hex dumps.
 
 use std::fmt::Write as _;
 
 use rookeeper_client::Stat;
 use tools::dates::plain as date;
 
-/// What is known of a znode, line by line.
+/// Formats a stat as Apache's shell does, one field per line.
 pub(crate) fn stat(stat: &Stat) -> String {
     [
         format!("cZxid = 0x{:x}", stat.czxid.0),
@@ -23,7 +23,7 @@ pub(crate) fn stat(stat: &Stat) -> String {
     .join("\n")
 }
 
-/// Bytes in hexadecimal, sixteen to a line, with what can be printed of them.
+/// Formats a hex dump with 16 bytes per line and an ASCII column.
 pub(crate) fn hex(data: &[u8]) -> String {
     if data.is_empty() {
         return String::new();
@@ -44,7 +44,7 @@ pub(crate) fn hex(data: &[u8]) -> String {
     text + "\n" + &edge
 }
 
-/// What such digits stand for: `0aff`, or `0a ff`, or `0x0aff`.
+/// Parses hexadecimal bytes: `0aff`, `0a ff` or `0x0aff`.
 pub(crate) fn bytes(digits: &str) -> Option<Vec<u8>> {
     let digits: Vec<u32> = digits
         .trim_start_matches("0x")

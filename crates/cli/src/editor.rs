@@ -1,4 +1,4 @@
-//! Lines that are typed: editing, history, and completion of commands, options and paths.
+//! The interactive line editor, with history and completion of commands, options and paths.
 
 use std::borrow::Cow;
 use std::io::{self, Write};
@@ -17,10 +17,10 @@ use tokio::sync::watch;
 use crate::commands;
 use tools::Color;
 
-/// Kept from one conversation to the next, in the user's home.
+/// The name of the history file in the user's home directory.
 const HISTORY_FILE: &str = ".rookeeper_history";
 
-/// The line that is being typed, for whoever prints meanwhile.
+/// The line being typed, shared so that it can be redrawn after asynchronous output.
 #[derive(Clone, Debug)]
 pub(crate) struct PendingInput(Arc<watch::Sender<Option<Line>>>);
 
@@ -57,10 +57,10 @@ impl PendingInput {
         });
     }
 
-    /// Shows the line once more, below what was printed.
+    /// Redraws the prompt and the line below what was just printed.
     pub(crate) fn redraw(&self) {
         if let Some(Line { prompt, before_cursor, after_cursor }) = &*self.0.borrow() {
-            // The cursor's place is saved and taken again.
+            // `ESC 7` saves the cursor position, and `ESC 8` restores it.
             let prompt = colored_prompt(prompt);
             let mut terminal = io::stdout().lock();
             let _ = write!(terminal, "{prompt}{before_cursor}\x1b7{after_cursor}\x1b8");
@@ -85,13 +85,13 @@ impl Editor {
         editor.set_helper(Some(ShellHelper { client, runtime, pending_input: typed.clone() }));
         let history = std::env::home_dir().map(|home| home.join(HISTORY_FILE));
         if let Some(path) = &history {
-            // There is none the first time.
+            // The file does not exist on the first run.
             let _ = editor.load_history(path);
         }
         Ok(Editor { editor, history, pending_input: typed })
     }
 
-    /// The next line; none at the end.
+    /// Reads the next line. Returns `None` at the end of input.
     pub(crate) fn read(&mut self, prompt: &str) -> Option<String> {
         loop {
             self.pending_input.begin(prompt);
@@ -99,7 +99,7 @@ impl Editor {
             self.pending_input.end();
             match line {
                 Ok(line) => {
-                    // Passwords are not to lie in a file.
+                    // Keep passwords out of the history file.
                     if !line.trim_start().starts_with("addauth") {
                         let _ = self.editor.add_history_entry(&line);
                     }
@@ -111,7 +111,7 @@ impl Editor {
         }
     }
 
-    /// Completes paths of this session from now on.
+    /// Sets the session that is used to complete paths.
     pub(crate) fn set_client(&mut self, client: Option<Client>) {
         if let Some(helper) = self.editor.helper_mut() {
             helper.client = client;
@@ -122,13 +122,13 @@ impl Editor {
 impl Drop for Editor {
     fn drop(&mut self) {
         if let Some(path) = &self.history {
-            // Where the home cannot be written there is no history.
+            // The history is lost if the home directory is not writable.
             let _ = self.editor.save_history(path);
         }
     }
 }
 
-/// What completion knows.
+/// Provides completion and highlighting to `rustyline`.
 #[derive(Helper, Hinter, Validator)]
 struct ShellHelper {
     client: Option<Client>,
@@ -136,7 +136,7 @@ struct ShellHelper {
     pending_input: PendingInput,
 }
 
-/// Green, if the session is served.
+/// Colors the prompt green if the session is connected, and yellow otherwise.
 fn colored_prompt(prompt: &str) -> String {
     let is_connected = prompt.contains("(CONNECTED)");
     let color = if is_connected { Color::Green } else { Color::Yellow };
@@ -148,7 +148,8 @@ impl Highlighter for ShellHelper {
         colored_prompt(prompt).into()
     }
 
-    /// Asked after every key whether colours change; they do not.
+    /// Called after every key, which makes it the place to record the line. Never asks for a
+    /// repaint.
     fn highlight_char(&self, line: &str, position: usize, _: CmdKind) -> bool {
         self.pending_input.update(line, position);
         false
@@ -178,7 +179,7 @@ impl Completer for ShellHelper {
 }
 
 impl ShellHelper {
-    /// All that is where the word ends.
+    /// Returns the completion candidates: the children of the path before the last slash of `word`.
     fn paths(&self, word: &str) -> Vec<String> {
         let Some((parent, _)) = word.rsplit_once('/') else { return Vec::new() };
         let Some(client) = &self.client else { return Vec::new() };

@@ -1,8 +1,10 @@
+//! The errors of shell commands, with the messages and exit codes of Apache's shell.
+
 use std::fmt;
 
 use rookeeper_client::{ErrorCode, PathError, validate_path};
 
-/// Why a command was not carried out, in the words of ZooKeeper's shell.
+/// A failed command. The text matches Apache's shell.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ShellError {
     pub(crate) text: String,
@@ -12,10 +14,10 @@ pub(crate) struct ShellError {
 }
 
 impl ShellError {
-    /// The arguments are invalid.
+    /// The exit code for invalid arguments.
     pub(crate) const USAGE: i32 = 2;
 
-    /// Command not found, as shells have it.
+    /// The exit code for an unknown command, as in POSIX shells.
     pub(crate) const COMMAND_NOT_FOUND: i32 = 127;
 
     pub(crate) fn new(text: impl Into<String>) -> ShellError {
@@ -26,12 +28,12 @@ impl ShellError {
         ShellError { exit_code, ..self }
     }
 
-    /// Somebody has pressed Ctrl-C.
+    /// The error for a command that was interrupted with Ctrl-C.
     pub(crate) fn interrupted() -> ShellError {
         ShellError::new("Interrupted").with_exit_code(130)
     }
 
-    /// A server's refusal of something about a path, or the lack of an answer.
+    /// The error for a request on `path` that was rejected or got no reply.
     pub(crate) fn from_request(
         code: Option<ErrorCode>,
         error: &impl fmt::Display,
@@ -66,7 +68,7 @@ impl ShellError {
     }
 }
 
-/// As the exceptions of ZooKeeper's Java client say it.
+/// Formats an error as the Java client's `KeeperException` does.
 pub(crate) fn keeper_error(code: ErrorCode, path: &str) -> String {
     match path {
         "" => format!("KeeperErrorCode = {}", code.name()),
@@ -74,7 +76,7 @@ pub(crate) fn keeper_error(code: ErrorCode, path: &str) -> String {
     }
 }
 
-/// Sees that something is a path, before anybody is asked about it.
+/// Validates a path before it is sent to the server.
 pub(crate) fn check_path(path: &str) -> Result<&str, ShellError> {
     match validate_path(path) {
         Ok(()) => Ok(path),
@@ -85,7 +87,7 @@ pub(crate) fn check_path(path: &str) -> Result<&str, ShellError> {
     }
 }
 
-/// Turns the errors of the client library into complaints about a path.
+/// Converts an error of the client library into a `ShellError` that names the path.
 pub(crate) trait PathContext<T> {
     fn for_path(self, path: &str) -> Result<T, ShellError>;
 }

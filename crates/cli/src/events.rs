@@ -1,4 +1,4 @@
-//! What comes by itself: printed as ZooKeeper's shell does, between whatever else is said.
+//! Prints watch and session events as they arrive, in the format of Apache's shell.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,7 +8,7 @@ use rookeeper_client::{Client, Event, EventKind, State};
 use crate::editor::PendingInput;
 use tools::print_line;
 
-/// Whether events are printed, and above what.
+/// Prints events if enabled, and then redraws the line being typed.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EventPrinter {
     is_off: Arc<AtomicBool>,
@@ -25,7 +25,7 @@ impl EventPrinter {
         self.is_off.store(!on, Ordering::Relaxed);
     }
 
-    /// Leaves out the `Closed` event from now on.
+    /// Suppresses the `Closed` event from now on.
     pub(crate) fn hide_close(&self) {
         self.hides_close.store(true, Ordering::Relaxed);
     }
@@ -39,10 +39,10 @@ impl EventPrinter {
         }
     }
 
-    /// Prints what the server tells, until the session is over.
+    /// Prints watch events until the session ends.
     pub(crate) async fn print_watch_events(self, client: Client) {
         let mut all = client.notifications();
-        // The session is not to live on for this.
+        // This task must not keep the session alive.
         drop(client);
         while let Some(Event { kind, path, zxid }) = all.next().await {
             let kind = match kind {
@@ -56,7 +56,7 @@ impl EventPrinter {
         }
     }
 
-    /// Prints how the session stands, whenever that changes.
+    /// Prints each change of the session state.
     pub(crate) async fn print_session_events(self, client: Client) {
         let mut status = client.status_watch();
         drop(client);

@@ -71,7 +71,7 @@ impl Invocation {
         self.timeout_ms.map_or(timeout, Duration::from_millis)
     }
 
-    /// True if the greeting and watch events are left out.
+    /// True if the banner and watch events are suppressed.
     pub(crate) fn is_brief(&self) -> bool {
         self.speaks_json || self.command.first().is_some_and(|name| commands::is_extension(name))
     }

@@ -1,8 +1,10 @@
-//! `rookeeper shell`: the commands of ZooKeeper's `zkCli.sh`, with its options, its output and its words, and what its users miss there.
+//! The command-line client. `rookeeper shell` has the commands, options and output of ZooKeeper's
+//! `zkCli.sh`, and additional commands.
 //!
-//! `direct` has the subcommands that run one operation, such as `rookeeper get`.
+//! `direct` has the subcommands that run one operation, such as `rookeeper get`. `recipes` has
+//! those for locks, elections, queues and the other recipes.
 //!
-//! A command is a row of the table in `commands`: its name, its usage, its options, and the function that carries it out.
+//! A shell command is a row of the table in `commands`: its name, usage, options and handler.
 
 mod acl;
 mod commands;

@@ -1,4 +1,5 @@
-//! Znodes that are taken from one place and put into another.
+//! Reads a subtree into memory and writes it elsewhere, for `cp`, `mv`, `diff`, `export` and
+//! `import`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,11 +8,11 @@ use rookeeper_client::{Acl, Client, CreateError, ErrorCode, Id, Node, Perms, Rea
 use crate::error::{PathContext, ShellError, check_path};
 use crate::walk::{Subtree, for_each, progress};
 
-/// What is copied of a znode.
+/// The data, ACL and version of a znode.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct NodeCopy {
     pub(crate) data: Option<Vec<u8>>,
-    /// None if nobody has said: open to all where it is new, and left as it is elsewhere.
+    /// `None` if unspecified: a new znode gets the open ACL, and an existing one keeps its ACL.
     pub(crate) acl: Option<Vec<Acl<'static>>>,
     pub(crate) version: i32,
 }
@@ -29,15 +30,15 @@ impl NodeCopy {
         Ok((stat.ephemeral_owner == 0).then_some(copy))
     }
 
-    /// Whether not everybody may do everything.
+    /// True if an ACL is specified and is not the open ACL.
     pub(crate) fn has_restricted_acl(&self) -> bool {
         self.acl.as_ref().is_some_and(|acl| *acl != [Acl::world(Perms::ALL)])
     }
 
-    /// Sees that it can be written elsewhere.
+    /// Checks that the ACL can be copied.
     ///
     /// # Errors
-    /// When who may use it is not told in full.
+    /// Returns an error if the server masked a digest hash, as it does without ADMIN permission.
     pub(crate) fn check_acl_not_masked(&self, path: &str) -> Result<(), ShellError> {
         let is_masked =
             |entry: &Acl<'_>| entry.id.scheme() == "digest" && entry.id.name().ends_with(":x");
@@ -66,7 +67,7 @@ impl NodeCopy {
         }
         match create.await {
             Err(CreateError::NodeExists) if overwrite => {
-                // Nobody is to read for a moment what is not for him.
+                // Set the ACL first, so that the new data is never readable under the old ACL.
                 if let Some(acl) = acl {
                     client.set_acl(path, acl).await.for_path(path)?;
                 }
@@ -114,14 +115,15 @@ pub(crate) struct Skipped {
     pub(crate) unreadable: usize,
 }
 
-/// All below a znode that lasts, by its path from there; and how many are left out.
+/// Reads a subtree. Returns its znodes by relative path, and the number that were skipped as
+/// ephemeral, unreadable or deleted.
 pub(crate) async fn read_subtree(
     client: &Client,
     root: &str,
 ) -> Result<(BTreeMap<String, NodeCopy>, Skipped), ShellError> {
     let mut paths = Subtree::load(client, check_path(root)?).await?.readable_paths()?;
     if root == "/" {
-        // Each server has its own.
+        // `/zookeeper` belongs to the ensemble and is not copied.
         paths.retain(|path| !path.starts_with("/zookeeper/") && path != "/zookeeper");
     }
     let count = paths.len();
@@ -144,14 +146,14 @@ pub(crate) async fn read_subtree(
     Ok((copies, skipped))
 }
 
-/// The result of [`put`].
+/// The result of [`write_subtree`].
 pub(crate) struct WriteSummary {
     pub(crate) count: usize,
     /// True if the target is `/`, and it kept data or an ACL that differs from the source's.
     pub(crate) root_differs: bool,
 }
 
-/// Creates all of this below a path, parents first and the others at once.
+/// Creates the znodes at `target`, level by level, with concurrent requests within a level.
 pub(crate) async fn write_subtree(
     client: &Client,
     target: &str,
@@ -179,7 +181,8 @@ async fn write_levels(
         all.keys().filter_map(|below| Some(below.rsplit_once('/')?.0.to_owned())).collect();
     let own = own_acl(client).await;
     let mut levels: BTreeMap<usize, Vec<(String, NodeCopy)>> = BTreeMap::new();
-    // Until all is there that is below them, these are for this session alone.
+    // A parent with a restricted ACL is accessible only to this client's identity until its
+    // children are written. These are the ACLs to set afterward.
     let mut deferred_acls: BTreeMap<String, Vec<Acl<'static>>> = BTreeMap::new();
     for (below, mut copy) in all {
         let path = format!("{}{below}", target.trim_end_matches('/'));
@@ -200,7 +203,7 @@ async fn write_levels(
             }
         });
         for (outcome, path) in outcomes.await {
-            // One that was there may have lost its ACL before it refused the data.
+            // An existing znode may have had its ACL replaced before the data write failed.
             if outcome.is_ok() || overwrite {
                 written.insert(path);
             }
@@ -210,7 +213,7 @@ async fn write_levels(
             break;
         }
     }
-    // Whatever has gone wrong below them: those who may use them are not to stay locked out.
+    // Set the final ACLs even after an error, so that their users are not locked out.
     for (path, acl) in deferred_acls.into_iter().rev().filter(|(path, _)| written.contains(path)) {
         let restored = client.set_acl(&path, &acl).await.for_path(&path);
         first_error = first_error.or(restored.err());
@@ -218,7 +221,8 @@ async fn write_levels(
     first_error.map_or(Ok(written.len()), Err)
 }
 
-/// What lets this session do everything, and others nothing. Servers before 3.7 do not say who it is.
+/// Returns an ACL that grants everything to this client's identity only. Returns `None` for servers
+/// before 3.7, which lack `whoAmI`.
 async fn own_acl(client: &Client) -> Option<Vec<Acl<'static>>> {
     let ids = client.who_am_i().await.ok()?;
     let is_authenticated = ids.iter().any(|id| id.scheme() != "ip");

@@ -1,4 +1,4 @@
-//! What commands say: lines for people, or one line of JSON for scripts.
+//! Command output: lines of text, or one line of JSON with `--json`.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -9,7 +9,7 @@ use tools::{escape_field, escape_json, print_line};
 
 use crate::dump;
 
-/// What a command has to say.
+/// The result of a command, as text and as JSON.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct CommandOutput {
     pub(crate) lines: Vec<String>,
@@ -17,17 +17,17 @@ pub(crate) struct CommandOutput {
 }
 
 impl CommandOutput {
-    /// Something that people and scripts are told.
+    /// Output with one line of text.
     pub(crate) fn new(line: impl Into<String>, value: Value) -> CommandOutput {
         CommandOutput { lines: vec![line.into()], value }
     }
 
-    /// Something that people need not be told.
+    /// Output that is printed only in JSON mode.
     pub(crate) fn json_only(value: Value) -> CommandOutput {
         CommandOutput { lines: Vec::new(), value }
     }
 
-    /// One thing after the other.
+    /// Output with one line and one JSON array element per item.
     pub(crate) fn list(all: impl IntoIterator<Item = (String, Value)>) -> CommandOutput {
         let (lines, values) = all.into_iter().unzip();
         CommandOutput { lines, value: Value::Array(values) }
@@ -48,12 +48,12 @@ impl CommandOutput {
         }
     }
 
-    /// With what is known of the znode. People see it if they want to.
+    /// Adds the znode's stat to the JSON, and also to the text if `print_stat` is set.
     pub(crate) fn with_stat(mut self, stat: &Stat, print_stat: bool) -> CommandOutput {
         if print_stat {
             self.lines.push(dump::stat(stat));
         }
-        // Zxids and sessions are beyond what all readers of JSON take for numbers.
+        // Zxids and session ids are strings, because many JSON readers lose precision above 2^53.
         self.value["stat"] = json!({
             "cZxid": format!("0x{:x}", stat.czxid.0),
             "ctime": stat.ctime,

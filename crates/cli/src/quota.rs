@@ -1,4 +1,4 @@
-//! Quotas, as they lie in the tree: `/zookeeper/quota/<path>/zookeeper_limits` and `zookeeper_stats`.
+//! Quota storage: `/zookeeper/quota/<path>/zookeeper_limits` and `zookeeper_stats`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,12 +9,12 @@ pub(crate) const ROOT: &str = "/zookeeper/quota";
 pub(crate) const LIMITS: &str = "zookeeper_limits";
 pub(crate) const STATS: &str = "zookeeper_stats";
 
-/// Where the quota of a path lies.
+/// Returns the path of the znode that holds the quota of `path`.
 pub(crate) fn quota_path_of(path: &str) -> String {
     format!("{ROOT}{path}")
 }
 
-/// Limits, or what is counted against them. -1 is none.
+/// Quota limits or usage, like Java's `StatsTrack`. A value of -1 means unset.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct QuotaValues(BTreeMap<String, i64>);
 
@@ -26,7 +26,7 @@ impl QuotaValues {
     pub(crate) const ALL: [&str; 4] =
         [QuotaValues::COUNT, QuotaValues::BYTES, QuotaValues::COUNT_HARD, QuotaValues::BYTES_HARD];
 
-    /// Reads `count=5,bytes=-1=;byteHardLimit=-1`.
+    /// Parses `count=5,bytes=-1=;byteHardLimit=-1`.
     pub(crate) fn parse(text: &[u8]) -> QuotaValues {
         let text = String::from_utf8_lossy(text);
         let pairs = text.split([',', ';']).filter_map(|pair| {

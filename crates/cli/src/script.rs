@@ -5,7 +5,8 @@ use std::io::{self, BufRead};
 
 use tools::{decode_text, is_utf16};
 
-/// The lines of a script. UTF-8 is read line by line, so that another program can hold a dialogue.
+/// The lines of a script. UTF-8 is read line by line, so that another program can drive the shell
+/// interactively.
 pub(crate) struct Script<R> {
     input: R,
     /// Lines that were read and not yet returned. `None` is a line that is not UTF-8.

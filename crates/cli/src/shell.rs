@@ -1,4 +1,8 @@
-//! The conversation: lines come in, commands are carried out, and the session lives meanwhile.
+//! The shell: reads commands from a terminal, a script or the arguments, and runs them in one
+//! session.
+//!
+//! By default, output and exit codes match Apache's shell, which treats some failures as successes.
+//! In strict mode (`--json` or `--stop-on-error`), every failure sets the exit code.
 
 use std::future::Future;
 use std::io::{self, IsTerminal, Read};
@@ -18,22 +22,22 @@ use crate::script::Script;
 use crate::words;
 use tools::{ClosedOutput, Color, eprint_colored, eprint_line, on_closed_output, print_line};
 
-/// How long a command waits for a server, where it need not wait for longer.
+/// How long a command waits for a connection, unless `--wait-for-connection` is given.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the first prompt waits for a server.
 const FIRST_PROMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A watch that is kept until it is removed.
+/// A watch that the user has set.
 pub(crate) struct ActiveWatch {
     pub(crate) path: String,
-    /// What its removal is called.
+    /// The event type to print when the watch is removed.
     pub(crate) removal_event: &'static str,
-    /// Dropped, the server forgets it.
+    /// Dropping this removes the watch.
     pub(crate) _watch: Watch,
 }
 
-/// All that a command may use.
+/// The shell's state, which every command receives.
 pub(crate) struct Shell {
     runtime: Runtime,
     invocation: Invocation,
@@ -41,12 +45,12 @@ pub(crate) struct Shell {
     pub(crate) version: String,
     pub(crate) event_printer: EventPrinter,
     pub(crate) watches: Vec<ActiveWatch>,
-    /// Who this is: scheme and credentials.
+    /// The schemes and credentials added with `addauth`.
     pub(crate) credentials: Vec<(String, String)>,
-    /// What was typed, by number.
+    /// The command lines so far, indexed by history number.
     pub(crate) history: Vec<String>,
     pub(crate) wants_to_quit: bool,
-    /// Whether somebody sits at a terminal and types.
+    /// True if commands are typed at a terminal.
     is_interactive: bool,
     exit_code: i32,
 }
@@ -93,12 +97,13 @@ impl Shell {
             shell.run_repl();
         } else {
             shell.execute(&command);
-            // As with ZooKeeper's: what is ephemeral lives on until the session expires.
+            // As in Apache's shell, the session is not closed, so its ephemeral znodes remain until
+            // it expires.
         }
         shell.exit_code
     }
 
-    /// Opens a session, and ends the one that there is.
+    /// Closes the current session and opens a new one.
     pub(crate) fn connect(&mut self, servers: &str) -> Result<(), ShellError> {
         self.close();
         let Invocation { may_be_read_only, waits_for_connection, .. } = self.invocation;
@@ -128,22 +133,22 @@ impl Shell {
         Ok(())
     }
 
-    /// Ends the session, if there is one.
+    /// Closes the session, if there is one.
     pub(crate) fn close(&mut self) {
         self.watches.clear();
         if let Some(client) = &self.client {
-            // Somebody may not want to wait for it.
+            // The user may interrupt the wait.
             let _ = self.wait(client.close());
         }
     }
 
-    /// Waits for an answer.
+    /// Blocks until `future` completes.
     ///
     /// # Errors
-    /// When somebody at a terminal does not want to wait any longer.
+    /// Returns an error if the user presses Ctrl-C in an interactive shell.
     pub(crate) fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T, ShellError> {
         if !self.is_interactive {
-            // Whatever interrupts a script ends it.
+            // In a script, SIGINT terminates the process.
             return Ok(self.runtime.block_on(future));
         }
         self.runtime.block_on(async {
@@ -154,7 +159,7 @@ impl Shell {
         })
     }
 
-    /// A session at other servers beside this one, and of the same person.
+    /// Opens an additional session on `servers`, with the same credentials.
     pub(crate) fn connect_secondary(&self, servers: &str) -> Result<Client, ShellError> {
         let _entered = self.runtime.enter();
         let connect = self.invocation.connection.connect_to(servers);
@@ -169,12 +174,12 @@ impl Shell {
         Ok(client)
     }
 
-    /// Says what a command has found out or done.
+    /// Prints a command's result, as text or JSON.
     pub(crate) fn print_output(&self, answer: CommandOutput) {
         answer.print(self.invocation.speaks_json);
     }
 
-    /// Says something that is no answer.
+    /// Prints a notice on stdout, or on stderr in JSON mode.
     pub(crate) fn print_notice(&self, line: &str) {
         if self.invocation.speaks_json { eprint_line(line) } else { print_line(line) }
     }
@@ -217,14 +222,15 @@ impl Shell {
         read.map_err(|error| ShellError::new(format!("{name}: {error}")))
     }
 
-    /// Says what only people want to hear.
+    /// Prints a line of the startup banner, unless the banner is suppressed.
     fn print_banner(&self, line: &str) {
         if !self.invocation.is_brief() {
             print_line(line);
         }
     }
 
-    /// What keeps every command from success: no server serves it, or the path that stands for the root is not there.
+    /// Looks for an underlying cause of a failed command: an oversized reply, no connection,
+    /// rejected credentials or a missing chroot.
     fn diagnose_failure(&self) -> Option<String> {
         let client = self.client.as_ref()?;
         if let Some(trouble) =
@@ -240,10 +246,10 @@ impl Shell {
         lacks_root.then(|| format!("/{root} is not there, and so is nothing below it"))
     }
 
-    /// The session.
+    /// Returns the client of the current session.
     ///
     /// # Errors
-    /// When it is over.
+    /// Returns an error if there is no session, or it has ended.
     pub(crate) fn client(&self) -> Result<Client, ShellError> {
         let client = self.client.clone().filter(|client| !client.status().state.is_terminal());
         client.ok_or_else(|| ShellError::new("Not connected"))
@@ -265,7 +271,7 @@ impl Shell {
             return self.run_script();
         };
         self.print_banner("JLine support is enabled");
-        // So that the prompt need not say that it is still connecting.
+        // Wait briefly, so that the first prompt does not show CONNECTING.
         if let Some(client) = self.client.clone() {
             let connected = async { client.status_watch().wait_for(|it| it.connections > 0).await };
             let _ =
@@ -285,7 +291,8 @@ impl Shell {
             match script.next() {
                 Some(Ok(line)) => self.execute_line(&line),
                 Some(Err(text)) => self.fail(&ShellError::new(text)),
-                // Apache's shell prints the `Closed` event after `quit`, but not at the end of input.
+                // Apache's shell prints the `Closed` event after `quit`, but not at the end of
+                // input.
                 None => {
                     self.event_printer.hide_close();
                     break;
@@ -310,7 +317,7 @@ impl Shell {
         format!("[zk: {}({state}) {}] ", self.servers(), self.history.len())
     }
 
-    /// Carries out a line that was typed.
+    /// Adds a line to the history and executes it. Skips blank lines and comments.
     fn execute_line(&mut self, line: &str) {
         let words = words::split(line);
         if words.is_empty() || line.trim_start().starts_with('#') {
@@ -340,7 +347,8 @@ impl Shell {
     }
 }
 
-/// Reports at once why there is no session. The client keeps trying, since a server may be starting.
+/// Reports at once why there is no session. The client keeps trying, since a server may be
+/// starting.
 async fn report_connect_problem(client: Client, servers: Vec<Server>, event_printer: EventPrinter) {
     if let Some(ConnectProblem::Unreachable(reason) | ConnectProblem::NoSession(reason)) =
         diagnose_connection(&client, &servers).await

@@ -1,4 +1,4 @@
-//! Going through everything below a znode, with many requests under way at once.
+//! Subtree traversal and bulk operations, with pipelined requests.
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -9,7 +9,7 @@ use tools::Progress;
 
 use crate::error::{PathContext, ShellError};
 
-/// Requests under way at once.
+/// The maximum number of requests in flight.
 const IN_FLIGHT_MAX: usize = 64;
 
 /// The number of deletes in one multi, unless the user chooses another.
@@ -51,7 +51,8 @@ pub(crate) async fn delete_all(
     Ok(())
 }
 
-/// Asks for each of these, and returns the answers in their order.
+/// Runs `request` on each item, up to `IN_FLIGHT_MAX` at a time. Returns the results in input
+/// order.
 pub(crate) async fn for_each<I, T, F>(
     progress: &mut Progress,
     all: Vec<I>,
@@ -78,25 +79,26 @@ where
     results.into_iter().flatten().collect()
 }
 
-/// What is below a znode.
+/// The child lists of the znodes in a subtree.
 pub(crate) struct Subtree {
     root: String,
     children: HashMap<String, Result<Vec<String>, ReadError>>,
 }
 
 impl Subtree {
-    /// Lists everything. One that has gone meanwhile has no children.
+    /// Lists the whole subtree. A znode that is deleted meanwhile appears to have no children.
     ///
     /// # Errors
-    /// When there is no such znode.
+    /// Returns an error if the root does not exist or cannot be checked.
     pub(crate) async fn load(client: &Client, root: &str) -> Result<Subtree, ShellError> {
         Subtree::load_to_depth(client, root, usize::MAX).await
     }
 
-    /// Lists `depth` levels below the root. The znodes of the last level appear to have no children.
+    /// Lists `depth` levels below the root. The znodes of the last level appear to have no
+    /// children.
     ///
     /// # Errors
-    /// When there is no such znode.
+    /// Returns an error if the root does not exist or cannot be checked.
     pub(crate) async fn load_to_depth(
         client: &Client,
         root: &str,
@@ -130,10 +132,10 @@ impl Subtree {
         Ok(Subtree { root: root.to_owned(), children })
     }
 
-    /// The paths of a znode's children, in their order.
+    /// Returns the sorted paths of a znode's children.
     ///
     /// # Errors
-    /// When it could not be read.
+    /// Returns the error that occurred when the znode was listed.
     pub(crate) fn children(&self, path: &str) -> Result<&[String], ShellError> {
         match self.children.get(path) {
             Some(Ok(children)) => Ok(children),
@@ -142,10 +144,11 @@ impl Subtree {
         }
     }
 
-    /// Shows the root, its children, and then what is below each of them in the same way.
+    /// Visits the root, then all its children, and then the descendants of each child in the same
+    /// way.
     ///
     /// # Errors
-    /// At the first that could not be read; what comes before is shown.
+    /// Stops with an error at the first znode that could not be listed.
     pub(crate) fn visit(&self, mut visit: impl FnMut(&str)) -> Result<(), ShellError> {
         visit(&self.root);
         let mut next = vec![self.root.as_str()];
@@ -157,20 +160,21 @@ impl Subtree {
         Ok(())
     }
 
-    /// All paths, parents before their children.
+    /// Returns all paths, parents before their children.
     ///
     /// # Errors
-    /// When some could not be read.
+    /// Returns an error if a znode could not be listed.
     pub(crate) fn paths(&self) -> Result<Vec<String>, ShellError> {
         let mut paths = Vec::with_capacity(self.children.len());
         self.visit(|path| paths.push(path.to_owned()))?;
         Ok(paths)
     }
 
-    /// The same without those that are below what may not be read.
+    /// Returns all paths, parents first, except those below a znode that the ACL does not allow to
+    /// list.
     ///
     /// # Errors
-    /// When some could not be read for another reason.
+    /// Returns an error if a znode could not be listed for another reason.
     pub(crate) fn readable_paths(&self) -> Result<Vec<String>, ShellError> {
         let mut paths = vec![self.root.clone()];
         let mut next = 0;

@@ -1,5 +1,7 @@
-/// Takes a line apart as ZooKeeper's shell does: at spaces, but for what stands in quotes of either kind. A quote within a word is a
-/// part of it; one that nothing closes is left out.
+//! Splits a command line into words.
+
+/// Splits a line at whitespace, as Apache's shell does. Single or double quotes group words. A
+/// quote inside a word is literal, and an unclosed opening quote is dropped.
 pub(crate) fn split(line: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut rest = line.trim_ascii();

@@ -1,4 +1,6 @@
-//! Settings that are published in one place and followed in many: `cargo run --example configuration localhost:2181`.
+//! Publishes a setting and watches it from another session.
+//!
+//! Run with `cargo run --example configuration localhost:2181`.
 
 use std::error::Error;
 
@@ -6,11 +8,11 @@ use rookeeper_client::{Client, CreateError};
 
 const SETTINGS: &str = "/settings";
 
-/// Prints each state of the settings, up to the last one.
+/// Prints each observed value of the setting until it equals `last`.
 async fn follow(client: Client, last: &str) -> Result<Vec<String>, Box<dyn Error + Send + Sync>> {
     let mut seen = Vec::new();
     loop {
-        // Reading and watching are one step: what changes afterwards is told.
+        // The read and the watch are atomic, so no later change is missed.
         let (settings, mut change) = client.get_and_watch(SETTINGS).await?;
         let text = String::from_utf8_lossy(&settings.data).into_owned();
         println!("version {}: {text}", settings.stat.version);
@@ -18,12 +20,12 @@ async fn follow(client: Client, last: &str) -> Result<Vec<String>, Box<dyn Error
         if seen.last().is_some_and(|text| text == last) {
             return Ok(seen);
         }
-        // States that follow each other quickly may be skipped, the newest never is.
+        // Intermediate values may be skipped, but the latest one is always read.
         change.next().await.ok_or("the session is over")?;
     }
 }
 
-/// The example, with servers of your own; what it has seen in the end.
+/// Runs the example against `servers` and returns the observed values.
 pub async fn run(servers: &str) -> Result<Vec<String>, Box<dyn Error + Send + Sync>> {
     let publisher = Client::connect(servers).await?;
     match publisher.create(SETTINGS, b"colour=blue").await {

@@ -1,7 +1,9 @@
-//! A lock made by hand, to see how it works: `cargo run --example lock localhost:2181`.
+//! Implements a distributed lock with the plain client.
 //!
-//! Whoever wants the lock creates a numbered znode that goes with its session. The lowest number has the lock; each of the others watches the
-//! one before its own, so that one release wakes one waiter.
+//! Each contender creates an ephemeral sequential znode. The lowest sequence number holds the lock.
+//! Every other contender watches its predecessor, so a release wakes only one waiter.
+//!
+//! Run with `cargo run --example lock localhost:2181`.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -11,9 +13,9 @@ use rookeeper_client::{Client, CreateError};
 
 const LOCK: &str = "/lock";
 
-/// Waits until the lock is held, and returns the znode that holds it.
+/// Waits for the lock and returns the path of the lock znode.
 async fn acquire(client: &Client) -> Result<String, Box<dyn Error + Send + Sync>> {
-    // Protected: if the connection breaks just now, there is still one such znode, and we know which.
+    // A protected create makes exactly one znode, even if the connection is lost meanwhile.
     let path = format!("{LOCK}/n-");
     let mine = client.create(&path, b"").ephemeral().sequential().protected().await?.path;
     let number = |name: &str| name.rsplit('-').next().unwrap_or_default().to_owned();
@@ -29,14 +31,14 @@ async fn acquire(client: &Client) -> Result<String, Box<dyn Error + Send + Sync>
     }
 }
 
-/// The example, with servers of your own; what it has seen in the end.
+/// Runs the example against `servers` and returns the number of lock acquisitions.
 pub async fn run(servers: &str) -> Result<usize, Box<dyn Error + Send + Sync>> {
     let client = Client::connect(servers).await?;
     match client.create(LOCK, b"").await {
         Ok(_) | Err(CreateError::NodeExists) => {}
         Err(error) => return Err(error.into()),
     }
-    // Each holder finds the counter as the one before has left it.
+    // `inside` counts concurrent holders, which checks mutual exclusion.
     let (inside, turns) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
     let mut workers = Vec::new();
     for worker in 0..5 {

@@ -1,4 +1,6 @@
-//! Servers that come and go, and clients that know which are there: `cargo run --example servers localhost:2181`.
+//! Tracks a changing set of servers with ephemeral znodes.
+//!
+//! Run with `cargo run --example servers localhost:2181`.
 
 use std::error::Error;
 
@@ -7,7 +9,7 @@ use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 const SERVERS: &str = "/servers";
 
-/// A server says where it is, for as long as its session lives.
+/// Registers `address` for the lifetime of the returned client's session.
 async fn register(servers: &str, address: &str) -> Result<Client, Box<dyn Error + Send + Sync>> {
     let client = Client::connect(servers).await?;
     let path = format!("{SERVERS}/server-");
@@ -15,7 +17,7 @@ async fn register(servers: &str, address: &str) -> Result<Client, Box<dyn Error 
     Ok(client)
 }
 
-/// Tells who is there, now and after each change.
+/// Sends the list of registered addresses, now and after each change.
 async fn follow(
     client: Client,
     updates: Sender<Vec<String>>,
@@ -24,7 +26,7 @@ async fn follow(
         let (children, mut change) = client.children_and_watch(SERVERS).await?;
         let mut addresses = Vec::new();
         for name in children.names {
-            // One may have gone since.
+            // The znode may have been deleted since the listing.
             if let Ok(node) = client.get(&format!("{SERVERS}/{name}")).await {
                 addresses.push(String::from_utf8_lossy(&node.data).into_owned());
             }
@@ -37,7 +39,7 @@ async fn follow(
     }
 }
 
-/// Waits until so many are there.
+/// Waits until exactly `count` servers are registered.
 async fn wait_for(count: usize, states: &mut Receiver<Vec<String>>) -> Vec<String> {
     while let Some(addresses) = states.recv().await {
         println!("there are now {addresses:?}");
@@ -48,7 +50,7 @@ async fn wait_for(count: usize, states: &mut Receiver<Vec<String>>) -> Vec<Strin
     Vec::new()
 }
 
-/// The example, with servers of your own; what it has seen in the end.
+/// Runs the example against `servers` and returns the addresses that were registered.
 pub async fn run(servers: &str) -> Result<Vec<String>, Box<dyn Error + Send + Sync>> {
     let client = Client::connect(servers).await?;
     match client.create(SERVERS, b"").await {

@@ -1,3 +1,5 @@
+//! Parsing of connect strings.
+
 use std::fmt;
 
 use session::Chroot;
@@ -5,10 +7,10 @@ use wire::path::PathError;
 
 const DEFAULT_PORT: u16 = 2181;
 
-/// Where a server is to be found. The name is looked up anew at each attempt to connect.
+/// The address of a server. The host name is resolved again for each connection attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Server {
-    /// A name or an address.
+    /// The host name or IP address.
     pub host: String,
     /// The client port.
     pub port: u16,
@@ -23,27 +25,27 @@ impl fmt::Display for Server {
     }
 }
 
-/// Why a connect string is none.
+/// An error from parsing a connect string.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum AddressError {
-    /// No host stands where one should.
+    /// A host is missing.
     #[error("a host is missing: host:port,host:port/path is wanted")]
     NoHost,
-    /// What stands behind the colon is no port.
+    /// The text after the colon is not a valid port.
     #[error("{0:?} is no port")]
     Port(String),
-    /// What stands behind the servers is no path.
+    /// The chroot suffix is not a valid path.
     #[error("{path:?} is no path: {reason}")]
     Path {
-        /// It.
+        /// The invalid path.
         path: String,
-        /// What is wrong with it.
+        /// Why the path is invalid.
         reason: PathError,
     },
 }
 
-/// Reads `host:port,host:port/path`. Addresses of IPv6 stand in brackets if a port follows.
+/// Parses `host:port,host:port/chroot`. An IPv6 address needs brackets if a port follows.
 pub(crate) fn parse(text: &str) -> Result<(Vec<Server>, Chroot), AddressError> {
     let (servers, path) = text.split_at(text.find('/').unwrap_or(text.len()));
     let chroot = match path {
@@ -51,7 +53,7 @@ pub(crate) fn parse(text: &str) -> Result<(Vec<Server>, Chroot), AddressError> {
         path => Chroot::new(path)
             .map_err(|reason| AddressError::Path { path: path.to_owned(), reason })?,
     };
-    // As with Java's client, a comma too many does no harm.
+    // Like the Java client, ignore empty entries.
     let servers = servers.split(',').map(str::trim).filter(|server| !server.is_empty());
     let servers: Vec<Server> = servers.map(parse_server).collect::<Result<_, _>>()?;
     if servers.is_empty() { Err(AddressError::NoHost) } else { Ok((servers, chroot)) }
@@ -61,7 +63,7 @@ fn parse_server(text: &str) -> Result<Server, AddressError> {
     let (host, port) = match text.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
         Some((host, "")) => (host, None),
         Some((host, rest)) => (host, Some(rest.strip_prefix(':').unwrap_or(rest))),
-        // More than one colon: an address of IPv6 alone.
+        // More than one colon: an IPv6 address without a port.
         None if text.matches(':').count() > 1 => (text, None),
         None => text.split_once(':').map_or((text, None), |(host, port)| (host, Some(port))),
     };

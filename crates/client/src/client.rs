@@ -1,3 +1,5 @@
+//! The `Client` handle: session status, authentication and the common request path.
+
 use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
@@ -13,7 +15,10 @@ use crate::runtime::Runtime;
 use crate::shared::{Response, Shared, unlock_and_wake};
 use crate::status::{State, Status, StatusWatch};
 
-/// A session with ZooKeeper. Clones are the same session; it ends with the last of them, and with the last [`Watch`](crate::Watch).
+/// A handle to a ZooKeeper session.
+///
+/// Cloning is cheap, and clones share the session. The session is closed when the last clone and
+/// the last [`Watch`](crate::Watch) are dropped.
 #[derive(Clone)]
 pub struct Client(Arc<Handle>);
 
@@ -32,9 +37,12 @@ impl fmt::Debug for Client {
 }
 
 impl Client {
-    /// A session with one of these servers: `host:port,host:port`, and perhaps the path of the part of the tree that the client is to take for
-    /// the whole.
+    /// Returns a builder for a new session. Await it to connect.
     ///
+    /// `servers` is a ZooKeeper connect string: `host:port,host:port`, optionally followed by a
+    /// chroot path that all other paths are relative to. The default port is 2181.
+    ///
+    /// # Examples
     /// ```no_run
     /// # async fn example() -> Result<(), rookeeper_client::ConnectError> {
     /// let client = rookeeper_client::Client::connect("localhost:2181/my/application").await?;
@@ -52,28 +60,31 @@ impl Client {
         &self.0.0
     }
 
-    /// How the session stands.
+    /// Returns the current status of the session.
     #[must_use]
     pub fn status(&self) -> Status {
         *self.shared().status.borrow()
     }
 
-    /// While no server serves the session: which was asked last, and why it does not.
+    /// Returns the server that failed last and the reason, or `None` while connected.
     #[must_use]
     pub fn last_connect_error(&self) -> Option<String> {
         let is_connected = matches!(self.status().state, State::Connected | State::ReadOnly);
         self.shared().core().last_connect_error.clone().filter(|_| !is_connected)
     }
 
-    /// The longest response that is taken, in bytes ([`Connect::response_bytes_max`](crate::Connect::response_bytes_max)).
+    /// Returns the size limit of a reply in bytes. See
+    /// [`ClientBuilder::response_bytes_max`](crate::ClientBuilder::response_bytes_max).
     #[must_use]
     pub fn response_bytes_max(&self) -> u32 {
         self.shared().core().session.limits().frame_bytes_max
     }
 
     /// Returns and clears the path, size and limit of the last reply that caused
-    /// [`Failure::TooLong`]. Such a reply also closes the connection, so other requests in flight
-    /// fail with [`Failure::ConnectionLost`].
+    /// [`RequestError::TooLong`].
+    ///
+    /// Such a reply also closes the connection, so other requests in flight fail with
+    /// [`RequestError::ConnectionLost`].
     #[must_use]
     pub fn take_oversized_reply(&self) -> Option<OversizedReply> {
         let mut reply = self.shared().core().session.take_oversized_reply()?;
@@ -81,28 +92,33 @@ impl Client {
         Some(reply)
     }
 
-    /// The newest transaction that any answer has shown to this session. It never sees an older state, at whatever server.
+    /// Returns the highest zxid that this session has seen in a reply.
+    ///
+    /// The session never observes an older state, even after it moves to another server.
     #[must_use]
     pub fn last_zxid(&self) -> Zxid {
         self.shared().core().session.zxid()
     }
 
-    /// Where this client's connections, time, tasks and chance come from: what is built on it takes them from there as well.
+    /// Returns the runtime that provides this client's connections, time, tasks and randomness.
+    ///
+    /// Code built on the client should use it too, so that it also runs under simulation.
     #[must_use]
     pub fn runtime(&self) -> &Arc<dyn Runtime> {
         &self.shared().runtime
     }
 
-    /// Follows how the session stands.
+    /// Subscribes to changes of the session status.
     ///
+    /// # Examples
     /// ```no_run
     /// # use rookeeper_client::{Client, State};
     /// # async fn example(client: Client) {
     /// let mut status = client.status_watch();
     /// while let Some(status) = status.changed().await {
     ///     match status.state {
-    ///         State::Suspended => println!("not served: stop what others must not do at the same time"),
-    ///         State::Lost | State::Expired => println!("others may have taken over"),
+    ///         State::Suspended => println!("disconnected: pause exclusive work"),
+    ///         State::Lost | State::Expired => println!("locks may have been lost"),
     ///         state => println!("{state:?}"),
     ///     }
     /// }
@@ -113,9 +129,12 @@ impl Client {
         StatusWatch::new(self.shared().status.subscribe())
     }
 
-    /// Ends the session, for all clones, and waits until the server has done so: its ephemeral znodes are gone then. Without a connection at this moment nobody is told, and they go when
-    /// the session expires.
+    /// Closes the session for all clones and waits for the server to confirm.
     ///
+    /// The session's ephemeral znodes are then deleted. If the client is disconnected, it does not
+    /// notify a server, and they remain until the session expires.
+    ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) {
     /// client.close().await;
@@ -126,9 +145,12 @@ impl Client {
         self.status_watch().wait_for(|status| status.state.is_terminal()).await;
     }
 
-    /// Proves to be somebody else as well, to this server and to all later ones. Requests that are made from now on may rely on it. If the server does not believe
-    /// it, the session is over ([`State::AuthFailed`]).
+    /// Adds credentials to the session, like `addAuthInfo` in the Java client.
     ///
+    /// They apply to all later requests and are sent again after each reconnect. If the server
+    /// rejects them, the session ends in [`State::AuthFailed`].
+    ///
+    /// # Examples
     /// ```no_run
     /// # fn example(client: rookeeper_client::Client) {
     /// client.authenticate("digest", b"user:password");
@@ -141,11 +163,11 @@ impl Client {
         unlock_and_wake(core);
     }
 
-    /// Waits for the first answer.
+    /// Waits for the first reply from a server.
     pub(crate) async fn wait_until_connected(&self, timeout: Duration) -> Result<(), RequestError> {
         let start = self.shared().runtime.now();
         loop {
-            // Anything would do.
+            // Any request would do.
             match self
                 .call::<RequestError>(OpCode::Sync, encode(&PathRequest { path: "/".into() }))
                 .await
@@ -161,14 +183,14 @@ impl Client {
         }
     }
 
-    /// What servers call this path.
+    /// Validates `path` and prepends the chroot.
     pub(crate) fn server_path<'p>(&self, path: &'p str) -> Result<Cow<'p, str>, RequestError> {
         let invalid = |reason| RequestError::InvalidPath { path: path.to_owned(), reason };
         path::validate(path).map_err(invalid)?;
         Ok(self.shared().chroot.to_server(path))
     }
 
-    /// The answer to a request that leaves no watch.
+    /// Sends a request that sets no watch, and waits for the response.
     pub(crate) async fn call<E: From<RequestError> + From<Refusal>>(
         &self,
         op: OpCode,
@@ -180,12 +202,12 @@ impl Client {
     }
 }
 
-/// The answer, if it is not a refusal.
+/// Turns a response with an error code into an error.
 pub(crate) fn check_status<E: From<Refusal>>(response: Response) -> Result<Response, E> {
     if response.err == 0 { Ok(response) } else { Err(Refusal(response.err).into()) }
 }
 
-/// A record as the body of a request.
+/// Encodes a record as a request body.
 pub(crate) fn encode<'a>(record: &impl Record<'a>) -> Vec<u8> {
     let mut body = Vec::new();
     record.write(&mut body);

@@ -1,3 +1,5 @@
+//! Session options and the initial connection.
+
 use std::future::IntoFuture;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,24 +18,24 @@ use crate::shared::Shared;
 /// buffer grows only with the bytes received, so a high limit costs no memory.
 const RESPONSE_BYTES_MAX: u32 = 256 << 20;
 
-/// Why there is no session.
+/// An error from establishing a session.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConnectError {
-    /// The connect string is none.
+    /// The connect string is invalid.
     #[error(transparent)]
     Address(#[from] AddressError),
-    /// No server gave a session in time.
+    /// No server granted a session within the connect timeout.
     #[error("no server of {servers} gives a session within {} s{}", .patience.as_secs_f32(), format_last_error(.trouble.as_ref()))]
     Unreachable {
         /// The connect string.
         servers: String,
-        /// How long was waited.
+        /// The connect timeout that elapsed.
         patience: Duration,
-        /// Which server was asked last, and why it gives none.
+        /// The server that failed last, and the reason.
         trouble: Option<String>,
     },
-    /// The session ended before it was used.
+    /// The session ended before its first request completed.
     #[error(transparent)]
     SessionOver(#[from] SessionEnd),
 }
@@ -42,8 +44,9 @@ fn format_last_error(trouble: Option<&String>) -> String {
     trouble.map_or_else(String::new, |trouble| format!("; {trouble}"))
 }
 
-/// How a session is to be; awaited, it becomes a [`Client`].
+/// A builder for a [`Client`], created by `Client::connect`. Await it to connect.
 ///
+/// # Examples
 /// ```no_run
 /// # use std::time::Duration;
 /// # async fn example() -> Result<(), rookeeper_client::ConnectError> {
@@ -80,26 +83,31 @@ impl ClientBuilder {
         }
     }
 
-    /// After so long without a word the servers end the session; 30 s if this is not said. They have bounds of their own, by default 4 and
-    /// 40 s.
+    /// Sets the session timeout to request. The default is 30 seconds.
+    ///
+    /// The ensemble expires a session that sends nothing for this long. Servers clamp the value, by
+    /// default to between 4 and 40 seconds.
     pub fn session_timeout(mut self, timeout: Duration) -> ClientBuilder {
         self.session_timeout = timeout;
         self
     }
 
-    /// How long a request may wait for a server, the first of all included; 15 s if this is not said.
+    /// Sets how long to wait for a server. The default is 15 seconds.
+    ///
+    /// The timeout applies to the initial connection, and to each request made while disconnected.
     pub fn connect_timeout(mut self, timeout: Duration) -> ClientBuilder {
         self.connect_timeout = timeout;
         self
     }
 
-    /// How many requests may be without an answer; others wait. 10,000 if this is not said.
+    /// Sets the maximum number of requests in flight. Further requests wait. The default is 10,000.
     pub fn requests_max(mut self, count: usize) -> ClientBuilder {
         self.requests_max = count.max(1);
         self
     }
 
-    /// Takes servers as well that have lost the others, and show only what they have (`readonlymode.enabled`).
+    /// Also accepts servers in read-only mode (`readonlymode.enabled`), which have lost quorum and
+    /// may serve stale data.
     pub fn allow_read_only(mut self) -> ClientBuilder {
         self.allow_read_only = true;
         self
@@ -112,36 +120,38 @@ impl ClientBuilder {
         self
     }
 
-    /// Proves to be somebody, to each server anew; `user:password` for the scheme `digest`.
+    /// Adds credentials, which are sent on every connection. For the `digest` scheme they have the
+    /// form `user:password`.
     pub fn credentials(mut self, scheme: &str, credentials: &[u8]) -> ClientBuilder {
         self.credentials.push((scheme.to_owned(), credentials.to_owned()));
         self
     }
 
-    /// Has connections, time, tasks and chance come from there instead of tokio.
+    /// Replaces Tokio as the source of connections, time, tasks and randomness.
     pub fn runtime(mut self, runtime: Arc<dyn Runtime>) -> ClientBuilder {
         self.runtime = runtime;
         self
     }
 
-    /// The servers that the connect string names.
+    /// Returns the servers in the connect string.
     ///
     /// # Errors
-    /// When the connect string is invalid.
+    /// Returns an error if the connect string is invalid.
     pub fn servers(&self) -> Result<Vec<Server>, AddressError> {
         address::parse(&self.servers).map(|(servers, _)| servers)
     }
 
-    /// The client, without waiting for a server.
+    /// Returns the client immediately and connects in the background.
     ///
     /// # Errors
-    /// When the connect string is none.
+    /// Returns an error if the connect string is invalid.
     pub fn start(self) -> Result<Client, AddressError> {
         let (servers, chroot) = address::parse(&self.servers)?;
         let settings = Settings {
             servers: servers.len(),
             timeout_ms: i32::try_from(self.session_timeout.as_millis()).unwrap_or(i32::MAX),
-            // The client counts them itself, and lets others wait.
+            // The client enforces the limit with a semaphore, so that callers wait instead of
+            // failing.
             requests_max: usize::MAX,
             connect_timeout_ms: i64::try_from(self.connect_timeout.as_millis()).unwrap_or(i64::MAX),
             may_be_read_only: self.allow_read_only,

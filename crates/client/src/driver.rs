@@ -1,4 +1,7 @@
-//! The one task of a client: it opens connections, sends what the session has to say, hands it what comes, and tells it the time.
+//! The client's I/O task, which is the shell around the sans-IO `Session`.
+//!
+//! It opens connections, writes the session's output, and feeds it received bytes and timeouts.
+//! Each client has one driver and at most one session connection.
 
 use std::fmt;
 use std::future::Future;
@@ -14,11 +17,12 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use crate::runtime::{BoxFuture, Transport};
 use crate::shared::{Command, Shared};
 
-/// Read at once, in bytes: few when little comes, so that idle clients are small.
+/// Bounds of the read buffer. It grows under load and shrinks when idle, to keep idle clients
+/// small.
 const READ_BYTES_MIN: usize = 4 << 10;
 const READ_BYTES_MAX: usize = 256 << 10;
 
-/// How long a server may take to say whether it has a leader.
+/// Timeout of an `isro` probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 enum Link {
@@ -27,19 +31,19 @@ enum Link {
     Open(Box<dyn Transport>),
 }
 
-/// Members without a leader do so, and servers that have too many clients.
+/// A server closes new connections when it has no leader or too many clients.
 const CLOSED_BY_SERVER: &str = "it hangs up";
 
 pub(crate) struct Driver {
     shared: Arc<Shared>,
     link: Link,
-    /// The server at the link's other end.
+    /// Index of the server that `link` connects to.
     server: usize,
-    /// What is to be sent, and how much of it was.
+    /// Bytes to send, of which the first `sent` are already written.
     output: Vec<u8>,
     sent: usize,
     input: Vec<u8>,
-    /// When the session is to be told the time, in milliseconds.
+    /// The timer for the session's next timeout, with its deadline in milliseconds.
     timer: Option<(i64, BoxFuture<'static, ()>)>,
     commands: Vec<Command>,
 }
@@ -80,7 +84,7 @@ impl Driver {
         self.sent = 0;
     }
 
-    /// Does what can be done without waiting. Whether the session heard of anything.
+    /// Performs the I/O that is ready. Returns true if the session received an input.
     fn poll_io(&mut self, cx: &mut Context<'_>) -> bool {
         match &mut self.link {
             Link::None => false,
@@ -145,12 +149,12 @@ impl Driver {
         }
     }
 
-    /// Whether it is time.
+    /// Polls the timer for `due_ms`. Returns true if it fired.
     fn poll_timer(&mut self, cx: &mut Context<'_>, due_ms: i64) -> bool {
-        // One that rings too early does no harm, and spares making another for each request.
+        // Firing early is harmless, and keeping the timer avoids creating one per request.
         if self.timer.as_ref().is_none_or(|(set_ms, _)| *set_ms > due_ms) {
             let wait_ms = u64::try_from(due_ms - self.shared.now_ms()).unwrap_or(0);
-            // The clock is read in whole milliseconds.
+            // Round up, because the clock is truncated to milliseconds.
             let wait = Duration::from_millis(wait_ms + 1);
             self.timer = Some((due_ms, self.shared.runtime.sleep(wait)));
         }
@@ -164,7 +168,8 @@ impl Driver {
 }
 
 impl Drop for Driver {
-    /// It has done its work, or its runtime has ended: then nobody else may wait for what it would have brought.
+    /// Closes the session and fails all pending requests. If the runtime shut down, they would
+    /// otherwise wait forever.
     fn drop(&mut self) {
         self.shared.handle_input(Input::Closed);
         self.shared.handle_input(Input::Disconnected);
@@ -192,7 +197,7 @@ impl Future for Driver {
     }
 }
 
-/// Asks a server whether it has a leader, and tells the session if it does.
+/// Sends `isro` to a server, and notifies the session if the server accepts writes.
 async fn probe(shared: Arc<Shared>, server: usize) {
     tokio::select! {
         biased;

@@ -3,59 +3,62 @@
 use wire::path::PathError;
 use wire::{DecodeError, ErrorCode};
 
-/// How a session has ended.
+/// The reason why a session ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SessionEnd {
-    /// The servers did not hear it for its whole timeout.
+    /// The ensemble received nothing from the client for a whole session timeout.
     #[error("the session has expired")]
     Expired,
-    /// The server did not believe who it said it was.
+    /// The server rejected the credentials.
     #[error("the credentials were refused")]
     AuthFailed,
-    /// It was closed here.
+    /// The client closed the session.
     #[error("the client is closed")]
     Closed,
 }
 
-/// Why any request may fail.
+/// An error that any request can return.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RequestError {
-    /// It was sent, and the connection was lost before an answer came: it was carried out, or will be, or never.
+    /// The connection was lost after the request was sent. The request may have been applied, may
+    /// still be applied, or may never be.
     #[error("the connection was lost, and nobody knows whether the request was carried out")]
     ConnectionLost,
-    /// The server has answered with more than [`response_bytes_max`](crate::Connect::response_bytes_max) allows. Nobody knows whether it has carried the request
-    /// out, and asking again gives the same. [`Client::take_oversized_reply`](crate::Client::take_oversized_reply) has the details.
+    /// The reply exceeded [`response_bytes_max`](crate::ClientBuilder::response_bytes_max). The
+    /// outcome of the request is unknown, and a retry fails in the same way.
+    /// [`Client::take_oversized_reply`](crate::Client::take_oversized_reply) has the details.
     #[error("the reply exceeds the client's size limit (response_bytes_max)")]
     TooLong,
-    /// No server served the session for as long as requests wait; it was not carried out.
+    /// No server was available within the connect timeout. The request was not sent.
     #[error("no server could be reached in time")]
     Unreachable,
-    /// The session is over; it was not carried out.
+    /// The session has ended. The request was not applied.
     #[error(transparent)]
     SessionOver(#[from] SessionEnd),
-    /// It was not sent: what it names is no path.
+    /// The path is invalid. The request was not sent.
     #[error("{path:?} is no path: {reason}")]
     InvalidPath {
-        /// What was named.
+        /// The invalid path.
         path: String,
-        /// What is wrong with it.
+        /// Why the path is invalid.
         reason: PathError,
     },
-    /// The server has refused it, in a way that this kind of request does not tell apart.
+    /// The server rejected the request with an error code that has no variant of its own in the
+    /// operation's error type.
     #[error("the server refuses it: {}", .0.name())]
     Refused(ErrorCode),
-    /// The server has refused it with a number that nobody knows.
+    /// The server rejected the request with an unknown error code.
     #[error("the server refuses it with the unknown error {0}")]
     RefusedWith(i32),
-    /// What the server answers cannot be read; it was carried out.
+    /// The reply could not be decoded. The request was applied.
     #[error("the answer cannot be read: {0}")]
     Unreadable(DecodeError),
 }
 
 impl RequestError {
-    /// What the server, or ZooKeeper's Java client, calls it.
+    /// Returns the error code that the server sent or the Java client would report, if it is known.
     #[must_use]
     pub fn code(&self) -> Option<ErrorCode> {
         Some(match self {
@@ -71,7 +74,7 @@ impl RequestError {
         })
     }
 
-    /// Whether the same request may succeed a moment later.
+    /// Returns `true` if a retry of the same request may succeed.
     #[must_use]
     pub fn is_transient(&self) -> bool {
         let busy = [ErrorCode::ThrottledOp, ErrorCode::OperationTimeout, ErrorCode::SessionMoved];
@@ -98,13 +101,13 @@ macro_rules! errors {
                 #[error($text)]
                 $variant,
             )*
-            /// Anything that may go wrong with any request.
+            /// An error that any request can return.
             #[error(transparent)]
             Failed(#[from] RequestError),
         }
 
         impl $name {
-            /// What the server, or ZooKeeper's Java client, calls it.
+            /// Returns the error code that the server sent or the Java client would report.
             #[must_use]
             pub fn code(&self) -> Option<ErrorCode> {
                 match self {
@@ -140,7 +143,7 @@ macro_rules! errors {
     )*};
 }
 
-/// The number in a reply that says no.
+/// The nonzero error code of a reply.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Refusal(pub(crate) i32);
 
@@ -161,7 +164,7 @@ impl From<Refusal> for RequestError {
 }
 
 errors! {
-    /// Why a znode was not created.
+    /// An error from creating a znode.
     CreateError {
         NodeExists "the znode exists already",
         NoNode "its parent does not exist",
@@ -171,13 +174,13 @@ errors! {
         QuotaExceeded "it would exceed a quota",
     }
 
-    /// Why a znode was not read.
+    /// An error from reading a znode.
     ReadError {
         NoNode "the znode does not exist",
         NoAuth "its access control list does not permit it",
     }
 
-    /// Why data was not set.
+    /// An error from setting a znode's data.
     SetError {
         NoNode "the znode does not exist",
         BadVersion "the znode has another version",
@@ -185,7 +188,7 @@ errors! {
         QuotaExceeded "it would exceed a quota",
     }
 
-    /// Why a znode was not deleted.
+    /// An error from deleting a znode.
     DeleteError {
         NoNode "the znode does not exist",
         BadVersion "the znode has another version",
@@ -193,7 +196,7 @@ errors! {
         NoAuth "the parent's access control list does not permit it",
     }
 
-    /// Why an access control list was not set.
+    /// An error from setting a znode's access control list.
     SetAclError {
         NoNode "the znode does not exist",
         BadVersion "the access control list has another version",
@@ -201,12 +204,12 @@ errors! {
         NoAuth "the present one does not permit it",
     }
 
-    /// Why a request failed that any session may make.
+    /// An error from a request whose only specific failure is a missing permission.
     AccessError {
         NoAuth "it is not permitted",
     }
 
-    /// Why the ensemble was not changed.
+    /// An error from reconfiguring the ensemble.
     ReconfigError {
         NoAuth "the access control list of /zookeeper/config does not permit it",
         BadVersion "the ensemble has changed since",
@@ -216,25 +219,25 @@ errors! {
     }
 }
 
-/// Why a multi was not carried out. Nothing of it was.
+/// An error from a multi. A multi is atomic: it is never applied in part.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum MultiError {
-    /// One of its parts was refused.
+    /// The server rejected one operation, so none was applied.
     #[error("part {part} is refused: {}", .code.name())]
     Part {
-        /// Which, counted from 0.
+        /// The zero-based index of the operation.
         part: usize,
-        /// Why.
+        /// Why the operation was rejected.
         code: ErrorCode,
     },
-    /// Anything that may go wrong with any request.
+    /// An error that any request can return.
     #[error(transparent)]
     Failed(#[from] RequestError),
 }
 
 impl MultiError {
-    /// What the server, or ZooKeeper's Java client, calls it.
+    /// Returns the error code that the server sent or the Java client would report, if it is known.
     #[must_use]
     pub fn code(&self) -> Option<ErrorCode> {
         match self {

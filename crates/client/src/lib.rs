@@ -1,9 +1,11 @@
 //! An asynchronous client for Apache ZooKeeper 3.5 and later, and for Rookeeper.
 //!
-//! A [`Client`] is one session. It finds a server, keeps the session alive, and goes on at another server when it loses its own;
-//! requests are sent at once, one behind the other, and answered in that order. Clones share the session, which ends with the last of
-//! them.
+//! A [`Client`] is a handle to one session. It picks a server, keeps the session alive, and fails
+//! over to another server when the connection is lost. Requests are pipelined and complete in the
+//! order in which they were sent. Clones share the session, which closes when the last one is
+//! dropped.
 //!
+//! # Examples
 //! ```no_run
 //! use rookeeper_client::{Client, Create};
 //!
@@ -21,17 +23,19 @@
 //! # Ok(()) }
 //! ```
 //!
-//! # What has become of a request
-//! Every error says whether the request can have been carried out. [`Failure::ConnectionLost`] alone leaves that open: it was sent, and no
-//! answer came. Whoever repeats it must be able to live with having done it twice; [`Create::protected`] finds out, and [`Retry`] does the
-//! repeating.
+//! # Errors and retries
+//! Each error says whether the request may have been applied. After
+//! [`RequestError::ConnectionLost`] the outcome is unknown: the request was sent, but no reply
+//! arrived. Retry it only if it is idempotent. [`Retry`] runs a request with backoff, and
+//! [`Create::protected`] makes a create safe against connection loss.
 //!
-//! # When a future is dropped
-//! A request that was not sent yet never is; one that was is carried out, and its answer is let go. A watch that is dropped is taken back from
-//! the server.
+//! # Cancellation
+//! Dropping a future withdraws its request if it has not been sent. A request that was sent still
+//! runs, and its reply is discarded. Dropping a watch removes it from the server.
 //!
-//! # Where it runs
-//! On tokio, unless another [`Runtime`] is given: connections, clock, tasks and chance all come from there.
+//! # Runtime
+//! The client runs on Tokio by default. Implement [`Runtime`] to supply your own connections,
+//! clock, tasks and randomness, for example for TLS or simulation.
 
 mod address;
 mod client;

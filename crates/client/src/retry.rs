@@ -1,3 +1,5 @@
+//! Retry policies, with exponential backoff and full jitter.
+
 use std::future::IntoFuture;
 use std::time::Duration;
 
@@ -5,9 +7,9 @@ use crate::client::Client;
 use crate::error::RequestError;
 use crate::runtime::BoxFuture;
 
-/// Errors that may be gone a moment later.
+/// An error type that can tell whether a retry may succeed.
 pub trait Transient {
-    /// Whether it may.
+    /// Returns `true` if a retry may succeed.
     fn is_transient(&self) -> bool;
 }
 
@@ -17,63 +19,68 @@ impl Transient for RequestError {
     }
 }
 
-/// When to try again what has failed for a reason that may pass: a lost connection, a busy server. Whatever is tried again must be such that it may be
-/// done twice.
+/// A policy for retrying after transient errors, such as a lost connection or a throttled request.
 ///
+/// The retried operation must be idempotent, because a failed attempt may have been applied.
+///
+/// # Examples
 /// ```no_run
 /// use std::time::Duration;
 /// use rookeeper_client::Retry;
 ///
 /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::ReadError> {
-/// let patient = Retry::exponential().within(Duration::from_secs(60));
-/// let node = patient.run(&client, || client.get("/settings")).await?;
+/// let retry = Retry::exponential().max_elapsed(Duration::from_secs(60));
+/// let node = retry.run(&client, || client.get("/settings")).await?;
 /// # Ok(()) }
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retry {
-    /// The first rest, and the longest.
+    /// The initial and the maximum delay.
     delays: (Duration, Duration),
     retries_max: u32,
     max_elapsed: Duration,
 }
 
 impl Retry {
-    /// After a rest of up to 100 ms, then up to 200 ms, and so on up to 10 s, for ever. Each is drawn, so that many clients do not come back at once.
+    /// Retries forever with exponential backoff from 100 ms to 10 s.
+    ///
+    /// Each delay is random between zero and the current bound, so that clients do not retry in
+    /// step.
     #[must_use]
     pub const fn exponential() -> Retry {
         Retry::backoff(Duration::from_millis(100), Duration::from_secs(10))
     }
 
-    /// The same from the first to the longest of these rests.
+    /// Retries forever after random delays, whose bound doubles from `first` up to `longest`.
     #[must_use]
     pub const fn backoff(first: Duration, longest: Duration) -> Retry {
         Retry { delays: (first, longest), retries_max: u32::MAX, max_elapsed: Duration::MAX }
     }
 
-    /// After the same rest each time, for ever.
+    /// Retries forever with a constant delay.
     #[must_use]
     pub const fn fixed(delay: Duration) -> Retry {
         Retry::backoff(delay, delay)
     }
 
-    /// Not more often than this, beside the first attempt.
+    /// Limits the number of retries. The first attempt does not count.
     #[must_use]
     pub const fn max_retries(mut self, count: u32) -> Retry {
         self.retries_max = count;
         self
     }
 
-    /// Not once so much time has passed.
+    /// Gives up if the next retry would start more than `time` after the first attempt.
     #[must_use]
     pub const fn max_elapsed(mut self, time: Duration) -> Retry {
         self.max_elapsed = time;
         self
     }
 
-    /// Makes an attempt, and others where that fails for a reason that may pass.
+    /// Runs `attempt`, and retries it after transient errors as the policy allows.
     ///
     /// # Errors
-    /// That of the last attempt.
+    /// Returns the error of the last attempt.
     pub fn run<'a, T, E, A>(
         &self,
         client: &'a Client,

@@ -1,4 +1,5 @@
-//! What the client needs from outside. In a simulation all of it is simulated.
+//! The client's interface to the network, clock, executor and randomness. A simulation replaces all
+//! four.
 
 use std::future::Future;
 use std::hash::{BuildHasher, Hasher, RandomState};
@@ -15,39 +16,41 @@ use tokio::task::JoinSet;
 
 use crate::address::Server;
 
-/// Something that will be there.
+/// A boxed future that is `Send`.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// A connection to a server: a socket, or TLS over one.
+/// A byte stream to a server, such as a TCP socket or a TLS stream.
 pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 
-/// Connections, time, tasks and chance.
+/// The source of a client's connections, time, tasks and randomness.
 pub trait Runtime: Send + Sync + 'static {
-    /// Opens a connection.
+    /// Opens a connection to `server`.
     fn connect(&self, server: &Server) -> BoxFuture<'static, io::Result<Box<dyn Transport>>>;
 
-    /// The time since some moment that stays the same. It never goes back.
+    /// Returns the monotonic time since an arbitrary, fixed instant.
     fn now(&self) -> Duration;
 
-    /// The time of day, for what people on other machines compare with theirs.
+    /// Returns the wall-clock time, for timestamps that are compared across machines.
     fn time_of_day(&self) -> SystemTime {
         SystemTime::now()
     }
 
-    /// Waits for so long.
+    /// Returns a future that completes after `duration`.
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()>;
 
-    /// Has a task run by itself.
+    /// Runs `task` in the background.
     fn spawn(&self, task: BoxFuture<'static, ()>);
 
-    /// Any number.
+    /// Returns a random number.
     fn random(&self) -> u64;
 }
 
-/// TCP, the machine's clock, and tasks of tokio. They run where the caller does, or, if that is a thread without a runtime, where one was begun last: what is
-/// dropped there is cleaned up, too.
+/// The default runtime: TCP, the system clock and Tokio tasks.
+///
+/// Tasks are spawned on the caller's Tokio runtime. On a thread without one, they go to the runtime
+/// that was used last, so that values dropped there are still cleaned up.
 #[derive(Debug, Default)]
 pub struct Tokio {
     last: Mutex<Option<Handle>>,
@@ -74,7 +77,7 @@ impl Runtime for Tokio {
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
-        // It can only be made where it is awaited.
+        // The timer must be created inside the runtime that polls it.
         Box::pin(async move { tokio::time::sleep(duration).await })
     }
 
@@ -84,24 +87,26 @@ impl Runtime for Tokio {
             *last = Some(current);
         }
         let runtime = last.clone();
-        // A runtime that ends drops the task at once, and with it what may spawn another.
+        // Unlock first: a runtime that is shutting down drops the task at once, and its destructors
+        // may call `spawn` again.
         drop(last);
-        // It ends by itself. Where there was never a runtime nothing can be done.
+        // The task is detached. If there has never been a runtime, it is dropped.
         if let Some(runtime) = runtime {
             drop(runtime.spawn(task));
         }
     }
 
     fn random(&self) -> u64 {
-        // The system gives each of these keys of its own.
+        // Each `RandomState` has different random keys.
         RandomState::new().build_hasher().finish()
     }
 }
 
-/// How long an attempt to connect runs alone before the next address is tried beside it.
+/// Delay before the next address is tried in parallel with a pending attempt.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(200);
 
-/// The first connection that succeeds (Happy Eyeballs, RFC 8305). The caller sets the deadline.
+/// Returns the first connection that succeeds (Happy Eyeballs, RFC 8305). The caller sets the
+/// deadline.
 async fn connect_to_any(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
     let (mut untried, mut attempts) = (addresses.into_iter(), JoinSet::new());
     let mut error = io::Error::new(io::ErrorKind::NotFound, "the name has no address");

@@ -1,9 +1,10 @@
-//! What the client's handles and its driver share: the session, the requests that wait for their answers, and the watches.
+//! State shared by the client's handles and its driver: the session, pending requests and watches.
 //!
 //! # Invariants
-//! - Whoever changes the session wakes the driver, which does all input and output.
-//! - A slot is given back by whoever comes last: the answer, or the one who does not want it any more.
-//! - As many permits are taken as there are slots with one.
+//! - A handle that changes the session wakes the driver, which performs all I/O.
+//! - A slot is freed by the later of two events: the request completes, or its future finishes or
+//!   is dropped.
+//! - Each pending slot with `has_permit` holds exactly one semaphore permit.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -23,15 +24,15 @@ use crate::runtime::Runtime;
 use crate::status::Status;
 use crate::watch::{Unwatched, Watchers};
 
-/// A server's answer.
+/// A server's response to a request.
 #[derive(Clone, Debug)]
 pub(crate) struct Response {
-    /// 0 if it was carried out.
+    /// The error code, or 0 on success.
     pub(crate) err: i32,
     pub(crate) body: Vec<u8>,
 }
 
-/// What the session wants of its connection.
+/// A connection action that the session requests from the driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Command {
     Connect(usize),
@@ -43,14 +44,14 @@ pub(crate) enum Command {
 enum Stage {
     Waiting(Option<Waker>),
     Done(Outcome),
-    /// Nobody waits for it.
+    /// No future waits for the response.
     Abandoned,
 }
 
 #[derive(Debug)]
 struct Slot {
     stage: Stage,
-    /// What is to hear of changes if it succeeds.
+    /// The watcher to arm if the request succeeds.
     watcher: Option<usize>,
     has_permit: bool,
 }
@@ -61,7 +62,7 @@ pub(crate) struct Core {
     slots: Slab<Slot>,
     pub(crate) watchers: Watchers,
     driver: Option<Waker>,
-    /// Why the last connection came to nothing, until one serves the session.
+    /// Why the last connection failed. Cleared when the session connects.
     pub(crate) last_connect_error: Option<String>,
 }
 
@@ -70,7 +71,7 @@ pub(crate) struct Shared {
     pub(crate) servers: Vec<Server>,
     pub(crate) chroot: Chroot,
     pub(crate) status: watch::Sender<Status>,
-    /// Room for requests without an answer.
+    /// Limits the number of requests in flight.
     permits: Semaphore,
     core: Mutex<Core>,
 }
@@ -103,27 +104,28 @@ impl Shared {
         i64::try_from(self.runtime.now().as_millis()).unwrap_or(i64::MAX)
     }
 
-    /// Nobody panics while it holds this; if somebody did, what is there is still in order.
+    /// Locks the core. Poisoning is ignored: no holder should panic, and the state stays usable.
     pub(crate) fn core(&self) -> MutexGuard<'_, Core> {
         self.core.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Lets the session know something. The driver does this, and looks at it next.
+    /// Passes an input to the session without waking the driver. For use by the driver itself.
     pub(crate) fn handle_input(&self, input: Input<'_>) {
         let now_ms = self.now_ms();
         self.core().session.handle(now_ms, input);
     }
 
-    /// Lets the session know something, and wakes the driver.
+    /// Passes an input to the session and wakes the driver.
     pub(crate) fn handle_and_wake(&self, input: Input<'_>) {
         self.handle_input(input);
         unlock_and_wake(self.core());
     }
 
-    /// Sends a request once there is room, and waits for the answer. If it succeeds, `watcher` hears of changes from then on.
+    /// Waits for a permit, sends the request, and waits for the response. On success, arms
+    /// `watcher`.
     ///
     /// # Errors
-    /// When there is no answer.
+    /// Returns an error if no response arrives.
     pub(crate) async fn request(
         &self,
         request: Request,
@@ -143,7 +145,7 @@ impl Shared {
         let now_ms = self.now_ms();
         let mut core = self.core();
         if let Some(end) = core.end() {
-            // The driver may have gone: nobody would answer.
+            // The driver may have stopped, so the request would never complete.
             self.permits.add_permits(1);
             return Err(end);
         }
@@ -157,15 +159,16 @@ impl Shared {
         };
         let key = core.submit(now_ms, request, watcher, true);
         for request in persistent {
-            // Servers since 3.9 have it still, and take no notice.
+            // Before 3.9, a one-shot watch replaces the persistent one, so add that again. Later
+            // servers ignore the duplicate.
             core.submit(now_ms, request, None, false);
         }
         unlock_and_wake(core);
         Ok(ResponseFuture { shared: self, key: Some(key) })
     }
 
-    /// Has the session do what is due, and takes what it wants: bytes for the connection, and orders. Returns when it has to be done next, in
-    /// milliseconds; none once the session is over.
+    /// Handles due timeouts and drains the session's effects, collecting bytes to send and
+    /// commands. Returns the next deadline in milliseconds, or `None` once the session has ended.
     pub(crate) fn poll_session(
         &self,
         driver: &Waker,
@@ -211,7 +214,7 @@ impl Shared {
     }
 }
 
-/// Has a server tell of all changes from now on.
+/// Builds the request that adds a persistent watch.
 pub(crate) fn add_watch(path: &str, kind: WatchKind) -> Request {
     let mode = match kind {
         WatchKind::Recursive => AddWatchMode::PersistentRecursive,
@@ -232,7 +235,7 @@ fn remove(unwatched: &Unwatched) -> Request {
     Request { op: OpCode::RemoveWatches, body, watching }
 }
 
-/// Frees the session, and has the driver look at it.
+/// Releases the lock and then wakes the driver.
 pub(crate) fn unlock_and_wake(mut core: MutexGuard<'_, Core>) {
     let driver = core.driver.take();
     drop(core);
@@ -242,7 +245,7 @@ pub(crate) fn unlock_and_wake(mut core: MutexGuard<'_, Core>) {
 }
 
 impl Core {
-    /// How the session has ended, if it has.
+    /// Returns why the session ended, if it has.
     fn end(&self) -> Option<SessionEnd> {
         match self.session.state() {
             session::State::Expired => Some(SessionEnd::Expired),
@@ -256,7 +259,7 @@ impl Core {
         }
     }
 
-    /// Has the server forget what nobody listens to any more.
+    /// Asks the server to remove watches that have no watcher left.
     fn remove_unused_watches(&mut self, now_ms: i64) {
         while let Some(unwatched) = self.watchers.next_unwatched() {
             self.submit(now_ms, remove(&unwatched), None, false);
@@ -275,13 +278,13 @@ impl Core {
         }
         let stage = if has_permit { Stage::Waiting(None) } else { Stage::Abandoned };
         let key = self.slots.insert(Slot { stage, watcher, has_permit });
-        // There is always room: permits are what is counted.
+        // This cannot fail: the semaphore enforces the limit, and the session has none.
         let taken = self.session.submit(now_ms, RequestId(key as u64), request);
         debug_assert!(taken.is_ok(), "permits are counted wrongly");
         key
     }
 
-    /// A request has its outcome. Whether that makes room for another.
+    /// Records the outcome of a request. Returns true if the request held a permit.
     fn complete(&mut self, id: RequestId, outcome: Outcome, woken: &mut Vec<Waker>) -> bool {
         let key = usize::try_from(id.0).unwrap_or(usize::MAX);
         let Some(slot) = self.slots.get_mut(key) else { return false };
@@ -302,10 +305,10 @@ impl Core {
     }
 }
 
-/// Waits for an answer.
+/// Resolves to the response to a request. Dropping it withdraws the request if that is unsent.
 struct ResponseFuture<'s> {
     shared: &'s Shared,
-    /// None once it has come.
+    /// The request's slot, or `None` after completion.
     key: Option<usize>,
 }
 
@@ -343,12 +346,12 @@ impl Drop for ResponseFuture<'_> {
         let was_sent = !core.session.withdraw(RequestId(key as u64));
         match core.slots.get_mut(key) {
             Some(slot) if was_sent && matches!(slot.stage, Stage::Waiting(_)) => {
-                // Somebody else may have the listener's number soon.
+                // The watcher's key may be reused soon.
                 (slot.stage, slot.watcher) = (Stage::Abandoned, None);
             }
             _ => {
                 core.slots.try_remove(key);
-                // An answer that has come has made room already.
+                // A completed request has already returned its permit.
                 self.shared.permits.add_permits(usize::from(!was_sent));
             }
         }

@@ -1,32 +1,35 @@
+//! Session states and subscriptions to them.
+
 use base::SessionId;
 use tokio::sync::watch;
 
-/// How a session stands.
+/// The state of a session, as seen by the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum State {
-    /// No server has served it yet.
+    /// The client has not connected yet.
     Connecting,
-    /// A server serves it.
+    /// The client is connected to a server.
     Connected,
-    /// A server serves it that has lost the others, and only shows what it has.
+    /// The client is connected to a server in read-only mode, which has lost quorum and may serve
+    /// stale data.
     ReadOnly,
-    /// Its connection is lost, and another server is looked for. It lives on, and so do its ephemeral znodes, but others may be heard
-    /// meanwhile and it is not.
+    /// The connection was lost, and the client is reconnecting. The session and its ephemeral
+    /// znodes still exist, but the client sees no changes meanwhile.
     Suspended,
-    /// It was not heard for its whole timeout: the servers may have ended it, and given to others what it stood for. Some server may still take
-    /// it back.
+    /// A whole session timeout has passed without contact. The ensemble may have expired the
+    /// session and given its locks to others. A reconnect can still succeed.
     Lost,
-    /// The servers have ended it.
+    /// The ensemble expired the session.
     Expired,
-    /// The server does not believe who it says it is.
+    /// The server rejected the credentials.
     AuthFailed,
-    /// It was closed.
+    /// The client closed the session.
     Closed,
 }
 
 impl State {
-    /// Whether it has ended. Another client is needed then.
+    /// Returns `true` if the session has ended for good, so that a new client is needed.
     #[must_use]
     pub fn is_terminal(self) -> bool {
         matches!(self, State::Expired | State::AuthFailed | State::Closed)
@@ -48,14 +51,16 @@ impl From<session::State> for State {
     }
 }
 
-/// A session at a moment.
+/// A snapshot of a session's state and identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// How it stands.
+    /// The state of the session.
     pub state: State,
-    /// Its id, once there is one. It changes only when a session of a server without a leader is given up for one that all know.
+    /// The session id, once assigned. It changes only when a session from a read-only server is
+    /// replaced by a global one.
     pub session: Option<SessionId>,
-    /// How many connections have served it: more than before means that it was reconnected, however short the break was.
+    /// The number of connections established so far. An increase reveals a reconnect, however
+    /// brief.
     pub connections: u64,
 }
 
@@ -72,7 +77,7 @@ impl Status {
     }
 }
 
-/// Follows how a session stands.
+/// A subscription to the status of a session.
 #[derive(Clone, Debug)]
 pub struct StatusWatch {
     receiver: watch::Receiver<Status>,
@@ -85,14 +90,16 @@ impl StatusWatch {
         StatusWatch { receiver, last_seen }
     }
 
-    /// How it stands now.
+    /// Returns the current status.
     #[must_use]
     pub fn current(&self) -> Status {
         *self.receiver.borrow()
     }
 
-    /// Waits until it stands otherwise than it did when this was asked last. Only the last of several changes is told. None once it is over, and
-    /// that was told.
+    /// Waits until the status differs from the one last returned, and returns it.
+    ///
+    /// Intermediate changes may be skipped. Returns `None` after the terminal status has been
+    /// returned.
     pub async fn changed(&mut self) -> Option<Status> {
         loop {
             let now = *self.receiver.borrow_and_update();
@@ -109,7 +116,7 @@ impl StatusWatch {
         }
     }
 
-    /// Waits until it stands so, or is over.
+    /// Waits until `predicate` accepts the status or the session ends, and returns that status.
     pub async fn wait_for(&mut self, mut predicate: impl FnMut(Status) -> bool) -> Status {
         loop {
             let now = self.current();

@@ -1,4 +1,7 @@
-//! Watches: what a server tells of once, or always, and who hears of it.
+//! Watch streams, and the registry that routes server events to them.
+//!
+//! Several watchers can share one server-side watch, which is removed with the last of them. Each
+//! watcher has a bounded queue and receives a `Missed` event if that overflows.
 
 use std::collections::{HashMap, VecDeque};
 use std::pin::Pin;
@@ -13,36 +16,37 @@ use wire::{EventType, WatchedKind};
 use crate::client::Client;
 use crate::shared::unlock_and_wake;
 
-/// So many events wait for a slow listener; then it is told to look again instead.
+/// Capacity of a watcher's queue. On overflow, the queued events are replaced by `Missed`.
 const EVENTS_MAX: usize = 1024;
 
-/// No znode has this path. Who listens there hears of all that the server tells.
+/// The path under which watchers of all events are registered. No znode has this path.
 const ALL_PATHS: &str = "";
 
-/// What has happened.
+/// The type of a watch event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum EventKind {
     /// The znode was created.
     Created,
-    /// It was deleted.
+    /// The znode was deleted.
     Deleted,
-    /// Its data was set.
+    /// The znode's data was set.
     DataChanged,
-    /// A child came or went.
+    /// A child was created or deleted.
     ChildrenChanged,
-    /// Something may have happened that nobody has told: the connection was lost for a while, or more came than was listened to. What is watched
-    /// has to be read again. Watches that fire once never say this.
+    /// Events may have been missed, because the client reconnected or the consumer fell behind.
+    /// Read the watched znodes again. One-shot watches never report this.
     Missed,
 }
 
-/// Something has happened to a znode that is watched.
+/// A change to a watched znode.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// What.
+    /// The type of change.
     pub kind: EventKind,
-    /// To which znode; for [`EventKind::Missed`] the one that is watched.
+    /// The path of the changed znode. For [`EventKind::Missed`], the watched path.
     pub path: String,
-    /// In which transaction. Servers before 3.9 do not say, nor does any of what happened while the connection was lost.
+    /// The transaction that made the change. `None` with servers before 3.9, and for changes made
+    /// while the client was disconnected.
     pub zxid: Option<Zxid>,
 }
 
@@ -63,7 +67,7 @@ impl Event {
     }
 }
 
-/// Hears of changes. It is a [`Stream`], too. Dropped, it has the server forget it.
+/// A [`Stream`] of watch events. Dropping it removes the watch from the server.
 #[derive(Debug)]
 pub struct Watch {
     client: Client,
@@ -71,13 +75,13 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// One that hears nothing before a request that was sent for it has succeeded.
+    /// Creates a watch that receives no events until its request succeeds.
     pub(crate) fn new(client: &Client, path: &str, kind: WatchKind) -> Watch {
         let key = client.shared().core().watchers.add(path, kind);
         Watch { client: client.clone(), key }
     }
 
-    /// One that hears of everything.
+    /// Creates a watch that receives all events of the session.
     pub(crate) fn for_all_events(client: &Client) -> Watch {
         let watch = Watch::new(client, ALL_PATHS, WatchKind::Persistent);
         let mut core = client.shared().core();
@@ -94,7 +98,10 @@ impl Watch {
         self.key
     }
 
-    /// The next change. None behind the only one that a watch tells which fires once, and when the session is over.
+    /// Waits for the next event.
+    ///
+    /// Returns `None` after a one-shot watch has delivered its event, or when the session has
+    /// ended.
     pub async fn next(&mut self) -> Option<Event> {
         std::future::poll_fn(|cx| self.poll(cx)).await
     }
@@ -127,7 +134,7 @@ impl Drop for Watch {
     }
 }
 
-/// What a server need not tell any more.
+/// A server-side watch that is no longer needed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Unwatched {
     pub(crate) path: String,
@@ -136,13 +143,13 @@ pub(crate) struct Unwatched {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WatcherState {
-    /// The server has not been asked.
+    /// The request has not been submitted.
     New,
-    /// It has, and has not answered.
+    /// The request is in flight.
     Requested,
-    /// It tells of changes.
+    /// The server has set the watch.
     Armed,
-    /// Nothing more will come.
+    /// No more events will arrive.
     Finished,
 }
 
@@ -155,7 +162,7 @@ struct Watcher {
     waker: Option<Waker>,
 }
 
-/// All who listen, by the paths that servers know.
+/// All watchers, indexed by server path (including the chroot).
 #[derive(Debug, Default)]
 pub(crate) struct Watchers {
     all: Slab<Watcher>,
@@ -173,7 +180,8 @@ impl Watchers {
         key
     }
 
-    /// The watches that stay at a path, and that a server before 3.9 gives up for one that fires once.
+    /// Returns the kinds of persistent watch at `path`. Servers before 3.9 replace them with a new
+    /// one-shot watch.
     pub(crate) fn persistent_kinds_at(&self, path: &str) -> Vec<WatchKind> {
         let at = self.by_path.get(path).into_iter().flatten().filter_map(|key| self.all.get(*key));
         at.filter(|other| other.is_registered() && !other.kind.is_one_shot())
@@ -181,12 +189,13 @@ impl Watchers {
             .collect()
     }
 
-    /// The server is asked to tell it.
+    /// Records that the watcher's request was submitted.
     pub(crate) fn mark_requested(&mut self, key: usize) {
         self.set_state(key, WatcherState::Requested);
     }
 
-    /// The server will tell it.
+    /// Records that the server has set the watch. If the znode is absent, only an exists watch is
+    /// set.
     pub(crate) fn arm(&mut self, key: usize, is_absent: bool) {
         let waits_for_node = |watcher: &Watcher| watcher.kind == WatchKind::Exist;
         if !is_absent || self.all.get(key).is_some_and(waits_for_node) {
@@ -200,7 +209,7 @@ impl Watchers {
         }
     }
 
-    /// Tells all that a server's event is for.
+    /// Delivers an event to all matching watchers.
     pub(crate) fn fire(&mut self, event: &WatchEvent, woken: &mut Vec<Waker>) {
         let ends = event.path.match_indices('/').map(|(index, _)| index.max(1));
         let above =
@@ -215,7 +224,7 @@ impl Watchers {
         }
     }
 
-    /// The session stands otherwise now.
+    /// Finishes all watchers when the session ends, and reports `Missed` after a reconnect.
     pub(crate) fn handle_state_change(&mut self, state: State, woken: &mut Vec<Waker>) {
         let is_reconnected = matches!(state, State::Connected(_) | State::ReadOnly(_))
             && !is_planted(Mutant::GapUntold);
@@ -227,7 +236,7 @@ impl Watchers {
                 && watcher.state == WatcherState::Armed
                 && !watcher.kind.is_one_shot()
             {
-                // Servers tell later what happened to those that fire once, and to no others.
+                // Servers replay missed changes only for one-shot watches.
                 let missed = Event::missed(&watcher.path);
                 watcher.push(missed, woken);
             }
@@ -246,7 +255,7 @@ impl Watchers {
         }
     }
 
-    /// Nobody listens any more.
+    /// Removes a watcher, and schedules removal of the server-side watch if no other needs it.
     fn remove(&mut self, key: usize) {
         let Some(Watcher { path, kind, state, .. }) = self.all.try_remove(key) else { return };
         let Some(others) = self.by_path.get_mut(&path) else { return };
@@ -254,11 +263,12 @@ impl Watchers {
         let registered = others.iter().filter_map(|other| self.all.get(*other));
         let registered: Vec<WatchKind> =
             registered.filter(|other| other.is_registered()).map(|other| other.kind).collect();
-        // Servers before 3.9 keep one watch for each path, whatever it is: with one that fires once goes one that stays.
+        // Servers before 3.9 keep one watch per path, so removing a one-shot watch would also
+        // remove a persistent one.
         let is_persistent = |other: &WatchKind| kind.is_one_shot() && !other.is_one_shot();
         let is_last =
             !registered.iter().any(|other| group(*other) == group(kind) || is_persistent(other));
-        // And they know no word for watches that stay, but one for all that there are.
+        // Those servers can remove a persistent watch only with the kind `Any`.
         let watched_kind = if registered.is_empty() { WatchedKind::Any } else { group(kind) };
         if others.is_empty() {
             self.by_path.remove(&path);
@@ -271,14 +281,14 @@ impl Watchers {
         }
     }
 
-    /// Something that the server is to forget.
+    /// Takes the next watch to remove from the server.
     pub(crate) fn next_unwatched(&mut self) -> Option<Unwatched> {
         self.unwatched.pop()
     }
 }
 
 impl Watcher {
-    /// Whether the server tells it something, or will.
+    /// Returns true if the watch is set on the server or has been requested.
     fn is_registered(&self) -> bool {
         matches!(self.state, WatcherState::Requested | WatcherState::Armed)
     }
@@ -303,7 +313,7 @@ impl Watcher {
     }
 }
 
-/// What a server takes for one watch.
+/// Returns the server-side kind. Watchers of the same kind and path share one watch.
 fn group(kind: WatchKind) -> WatchedKind {
     match kind {
         WatchKind::Data | WatchKind::Exist => WatchedKind::Data,

@@ -1,5 +1,5 @@
-//! Inputs that are kept: those that a campaign found to reach what no other reaches, and what once failed. A target has a
-//! file of them, a line each in hexadecimal digits.
+//! The saved corpus: inputs that reached new code during fuzzing, and inputs that once failed. Each
+//! target has one file, with one hex-encoded input per line.
 
 use std::fmt::Write as _;
 use std::io;
@@ -12,10 +12,10 @@ fn corpus_path(target: &Target) -> PathBuf {
     corpus.join(target.name).with_extension("hex")
 }
 
-/// The inputs of a target that are kept.
+/// Loads the saved corpus of a target.
 ///
 /// # Errors
-/// When the file cannot be read, or a line is not made of digits.
+/// Returns an error if the file cannot be read or a line is not hexadecimal.
 pub fn load_corpus(target: &Target) -> io::Result<Vec<Vec<u8>>> {
     let path = corpus_path(target);
     if !path.exists() {
@@ -30,10 +30,11 @@ fn decode_hex(line: &str) -> Option<Vec<u8>> {
     pairs.map(|pair| u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok()).collect()
 }
 
-/// Writes a file for each input that a campaign begins with: the examples, and what is kept.
+/// Writes the initial inputs for libFuzzer into `folder`, one file each: the examples and the saved
+/// corpus.
 ///
 /// # Errors
-/// When the folder cannot be written to.
+/// Returns an error if the corpus cannot be read or the folder cannot be written.
 pub fn unpack(target: &Target, folder: &Path) -> io::Result<()> {
     let inputs = [(target.examples)(), load_corpus(target)?].concat();
     let mut inputs = inputs.iter().enumerate();
@@ -42,10 +43,10 @@ pub fn unpack(target: &Target, folder: &Path) -> io::Result<()> {
     })
 }
 
-/// Keeps the inputs in this folder, and no others.
+/// Replaces the target's saved corpus with the inputs in `folder`.
 ///
 /// # Errors
-/// When the folder cannot be read or the file of the target not be written.
+/// Returns an error if the folder cannot be read or the corpus file cannot be written.
 pub fn pack(target: &Target, folder: &Path) -> io::Result<()> {
     let inputs = std::fs::read_dir(folder)?.map(|entry| std::fs::read(entry?.path()));
     let mut inputs = inputs.collect::<io::Result<Vec<_>>>()?;

@@ -1,4 +1,4 @@
-//! What lies on the disk.
+//! Fuzz targets for files on disk: transaction logs and snapshots.
 
 use std::path::Path;
 
@@ -18,9 +18,11 @@ fn layout() -> Layout {
     Layout::new(Path::new("/data"), Path::new("/data"))
 }
 
-/// A log behind an empty snapshot. It is recovered or refused; when it is recovered it is so again.
+/// Recovers a log that follows an empty snapshot. Recovery either refuses it or succeeds, and then
+/// succeeds again with the same digest.
 ///
-/// Chance does not get past a checksum: what begins as a frame does is transactions, which get theirs.
+/// Random bytes do not pass a checksum. Input that starts like a frame is therefore treated as a
+/// sequence of transactions, which get valid checksums.
 pub(crate) fn log(bytes: &[u8]) {
     let disk = FakeDisk::new();
     disk.put(
@@ -53,14 +55,14 @@ pub(crate) fn logs() -> Vec<Vec<u8>> {
     ]
 }
 
-/// A log with these frames as its transactions, numbered as they must be.
+/// Builds a log from these frames, with consecutive zxids and valid checksums.
 fn checksummed_log(bytes: &[u8]) -> Vec<u8> {
     let mut log = b"ZKLG\0\0\0\x02\0\0\0\0\0\0\0\0".to_vec();
     let mut frames = Frames::new(bytes, Limits::default());
     for zxid in 1_i64.. {
         let Ok(Some(payload)) = frames.next_frame() else { break };
         let mut payload = payload.to_vec();
-        // Behind session and cxid.
+        // The zxid follows the session id and the cxid.
         if let Some(zxid_field) = payload.get_mut(12..20) {
             zxid_field.copy_from_slice(&zxid.to_be_bytes());
         }
@@ -69,12 +71,12 @@ fn checksummed_log(bytes: &[u8]) -> Vec<u8> {
     log
 }
 
-/// A snapshot by itself.
+/// Loads a single snapshot file.
 pub(crate) fn snapshot(bytes: &[u8]) {
     let disk = FakeDisk::new();
     let path = Path::new(SNAPSHOT);
     disk.put(path, bytes);
-    // As its name would say.
+    // A real file's name would give the compression.
     let compression = match bytes {
         [0x1f, 0x8b, ..] => Compression::Gzip,
         [0x82, b'S', ..] => Compression::Snappy,
@@ -86,14 +88,14 @@ pub(crate) fn snapshot(bytes: &[u8]) {
         compression,
         bytes: bytes.len() as u64,
     };
-    // Damage is an error, which names the place.
+    // Corrupt input must produce an error, not a panic.
     let _ = load_snapshot(&disk, &file, tree::Options::default(), &mut |_| {});
 }
 
 pub(crate) fn snapshots() -> Vec<Vec<u8>> {
     let mut tree = Tree::new(tree::Options::default());
     let mut transactions = transactions();
-    // The session stays, and its ephemerals.
+    // Drop closeSession, so that the session and its ephemerals are in the snapshot.
     transactions.pop();
     for payload in transactions {
         let entry = LogEntry::decode(&payload, Limits::default());
@@ -114,12 +116,12 @@ fn snapshot_of(tree: &mut Tree, compression: Compression) -> Vec<u8> {
     written.unwrap_or_default()
 }
 
-/// Two transactions.
+/// Two create transactions.
 fn payloads() -> Vec<Vec<u8>> {
     vec![payload(Zxid(1), "/a"), payload(Zxid(2), "/a/b")]
 }
 
-/// One that creates a znode.
+/// An encoded transaction that creates a znode.
 pub(crate) fn payload(zxid: Zxid, path: &str) -> Vec<u8> {
     let txn = Txn::Create(CreateTxn {
         path: path.into(),

@@ -1,5 +1,8 @@
-//! A target under libFuzzer. `ROOKEEPER_FUZZ` names it, `ROOKEEPER_UNPACK` a folder that is to get what a campaign begins with. With
-//! `ROOKEEPER_PACK`, the inputs in that folder are kept for the next one, and nothing is run.
+//! Runs a target under libFuzzer.
+//!
+//! `ROOKEEPER_FUZZ` names the target. `ROOKEEPER_UNPACK` names a folder that receives the initial
+//! inputs. If `ROOKEEPER_PACK` is set, the inputs in that folder become the saved corpus and
+//! nothing is run.
 
 use std::env::var_os;
 use std::path::Path;

@@ -1,8 +1,8 @@
-//! What anybody may send or leave on a disk, thrown at the code that reads it.
+//! Fuzz targets for the code that parses untrusted input from the network or the disk.
 //!
-//! A [`Target`] takes any bytes: it must come to an end, without a panic, and without taking more memory than
-//! the limits allow. `cargo test` runs each from its examples with [`mutate()`]; `cargo xtask fuzz` does so guided by
-//! what code an input reaches.
+//! For any bytes, a [`Target`] must terminate without a panic and within the memory limit.
+//! `cargo test` runs each target on its examples and on variants made by [`mutate()`].
+//! `cargo xtask fuzz` runs coverage-guided fuzzing.
 #![cfg_attr(feature = "campaign", no_main)]
 
 mod corpus;
@@ -23,24 +23,24 @@ use peak_alloc::PeakAlloc;
 #[global_allocator]
 static MEMORY: PeakAlloc = PeakAlloc;
 
-/// Twice what a frame or a field may hold.
+/// Memory limit per input: twice the default `jute.maxbuffer`.
 const MEMORY_BYTES_MAX: usize = 2 * wire::Limits::DEFAULT_MAX_BUFFER as usize;
 
-/// Code that reads what others wrote.
+/// A fuzz target: a parser of untrusted input, with example inputs.
 #[derive(Clone, Copy)]
 pub struct Target {
-    /// Its name.
+    /// The name that selects the target on the command line.
     pub name: &'static str,
     run: fn(&[u8]),
-    /// Good inputs, to begin with.
+    /// Returns valid inputs that seed the fuzzer.
     pub examples: fn() -> Vec<Vec<u8>>,
 }
 
 impl Target {
-    /// Has it read the bytes. Memory is counted of the whole process: one input at a time.
+    /// Runs the target on one input. Memory is measured per process, so calls must not overlap.
     ///
     /// # Panics
-    /// If it does, or takes more memory than it may.
+    /// Panics if the target panics or exceeds the memory limit.
     pub fn feed(&self, bytes: &[u8]) {
         MEMORY.reset_peak_usage();
         let before = MEMORY.current_usage();
@@ -50,7 +50,7 @@ impl Target {
     }
 }
 
-/// All of them.
+/// All fuzz targets.
 pub const TARGETS: &[Target] = &[
     Target { name: "connect", run: requests::connect, examples: requests::connects },
     Target { name: "frames", run: requests::frames, examples: requests::streams },

@@ -1,9 +1,11 @@
+//! Random mutation of inputs for the seeded tests.
+
 use base::Prng;
 
-/// Numbers at which lengths, versions and counts turn.
+/// Boundary values for lengths, versions and counts.
 const BOUNDARY_VALUES: [i32; 8] = [-1, 0, 1, 255, 0xf_ffff, 0x10_0000, i32::MAX, i32::MIN];
 
-/// Changes the bytes in one to eight ways. `other` may lend a part.
+/// Applies one to eight random mutations. A mutation may splice in a part of `other`.
 pub fn mutate(bytes: &mut Vec<u8>, other: &[u8], prng: &mut Prng) {
     for _ in 0..1 + prng.below(8) {
         let offset = below(prng, bytes.len() + 1);

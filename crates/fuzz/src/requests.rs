@@ -1,4 +1,4 @@
-//! What a client sends.
+//! Fuzz targets for the client protocol.
 
 use base::{SessionId, Zxid};
 use sim::StandaloneHarness;
@@ -7,12 +7,12 @@ use wire::{
     PathRequest, Perms, Record, SetDataRequest, WatchRequest, WriteRequest,
 };
 
-/// What clients may ask for; the first byte of an input names one by its place.
+/// The opcodes that clients may send. The first byte of an input is an index into this list.
 fn ops() -> Vec<OpCode> {
     OpCode::ALL.iter().filter(|op| op.is_client_request()).copied().collect()
 }
 
-/// A handshake, good or bad.
+/// Sends the input as a connect request.
 pub(crate) fn connect(bytes: &[u8]) {
     let mut server = StandaloneHarness::new();
     server.receive(&framed(bytes));
@@ -32,7 +32,7 @@ pub(crate) fn connects() -> Vec<Vec<u8>> {
     vec![bytes]
 }
 
-/// Anything, behind a good handshake.
+/// Sends the input as a raw stream after a valid handshake, then restarts the server.
 pub(crate) fn frames(bytes: &[u8]) {
     let mut frames = Frames::new(bytes, Limits::default());
     while let Ok(Some(_)) = frames.next_frame() {}
@@ -46,7 +46,7 @@ pub(crate) fn streams() -> Vec<Vec<u8>> {
     vec![stream]
 }
 
-/// One request of each kind: its operation by number, then its body. What it leaves is read again.
+/// Sends the input twice as a request (an opcode index, then the body), and then a read.
 pub(crate) fn request(bytes: &[u8]) {
     let mut server = connected();
     let [read, ..] = &requests()[..] else { return };
@@ -91,7 +91,7 @@ pub(crate) fn requests() -> Vec<Vec<u8>> {
     reads.into_iter().chain(others).chain(writes).collect()
 }
 
-/// What a server logs of a session that asks for all of these, and ends.
+/// The transactions that a server logs for a session that sends all example requests and closes.
 pub(crate) fn transactions() -> Vec<Vec<u8>> {
     let mut server = connected();
     let delete = requests().into_iter().rev().nth(1).unwrap_or_default();

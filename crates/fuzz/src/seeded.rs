@@ -11,7 +11,7 @@ use crate::{TARGETS, Target, load_corpus, mutate};
 
 const DEFAULT_CASES: usize = 2000;
 
-/// Tells the input when the test dies of it.
+/// Prints the target's name and the input if the test panics.
 struct Shown<'b>(&'static str, &'b [u8]);
 
 impl Drop for Shown<'_> {

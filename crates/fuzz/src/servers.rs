@@ -1,4 +1,5 @@
-//! What other servers say, on the election port and on the quorum port. Whoever reaches these may claim to be a member.
+//! Fuzz targets for the election and quorum ports. Peers are not authenticated, so any host that
+//! can connect can impersonate a member.
 
 use base::{ServerId, SessionId, Zxid};
 use bytes::Bytes;
@@ -13,7 +14,7 @@ use wire::{
 use crate::files::payload;
 use crate::requests::requests;
 
-/// A greeting, and notifications behind it.
+/// Parses the input as an election greeting followed by notifications.
 pub fn election(bytes: &[u8]) {
     let Ok(Some((greeting, consumed))) = ElectionGreeting::read(bytes) else { return };
     let mut server = MemberHarness::start();
@@ -49,7 +50,8 @@ pub fn elections() -> Vec<Vec<u8>> {
     vec![encode(&[0]), encode(&[0, 2]), encode(&[1, 0, 3])]
 }
 
-/// What a leader says to a server that follows it, or a learner to a server that leads: the first byte tells which.
+/// Parses the input as quorum packets. The first byte selects the direction: from a learner to a
+/// leading server, or from a leader to a following server.
 pub fn quorum(bytes: &[u8]) {
     let Some((role, bytes)) = bytes.split_first() else { return };
     let is_leader = role % 2 == 0;

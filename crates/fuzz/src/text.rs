@@ -1,4 +1,4 @@
-//! What people and their scripts write.
+//! Fuzz targets for text input: configuration files and four-letter words.
 
 use std::io;
 use std::net::IpAddr;
@@ -7,7 +7,7 @@ use std::path::Path;
 use server::config::{CommandLine, HostEnv, ServerConfig};
 use server::four_letter::{Whitelist, Word, trace_mask};
 
-/// A machine with one file.
+/// A host whose only file is `/zoo.cfg`.
 struct SingleFileEnv<'f>(&'f [u8]);
 
 impl HostEnv for SingleFileEnv<'_> {
@@ -25,7 +25,7 @@ impl HostEnv for SingleFileEnv<'_> {
     }
 }
 
-/// A `zoo.cfg`.
+/// Parses the input as a `zoo.cfg`.
 pub(crate) fn config(bytes: &[u8]) {
     let line = CommandLine::default();
     if let Err(error) = ServerConfig::from_file(Path::new("/zoo.cfg"), &line, &SingleFileEnv(bytes))
@@ -41,7 +41,8 @@ pub(crate) fn configs() -> Vec<Vec<u8>> {
     vec![text.into(), b"dataDir=/d\nclientPort=1\nserver.1=a:2888:3888:observer;2181\n".into()]
 }
 
-/// A four-letter word with what follows it, against a list of those allowed.
+/// Parses the input as a four-letter word. The remaining bytes serve as both its argument and the
+/// whitelist.
 pub(crate) fn word(bytes: &[u8]) {
     let (word, rest) = bytes.split_at(bytes.len().min(4));
     let allowed = Whitelist::parse(std::str::from_utf8(rest).ok(), rest.len() % 2 == 0);

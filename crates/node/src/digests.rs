@@ -4,7 +4,8 @@
 //! tree. A mismatch does not tell which side is wrong, so by itself it only raises an alarm. The
 //! learner asks to resync by snapshot, and the leader allows that only if:
 //!
-//! - a quorum of the other voters has the leader's digest, so it can also serve without the learner;
+//! - a quorum of the other voters has the leader's digest, so it can also serve without the
+//!   learner;
 //! - every connected voter has reported, which Java servers and older versions never do;
 //! - no other learner is resyncing.
 //!
@@ -24,13 +25,13 @@ pub enum DigestStatus {
     /// No digest has been compared in this epoch.
     #[default]
     Unknown,
-    /// They were equal after this transaction, the last one compared.
+    /// The digests were equal after this transaction, the last one compared.
     Matches(Zxid),
-    /// They have differed since this transaction.
+    /// The digests have differed since this transaction.
     Differs(Zxid),
 }
 
-/// What a learner tells its leader about its digest.
+/// A learner's report to its leader about its digest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DigestReport {
     /// The result of the comparison.

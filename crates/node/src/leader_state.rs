@@ -1,4 +1,8 @@
-//! What a leader does for its learners and their clients.
+//! The leader's state on behalf of its learners and clients: session owners, pending `sync`
+//! requests and pause detection.
+//!
+//! `sync` is linearizable, like Raft's ReadIndex: it completes only after a quorum has confirmed
+//! the leader and all earlier transactions are committed.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
@@ -9,30 +13,33 @@ use zab::PingSeq;
 use crate::digests::ResyncArbiter;
 use crate::member::LocalSessions;
 
-/// Who does not look at the clock for so long has stood still, in milliseconds.
+/// A longer gap between two ticks counts as a pause of the process, in milliseconds.
 const PAUSE_MS: i64 = 1000;
 
-/// How long learners may take then to say who was there, in milliseconds.
+/// Time that learners get after a pause to report their active sessions, in milliseconds.
 const PAUSE_GRACE_MS: i64 = 500;
 
-/// So many in a row may be standstills.
+/// The maximum number of consecutive pauses that suspend session expiry.
 const PAUSES_MAX: u32 = 3;
 
-/// Who has asked for a sync.
+/// The party that waits for a `sync`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SyncWaiter {
     Client(ConnId),
-    /// A client of this server that has come back with its session.
+    /// A client that reconnects to this server with an existing session.
     Reconnect(ConnId),
     Learner(ServerId),
 }
 
-/// So long it may take a learner to hear that a session has ended, in milliseconds: it is given up before.
+/// How long a closed session is remembered, in milliseconds. A learner that lags further is dropped
+/// before that.
 const CLOSED_RETENTION_MS: i64 = 60_000;
 
-/// A sync that is not answered. That takes two things: everything that was prepared before is decided, and others have said that
-/// this server still leads. Without the second a new leader may have decided more. It is enough that anything later is decided, and
-/// nothing later may be shown before the sync is answered.
+/// An unanswered `sync`. It completes when all earlier transactions are committed and a quorum has
+/// confirmed the leader; without that confirmation, a newer leader may have committed more.
+///
+/// The commit of any later transaction proves both. The `sync` must be answered before such a
+/// transaction becomes visible.
 struct PendingSync {
     waiter: SyncWaiter,
     after: Zxid,
@@ -41,22 +48,23 @@ struct PendingSync {
 
 #[derive(Default)]
 pub(crate) struct LeaderState {
-    /// The begin of the epoch that it leads.
+    /// The start zxid of the leader's epoch.
     epoch_start: Zxid,
-    /// The learner through which a session's client speaks, unless that is a client of the leader's.
+    /// The learner that serves each session. Sessions served by the leader have no entry.
     pub(crate) owners: BTreeMap<SessionId, ServerId>,
     syncs: VecDeque<PendingSync>,
     pub(crate) arbiter: ResyncArbiter,
     confirmed: PingSeq,
-    /// When the leader last looked at the clock, and until when no session ends because it had not done so for long.
+    /// The time of the last tick. After a pause, no session expires before `grace_until_ms`.
     ticked_ms: i64,
     grace_until_ms: i64,
-    /// How often in a row that was so.
+    /// The number of consecutive pauses.
     pauses: u32,
     pub(crate) since_ms: i64,
-    /// Sessions that have ended, and when: what learners pass on for them later is no local session's. Only where there are such.
+    /// Recently closed sessions, with the time of closing, so that a late forwarded request is not
+    /// mistaken for one of a local session. Empty unless local sessions are enabled.
     closed: BTreeMap<SessionId, i64>,
-    /// Bytes of the proposals: the last, the least and the greatest.
+    /// The last, minimum and maximum proposal size in bytes.
     pub(crate) proposal_bytes: Option<[usize; 3]>,
 }
 
@@ -70,7 +78,7 @@ impl LeaderState {
         }
     }
 
-    /// A session has ended.
+    /// Records that a session has closed.
     pub(crate) fn forget_session(&mut self, session: SessionId, local_sessions: LocalSessions) {
         self.owners.remove(&session);
         if local_sessions != LocalSessions::Disabled {
@@ -78,19 +86,20 @@ impl LeaderState {
         }
     }
 
-    /// Whether a session has ended of which a learner may not have heard yet.
+    /// True if the session closed so recently that a learner may not know yet.
     pub(crate) fn is_recently_closed(&self, session: SessionId) -> bool {
         self.closed.contains_key(&session)
     }
 
-    /// Time passes: what learners have heard of by now need not be remembered. Returns whether no session may end now, because this server
-    /// has stood still, and has to ask its learners first who was there meanwhile.
+    /// Records a tick, and prunes the closed sessions. Returns true while sessions must not expire,
+    /// because the leader was paused and learners have yet to report their active sessions.
     pub(crate) fn check_pause(&mut self, now_ms: i64) -> bool {
         self.closed.retain(|_, closed_ms| now_ms - *closed_ms < CLOSED_RETENTION_MS);
         let ticked_ms = core::mem::replace(&mut self.ticked_ms, now_ms);
         let is_late = now_ms - ticked_ms > PAUSE_MS;
         self.pauses = if is_late { self.pauses + 1 } else { 0 };
-        // Whoever is late each time is overloaded, and does hear its learners in between.
+        // A leader that is late on every tick is overloaded rather than paused, and does receive
+        // reports between ticks.
         if (1..=PAUSES_MAX).contains(&self.pauses) {
             self.grace_until_ms = now_ms + PAUSE_GRACE_MS;
         }
@@ -105,12 +114,12 @@ impl LeaderState {
         self.syncs.len()
     }
 
-    /// Whether somebody waits for a question that was not asked yet.
+    /// True if a `sync` waits for a ping that has not been sent yet.
     pub(crate) fn needs_ping(&self) -> bool {
         self.syncs.back().is_some_and(|sync| sync.ping_seq.is_none())
     }
 
-    /// The question has been asked for all who wait.
+    /// Assigns the ping just sent to every `sync` that has none.
     pub(crate) fn record_ping(&mut self, ping_seq: PingSeq) {
         for sync in self.syncs.iter_mut().rev().take_while(|sync| sync.ping_seq.is_none()) {
             sync.ping_seq = Some(ping_seq);
@@ -121,7 +130,8 @@ impl LeaderState {
         self.confirmed = self.confirmed.max(ping_seq);
     }
 
-    /// The next who is to be answered, now that everything up to `applied` is decided.
+    /// Removes the oldest `sync` if it is complete, given that transactions up to `applied` are
+    /// committed.
     pub(crate) fn pop_completed_sync(&mut self, applied: Zxid) -> Option<SyncWaiter> {
         let is_due = |sync: &mut PendingSync| {
             // Before the first transaction of an epoch there is nothing to wait for.
@@ -133,7 +143,8 @@ impl LeaderState {
         self.syncs.pop_front_if(is_due).map(|sync| sync.waiter)
     }
 
-    /// The next of some who must be answered before `decided` is shown.
+    /// Removes the oldest `sync` of a selected waiter that must be answered before `committed`
+    /// becomes visible.
     pub(crate) fn pop_before(
         &mut self,
         committed: Zxid,
@@ -144,7 +155,8 @@ impl LeaderState {
         self.syncs.remove(index).map(|sync| (sync.waiter, sync.after))
     }
 
-    /// A learner has left, or begins anew: it awaits no answers.
+    /// Drops the pending `sync` requests and the digest report of a learner that has disconnected
+    /// or reconnected.
     pub(crate) fn forget_learner(&mut self, server: ServerId) {
         self.syncs.retain(|sync| sync.waiter != SyncWaiter::Learner(server));
         self.arbiter.forget(server);
@@ -157,7 +169,8 @@ mod tests {
 
     use super::*;
 
-    /// While a leader without zxids hands over, the first write that it refuses has the number of the next epoch's begin.
+    /// During a hand-over at zxid rollover, the first dropped write has the start zxid of the next
+    /// epoch.
     #[test]
     fn sync_skips_the_commit_wait_only_at_the_start_of_the_current_epoch() {
         let (epoch_start, learner) = (Zxid(5 << 32), ServerId(1));
@@ -170,7 +183,7 @@ mod tests {
         }
     }
 
-    /// A leader that looks at its clock too rarely is overloaded, and has to end sessions all the same.
+    /// A leader that is late on every tick is overloaded, and must still expire sessions.
     #[test]
     fn only_a_few_consecutive_pauses_suspend_expiry() {
         let mut state = LeaderState::new(Zxid::ZERO, Now { mono_ms: 0, wall_ms: 0 });

@@ -1,4 +1,5 @@
-//! What a learner has asked its leader for, on behalf of its clients.
+//! A learner's state on behalf of its clients: pending `sync` requests, session revalidations, and
+//! session activity to report.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -7,19 +8,19 @@ use base::{SessionId, Zxid};
 use tree::ConnId;
 use wire::SessionTouch;
 
-/// A client that comes with a session which it has already. It is served once its leader knows that session, and this server
-/// has applied whatever was asked for through the client's last connection.
+/// A client that reconnects with an existing session. It is served once the leader has validated
+/// the session and this server has applied the writes from the client's previous connection.
 pub(crate) struct Revalidation {
     pub(crate) conn: ConnId,
     pub(crate) session: SessionId,
     pub(crate) timeout_ms: i32,
-    /// The newest state that the client has seen.
+    /// The highest zxid that the client has seen.
     pub(crate) last_zxid_seen: Zxid,
-    /// What the leader says of the session.
+    /// Whether the session is alive; `None` until the leader has replied.
     pub(crate) is_valid: Option<bool>,
 }
 
-/// Who waits for an answer to a sync.
+/// The party that waits for the leader's reply to a `sync`.
 pub(crate) enum LearnerSyncWaiter {
     Client(ConnId),
     Revalidation(Revalidation),
@@ -27,30 +28,30 @@ pub(crate) enum LearnerSyncWaiter {
 
 #[derive(Default)]
 pub(crate) struct LearnerState {
-    /// Oldest first: the leader answers in order.
+    /// Oldest first, because the leader replies in order.
     pub(crate) syncs: VecDeque<LearnerSyncWaiter>,
-    /// Sessions that were heard of, for the next answer to the leader.
+    /// Active sessions to report in the next ping reply.
     pub(crate) touched: Vec<SessionTouch>,
-    /// When the last was prepared.
+    /// When active sessions were last collected, on the monotonic clock.
     pub(crate) touched_ms: i64,
 }
 
-/// How many sessions one answer names: leaders take no longer ones.
+/// The maximum number of sessions in one ping reply. Leaders reject larger packets.
 const TOUCHED_MAX: usize = 170_000;
 
 impl LearnerState {
-    /// Whether the next answer has no room for more: who was heard of since is looked for later.
+    /// True if the next ping reply is full. Collecting more sessions is then postponed.
     pub(crate) fn is_full(&self) -> bool {
         self.touched.len() >= TOUCHED_MAX
     }
 
-    /// Sessions that the leader is to be told of now.
+    /// Takes the sessions for one ping reply.
     pub(crate) fn take_touched(&mut self) -> Vec<SessionTouch> {
         let rest = self.touched.split_off(self.touched.len().min(TOUCHED_MAX));
         core::mem::replace(&mut self.touched, rest)
     }
 
-    /// The leader says whether a session is alive. It answers in order, too.
+    /// Records the leader's reply to the oldest open revalidation of this session.
     pub(crate) fn record_validity(&mut self, session: SessionId, is_valid: bool) {
         let open = self.syncs.iter_mut().find_map(|waiter| match waiter {
             LearnerSyncWaiter::Revalidation(revalidation)

@@ -1,16 +1,19 @@
-//! One server's whole brain: sessions, request order, the read gate, replies.
+//! The core of one server: sessions, request ordering, the read gate and replies.
 //!
-//! The [`Replica`] is what readers share: the tree and the watches. The [`Brain`] is the single
-//! owner of all that decides: it turns requests into transactions, holds every effect back until
-//! its transaction is committed, and then lets it out in order. Neither blocks, reads a clock, or
-//! knows a socket or a file; a simulator drives them as a server does.
+//! The [`Replica`] holds what readers share: the tree and the watches. The [`ServerCore`] turns
+//! requests into transactions, withholds each result until its transaction is committed, and then
+//! releases the results in order. Neither blocks, reads a clock, or touches a socket or a file
+//! (sans-I/O), so the simulator drives them just as the server does.
 //!
-//! # The section protocol
-//! The shell owns one lock around the replica. Under its shared side [`read()`] answers requests and
-//! registers their watches; under its exclusive side [`Brain::apply_committed`] changes the tree
-//! and looks the watches up. A reply or event is appended to its connection's outbox before the
-//! section ends. From this follow, without further checks: no event is lost between a read and its
-//! watch, an event precedes any reply that shows the newer state, and a multi is seen whole.
+//! # Locking protocol
+//! The shell owns one read-write lock around the replica. Under the read lock, [`read()`] answers
+//! requests and registers their watches. Under the write lock, [`ServerCore::apply_committed`]
+//! changes the tree and triggers watches. A reply or event is appended to its connection's outbox
+//! before the lock is released. This alone guarantees that:
+//!
+//! - no event is lost between a read and the registration of its watch;
+//! - an event precedes any reply that shows the newer state;
+//! - a multi is visible atomically.
 #![no_std]
 #![deny(clippy::wildcard_enum_match_arm)]
 

@@ -1,4 +1,11 @@
-//! This server's part in an ensemble: what it agrees on with the others, and what is to be done for that.
+//! The adapter between the server core and ZAB, with the inputs and effects that it exchanges with
+//! the shell.
+//!
+//! # Invariants
+//! - ZAB's effects are executed in order. One that needs the replica's write lock becomes an
+//!   `ApplyStep`, and all later effects wait for it.
+//! - Consecutive appends are batched, and flushed before any other disk operation.
+//! - A message queued for a link is never sent on the link that replaces it.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -21,152 +28,161 @@ use crate::pending::AppendBatch;
 /// The shortest interval between sync heartbeats, in milliseconds.
 const SYNC_HEARTBEAT_MS: i64 = 100;
 
-/// What a member of an ensemble is told at its birth.
+/// The configuration and recovered state with which an ensemble member starts.
 #[derive(Clone, Debug)]
 pub struct QuorumSettings {
-    /// Its id (`myid`).
+    /// This server's id (`myid`).
     pub me: ServerId,
-    /// All members.
+    /// The voters and observers.
     pub ensemble: QuorumConfig,
-    /// How long things may take.
+    /// The protocol's timeouts.
     pub timing: Timing,
-    /// Whether clients are served by this server while it leads (`leaderServes`).
+    /// Whether this server accepts clients while it leads (`leaderServes`).
     pub leader_serves: bool,
-    /// Who knows of new sessions.
+    /// Whether new sessions are local.
     pub local_sessions: LocalSessions,
-    /// After how long without a leader this server shows its state to clients that only read, in milliseconds; none is never
-    /// (`readonlymode.enabled`).
+    /// Time without a leader after which the server enters read-only mode, in milliseconds. `None`
+    /// disables read-only mode (`readonlymode.enabled`).
     pub read_only_after_ms: Option<i64>,
-    /// The list of members for clients to read (`/zookeeper/config`).
+    /// The member list that clients read from `/zookeeper/config`.
     pub members: String,
-    /// What its epoch files say.
+    /// The contents of the epoch files.
     pub epochs: Epochs,
-    /// True if an earlier run has recorded a [quarantine](Chore::Quarantine).
+    /// True if an earlier run has recorded a [quarantine](DiskOp::Quarantine).
     pub is_quarantined: bool,
-    /// The log that its tree was made from.
+    /// The tail of the log from which the tree was recovered.
     pub history: History<Entry>,
 }
 
-/// Whether a new session is known to nobody but the server that its client has come to.
+/// Whether a new session is local: known only to the server that the client connected to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LocalSessions {
-    /// All servers know it.
+    /// All sessions are global.
     #[default]
     Disabled,
-    /// It is, for good, and owns no nodes (`localSessionsEnabled`).
+    /// Sessions stay local, and cannot create ephemeral nodes (`localSessionsEnabled`).
     Enabled,
-    /// It is until it creates an ephemeral node (`localSessionsUpgradingEnabled`).
+    /// A session becomes global when it creates an ephemeral node
+    /// (`localSessionsUpgradingEnabled`).
     Upgradable,
 }
 
-/// What a member hears of others and of its disk.
+/// An input from another server or from the disk.
 pub enum PeerInput {
-    /// Something that the agreement alone is about.
+    /// An input that concerns only ZAB.
     Zab(Input<Entry>),
-    /// Something was said on a link.
+    /// A message has arrived on a quorum link.
     Message(ServerId, PeerMessage),
-    /// The whole state has come that [`Order::TakeState`] asked for. It lies durably beside the other files.
+    /// The snapshot that [`MemberEffect::ReceiveSnapshot`] asked for has arrived, and is staged
+    /// durably.
     SnapshotReceived(LogPosition, Box<Tree>),
-    /// The tree is made again from the files ([`Reread::Wanted`]).
+    /// The tree has been reloaded from disk ([`Reload::Required`]).
     Reloaded(Box<Tree>),
     /// The link to the leader is not being read, because the disk is behind.
     Backpressure,
 }
 
-/// What a server is among others.
+/// The mode of a server, as `srvr` reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ServerMode {
-    /// There are no others.
+    /// The server is not part of an ensemble.
     Standalone,
-    /// It has no leader, and serves nobody.
+    /// The server has no leader, and rejects clients.
     Looking,
-    /// It has no leader, and serves those who only want to read.
+    /// The server has no leader, and serves read-only clients.
     ReadOnly,
-    /// It leads.
+    /// The server is the leader.
     Leading,
-    /// It follows, and votes.
+    /// The server follows a leader, and votes.
     Following,
-    /// It follows, and has no vote.
+    /// The server follows a leader, and does not vote.
     Observing,
 }
 
-/// What a leader is asked by operators.
+/// Leader statistics for monitoring.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LeaderStats {
-    /// Servers that learn from it.
+    /// The number of connected learners.
     pub learners: usize,
-    /// Voters among them that hold the history.
+    /// The number of voters that are synchronized with the leader.
     pub synced_followers: usize,
-    /// Syncs that are not answered yet.
+    /// The number of unanswered `sync` requests.
     pub pending_syncs: usize,
-    /// Since when it leads, on the monotonic clock, in milliseconds.
+    /// When leadership began, on the monotonic clock, in milliseconds.
     pub since_ms: i64,
-    /// Bytes of its proposals: the last, the least and the greatest; none before the first.
+    /// The last, minimum and maximum proposal size in bytes; `None` before the first proposal.
     pub proposal_bytes: Option<[usize; 3]>,
 }
 
-/// What the shell is to do for a member. All that is for one link, or for the disk, is to be done in its order.
+/// An action for the shell. Effects for the same link, or for the disk, must be executed in order.
 pub enum MemberEffect {
-    /// Tells a server how this one votes. Only the last such word counts, and that is said again on a new connection.
+    /// Sends this server's vote. Only the latest notification matters, and the shell resends it on
+    /// a new connection.
     Notify(ServerId, Notification),
     /// Opens a link to a leader.
     Connect(ServerId),
-    /// Ends a link, because of this if the other side is to blame.
+    /// Closes a link, with the peer's fault if there is one.
     Disconnect(ServerId, Option<PeerFault>),
-    /// Says something on a link.
+    /// Sends a message on a link.
     Send(ServerId, PeerMessage),
-    /// Brings a learner up to what is in view: with the whole state, or with what it lacks since a transaction, if the log still has that.
+    /// Brings a learner up to `view`: with a snapshot, or with a DIFF if the log on disk still has
+    /// the missing transactions.
     SendSnapshot {
-        /// Whom.
+        /// The learner.
         to: ServerId,
-        /// That transaction, if the learner's log may be the begin of this server's.
+        /// The learner's last zxid, if its log may be a prefix of this server's.
         since: Option<Zxid>,
-        /// The state.
+        /// A point-in-time view of the tree.
         view: View,
     },
-    /// Reads a whole state from the link to the leader, and nothing else before that is reported.
+    /// Receives a snapshot from the leader. Nothing else is read from the link until that is
+    /// reported.
     ReceiveSnapshot(LogPosition),
-    /// Has the disk do something.
+    /// Runs a disk operation.
     Disk(DiskOp),
-    /// Ends all links, and drops a state that is being taken: this server looks for a leader, for this reason if it had one.
+    /// Closes all links and abandons any snapshot transfer, because an election starts. Carries the
+    /// cause if the server had a role.
     StartElection(Option<ElectionCause>),
-    /// Tells the operator that this server serves from now on, in this epoch.
+    /// Announces that this server now serves clients in this mode and epoch.
     StartServing(ServerMode, i64),
-    /// Drops a tree that is not needed any more, where nobody waits.
+    /// Frees a tree that is no longer needed, off the request path.
     DropTree(Box<Tree>),
 }
 
-/// What a member's disk does, one thing after the other.
+/// An operation for the disk thread, which executes them in order.
 #[derive(Clone, Debug)]
 pub enum DiskOp {
-    /// Adds to the log; to be reported.
+    /// Appends to the log, and reports the position once it is durable.
     Append(AppendBatch),
-    /// Cuts the log behind a transaction; to be reported as an append is. If the tree has more it is to be made again from what is
-    /// left, and to be reported, too.
+    /// Removes the log entries after a position, and reports it like an append. If a reload is
+    /// required, also rebuilds the tree from the remaining files and reports that.
     Truncate(LogPosition, Reload),
-    /// Builds the tree from the files again, and reports it with [`News::Reread`]. It was freed
+    /// Rebuilds the tree from disk, and reports it with [`PeerInput::Reloaded`]. The tree was freed
     /// for a snapshot that did not arrive.
     Reload,
-    /// Keeps `acceptedEpoch`; to be reported.
+    /// Makes `acceptedEpoch` durable, and reports it.
     SaveAcceptedEpoch(i64),
-    /// Keeps `currentEpoch`; to be reported.
+    /// Makes `currentEpoch` durable, and reports it.
     SaveCurrentEpoch(i64),
-    /// From now on the log continues this state, which was taken and lies beside the files that are there.
+    /// Directs further appends to a log that continues the staged snapshot. The current files stay
+    /// in place.
     UseStaged {
-        /// The state.
+        /// The position of the staged snapshot.
         snapshot: LogPosition,
-        /// The last transaction of the state that this server has had so far.
+        /// The last zxid of this server's previous tree.
         own: Zxid,
-        /// True if that state had the wrong digest. Its files are then kept.
+        /// True if the previous tree had the wrong digest. Its files are then kept.
         is_resync: bool,
     },
-    /// A state that was taken is of no use any more.
+    /// Deletes a staged snapshot that is no longer needed.
     DiscardStaged(LogPosition),
-    /// What lies aside is dropped: the log goes on where it was.
+    /// Drops the staged snapshot and its log. Appends go to the previous log again.
     AbortStaged,
-    /// Puts what lies aside in the place of all else, in one moment with `currentEpoch`; to be reported.
+    /// Replaces the current files with the staged ones, atomically with saving `currentEpoch`, and
+    /// reports it.
     InstallSnapshot(i64),
-    /// Ends the server: its ensemble has other members than it knows. Two who go by the old list could make a quorum of their own.
+    /// Stops the server, because the ensemble's member list differs from its own. Two servers with
+    /// the old list could form a separate quorum.
     Halt,
     /// Records durably that this server is ahead of its ensemble and must stay out of it.
     Quarantine {
@@ -177,30 +193,31 @@ pub enum DiskOp {
     },
 }
 
-/// Whether a tree is to be made again from the files.
+/// Whether the tree must be reloaded from disk after a truncation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reload {
-    /// It is.
+    /// The tree contains truncated transactions.
     Required,
-    /// The one there is does not know what was cut off.
+    /// The tree contains no truncated transaction.
     NotRequired,
 }
 
-/// What a member serves as.
+/// The role in which a member serves clients.
 #[derive(Default)]
 pub(crate) enum Role {
-    /// Nobody is served.
+    /// Rejects all clients.
     #[default]
     Looking,
-    /// There was no leader for long, and whoever only reads is shown what is there.
+    /// Serves read-only clients, after a long time without a leader.
     ReadOnly,
-    /// It decides, for others as well.
+    /// Prepares transactions for its own clients and for the learners'.
     Leading(LeaderState),
-    /// It passes on what clients want.
+    /// Forwards writes to the leader.
     Learning(LearnerState),
 }
 
-/// What concerns the state, and therefore waits for the exclusive section. What was asked for behind it waits, too.
+/// An effect that needs the replica's write lock, or (`Other`) one that waits for its turn after
+/// such an effect.
 pub(crate) enum ApplyStep {
     Commit(Zxid),
     SendSnapshot(ServerId, Option<Zxid>),
@@ -208,7 +225,7 @@ pub(crate) enum ApplyStep {
     ReceiveSnapshot(LogPosition),
     SaveCurrentEpoch(i64),
     Confirmed(PingSeq),
-    /// The leader has answered the oldest sync.
+    /// The leader has answered the oldest pending `sync`.
     Synced,
     Established(i64),
     Looking(Option<ElectionCause>),
@@ -223,23 +240,24 @@ pub(crate) struct QuorumMember {
     effects: VecDeque<MemberEffect>,
     append_buffer: AppendBuffer,
     pub(crate) digests: DigestMonitor,
-    /// A state that has come from a leader, until this server takes part in its epoch.
+    /// The tree of a received snapshot, until it is installed together with its epoch.
     pub(crate) staged_tree: Option<Box<Tree>>,
-    /// A tree that is being made again; nothing is done to the state before it is there.
+    /// A reload of the tree. No apply step runs until it completes.
     pub(crate) reload: Option<ReloadState>,
     /// The last zxid of the tree, while that is freed to make room for its replacement.
     pub(crate) unloaded: Option<Zxid>,
-    /// When the next [`Said::SyncHeartbeat`] may be sent, on the monotonic clock.
+    /// When the next [`PeerMessage::SyncHeartbeat`] may be sent, on the monotonic clock.
     next_heartbeat_ms: i64,
-    /// Bytes that were proposed and are not applied.
+    /// Bytes proposed and not yet applied.
     pub(crate) proposed_bytes: usize,
-    /// The begin of the epoch in which it serves. Java's servers tell clients of it as of a transaction.
+    /// The start zxid of the serving epoch. Java servers show it to clients as if it were a
+    /// transaction.
     pub(crate) epoch_start: Zxid,
     pub(crate) leader_serves: bool,
     pub(crate) local_sessions: LocalSessions,
     read_only_after_ms: Option<i64>,
     pub(crate) members: String,
-    /// Since when nobody is served, on the monotonic clock.
+    /// When the server stopped serving, on the monotonic clock.
     pub(crate) looking_since_ms: i64,
 }
 
@@ -248,7 +266,7 @@ pub(crate) enum ReloadState {
     Done(Box<Tree>),
 }
 
-/// Entries for the log that have not been ordered yet.
+/// Log entries that have not been passed to the disk thread yet.
 #[derive(Default)]
 struct AppendBuffer {
     generation: u64,
@@ -297,7 +315,8 @@ impl QuorumMember {
         }
     }
 
-    /// When it begins to show its state; never if it has none that can be trusted, or is about to get another.
+    /// When read-only mode begins. `None` if the server has no trustworthy tree, or is about to get
+    /// another.
     pub(crate) fn read_only_at_ms(&self) -> Option<i64> {
         let is_eligible = matches!(self.role, Role::Looking)
             && self.peer.is_looking()
@@ -309,7 +328,7 @@ impl QuorumMember {
             .map(|after_ms| self.looking_since_ms + after_ms)
     }
 
-    /// Whether it shows its state although there is a leader to be: that is over.
+    /// True if the server is in read-only mode although a leader has been elected.
     fn must_leave_read_only(&self) -> bool {
         matches!(self.role, Role::ReadOnly) && !self.peer.is_looking()
     }
@@ -335,7 +354,8 @@ impl QuorumMember {
         }
     }
 
-    /// A link has ended, or another has taken its place: what was meant for it would go out on the next.
+    /// Drops what is queued for a link that has closed or was replaced. It would otherwise be sent
+    /// on the next link.
     fn forget_link(&mut self, server: ServerId) {
         if let Role::Leading(leader_state) = &mut self.role {
             leader_state.forget_learner(server);
@@ -345,7 +365,8 @@ impl QuorumMember {
         });
     }
 
-    /// Proposes what was prepared. If this server does not lead any more, nobody hears of it: its clients are cut off.
+    /// Proposes a prepared batch. If this server no longer leads, the rest is dropped; its clients
+    /// are about to be disconnected.
     pub(crate) fn propose(&mut self, now: Now, batch: &AppendBatch) {
         let mut start = 0;
         for (zxid, end) in &batch.entries {
@@ -366,7 +387,7 @@ impl QuorumMember {
         }
     }
 
-    /// What operators ask of a leader.
+    /// Leader statistics; `None` unless this server leads.
     pub(crate) fn leader_stats(&self) -> Option<LeaderStats> {
         let Role::Leading(leader_state) = &self.role else { return None };
         let mut leadership = LeaderStats {
@@ -383,14 +404,14 @@ impl QuorumMember {
         Some(leadership)
     }
 
-    /// Asks whether this server still leads.
+    /// Starts a ping round that confirms leadership, and returns its sequence number.
     pub(crate) fn confirm_leadership(&mut self, now: Now) -> Option<PingSeq> {
         let ping_seq = self.peer.confirm_leadership(now.mono_ms);
         self.collect_effects();
         ping_seq
     }
 
-    /// Takes over what the agreement asks for.
+    /// Moves ZAB's effects into the step queue, and dispatches those that need not wait.
     fn collect_effects(&mut self) {
         while let Some(effect) = self.peer.poll_effect() {
             self.steps.push_back(match effect {
@@ -413,7 +434,7 @@ impl QuorumMember {
         self.dispatch_ready();
     }
 
-    /// Passes on what waits for nothing.
+    /// Dispatches the leading steps that do not need the write lock.
     fn dispatch_ready(&mut self) {
         let is_other = |step: &mut ApplyStep| matches!(step, ApplyStep::Other(_));
         while let Some(ApplyStep::Other(effect)) = self.steps.pop_front_if(is_other) {
@@ -421,12 +442,12 @@ impl QuorumMember {
         }
     }
 
-    /// The leader has answered the oldest sync. Whatever it committed before is applied first.
+    /// Queues the leader's reply to the oldest `sync`, so that earlier commits are applied first.
     pub(crate) fn queue_sync_reply(&mut self) {
         self.steps.push_back(ApplyStep::Synced);
     }
 
-    /// Whether something is to be done to the state.
+    /// True if a step is ready to run under the write lock.
     pub(crate) fn has_steps(&self) -> bool {
         if self.must_leave_read_only() {
             return true;
@@ -438,13 +459,13 @@ impl QuorumMember {
         }
     }
 
-    /// What is to be done to the state next.
+    /// The next step to run under the write lock.
     pub(crate) fn next_step(&mut self) -> Option<ApplyStep> {
         self.dispatch_ready();
         if self.reload.is_some() { None } else { self.steps.pop_front() }
     }
 
-    /// Has the shell do what does not concern the state.
+    /// Translates a ZAB effect that does not touch the tree into an effect for the shell.
     fn dispatch(&mut self, effect: Effect<Entry>) {
         let order = match effect {
             Effect::Notify(to, message) => MemberEffect::Notify(to, message),
@@ -479,8 +500,9 @@ impl QuorumMember {
         self.effects.push_back(order);
     }
 
-    /// A transaction that was proposed after a learner had asked for a sync is decided: a quorum has followed since. The learner must
-    /// hear of the sync first, which stands before that transaction among its clients' requests.
+    /// Answers a learner's `sync` requests that precede a committed transaction. That commit proves
+    /// that a quorum still followed after the `sync` arrived. The reply must come before the
+    /// COMMIT, to keep the order of the clients' requests.
     fn complete_learner_syncs(&mut self, learner: ServerId, committed: Zxid) {
         let Role::Leading(leader_state) = &mut self.role else { return };
         while leader_state
@@ -561,7 +583,7 @@ mod tests {
         QuorumMember::new(settings, NOW)
     }
 
-    /// What it says when it hears all of this in one turn.
+    /// Handles all inputs in one batch, and returns the packets that the member sends.
     fn sent_packets(
         member: &mut QuorumMember,
         inputs: impl IntoIterator<Item = Input<Entry>>,

@@ -1,6 +1,7 @@
-//! What a leader and its learners say to each other, and how that is written on the quorum port.
+//! The messages between a leader and its learners, and their encoding on the quorum port.
 //!
-//! The agreement itself is `zab`'s ([`Packet`]); clients' requests and sessions travel on the same links.
+//! ZAB's own messages are [`Packet`]s. Forwarded requests, session revalidation and digest reports
+//! share the same links.
 
 use alloc::vec::Vec;
 
@@ -14,47 +15,51 @@ use zab::{Notification, Packet, State, Vote};
 
 use crate::digests::{DigestReport, DigestStatus};
 
-/// A transaction as all servers of an ensemble pass it on: an entry of the log.
+/// A serialized transaction, as it is replicated and logged.
 pub type Entry = Bytes;
 
-/// Who a server is, as it introduces itself to a leader.
+/// How a server identifies itself to a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerIdentity {
-    /// Its id.
+    /// The server's id.
     pub server: ServerId,
-    /// Whether it votes.
+    /// True for a voter, false for an observer.
     pub votes: bool,
 }
 
-/// A request that a learner passes on to its leader, for a client.
+/// A client request that a learner forwards to its leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForwardedRequest {
     /// The client's session.
     pub session: SessionId,
     /// The request's xid.
     pub cxid: i32,
-    /// What it asks for, as an [`OpCode`].
+    /// The operation, as the code of an [`OpCode`].
     pub op: i32,
-    /// Its body.
+    /// The encoded request body.
     pub body: Bytes,
-    /// What the client has proved to be.
+    /// The client's authenticated identities.
     pub identities: Vec<Id<'static>>,
 }
 
-/// One thing that is said.
+/// A decoded message of the quorum port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerMessage {
-    /// Part of the agreement.
+    /// A ZAB packet, in either direction.
     Zab(Packet<Entry>),
-    /// The answer to a leader's question, with the sessions that were heard of since the last one.
+    /// PING, learner to leader. Answers the ping with this sequence number, and lists the sessions
+    /// that were active since the last reply. Number 0 confirms nothing.
     Pong(zab::PingSeq, Vec<SessionTouch>),
-    /// A client asks for something that the leader decides.
+    /// REQUEST, learner to leader. A forwarded write or `sync`. The result of a write comes back as
+    /// a transaction.
     Request(ForwardedRequest),
-    /// Whether a session is alive that comes to a learner; its client wants this timeout.
+    /// REVALIDATE, learner to leader. A client has reconnected to the learner with this session and
+    /// timeout.
     Revalidate(SessionTouch),
-    /// The answer to that.
+    /// REVALIDATE, leader to learner. True if the session is alive; the learner then owns it.
     Revalidated(SessionId, bool),
-    /// All that was decided before a sync was asked for has been passed on (the oldest that is not answered).
+    /// SYNC, leader to learner. Answers the oldest pending `sync`: every transaction committed
+    /// before that request has been sent on this link.
     Synced,
     /// Learner to leader: how their digests compare.
     DigestReport(DigestReport),
@@ -67,7 +72,7 @@ pub enum PeerMessage {
     SyncHeartbeat,
 }
 
-/// Epochs stand for the transaction before their first.
+/// The zxid that stands for an epoch on the wire: its counter is 0.
 fn epoch_start(epoch: i64) -> Zxid {
     Zxid(epoch << 32)
 }
@@ -94,7 +99,7 @@ impl PeerMessage {
         )
     }
 
-    /// Appends it to `out`, as said by `me`.
+    /// Appends the encoded message to `out`, with `me` as the sender.
     pub fn write(&self, me: PeerIdentity, out: &mut Vec<u8>) {
         match self {
             PeerMessage::Zab(packet) => write_packet(packet, me, out),
@@ -132,10 +137,10 @@ impl PeerMessage {
         }
     }
 
-    /// Reads what a learner says.
+    /// Decodes a message from a learner.
     ///
     /// # Errors
-    /// When no learner says so.
+    /// Returns an error if the packet is malformed, or of a type that learners do not send.
     pub fn decode_from_learner(packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
         let zxid = packet.zxid;
         let mut data = Reader::new(packet.data.unwrap_or_default(), Limits::default());
@@ -189,10 +194,11 @@ impl PeerMessage {
         })
     }
 
-    /// Reads what a leader says. Transactions are kept for long, and are copied: they must not keep the buffer that they came in.
+    /// Decodes a message from a leader. Transactions are copied, because they are long-lived and
+    /// must not pin the receive buffer.
     ///
     /// # Errors
-    /// When no leader says so.
+    /// Returns an error if the packet is malformed, or of a type that leaders do not send.
     pub fn decode_from_leader(packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
         let zxid = packet.zxid;
         let data = packet.data.unwrap_or_default();
@@ -204,7 +210,8 @@ impl PeerMessage {
             PacketKind::Proposal => {
                 PeerMessage::Zab(Packet::Proposal(zxid, Bytes::copy_from_slice(data)))
             }
-            // A new configuration counts from now on: as a transaction it has been judged before.
+            // COMMITANDACTIVATE is treated as a plain COMMIT: the new configuration was checked
+            // when it was proposed.
             PacketKind::Commit | PacketKind::CommitAndActivate => {
                 PeerMessage::Zab(Packet::Commit(zxid))
             }
@@ -212,7 +219,7 @@ impl PeerMessage {
                 PeerMessage::Zab(Packet::Inform(zxid, Bytes::copy_from_slice(data)))
             }
             PacketKind::InformAndActivate => {
-                // The leader that it names comes first.
+                // Skip the id of the suggested leader.
                 let txn = data.get(8..).ok_or_else(|| unexpected(packet))?;
                 PeerMessage::Zab(Packet::Inform(zxid, Bytes::copy_from_slice(txn)))
             }
@@ -237,7 +244,7 @@ impl PeerMessage {
     }
 }
 
-/// What another server says on the election port.
+/// Converts a notification from the election port into ZAB's form.
 #[must_use]
 pub fn decode_notification(message: &ElectionNotification) -> Notification {
     let state = match message.state {
@@ -309,7 +316,7 @@ fn write_digest_report(report: DigestReport, out: &mut Vec<u8>) {
     write(out, PacketKind::DigestReport, zxid, Some(&data));
 }
 
-/// Java's leaders read the sessions without looking whether there are any data.
+/// Always writes the data field, because Java leaders read it without a null check.
 fn write_pong(ping_seq: zab::PingSeq, touched: &[SessionTouch], out: &mut Vec<u8>) {
     let mut data = Vec::with_capacity(12 * touched.len());
     touched.iter().for_each(|touch| touch.write(&mut data));
@@ -317,14 +324,14 @@ fn write_pong(ping_seq: zab::PingSeq, touched: &[SessionTouch], out: &mut Vec<u8
 }
 
 impl ForwardedRequest {
-    /// The request for a new session.
+    /// A createSession request.
     pub(crate) fn new_session(session: SessionId, timeout_ms: i32) -> ForwardedRequest {
         let body = Bytes::copy_from_slice(&timeout_ms.to_be_bytes());
         let op = OpCode::CreateSession.code();
         ForwardedRequest { session, cxid: 0, op, body, identities: Vec::new() }
     }
 
-    /// A sync that no client has asked for.
+    /// A `sync` that the learner sends on its own behalf.
     pub(crate) fn sync(session: SessionId) -> ForwardedRequest {
         let body = Bytes::from_static(b"\0\0\0\x01/");
         ForwardedRequest { session, cxid: 0, op: OpCode::Sync.code(), body, identities: Vec::new() }

@@ -1,3 +1,8 @@
+//! Transactions that are prepared and not yet applied, batched for group commit.
+//!
+//! Zxids are assigned consecutively. On a standalone server a batch is committed as a whole, once
+//! it is durable.
+
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -6,14 +11,14 @@ use bytes::Bytes;
 use tree::ConnId;
 use zab::LogPosition;
 
-/// Entries to be written to the log as one group; report the ticket once they are durable.
+/// A batch of entries to append to the log. The shell reports `position` once they are durable.
 #[derive(Clone, Debug)]
 pub struct AppendBatch {
-    /// What to report.
+    /// The log position of the last entry.
     pub position: LogPosition,
-    /// The entries' payloads, one behind the other.
+    /// The concatenated payloads of the entries.
     pub bytes: Bytes,
-    /// Where each payload ends within `bytes`, with its zxid.
+    /// Each entry's zxid, and the offset in `bytes` at which its payload ends.
     pub entries: Vec<(Zxid, usize)>,
 }
 
@@ -29,17 +34,18 @@ impl AppendBatch {
     }
 }
 
-/// A group of transactions that are on their way.
+/// A batch of pending transactions.
 pub(crate) struct PendingBatch {
     pub(crate) append: AppendBatch,
-    /// Who waits for each.
+    /// The connection that waits for each transaction, if any.
     pub(crate) waiters: Vec<Option<ConnId>>,
 }
 
-/// The transactions that are prepared and not applied: a collecting group, and those handed to the
-/// log in order.
+/// The prepared, unapplied transactions: one open batch, and the batches handed to the log, in
+/// order.
 ///
-/// With one server, what is durable is committed. A member of an ensemble only collects here what it proposes.
+/// On a standalone server a durable batch is committed. A leader uses only the open batch, to
+/// collect its proposals.
 pub(crate) struct PendingTxns {
     generation: u64,
     last_zxid: Zxid,
@@ -63,12 +69,12 @@ impl PendingTxns {
         }
     }
 
-    /// The next transaction's place in the order.
+    /// The zxid that the next transaction gets.
     pub(crate) fn next_zxid(&self) -> Zxid {
         self.last_zxid.next()
     }
 
-    /// The last transaction that was prepared.
+    /// The zxid of the last prepared transaction.
     pub(crate) fn last_zxid(&self) -> Zxid {
         self.last_zxid
     }
@@ -81,12 +87,12 @@ impl PendingTxns {
         self.waiters.push(waiters);
     }
 
-    /// How many have been collected for the next group.
+    /// The number of transactions in the open batch.
     pub(crate) fn prepared(&self) -> usize {
         self.entries.len()
     }
 
-    /// What has been collected since the last call.
+    /// Takes the open batch, unless it is empty.
     pub(crate) fn take_batch(&mut self) -> Option<PendingBatch> {
         let (zxid, _) = *self.entries.last()?;
         let append = AppendBatch {
@@ -97,7 +103,7 @@ impl PendingTxns {
         Some(PendingBatch { append, waiters: take_keeping_capacity(&mut self.waiters) })
     }
 
-    /// The same, to be written as one group, and committed once that is durable.
+    /// Takes the open batch for the log, and keeps it until it is durable and applied.
     pub(crate) fn take_append(&mut self) -> Option<AppendBatch> {
         let batch = self.take_batch()?;
         let append = batch.append.clone();
@@ -108,7 +114,7 @@ impl PendingTxns {
         Some(append)
     }
 
-    /// Everything up to the ticket is durable; with a quorum of one that commits it.
+    /// Records that the log is durable up to `position`. On a standalone server that commits it.
     pub(crate) fn handle_persisted(&mut self, position: LogPosition) {
         if position.generation == self.generation {
             self.committed = self.committed.max(position.zxid);
@@ -119,7 +125,7 @@ impl PendingTxns {
         }
     }
 
-    /// The next group that is committed as a whole.
+    /// Takes the oldest batch if all of it is committed.
     pub(crate) fn take_committed(&mut self) -> Option<PendingBatch> {
         let batch = self.appended.front()?;
         if batch.append.position.zxid > self.committed {
@@ -138,7 +144,7 @@ impl PendingTxns {
     }
 }
 
-/// Takes what was collected, and leaves room for as much.
+/// Takes the contents of a buffer, and leaves an empty one with room for as many items.
 fn take_keeping_capacity<T>(buffer: &mut Vec<T>) -> Vec<T> {
     let empty = Vec::with_capacity(buffer.len());
     core::mem::replace(buffer, empty)

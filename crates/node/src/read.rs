@@ -1,4 +1,4 @@
-//! Requests that are answered from the server's own state.
+//! Read requests, which are answered from the local replica.
 
 use alloc::vec::Vec;
 
@@ -12,30 +12,30 @@ use wire::{
 
 use crate::replica::{Replica, WatchLock};
 
-/// The longest reply, in bytes: what a frame's length can say, with room for its header. More than
-/// any client takes; only the children of a node with tens of millions come near it.
+/// The maximum reply size in bytes: it fits a frame's length field, with room for the header. It
+/// exceeds every client's limit; only a list of tens of millions of children comes near it.
 const REPLY_BYTES_MAX: usize = 1 << 30;
 
-/// The longest reply to a multiRead, in bytes. A small request can name a large node thousands of
-/// times; clients take 1 MiB by default (C-026).
+/// The maximum size of a multiRead reply, in bytes. A small request can name a large node thousands
+/// of times; clients accept 1 MiB by default (C-026).
 const MULTI_READ_BYTES_MAX: usize = 64 << 20;
 
-/// Who asks, and by which rules.
+/// The identity of a reader, and the rules that apply to its reads.
 #[derive(Clone, Copy)]
 pub struct ReadContext<'a> {
-    /// The connection, which its watches belong to.
+    /// The connection, which owns the watches that the read sets.
     pub conn: ConnId,
-    /// Its session.
+    /// The connection's session.
     pub session: SessionId,
-    /// What it has proved to be.
+    /// The connection's authenticated identities.
     pub identities: &'a [Id<'static>],
-    /// What was found out about permissions, where one request asks for many.
+    /// Cached ACL decisions, for a request that reads many nodes.
     pub acl_cache: Option<&'a AclCache>,
-    /// The schemes that prove identities.
+    /// The authentication schemes.
     pub schemes: &'a Authenticator,
-    /// Whether permissions are not checked.
+    /// True if ACLs are not checked (`skipACL`).
     pub skip_acl: bool,
-    /// How long fields may be.
+    /// Size limits for the fields of requests.
     pub limits: Limits,
 }
 
@@ -51,18 +51,18 @@ impl ReadContext<'_> {
     }
 }
 
-/// What became of a read.
+/// The result of a read, for statistics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadResult {
-    /// The zxid of the answer.
+    /// The zxid in the reply header.
     pub zxid: Zxid,
-    /// Bytes of data or names that were taken from the node asked for; none if there was no one
-    /// node, or nothing was taken.
+    /// Bytes of data or child names read from the target node. `None` if the request failed or is
+    /// not such a read of a single node.
     pub bytes_read: Option<usize>,
 }
 
-/// Whether a request is answered from this server's own state, so that it may be answered beside the writer while nothing else of
-/// its connection is under way. Of a sync only the brain knows whether others must be asked first.
+/// True if the request is answered from the local replica, so that it may bypass the core while the
+/// connection's gate is open. False for `sync`: only the core knows whether it needs other servers.
 #[must_use]
 pub fn is_read(op: OpCode) -> bool {
     let needs_leader = op == OpCode::Sync && !is_planted(Mutant::SyncAsksNobody);
@@ -72,8 +72,8 @@ pub fn is_read(op: OpCode) -> bool {
         && !matches!(op, OpCode::Auth | OpCode::Sasl)
 }
 
-/// Answers one read: appends events that are owed first, then the reply, to `out`. Call it within
-/// the shared section.
+/// Answers one read: appends any missed watch events and then the reply to `out`. The caller must
+/// hold the replica's read lock.
 pub fn read<L: WatchLock>(
     replica: &Replica<L>,
     context: &ReadContext<'_>,
@@ -113,7 +113,7 @@ pub fn read<L: WatchLock>(
         let writes_in_multi_read = op == OpCode::MultiRead
             && WriteRequest::decode(OpCode::Multi, body, context.limits).is_ok();
         write_reply(out, ReplyHeader { xid, zxid, err: code.code() }, |out| {
-            // Java finds this out only after it has begun to answer (C-017).
+            // Java detects this only after it has started to write the reply (C-017).
             if writes_in_multi_read {
                 MultiResult::write_end(out);
             }
@@ -122,7 +122,7 @@ pub fn read<L: WatchLock>(
     ReadResult { zxid, bytes_read: outcome.ok().flatten() }
 }
 
-/// Appends the reply's body; returns what [`Answer::taken`] tells.
+/// Appends the reply body, and returns the value for [`ReadResult::bytes_read`].
 fn respond<L: WatchLock>(
     replica: &Replica<L>,
     context: &ReadContext<'_>,
@@ -167,7 +167,8 @@ fn respond<L: WatchLock>(
         }
         ReadRequest::GetAllChildrenNumber(args) => {
             let count = readable(tree, context, &args.path)?.descendant_count();
-            // Java compares keys as text: to the empty path even the root is a descendant (C-025).
+            // Java compares paths as strings, so even the root is a descendant of the empty path
+            // (C-025).
             let count = count + usize::from(args.path.is_empty());
             i32::try_from(count).unwrap_or(i32::MAX).write(out);
         }
@@ -238,10 +239,11 @@ fn acl(
     Ok(())
 }
 
-/// Every other prefix than none and the root is compared as plain text, not by components.
+/// Lists the session's ephemeral nodes. A prefix other than empty or `/` is matched as a string,
+/// not by path components.
 fn ephemerals(tree: &Tree, context: &ReadContext<'_>, prefix: Option<&str>, out: &mut Vec<u8>) {
     let prefix = prefix.unwrap_or_default();
-    // Java's `trim` takes control characters away, too.
+    // Java's `trim` also removes control characters.
     let all = matches!(prefix.trim_matches(|c| c <= ' '), "" | "/");
     let paths = tree.ephemerals(context.session).filter(|path| all || path.starts_with(prefix));
     paths.map(Text::Owned).collect::<Vec<Text<'_>>>().write(out);
@@ -289,8 +291,8 @@ fn who_am_i(context: &ReadContext<'_>, out: &mut Vec<u8>) {
     context.identities.iter().map(to_info).collect::<Vec<ClientInfo<'_>>>().write(out);
 }
 
-/// Watches again after a reconnect. What has happened meanwhile is told at once, with zxid -1 and
-/// whatever the ACL says; where nothing has, the watch is set.
+/// Restores watches after a reconnect. A missed change triggers its event at once, with zxid -1 and
+/// without an ACL check; otherwise the watch is set.
 fn set_watches<L: WatchLock>(
     replica: &Replica<L>,
     context: &ReadContext<'_>,

@@ -1,3 +1,5 @@
+//! Deletion of empty containers and expired TTL nodes (Java's `ContainerManager`).
+
 use alloc::collections::VecDeque;
 use alloc::string::String;
 
@@ -6,12 +8,12 @@ use tree::{Overlay, Tree};
 
 use crate::server_core::Settings;
 
-/// Containers and TTL nodes go of their own accord: found every interval, deleted one by one.
+/// Scans for expired containers and TTL nodes at an interval, and deletes them at a limited rate.
 pub(crate) struct Reaper {
     interval_ms: i64,
     gap_ms: i64,
     never_used_ms: i64,
-    /// Those found and not deleted yet.
+    /// Candidates from the last scan that are not deleted yet.
     due: VecDeque<String>,
     next_scan_ms: i64,
     next_reap_ms: i64,
@@ -30,12 +32,12 @@ impl Reaper {
         }
     }
 
-    /// When there is something to do next, on the monotonic clock.
+    /// When the next scan or deletion is due, on the monotonic clock.
     pub(crate) fn deadline(&self) -> i64 {
         if self.due.is_empty() { self.next_scan_ms } else { self.next_reap_ms }
     }
 
-    /// The next node to be deleted, if it is time for one.
+    /// The next node to delete, if a deletion is due.
     pub(crate) fn next(&mut self, tree: &Tree, overlay: &Overlay, now: Now) -> Option<String> {
         if self.due.is_empty() && now.mono_ms >= self.next_scan_ms {
             self.next_scan_ms = now.mono_ms + self.interval_ms;
@@ -45,8 +47,8 @@ impl Reaper {
         if now.mono_ms < self.next_reap_ms {
             return None;
         }
-        // Where many are due it is long since this one was found: it may be in use again (C-023), perhaps by what is
-        // still under way.
+        // With a long queue the scan may be stale. Check again: the node may be back in use
+        // (C-023), possibly by a pending transaction.
         let due = |path: &String| {
             !overlay.is_changing(path)
                 && tree.is_reap_candidate(path, now.wall_ms, self.never_used_ms)

@@ -1,17 +1,19 @@
+//! The state that readers share with the core: the tree and the watches.
+
 use tree::{Tree, Watches};
 
-/// How the shell lets readers of one replica take turns at its watches.
+/// The shell's lock around the watches, which concurrent readers of a replica modify.
 pub trait WatchLock {
-    /// Runs `f` on the watches, alone.
+    /// Runs `f` with exclusive access to the watches.
     fn with<R>(&self, f: impl FnOnce(&mut Watches) -> R) -> R;
 
-    /// The watches, for whoever has the whole replica to itself.
+    /// Returns the watches without locking, given exclusive access to the replica.
     fn get_mut(&mut self) -> &mut Watches;
 }
 
-/// What readers share: the tree, and who watches it.
+/// The state that readers share: the tree and its watches.
 pub struct Replica<L> {
-    /// The tree, with the last transaction applied.
+    /// The tree as of the last applied transaction.
     pub tree: Tree,
     /// The watches of this server's connections.
     pub watches: L,

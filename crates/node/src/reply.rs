@@ -1,4 +1,4 @@
-//! How outcomes become replies.
+//! Encodes the outcomes of transactions as client replies.
 
 use alloc::vec::Vec;
 
@@ -50,7 +50,7 @@ fn write_part(out: &mut Vec<u8>, part: &Outcome<'_>) {
         Outcome::Set(stat) => MultiResult::SetData(*stat).write(out),
         Outcome::Checked => MultiResult::Check.write(out),
         Outcome::Failed(code) => MultiResult::Error(*code).write(out),
-        // None can be prepared as a part.
+        // These cannot be part of a multi.
         Outcome::Session | Outcome::Configured(..) | Outcome::Multi(_) => {}
     }
 }

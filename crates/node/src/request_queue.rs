@@ -1,4 +1,4 @@
-//! The requests of a connection that have no answer yet.
+//! The per-connection FIFO queue of unanswered requests.
 
 use alloc::collections::VecDeque;
 
@@ -6,36 +6,36 @@ use bytes::Bytes;
 use tree::ConnId;
 use wire::{ErrorCode, OpCode};
 
-/// What of a request its answer needs.
+/// The parts of a request that its reply and the statistics need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RequestMeta {
     pub(crate) xid: i32,
     pub(crate) op: OpCode,
-    /// Length of its body in bytes.
+    /// Length of the request body in bytes.
     pub(crate) bytes: usize,
     pub(crate) received_ms: i64,
 }
 
-/// A request, and whose it is.
+/// A request with its connection and body.
 pub(crate) struct ClientRequest {
     pub(crate) conn: ConnId,
     pub(crate) meta: RequestMeta,
     pub(crate) body: Bytes,
 }
 
-/// A request that waits for its turn among those of its connection.
+/// A request in a connection's queue.
 pub(crate) enum PendingRequest {
-    /// A transaction under way; its commit ends the wait.
+    /// A write that this server has prepared. It waits until its transaction is applied.
     Write(RequestMeta),
-    /// The same, and a leader elsewhere makes the transaction.
+    /// A write that was forwarded to the leader. It waits until its transaction is applied.
     Forwarded(RequestMeta),
-    /// A sync that the leader has not answered.
+    /// A `sync` that the leader has not answered yet.
     Sync(RequestMeta, Bytes),
-    /// A read behind them.
+    /// A read that waits for the requests before it.
     Read(RequestMeta, Bytes),
-    /// A request that is not carried out; it leaves no transaction (C-011).
+    /// A rejected request. It produces no transaction (C-011).
     Rejected(RequestMeta, ErrorCode),
-    /// The end of a session that only this server knows of.
+    /// closeSession for a local session.
     CloseLocalSession(RequestMeta),
 }
 
@@ -51,16 +51,16 @@ impl PendingRequest {
     }
 }
 
-/// The size of all lanes together: what the brain has been asked and has not answered.
+/// Totals over the request queues of all connections.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct QueueTotals {
     pub(crate) requests: usize,
-    /// What those among them hold that are no transactions yet.
+    /// Body bytes of the queued requests that this server has not turned into transactions.
     pub(crate) bytes: usize,
 }
 
-/// Unanswered requests of one connection, in the order in which they came. The first is always one that
-/// others decide on: what stands behind it is answered as soon as it is.
+/// The unanswered requests of one connection, in arrival order. The front always waits for a commit
+/// or for the leader: other requests are answered as soon as they reach it.
 #[derive(Default)]
 pub(crate) struct RequestQueue(VecDeque<PendingRequest>);
 
@@ -78,7 +78,7 @@ impl RequestQueue {
         Some(queued)
     }
 
-    /// The next that is answered from this server's own state, if it is its turn.
+    /// Removes the front request if it can be answered from local state.
     pub(crate) fn pop_ready(&mut self, totals: &mut QueueTotals) -> Option<PendingRequest> {
         if self.has_ready() { self.pop(totals) } else { None }
     }
@@ -87,7 +87,7 @@ impl RequestQueue {
         self.ready_reads().next().is_some()
     }
 
-    /// The write whose turn it is.
+    /// The front request, if it is a write.
     pub(crate) fn next_write(&self) -> Option<&RequestMeta> {
         match self.0.front()? {
             PendingRequest::Write(meta) | PendingRequest::Forwarded(meta) => Some(meta),
@@ -98,7 +98,7 @@ impl RequestQueue {
         }
     }
 
-    /// The oldest sync is answered: from now on it is a read like any other.
+    /// Completes the oldest `sync`, which from now on is an ordinary read.
     pub(crate) fn complete_oldest_sync(&mut self) {
         let is_sync = |queued: &&mut PendingRequest| matches!(queued, PendingRequest::Sync(..));
         if let Some(queued) = self.0.iter_mut().find(is_sync)
@@ -108,7 +108,8 @@ impl RequestQueue {
         }
     }
 
-    /// The bodies of the reads that are answered next.
+    /// The bodies of the leading requests that can be answered now; empty for those that are not
+    /// reads.
     pub(crate) fn ready_reads(&self) -> impl Iterator<Item = &[u8]> {
         self.0.iter().map_while(|queued| match queued {
             PendingRequest::Write(_) | PendingRequest::Forwarded(_) | PendingRequest::Sync(..) => {
@@ -119,7 +120,7 @@ impl RequestQueue {
         })
     }
 
-    /// The connection has ended: nobody waits any more.
+    /// Drops all requests, because the connection has closed.
     pub(crate) fn clear(&mut self, totals: &mut QueueTotals) {
         while self.pop(totals).is_some() {}
     }

@@ -1,3 +1,15 @@
+//! The request processor of one server, as a sans-I/O state machine.
+//!
+//! On a standalone server or a leader, a write is prepared against the overlay (the tree plus all
+//! pending changes), logged, committed, applied and then answered. A learner forwards the write to
+//! its leader and answers when it applies the resulting transaction.
+//!
+//! # Invariants
+//! - Each connection gets its replies in the order of its requests.
+//! - No reply or watch event reveals a transaction before it is committed.
+//! - Only the primary (a standalone server or the leader) prepares transactions and expires global
+//!   sessions.
+
 mod apply;
 mod closing;
 mod handshake;
@@ -28,79 +40,79 @@ use crate::request_queue::{ClientRequest, PendingRequest, QueueTotals, RequestMe
 use crate::session::{Handshake, SessionIds, SessionLimits};
 use crate::sink::Sink;
 
-/// What a brain is told at its birth.
+/// The configuration of a server core.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The server's id: the top byte of the session ids that it hands out.
+    /// The server's id: the top byte of the session ids that it assigns.
     pub server_id: u8,
     /// Width of an expiry bucket, in milliseconds.
     pub tick_ms: i64,
     /// The range of session timeouts.
     pub sessions: SessionLimits,
-    /// What decides whether a request may become a transaction.
+    /// The checks that a write must pass to become a transaction.
     pub rules: Rules,
-    /// How long fields of requests may be.
+    /// Size limits for the fields of requests.
     pub limits: Limits,
-    /// How often containers and TTL nodes are looked through, in milliseconds.
+    /// Interval between scans for expired containers and TTL nodes, in milliseconds.
     pub reap_interval_ms: i64,
-    /// How many of them go in a minute at most.
+    /// The maximum number of containers and TTL nodes deleted per minute.
     pub reap_per_minute: i64,
-    /// How long a container that never had a child may stay, in milliseconds; 0 is for ever.
+    /// How long a container that never had a child is kept, in milliseconds; 0 means forever.
     pub never_used_ms: i64,
 }
 
-/// What has happened at a connection.
+/// An event on a client connection.
 #[derive(Debug)]
 pub enum Input {
-    /// Its first frame has come. The connection has entered its gate with it.
+    /// The connect request has arrived. The sender has entered the connection's gate.
     Connected {
         /// The connection.
         conn: ConnId,
-        /// Its gate.
+        /// The connection's read gate.
         gate: Arc<ReadGate>,
-        /// What it has proved to be.
+        /// The connection's authenticated identities.
         identities: Arc<[Id<'static>]>,
-        /// The frame.
+        /// The decoded connect request.
         handshake: Handshake,
     },
-    /// It has proved to be somebody. The connection has entered its gate with it: a read that
-    /// relies on this waits until the events that it asks for do so too.
+    /// The client has authenticated. The sender has entered the gate, so a read that needs the new
+    /// identity waits until watch events are checked against it too.
     Authenticated {
         /// The connection.
         conn: ConnId,
-        /// All that it has proved to be by now.
+        /// All identities that the connection now has.
         identities: Arc<[Id<'static>]>,
     },
-    /// A request has come that takes its turn. The connection has entered its gate with it.
+    /// A request has arrived that must be processed in order. The sender has entered the gate.
     Requested {
         /// The connection.
         conn: ConnId,
         /// The request's xid.
         xid: i32,
-        /// What it asks for.
+        /// The operation.
         op: OpCode,
-        /// Its body.
+        /// The encoded request body.
         body: Bytes,
-        /// When it came, on the monotonic clock, in milliseconds.
+        /// Arrival time on the monotonic clock, in milliseconds.
         received_ms: i64,
     },
-    /// A request has come that is not carried out; it takes its turn all the same. The connection
-    /// has entered its gate with it.
+    /// The shell has rejected a request, and the error must still be sent in order. The sender has
+    /// entered the gate.
     Rejected {
         /// The connection.
         conn: ConnId,
         /// The request's xid.
         xid: i32,
-        /// What it asked for.
+        /// The operation.
         op: OpCode,
-        /// Length of its body in bytes.
+        /// Length of the request body in bytes.
         bytes: usize,
-        /// When it came, on the monotonic clock, in milliseconds.
+        /// Arrival time on the monotonic clock, in milliseconds.
         received_ms: i64,
-        /// Why.
+        /// The error to reply with.
         err: ErrorCode,
     },
-    /// It has ended.
+    /// The connection has closed.
     Disconnected {
         /// The connection.
         conn: ConnId,
@@ -112,23 +124,23 @@ struct Connection {
     gate: Arc<ReadGate>,
     identities: Arc<[Id<'static>]>,
     read_only: Option<bool>,
-    /// Whether the client knows its session.
+    /// True once the connect response has been sent.
     is_established: bool,
     requests: RequestQueue,
 }
 
-/// On whose behalf a transaction is prepared.
+/// The party on whose behalf a transaction is prepared.
 struct Caller<'r> {
     session: SessionId,
     /// The request's xid; 0 for the server itself.
     cxid: i32,
     identities: &'r [Id<'static>],
-    /// Who waits here for the answer.
+    /// The local connection that waits for the reply, if any.
     conn: Option<ConnId>,
 }
 
 impl Caller<'_> {
-    /// The server itself.
+    /// The server acting on its own behalf.
     fn server(session: SessionId) -> Caller<'static> {
         Caller { session, cxid: 0, identities: &[], conn: None }
     }
@@ -136,29 +148,30 @@ impl Caller<'_> {
 
 type ById<K, V> = HashMap<K, V, FixedState>;
 
-/// The single owner of all that decides. See the crate's documentation.
+/// The request processor: it owns the sessions, the pending transactions and the order of requests.
+/// See the crate documentation.
 pub struct ServerCore {
     settings: Settings,
     overlay: Overlay,
     pending: PendingTxns,
     tracker: SessionTracker,
-    /// Sessions that no other server knows of.
+    /// Local sessions, which no other server knows.
     locals: SessionTracker,
     ids: SessionIds,
     connections: ById<ConnId, Connection>,
     by_session: ById<SessionId, ConnId>,
     queue_totals: QueueTotals,
-    /// Renewed sessions whose connections wait until these transactions are applied.
+    /// Reconnected clients, each waiting until the given transaction is applied.
     reconnects: VecDeque<(Zxid, ConnId)>,
     reaper: Reaper,
     closing: ClosingSessions,
-    /// Its part in an ensemble; none if it stands alone.
+    /// The replication state; `None` on a standalone server.
     member: Option<QuorumMember>,
 }
 
 impl ServerCore {
-    /// The brain of a server that stands alone, over the tree that it has recovered. Every session
-    /// of the tree gets its full timeout from now on.
+    /// Creates the core of a standalone server from its recovered tree. Every session in the tree
+    /// starts with its full timeout.
     #[must_use]
     pub fn new(settings: Settings, tree: &Tree, now: Now) -> ServerCore {
         let hasher = || FixedState::with_seed(tree.options().hash_seed);
@@ -181,7 +194,8 @@ impl ServerCore {
         server_core
     }
 
-    /// The brain of a member of an ensemble, over the tree that it has recovered. It serves nobody before it has a leader.
+    /// Creates the core of an ensemble member from its recovered tree. It starts in LOOKING and
+    /// rejects clients.
     #[must_use]
     pub fn member(
         settings: Settings,
@@ -196,13 +210,13 @@ impl ServerCore {
         server_core
     }
 
-    /// Who is alive.
+    /// The global sessions that this server tracks.
     #[must_use]
     pub fn sessions(&self) -> &SessionTracker {
         &self.tracker
     }
 
-    /// Who is alive and known to no other server.
+    /// The local sessions, which no other server knows.
     #[must_use]
     pub fn local_sessions(&self) -> &SessionTracker {
         &self.locals
@@ -214,21 +228,21 @@ impl ServerCore {
         self.by_session.get(&session).copied()
     }
 
-    /// Bytes of transactions that are prepared and not yet applied, and of the reads that wait
-    /// behind them: what back-pressure goes by.
+    /// Bytes of unapplied transactions and of the requests queued after them. Backpressure is based
+    /// on this value.
     #[must_use]
     pub fn in_flight_bytes(&self) -> usize {
         let proposed_bytes = self.member.as_ref().map_or(0, |member| member.proposed_bytes);
         self.pending.bytes() + self.queue_totals.bytes + proposed_bytes
     }
 
-    /// Number of transactions that wait for [`Brain::poll_append`].
+    /// Number of transactions that wait for [`ServerCore::poll_append`].
     #[must_use]
     pub fn prepared(&self) -> usize {
         self.pending.prepared()
     }
 
-    /// Number of changes of nodes that are prepared and not yet applied.
+    /// Number of znode changes that are prepared and not yet applied.
     #[must_use]
     pub fn pending_changes(&self) -> usize {
         self.overlay.pending_changes()
@@ -240,7 +254,8 @@ impl ServerCore {
         self.queue_totals.requests
     }
 
-    /// Takes in what happened at a connection. Reads whose turn it is are answered at once.
+    /// Handles an event on a client connection. A read with no pending request before it is
+    /// answered at once.
     pub fn handle<L: WatchLock>(
         &mut self,
         replica: &Replica<L>,
@@ -304,13 +319,14 @@ impl ServerCore {
         }
     }
 
-    /// What must be written to the log next, as one group. A member of an ensemble has [orders](Brain::poll_order) instead.
+    /// Returns the next batch to append to the log. An ensemble member gets its appends as
+    /// [effects](ServerCore::poll_effect) instead.
     #[must_use]
     pub fn poll_append(&mut self) -> Option<AppendBatch> {
         if self.member.is_some() { None } else { self.pending.take_append() }
     }
 
-    /// The log holds everything up to the ticket, durably.
+    /// Reports that the log is durable up to the given position.
     pub fn handle_persisted(&mut self, now: Now, ticket: LogPosition) {
         match &mut self.member {
             None => self.pending.handle_persisted(ticket),
@@ -318,13 +334,13 @@ impl ServerCore {
         }
     }
 
-    /// Whether [`Brain::apply_committed`] has anything to do.
+    /// True if [`ServerCore::apply_committed`] has work to do.
     #[must_use]
     pub fn has_committed(&self) -> bool {
         self.member.as_ref().map_or_else(|| self.pending.has_committed(), QuorumMember::has_steps)
     }
 
-    /// When [`Brain::tick`] has something to do next, on the monotonic clock.
+    /// When [`ServerCore::tick`] is next due, on the monotonic clock.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<i64> {
         let zab_deadline = self.member.as_ref().and_then(|member| member.peer.poll_timeout());
@@ -336,8 +352,8 @@ impl ServerCore {
         [zab_deadline, own, session, read_only_deadline, local].into_iter().flatten().min()
     }
 
-    /// Does what time alone brings: ends sessions, reaps containers and TTL nodes. Returns how many
-    /// sessions are over.
+    /// Runs the timers: expires sessions, drives ZAB's timeouts, and deletes expired containers and
+    /// TTL nodes. Returns the number of expired sessions.
     pub fn tick<L: WatchLock>(
         &mut self,
         replica: &Replica<L>,
@@ -405,7 +421,7 @@ impl ServerCore {
             return self.drain_requests(replica, conn, sink);
         }
         let request = WriteRequest::decode(op, &body, self.settings.limits);
-        // An undecodable multi takes a place in the order, as in Java.
+        // As in Java, an undecodable multi consumes a zxid.
         if let Err(error) = &request
             && (op != OpCode::Multi || *error == DecodeError::NullAcl)
         {
@@ -438,7 +454,7 @@ impl ServerCore {
         }
     }
 
-    /// What cannot be read takes its place in the order, too.
+    /// Prepares a request. An undecodable one (`None`) becomes an error transaction.
     fn prepare_decoded(
         &mut self,
         tree: &Tree,
@@ -465,7 +481,7 @@ impl ServerCore {
     }
 }
 
-/// Every session of the tree, with its full timeout from now on.
+/// Tracks every session in the tree, each with its full timeout from now.
 fn track_all_sessions(tree: &Tree, tick_ms: i64, now: Now) -> SessionTracker {
     let mut tracker = SessionTracker::new(tick_ms, tree.options().hash_seed);
     if !is_planted(Mutant::SessionsForgotten) {
@@ -476,8 +492,8 @@ fn track_all_sessions(tree: &Tree, tick_ms: i64, now: Now) -> SessionTracker {
     tracker
 }
 
-/// The connection, if requests are taken from it: not if its session's end is under way. Then it
-/// ends anyway, and its gate stays shut, so that nothing behind what was dropped is answered.
+/// Returns the connection unless its session is closing. In that case the request is dropped and
+/// the gate stays closed, so that no later request is answered before the connection closes.
 fn accepting_connection<'c>(
     connections: &'c mut ById<ConnId, Connection>,
     sessions: [&SessionTracker; 2],

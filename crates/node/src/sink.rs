@@ -1,19 +1,21 @@
+//! The interface through which the core writes to connections and reports events to the shell.
+
 use alloc::vec::Vec;
 
 use base::{SessionId, Zxid};
 use tree::{Change, ConnId};
 use wire::{EventType, OpCode, TxnHeader};
 
-/// A request that has its answer: for statistics and for the connection's own books.
+/// A completed request, for statistics and the connection's accounting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Completion {
     /// The request's xid.
     pub xid: i32,
-    /// What it asked for.
+    /// The operation.
     pub op: OpCode,
-    /// The zxid of the answer.
+    /// The zxid in the reply header.
     pub zxid: Zxid,
-    /// The error of a write, or of a request that was not carried out; else 0.
+    /// The error code of a write or a rejected request; otherwise 0.
     pub err: i32,
     /// Length of the request's body in bytes.
     pub bytes: usize,
@@ -21,44 +23,47 @@ pub struct Completion {
     pub received_ms: i64,
 }
 
-/// The connections, as the brain sees them. The shell lends it for the length of a section.
+/// The core's view of the client connections. The shell lends it for the duration of one call.
 pub trait Sink {
-    /// Appends to the connection's outbox. Nothing happens if the connection has ended.
+    /// Appends to the connection's outbox. Does nothing if the connection is closed.
     fn append(&mut self, conn: ConnId, write: &mut dyn FnMut(&mut Vec<u8>));
 
-    /// The handshake is done: the connection now serves `session`.
+    /// Called when the handshake is complete and the connection serves `session`.
     fn on_established(&mut self, conn: ConnId, session: SessionId, timeout_ms: i32);
 
-    /// An answer of the connection has been appended.
+    /// Called after a reply has been appended.
     fn on_completed(&mut self, conn: ConnId, answered: Completion);
 
-    /// A read has taken so many bytes of data or names from the node that `body` begins with.
+    /// Called after a read, with the bytes of data or child names that it returned. The request
+    /// body starts with the node's path.
     fn on_read(&mut self, _body: &[u8], _bytes: usize) {}
 
-    /// A transaction is about to be applied.
+    /// Called before a committed transaction is applied.
     fn on_commit(&mut self, _header: &TxnHeader) {}
 
-    /// A node has changed.
+    /// Called for each change to a node.
     fn on_change(&mut self, _change: &Change<'_>) {}
 
     /// After this transaction, the tree's digest differs from the leader's. `is_first` is false if
     /// it differed after the previous transaction too.
     fn on_digest_mismatch(&mut self, _zxid: Zxid, _is_first: bool) {}
 
-    /// So many watches have fired with one event of one change.
+    /// Called with the number of watches that one event has triggered.
     fn on_watches_fired(&mut self, _event: EventType, _watches: usize) {}
 
-    /// A write of the node at `path` was refused because of a hard quota.
+    /// Called when a write to this path is rejected by a hard quota.
     fn on_quota_exceeded(&mut self, _path: &str) {}
 
-    /// Whether nobody is read from, or was until a moment ago: then nobody's silence says anything.
+    /// True during and shortly after backpressure. Pings may be unread, so sessions must not
+    /// expire.
     fn expiry_suspended(&self) -> bool {
         false
     }
 
-    /// The connection ends once what was appended is sent.
+    /// Closes the connection after its outbox has been sent.
     fn close(&mut self, conn: ConnId);
 
-    /// When the connection last heard its client, on the monotonic clock, in milliseconds.
+    /// When the connection last received data from its client, on the monotonic clock, in
+    /// milliseconds.
     fn last_seen_ms(&self, conn: ConnId) -> Option<i64>;
 }

@@ -65,7 +65,7 @@ impl Backlog {
         Backlog { shared, _collector: collector }
     }
 
-    /// Waits for changes and takes all of them. Returns `None` when the session is over.
+    /// Waits for changes and takes all of them. Returns `None` when the session has ended.
     pub(crate) async fn next(&self) -> Option<Stale> {
         loop {
             let Pending { in_order, has_missed, has_ended, .. } = self.shared.pending().take();

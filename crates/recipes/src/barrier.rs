@@ -1,3 +1,5 @@
+//! Barriers and double barriers.
+
 use rookeeper_client::{EventKind, ReadError};
 
 use crate::error::{At, Error};
@@ -5,13 +7,18 @@ use crate::named_ephemeral::NamedEphemeral;
 use crate::owned_node::OwnedNode;
 use crate::sessions::{SessionHandle, Sessions, join};
 
-/// Holds everybody up until somebody removes it. Curator calls it `DistributedBarrier`, kazoo `Barrier`.
+/// A barrier that blocks all waiters until it is removed.
 ///
+/// Compatible with Curator's `DistributedBarrier` and kazoo's `Barrier`.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/barrier.rs")]
 /// ```
 ///
-/// It stays when whoever has set it dies. Whoever is slow may miss that it was removed if it is set again at once.
+/// # Guarantees
+/// The barrier stays set if the process that set it dies. A slow waiter may miss a removal if the
+/// barrier is set again immediately.
 #[derive(Clone, Debug)]
 pub struct Barrier {
     sessions: Sessions,
@@ -19,41 +26,41 @@ pub struct Barrier {
 }
 
 impl Barrier {
-    /// The barrier at this path.
+    /// Returns a handle to the barrier at `path`.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str) -> Barrier {
         Barrier { sessions: sessions.clone(), path: path.to_owned() }
     }
 
-    /// Puts it up, if it is not.
+    /// Sets the barrier. Does nothing if it is already set.
     ///
     /// # Errors
-    /// When it cannot be.
+    /// Returns an error if the znode cannot be created.
     pub async fn set(&self) -> Result<(), Error> {
         let session = self.sessions.current();
         session.create_if_absent(&self.path, session.name.as_bytes()).await
     }
 
-    /// Takes it away, if it is there.
+    /// Removes the barrier. Does nothing if it is not set.
     ///
     /// # Errors
-    /// When it cannot be.
+    /// Returns an error if the znode cannot be deleted.
     pub async fn remove(&self) -> Result<(), Error> {
         self.sessions.current().remove(&self.path).await
     }
 
-    /// Whether it is up.
+    /// Returns `true` if the barrier is set.
     ///
     /// # Errors
-    /// When it cannot be looked at.
+    /// Returns an error if the znode cannot be read.
     pub async fn is_set(&self) -> Result<bool, Error> {
         Ok(self.sessions.current().get(&self.path).await?.is_some())
     }
 
-    /// Waits until there is none.
+    /// Waits until the barrier is not set.
     ///
     /// # Errors
-    /// When it cannot be looked at.
+    /// Returns an error if the znode cannot be read.
     pub async fn wait(&self) -> Result<(), Error> {
         self.sessions
             .run_across_sessions(|session| Box::pin(wait_for(session, self.path.clone(), false)))
@@ -61,7 +68,7 @@ impl Barrier {
     }
 }
 
-/// Waits until a znode is there, or is not.
+/// Waits until the znode exists or, if `should_exist` is false, does not exist.
 async fn wait_for(session: SessionHandle, path: String, should_exist: bool) -> Result<(), Error> {
     loop {
         let lookup = session.with_retry(|| session.client.exists_and_watch(&path)).await;
@@ -73,14 +80,19 @@ async fn wait_for(session: SessionHandle, path: String, should_exist: bool) -> R
     }
 }
 
-/// Lets people begin together, and end together. Curator calls it `DistributedDoubleBarrier`, kazoo `DoubleBarrier`.
+/// A barrier that makes a fixed number of participants start and finish together.
 ///
+/// Compatible with Curator's `DistributedDoubleBarrier` and kazoo's `DoubleBarrier`.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/double_barrier.rs")]
 /// ```
 ///
-/// A path is for one round: who is slow to leave could disturb the next. Who dies inside has left. Whoever gives up waiting to enter takes its znode back.
-/// [`Inside::lost`] tells when the others may take somebody for gone who is not.
+/// # Guarantees
+/// Use each path for one round only, because a participant that is slow to leave could disturb the
+/// next round. A participant that dies counts as having left, and one that cancels `enter` deletes
+/// its znode. [`BarrierGuard::lost`] reports when the others may consider a live participant gone.
 #[derive(Clone, Debug)]
 pub struct DoubleBarrier {
     sessions: Sessions,
@@ -89,7 +101,7 @@ pub struct DoubleBarrier {
 }
 
 impl DoubleBarrier {
-    /// The barrier at this path, for so many.
+    /// Returns a handle to the barrier at `path` for `count` participants.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str, count: usize) -> DoubleBarrier {
         DoubleBarrier { sessions: sessions.clone(), dir: path.to_owned(), count }
@@ -99,10 +111,10 @@ impl DoubleBarrier {
         join(&self.dir, "ready")
     }
 
-    /// Waits until all are here. Nobody else may have this name.
+    /// Joins as `name`, which must be unique, and waits until all participants have entered.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or the name is taken.
+    /// Returns an error if the name is in use, or no server is reachable within the retry period.
     pub async fn enter(&self, name: &str) -> Result<BarrierGuard, Error> {
         let (session, ready) = (self.sessions.current(), self.ready());
         let path = join(&self.dir, name);
@@ -124,7 +136,7 @@ impl DoubleBarrier {
     }
 }
 
-/// Somebody inside a [`DoubleBarrier`].
+/// A participant that has entered a [`DoubleBarrier`]. Dropping it leaves without waiting.
 #[derive(Debug)]
 #[must_use = "who drops it has left"]
 pub struct BarrierGuard {
@@ -133,15 +145,17 @@ pub struct BarrierGuard {
 }
 
 impl BarrierGuard {
-    /// Waits until the others take it for one who has left: its session was not heard for too long, or is over.
+    /// Waits until the others may consider this participant gone, because its session was lost or
+    /// its znode was deleted.
     pub async fn lost(&self) {
         self.node.owned.lost().await;
     }
 
-    /// Waits until all have left.
+    /// Leaves the barrier and waits until all participants have left.
     ///
     /// # Errors
-    /// When no server is to be found for a while; it has left then, or will have.
+    /// Returns an error if no server is reachable within the retry period. The participant's znode
+    /// is then deleted in the background.
     pub async fn leave(self) -> Result<(), Error> {
         let BarrierGuard { node, barrier } = self;
         let OwnedNode { session, path } = &node.owned;
@@ -158,7 +172,7 @@ impl BarrierGuard {
             let lowest = others.first().is_some_and(|first| first == path);
             let watched = match others.as_slice() {
                 [] => break,
-                // The others go while the lowest is still there.
+                // The lowest participant leaves last.
                 [.., last] if lowest && last != path => last.clone(),
                 [first, ..] => {
                     session.remove(path).await?;

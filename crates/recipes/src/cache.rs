@@ -1,4 +1,8 @@
-//! A part of the tree, kept up to date in memory.
+//! An in-memory copy of a subtree, kept current by watches.
+//!
+//! The watch is set before the first read, and each event causes its path to be read again, so the
+//! cache converges to the server's state. Entries change and listeners are notified under one lock,
+//! so a new listener sees each change exactly once.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,44 +18,44 @@ use crate::reader::{Read, Reader};
 use crate::sessions::{SessionHandle, Sessions};
 use crate::task::Task;
 
-/// So many changes wait for a slow listener; then it is told to begin anew.
+/// Capacity of the change channel. A listener that falls further behind receives `Restarted`.
 const CHANGES_MAX: usize = 4096;
 
-/// So many znodes are read at once.
+/// Maximum number of concurrent reads.
 const READS_MAX: usize = 64;
 
-/// A znode as a cache has it.
+/// A cached znode.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Where it is.
+    /// The path of the znode.
     pub path: String,
-    /// What it holds.
+    /// The data of the znode.
     pub data: Vec<u8>,
-    /// The rest that is known of it.
+    /// The metadata of the znode.
     pub stat: Stat,
 }
 
-/// What has become otherwise.
+/// A change to the contents of a cache.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// A znode is there.
+    /// A znode was added.
     Added(Arc<Entry>),
-    /// Its data is another.
+    /// A znode's data was set.
     Updated {
-        /// As it was.
+        /// The entry before the change.
         old: Arc<Entry>,
-        /// As it is.
+        /// The entry after the change.
         new: Arc<Entry>,
     },
-    /// It is gone. This is what it was.
+    /// A znode was removed. Contains its last entry.
     Removed(Arc<Entry>),
-    /// All that was there when the cache began has been told.
+    /// The initial contents have all been reported.
     Complete,
-    /// More has happened than was listened to: all that is there follows, as at the beginning.
+    /// The listener fell behind and missed changes. The full contents follow, as at the start.
     Restarted,
 }
 
-/// How much of the tree below a path is wanted.
+/// How many levels below the root are cached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Depth {
     Node,
@@ -60,7 +64,7 @@ pub(crate) enum Depth {
 }
 
 impl Depth {
-    /// Whether something so many levels down is wanted.
+    /// Returns true if a znode `levels` below the root is cached.
     pub(crate) fn includes(self, levels: usize) -> bool {
         match self {
             Depth::Node => levels == 0,
@@ -70,19 +74,25 @@ impl Depth {
     }
 }
 
-/// Part of the tree, kept up to date in memory: reading it costs nothing, and whoever listens hears of every change. Curator calls it `CuratorCache`, and
-/// had `NodeCache`, `PathChildrenCache` and `TreeCache` before.
+/// An in-memory copy of a znode or subtree that updates itself in the background.
 ///
+/// Reads are local, and listeners are notified of changes. This corresponds to Curator's
+/// `CuratorCache`, and to its older `NodeCache`, `PathChildrenCache` and `TreeCache`.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/cache.rs")]
 /// ```
 ///
-/// # What it guarantees
-/// Each znode goes from state to state as in the tree; states that follow each other quickly may be left out, the last one never is. Without a server it keeps what it had. Different
-/// znodes may be of different moments. What is below others and may not be read, or is longer than the client takes, is as if it were not there.
+/// # Guarantees
+/// The states of each znode appear in order. Intermediate states may be skipped, but the latest
+/// never is. Different znodes may reflect different points in time. While disconnected, the cache
+/// keeps its contents. Descendants that the ACL makes unreadable, or that exceed the client's
+/// reply limit, are treated as absent.
 ///
-/// # With older servers
-/// ZooKeeper 3.6 to 3.8 keeps one kind of watch for each path of a session (ZOOKEEPER-4466): two caches of different depth at the same path need [`Sessions`] of their own there.
+/// # Older servers
+/// ZooKeeper 3.6 to 3.8 keeps one kind of watch per session and path (ZOOKEEPER-4466). With those
+/// servers, two caches of different depth at the same path need separate [`Sessions`].
 #[derive(Debug)]
 pub struct Cache {
     sessions: Sessions,
@@ -91,13 +101,13 @@ pub struct Cache {
     _task: Task,
 }
 
-/// What a cache and its listeners share with who keeps it up to date.
+/// State shared by a cache, its listeners and its background task.
 #[derive(Debug)]
 struct Shared {
     root: String,
-    /// Changed while locked, together with what is told of it.
+    /// Changes are broadcast while this lock is held.
     entries: Mutex<Entries>,
-    /// Those who listen hear the end once nobody keeps it up to date any more.
+    /// Weak, so that listeners see the end of the stream when the background task stops.
     changes: broadcast::WeakSender<Change>,
 }
 
@@ -107,18 +117,18 @@ struct Entries {
     are_complete: bool,
 }
 
-/// How much a cache knows.
+/// The loading state of a cache.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Progress {
-    /// All that was there when it began.
+    /// True once the initial contents are loaded.
     is_complete: bool,
-    /// Of every change, unless there is no server.
+    /// True while the background task tracks changes, even if it is disconnected.
     is_watching: bool,
-    /// Why it cannot be read, though that is tried again.
+    /// The last non-transient read error. The task keeps retrying.
     error: Option<Error>,
 }
 
-/// Who keeps a cache up to date.
+/// The background task that keeps a cache current.
 struct CacheTask {
     shared: Arc<Shared>,
     depth: Depth,
@@ -127,19 +137,19 @@ struct CacheTask {
 }
 
 impl Cache {
-    /// One znode, which need not exist.
+    /// Caches one znode, which need not exist.
     #[must_use]
     pub fn node(sessions: &Sessions, path: &str) -> Cache {
         Cache::new(sessions, path, Depth::Node)
     }
 
-    /// A znode and its children.
+    /// Caches a znode and its direct children.
     #[must_use]
     pub fn children(sessions: &Sessions, path: &str) -> Cache {
         Cache::new(sessions, path, Depth::Children)
     }
 
-    /// A znode and all that is below it.
+    /// Caches a znode and all its descendants.
     #[must_use]
     pub fn tree(sessions: &Sessions, path: &str) -> Cache {
         Cache::new(sessions, path, Depth::Tree)
@@ -160,15 +170,15 @@ impl Cache {
         Cache { sessions: sessions.clone(), shared, progress, _task: task }
     }
 
-    /// Where it begins.
     pub(crate) fn root(&self) -> &str {
         &self.shared.root
     }
 
-    /// Waits until all is there that was there when it began.
+    /// Waits until the initial contents are loaded.
     ///
     /// # Errors
-    /// When it cannot be read. That is tried again all the same, unless the client is closed.
+    /// Returns an error if they cannot be read. The cache keeps retrying unless the client is
+    /// closed.
     pub async fn wait_until_complete(&self) -> Result<(), Error> {
         let mut progress = self.progress.clone();
         let is_known = |progress: &Progress| progress.is_complete || progress.error.is_some();
@@ -183,31 +193,31 @@ impl Cache {
         }
     }
 
-    /// A znode, if there is one.
+    /// Returns the cached entry at `path`, if any.
     #[must_use]
     pub fn get(&self, path: &str) -> Option<Arc<Entry>> {
         self.shared.entries().by_path.get(path).cloned()
     }
 
-    /// All that is there, by path.
+    /// Returns all cached entries, sorted by path.
     #[must_use]
     pub fn entries(&self) -> Vec<Arc<Entry>> {
         self.shared.entries().by_path.values().cloned().collect()
     }
 
-    /// Tells all that is there, and every change from now on.
+    /// Returns a listener that reports the current contents and then every change.
     #[must_use]
     pub fn changes(&self) -> Changes {
         Changes::new(self.shared.clone())
     }
 
-    /// Tells every change from now on, and nothing of what is there.
+    /// Returns a listener that reports only future changes.
     pub(crate) fn later_changes(&self) -> Changes {
         let (shared, later) = (self.shared.clone(), self.shared.subscribe());
         Changes { shared, first: VecDeque::new(), later }
     }
 
-    /// Whether a server keeps it up to date at this moment.
+    /// Returns `true` if the cache is connected and receiving updates.
     #[must_use]
     pub fn is_current(&self) -> bool {
         self.progress.borrow().is_watching
@@ -227,13 +237,13 @@ impl Shared {
 }
 
 impl CacheTask {
-    /// How many levels a path is below the root.
+    /// Returns the depth of `path` below the root.
     fn levels(&self, path: &str) -> usize {
         let rest = path.strip_prefix(self.shared.root.trim_end_matches('/')).unwrap_or_default();
         rest.split('/').filter(|name| !name.is_empty()).count()
     }
 
-    /// Keeps it up to date with one session.
+    /// Keeps the cache current for the duration of one session.
     async fn follow(self: Arc<CacheTask>, session: SessionHandle) -> Result<(), Error> {
         let followed = self.clone().track_changes(session).await;
         if let Err(error) = &followed
@@ -265,13 +275,13 @@ impl CacheTask {
     fn complete(&self) {
         let mut entries = self.shared.entries();
         if !std::mem::replace(&mut entries.are_complete, true) {
-            // Nobody may listen.
+            // Sending fails only if there are no listeners.
             let _ = self.changes.send(Change::Complete);
         }
         self.progress.send_replace(Progress { is_complete: true, is_watching: true, error: None });
     }
 
-    /// Reads everything, from the top down, and forgets what is not there any more.
+    /// Reads the whole subtree level by level, and removes entries that no longer exist.
     async fn read_all(&self, reader: &Reader) -> Result<(), Error> {
         let mut gone: Vec<String> = self.shared.entries().by_path.keys().cloned().collect();
         let mut level = vec![self.shared.root.clone()];
@@ -281,15 +291,15 @@ impl CacheTask {
             next.sort();
             level = next;
         }
-        // From below: no child without its parent.
+        // Remove children before their parents.
         gone.iter().rev().for_each(|path| self.put(path, None));
         Ok(())
     }
 
-    /// Reads what events tell of.
+    /// Reads the changed paths and any new descendants.
     async fn read_changed(&self, reader: &Reader, mut paths: Vec<String>) -> Result<(), Error> {
         while !paths.is_empty() {
-            // With watches that fire once only the parent tells of new ones.
+            // With one-shot watches, a new znode is reported only through its parent.
             let below = self.read(reader, &paths).await?;
             let entries = self.shared.entries();
             let is_new = |path: &String| !entries.by_path.contains_key(path);
@@ -298,7 +308,7 @@ impl CacheTask {
         Ok(())
     }
 
-    /// Reads these, and says what is below them.
+    /// Reads `paths` into the cache and returns the paths of their children.
     async fn read(&self, reader: &Reader, paths: &[String]) -> Result<Vec<String>, Error> {
         let mut below = Vec::new();
         let mut reads: Vec<BoxFuture<'_, Result<Read, Error>>> = Vec::new();
@@ -316,7 +326,7 @@ impl CacheTask {
         Ok(below)
     }
 
-    /// A znode is so now, or gone.
+    /// Stores or removes an entry, and notifies listeners.
     fn put(&self, path: &str, new: Option<Entry>) {
         let new = new.map(Arc::new);
         let mut entries = self.shared.entries();
@@ -336,13 +346,13 @@ impl CacheTask {
             (None, None) | (Some(_), Some(_)) => vec![],
         };
         for change in told {
-            // Nobody may listen.
+            // Sending fails only if there are no listeners.
             let _ = self.changes.send(change);
         }
     }
 }
 
-/// Says that nobody keeps a cache up to date for the moment.
+/// Clears `is_watching` when dropped.
 struct StaleOnDrop<'f>(&'f watch::Sender<Progress>);
 
 impl Drop for StaleOnDrop<'_> {
@@ -351,11 +361,11 @@ impl Drop for StaleOnDrop<'_> {
     }
 }
 
-/// What a cache tells, in its order: first what is there, then what changes.
+/// An ordered listener for a cache: first its contents, then its changes.
 #[derive(Debug)]
 pub struct Changes {
     shared: Arc<Shared>,
-    /// What was there when it began.
+    /// The contents at the time of subscription.
     first: VecDeque<Change>,
     later: broadcast::Receiver<Change>,
 }
@@ -370,7 +380,7 @@ impl Changes {
         Changes { shared, first, later }
     }
 
-    /// The next change. None once the client is closed.
+    /// Waits for the next change. Returns `None` once the client is closed.
     pub async fn next(&mut self) -> Option<Change> {
         if let Some(change) = self.first.pop_front() {
             return Some(change);

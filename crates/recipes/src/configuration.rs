@@ -1,3 +1,8 @@
+//! Application settings in the layout of Spring Cloud Zookeeper.
+//!
+//! A write is one multi with version checks, retried on conflict (optimistic concurrency). It
+//! always sets the context's own znode too, so concurrent writers conflict.
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
@@ -14,34 +19,39 @@ use crate::error::{At, Error};
 use crate::sessions::{SessionHandle, Sessions, join, parent_of};
 use crate::subtree;
 
-/// What Spring Cloud calls the part that is for all applications.
+/// Spring Cloud's name for the context that applies to all applications.
 const DEFAULT_CONTEXT: &str = "application";
 
-/// Between two looks whether there is a server again.
+/// Delay between checks for a server while settings come from the cache file.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// How long whoever has a file waits for a server.
+/// How long to wait for a server before falling back to the cache file.
 const CACHE_FALLBACK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// So often a change is tried when others come in between.
+/// Maximum number of attempts when concurrent writers conflict.
 const ATTEMPTS_MAX: u32 = 100;
 
-/// What a transaction is refused with when they do.
+/// The error codes that indicate a concurrent write.
 const CONFLICTS: [ErrorCode; 4] =
     [ErrorCode::NodeExists, ErrorCode::NoNode, ErrorCode::BadVersion, ErrorCode::NotEmpty];
 
-/// Settings of applications, with those of a profile and those for all behind them: the tree that Spring Cloud Zookeeper reads.
+/// Layered application settings, compatible with Spring Cloud Zookeeper.
 ///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/configuration.rs")]
 /// ```
 ///
-/// A key stands in the first of these that has it: `/config/orders,production`, `/config/orders`, `/config/application,production`, `/config/application`. Its name is the path
-/// below with dots for slashes.
+/// # Lookup order
+/// For the application `orders` with the profile `production`, a key comes from the first of these
+/// contexts that has it: `/config/orders,production`, `/config/orders`,
+/// `/config/application,production`, `/config/application`. The key is the path below the context,
+/// with dots in place of slashes.
 ///
-/// # What it guarantees
-/// What is [published](Configuration::publish) together is seen together, unless there is more of it than fits into an answer or a server is older than 3.6. Whoever follows sees every state that lasts, in their order, and states that follow each other
-/// quickly perhaps not at all.
+/// # Guarantees
+/// Settings that are [published](Configuration::publish) together are seen together, unless they
+/// exceed one reply or the server is older than 3.6. A watcher sees states in order. It may skip
+/// short-lived states, but never the latest.
 #[derive(Clone, Debug)]
 pub struct Configuration {
     sessions: Sessions,
@@ -53,11 +63,11 @@ pub struct Configuration {
 }
 
 impl Configuration {
-    /// What is meant for this application with these profiles; the last of them comes first.
+    /// Returns a handle to the settings of `application`. Later profiles take precedence.
     #[must_use]
     pub fn new(sessions: &Sessions, application: &str, profiles: &[&str]) -> Configuration {
         Configuration {
-            // A part that went when it is empty, and came again, would not know that it was changed.
+            // A context that was deleted when empty and then recreated would lose its version.
             sessions: sessions.clone().with_persistent_parents(),
             root: "/config".to_owned(),
             application: application.to_owned(),
@@ -67,28 +77,31 @@ impl Configuration {
         }
     }
 
-    /// Where all of it is, if not at `/config`.
+    /// Sets the root path. The default is `/config`.
     #[must_use]
     pub fn at(mut self, root: &str) -> Configuration {
         root.clone_into(&mut self.root);
         self
     }
 
-    /// Keeps the last state in a file, and takes it from there when no server is to be found. [`Settings::not_kept`] tells if it cannot be written.
+    /// Saves loaded settings to `file`, and falls back to it when no server is reachable.
+    ///
+    /// [`Settings::cache_error`] reports a failure to write the file.
     #[must_use]
     pub fn cache_file(mut self, file: &Path) -> Configuration {
         self.file = Some(file.to_owned());
         self
     }
 
-    /// Changes a part only if nobody has since a [version](Settings::version) was read; else that is refused with [`Error::Changed`].
+    /// Makes writes conditional: they fail with [`Error::Changed`] if the context was modified
+    /// after this [version](Settings::version).
     #[must_use]
     pub fn if_version(mut self, version: Zxid) -> Configuration {
         self.if_version = Some(version);
         self
     }
 
-    /// The parts of the tree that are read, the one that counts most first.
+    /// Returns the paths of the contexts that are read, highest precedence first.
     #[must_use]
     pub fn contexts(&self) -> Vec<String> {
         let mut contexts = Vec::new();
@@ -101,10 +114,10 @@ impl Configuration {
         contexts.iter().map(|name| join(&self.root, name)).collect()
     }
 
-    /// All settings as they are.
+    /// Loads the current settings.
     ///
     /// # Errors
-    /// When they cannot be read, and no file has them.
+    /// Returns an error if they cannot be read and there is no cache file to fall back to.
     pub async fn load(&self) -> Result<Settings, Error> {
         if let Some(cached) = self.read_cache() {
             let session = self.sessions.current();
@@ -140,7 +153,7 @@ impl Configuration {
         let new = path.with_extension("new");
         let mut file = fs::File::create(&new)?;
         file.write_all(&serde_json::to_vec_pretty(&settings.values)?)?;
-        // Without power it would be empty otherwise, perhaps.
+        // Without the fsync, a power failure could leave an empty file.
         file.sync_all()?;
         fs::rename(&new, path)
     }
@@ -150,7 +163,7 @@ impl Configuration {
         Some(Settings { values, is_stale: true, ..Settings::default() })
     }
 
-    /// Tells the settings as they are, and whenever they are others.
+    /// Returns a watcher that yields the current settings and then each change.
     #[must_use]
     pub fn follow(&self) -> SettingsWatch {
         let contexts = self.contexts();
@@ -165,27 +178,30 @@ impl Configuration {
         }
     }
 
-    /// Changes several settings of a part together: what is none is deleted. A part is `orders`, `orders,production`, `application`, ...
+    /// Atomically changes several settings of one context. A value of `None` deletes the key.
+    ///
+    /// `part` names the context, such as `orders`, `orders,production` or `application`.
     ///
     /// # Errors
-    /// When they cannot be changed; with [`Failure::ConnectionLost`] they may have been.
+    /// Returns an error if the update fails. After [`RequestError::ConnectionLost`], it may have
+    /// been applied.
     pub async fn publish(&self, part: &str, changes: &[(&str, Option<&str>)]) -> Result<(), Error> {
         self.change(part, changes, true).await.map(drop)
     }
 
-    /// Has a part say this and nothing else, in one step.
+    /// Atomically replaces all settings of the context `part`.
     ///
     /// # Errors
-    /// As [`Configuration::publish`].
+    /// See [`Configuration::publish`].
     pub async fn replace(&self, part: &str, settings: &[(&str, &str)]) -> Result<(), Error> {
         self.apply(part, settings, true).await.map(drop)
     }
 
-    /// Sets these settings of a part in one transaction, and returns what changed, sorted by key.
-    /// With `prune`, all other settings of the part are deleted.
+    /// Atomically sets these settings of the context `part`, and returns what changed, sorted by
+    /// key. With `prune`, all other settings of the context are deleted.
     ///
     /// # Errors
-    /// As [`Configuration::publish`].
+    /// See [`Configuration::publish`].
     pub async fn apply(
         &self,
         part: &str,
@@ -204,7 +220,7 @@ impl Configuration {
         Ok(keys.into_iter().filter_map(compare).collect())
     }
 
-    /// Returns the settings that the part had just before the change.
+    /// Applies `changes` and returns the settings that the context had just before.
     async fn change(
         &self,
         part: &str,
@@ -223,7 +239,7 @@ impl Configuration {
             }
             let wanted = wanted(&context, &existing, changes, keep_others);
             match publish(&session, &context, &existing, &wanted).await {
-                // Somebody else has changed something meanwhile.
+                // Another client wrote concurrently. Retry.
                 Err(MultiError::Part { code, .. })
                     if CONFLICTS.contains(&code) && attempts < ATTEMPTS_MAX => {}
                 published => {
@@ -235,7 +251,7 @@ impl Configuration {
     }
 }
 
-/// What each znode below a context is to hold; none if its setting is deleted.
+/// Returns the desired value of each affected znode, or `None` if its setting is deleted.
 fn wanted<'v>(
     context: &str,
     existing: &BTreeMap<String, Node>,
@@ -249,7 +265,7 @@ fn wanted<'v>(
     }
     for (key, value) in changes {
         let key = key.replace('/', ".");
-        // It may be in a znode of its own, or in one below others, or in both.
+        // The key `a.b` may be stored as `a.b`, as `a/b`, or as both.
         let mut places = below().filter(|path| key_of(context, path) == key).cloned();
         let place = places.next().unwrap_or_else(|| join(context, &key));
         wanted.extend(places.map(|path| (path, None)));
@@ -258,7 +274,7 @@ fn wanted<'v>(
     wanted
 }
 
-/// What is done to a znode that is there, with its version, or is not.
+/// A write to one znode, with the expected version if the znode exists.
 #[derive(Debug, PartialEq, Eq)]
 enum Step<'v> {
     Create(&'v str),
@@ -266,7 +282,7 @@ enum Step<'v> {
     Delete(i32),
 }
 
-/// What is to be done for that, those below others first.
+/// Plans the writes that produce `wanted`, children before parents.
 fn steps<'v>(
     context: &str,
     existing: &BTreeMap<String, Node>,
@@ -281,9 +297,9 @@ fn steps<'v>(
         let step = match wanted.get(path) {
             Some(Some(value)) => Step::Set(value, version),
             Some(None) if is_empty => Step::Delete(version),
-            // What has others below it stays, and holds nothing.
+            // A znode with children stays, with empty data.
             Some(None) => Step::Set("", version),
-            // It was there for those below it.
+            // The znode existed only as a parent of the deleted ones.
             None if is_empty && node.data.is_empty() && node.stat.num_children > 0 => {
                 Step::Delete(version)
             }
@@ -320,13 +336,15 @@ async fn publish(
             Step::Delete(version) => multi.delete(Delete::new(path).version(*version)),
         };
     }
-    // Everybody who follows hears of this one at last, and what it holds does not count: but each publication changes it.
+    // Every publication ends by rewriting the context's znode, which notifies all watchers. Its
+    // data is not a setting.
     let (own, version) =
         existing.get(context).map_or((&[][..], -1), |node| (&node.data, node.stat.version));
     multi.set(Set::new(context, own).version(version)).await.map(drop)
 }
 
-/// The transaction that has changed any of these last, or has created or deleted one right below them. A part that was only made is as if it were not there.
+/// Returns the last transaction that changed one of `nodes` or its list of children. A context that
+/// was created but never used is ignored.
 fn version_of(nodes: &BTreeMap<String, Node>) -> Zxid {
     let is_used =
         |node: &&Node| node.stat.version != 0 || node.stat.cversion != 0 || !node.data.is_empty();
@@ -351,7 +369,7 @@ pub struct SettingChange {
     pub new: Option<String>,
 }
 
-/// Settings as they are at a moment.
+/// A snapshot of an application's settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Settings {
     values: BTreeMap<String, String>,
@@ -376,62 +394,66 @@ impl Settings {
         Settings { values, version: version_of(nodes), ..Settings::default() }
     }
 
-    /// The transaction that has changed any of them last, whoever has made it. Later states have a greater one; what is from a file has none.
+    /// Returns the zxid of the last change to any of the settings.
+    ///
+    /// Later snapshots have greater versions. Settings from the cache file have version zero.
     #[must_use]
     pub fn version(&self) -> Zxid {
         self.version
     }
 
-    /// All of them, by key.
+    /// Returns all settings by key.
     #[must_use]
     pub fn all(&self) -> &BTreeMap<String, String> {
         &self.values
     }
 
-    /// A setting as text.
+    /// Returns the value of `key`, if it is set.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&str> {
         self.values.get(key).map(String::as_str)
     }
 
-    /// A setting as something else; none if there is none.
+    /// Parses the value of `key`, or returns `None` if it is not set.
     ///
     /// # Errors
-    /// When it is not what it should be.
+    /// Returns an error if the value does not parse as `T`.
     pub fn parse<T: FromStr>(&self, key: &str) -> Result<Option<T>, T::Err> {
         self.get(key).map(str::parse).transpose()
     }
 
-    /// Why the file that they are to be [kept in](Configuration::kept_in) does not have them.
+    /// Returns the error, if any, from saving these settings to the [cache
+    /// file](Configuration::cache_file).
     #[must_use]
     pub fn cache_error(&self) -> Option<&str> {
         self.cache_error.as_deref()
     }
 
-    /// Whether they are from a file, since no server was to be found.
+    /// Returns `true` if the settings come from the cache file because no server was reachable.
     #[must_use]
     pub fn is_stale(&self) -> bool {
         self.is_stale
     }
 }
 
-/// Tells settings whenever they are others.
+/// A watcher that yields the settings whenever they change.
 #[derive(Debug)]
 pub struct SettingsWatch {
     configuration: Configuration,
     caches: Vec<Cache>,
-    /// None before the first state was told.
+    /// Empty until the first call of `next`.
     changes: Vec<Changes>,
-    /// Whether something has changed that was not told yet.
+    /// True if there may be a change that has not been reported.
     needs_reload: bool,
     last: Option<Settings>,
 }
 
 impl SettingsWatch {
-    /// The settings as they are at first, and later once they are others; none once the client is closed.
+    /// Returns the current settings on the first call, and waits for a change on later calls.
+    /// Returns `None` once the client is closed.
     ///
     /// # Errors
-    /// When they cannot be read.
+    /// Returns an error if the settings cannot be read.
     pub async fn next(&mut self) -> Result<Option<Settings>, Error> {
         loop {
             if self.changes.is_empty() {
@@ -447,9 +469,9 @@ impl SettingsWatch {
                 }
                 now => now?,
             };
-            // What comes from the file is not the last word.
+            // Settings from the cache file must be reloaded once a server is reachable.
             self.needs_reload = now.is_stale;
-            // A new version may say the same.
+            // A new version may have the same values.
             let is_unchanged =
                 |last: &Settings| (&last.values, last.is_stale) == (&now.values, now.is_stale);
             if !self.last.as_ref().is_some_and(is_unchanged) {
@@ -462,7 +484,7 @@ impl SettingsWatch {
         }
     }
 
-    /// Waits until something has changed. False if nothing ever will.
+    /// Waits for a change. Returns false if the caches have stopped.
     async fn wait(&mut self) -> bool {
         let changes = self.changes.iter_mut();
         let next = changes.map(|changes| Box::pin(changes.next()) as BoxFuture<'_, Option<Change>>);
@@ -492,7 +514,7 @@ mod tests {
             let steps = steps("/c", &existing, &wanted);
             steps.into_iter().map(|(path, step)| format!("{path} {step:?}")).collect::<Vec<_>>()
         };
-        // Both places of one setting, and the folder that only one of them needed.
+        // Both znodes of the key are deleted, and so is the parent that only one of them needed.
         let gone = ["/c/a/b Delete(0)", "/c/a.b Delete(0)", "/c/a Delete(0)"];
         assert_eq!(steps(&[("a.b", None)], true), gone);
         assert_eq!(steps(&[], false), gone);

@@ -1,3 +1,5 @@
+//! Distributed counters, and an id allocator that reserves ranges from one.
+
 use std::sync::Mutex as Lock;
 use std::sync::PoisonError;
 
@@ -7,14 +9,14 @@ use crate::error::Error;
 use crate::sessions::Sessions;
 use crate::value::SharedValue;
 
-/// How a number is written.
+/// How a counter is stored in its znode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Encoding {
-    /// Four bytes, the highest first.
+    /// Four bytes, big-endian.
     Int,
-    /// Eight.
+    /// Eight bytes, big-endian.
     Long,
-    /// Digits, as kazoo writes them.
+    /// Decimal text, as kazoo writes it.
     Text,
 }
 
@@ -48,15 +50,20 @@ impl Encoding {
     }
 }
 
-/// A number that many change. Curator calls it `DistributedAtomicLong`, `DistributedAtomicInteger` and `SharedCount`, kazoo `Counter`.
+/// An atomic counter shared between processes.
 ///
+/// Compatible with Curator's `DistributedAtomicLong`, `DistributedAtomicInteger` and `SharedCount`,
+/// and with kazoo's `Counter`.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/counter.rs")]
 /// ```
 ///
-/// # What it guarantees
-/// Each change is made once, or not at all. Only with [`Failure::ConnectionLost`] nobody knows which: the connection broke, and somebody else has changed the number since.
-/// Where there is no znode, the number is 0.
+/// # Guarantees
+/// Each update is applied once or not at all. The outcome is unknown only after
+/// [`RequestError::ConnectionLost`], which means that the connection broke and the counter may
+/// have changed since. A missing znode counts as 0.
 #[derive(Clone, Debug)]
 pub struct Counter {
     value: SharedValue,
@@ -64,37 +71,39 @@ pub struct Counter {
 }
 
 impl Counter {
-    /// One of 64 bits, as Curator's `DistributedAtomicLong`.
+    /// Returns a 64-bit counter, compatible with Curator's `DistributedAtomicLong`.
     #[must_use]
     pub fn long(sessions: &Sessions, path: &str) -> Counter {
         Counter { value: SharedValue::new(sessions, path), encoding: Encoding::Long }
     }
 
-    /// One of 32 bits, as Curator's `DistributedAtomicInteger` and `SharedCount`.
+    /// Returns a 32-bit counter, compatible with Curator's `DistributedAtomicInteger` and
+    /// `SharedCount`.
     #[must_use]
     pub fn int(sessions: &Sessions, path: &str) -> Counter {
         Counter { encoding: Encoding::Int, ..Counter::long(sessions, path) }
     }
 
-    /// One in digits, as kazoo's `Counter`.
+    /// Returns a counter stored as decimal text, compatible with kazoo's `Counter`.
     #[must_use]
     pub fn text(sessions: &Sessions, path: &str) -> Counter {
         Counter { encoding: Encoding::Text, ..Counter::long(sessions, path) }
     }
 
-    /// The number as it is.
+    /// Returns the current value.
     ///
     /// # Errors
-    /// When it cannot be read, or is none.
+    /// Returns an error if the znode cannot be read or does not hold a number.
     pub async fn get(&self) -> Result<i64, Error> {
         let data = self.value.get().await?;
         self.encoding.read(self.value.path(), &data.unwrap_or_default())
     }
 
-    /// Adds to it, or takes from it, and returns what it is then.
+    /// Adds `difference`, which may be negative, and returns the new value.
     ///
     /// # Errors
-    /// When it cannot be changed; with [`Failure::ConnectionLost`] it may have been.
+    /// Returns an error if the sum overflows or the update fails. After
+    /// [`RequestError::ConnectionLost`], it may have been applied.
     pub async fn add(&self, difference: i64) -> Result<i64, Error> {
         self.try_update(|value| match value.checked_add(difference) {
             Some(sum) => Ok(Some(sum)),
@@ -106,18 +115,19 @@ impl Counter {
         .await
     }
 
-    /// Sets it, whatever it was.
+    /// Sets the value unconditionally.
     ///
     /// # Errors
-    /// When it cannot be set.
+    /// Returns an error if the value cannot be written.
     pub async fn set(&self, value: i64) -> Result<(), Error> {
         self.update(|_| Some(value)).await.map(drop)
     }
 
-    /// Sets it if it is what is expected. Whether it was.
+    /// Sets the counter to `value` if it equals `expected`. Returns `true` if it did.
     ///
     /// # Errors
-    /// When it cannot be changed; with [`Failure::ConnectionLost`] it may have been.
+    /// Returns an error if the update fails. After [`RequestError::ConnectionLost`], it may have
+    /// been applied.
     pub async fn compare_and_set(&self, expected: i64, value: i64) -> Result<bool, Error> {
         let mut was_expected = false;
         self.update(|now| {
@@ -128,10 +138,14 @@ impl Counter {
         Ok(was_expected)
     }
 
-    /// Changes it by what it is, as often as others come in between; it stays as it is if `next` says none. Returns what it is then.
+    /// Replaces the value with the result of `next`, and returns the resulting value.
+    ///
+    /// `next` is called again after each conflicting write. If it returns `None`, the value is
+    /// unchanged.
     ///
     /// # Errors
-    /// When it cannot be changed; with [`Failure::ConnectionLost`] it may have been.
+    /// Returns an error if the update fails. After [`RequestError::ConnectionLost`], it may have
+    /// been applied.
     pub async fn update(&self, mut next: impl FnMut(i64) -> Option<i64>) -> Result<i64, Error> {
         self.try_update(|value| Ok(next(value))).await
     }
@@ -149,32 +163,37 @@ impl Counter {
     }
 }
 
-/// Numbers that nobody else gets, taken from a [`Counter`] many at a time. Curator calls it `CachedAtomicLong`.
+/// Allocates unique ids by reserving batches from a [`Counter`].
 ///
+/// This corresponds to Curator's `CachedAtomicLong`.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/numbers.rs")]
 /// ```
 ///
-/// They rise for each who takes them. Some may be left out: those that were taken and not used, and those of which nobody knew whether they were taken.
+/// # Guarantees
+/// The ids from one allocator increase. There may be gaps, from batches that were not used up or
+/// whose reservation had an unknown outcome.
 #[derive(Debug)]
 pub struct IdAllocator {
     counter: Counter,
     batch_size: u32,
-    /// The last that was given out, and the last that may be.
+    /// The last id handed out, and the last id reserved.
     range: Lock<(i64, i64)>,
 }
 
 impl IdAllocator {
-    /// Takes so many at a time.
+    /// Returns an allocator that reserves `batch_size` ids at a time, and at least one.
     #[must_use]
     pub fn new(counter: Counter, batch_size: u32) -> IdAllocator {
         IdAllocator { counter, batch_size: batch_size.max(1), range: Lock::new((0, 0)) }
     }
 
-    /// The next number.
+    /// Returns the next id.
     ///
     /// # Errors
-    /// When there is none left and no others can be taken.
+    /// Returns an error if the batch is used up and another cannot be reserved.
     pub async fn next(&self) -> Result<i64, Error> {
         loop {
             if let Some(number) = self.take() {
@@ -185,7 +204,7 @@ impl IdAllocator {
                 last => last?,
             };
             let mut range = self.range.lock().unwrap_or_else(PoisonError::into_inner);
-            // Somebody else may have taken some meanwhile: the later ones are used.
+            // Another task may have reserved a batch meanwhile. Keep the later one.
             if last > range.1 {
                 *range = (last - i64::from(self.batch_size), last);
             }
@@ -220,7 +239,7 @@ mod tests {
         assert!(Encoding::Long.read("/a", &[1, 2]).is_err());
         assert!(Encoding::Text.read("/a", b"x").is_err());
         assert!(Encoding::Int.write("/a", 1 << 40).is_err());
-        // Java takes the first bytes.
+        // Like Java, ignore trailing bytes.
         assert_eq!(Encoding::Int.read("/a", &[0, 0, 0, 1, 9]), Ok(1));
     }
 }

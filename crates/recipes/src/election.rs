@@ -1,4 +1,7 @@
-//! Electing one who does what only one may do.
+//! Leader election.
+//!
+//! Candidates queue as ephemeral sequential znodes, and the first one leads. A candidate that
+//! reaches the front while one with a higher priority waits moves to the back.
 
 use std::future::Future;
 
@@ -12,25 +15,25 @@ use crate::sessions::{SessionHandle, Sessions, join};
 use crate::task::Task;
 use crate::waiter::{WaiterNode, in_order};
 
-/// An office that one has at a time, and who stands for it.
+/// One candidate's view of an election.
 #[derive(Clone, Debug)]
 struct Election {
     sessions: Sessions,
     dir: String,
-    /// What stands before the numbers of all candidates.
+    /// The text before the sequence number in each candidate's znode name.
     marker: &'static str,
     id: String,
     priority: u32,
 }
 
-/// Somebody who stands for an office.
+/// A participant in an election.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidate {
-    /// What it calls itself.
+    /// The candidate's id.
     pub id: String,
-    /// Its znode.
+    /// The path of the candidate's znode.
     pub path: String,
-    /// Whether it has the office.
+    /// Whether the candidate is the leader.
     pub leads: bool,
 }
 
@@ -40,9 +43,9 @@ impl Election {
         Election { sessions, dir, marker, id, priority: 0 }
     }
 
-    /// Waits for the office.
+    /// Waits for leadership.
     async fn acquire(&self) -> Result<LockGuard, Error> {
-        // Java sorts by what follows the last word: this does not disturb it.
+        // Curator sorts by the text after the last marker, so it ignores the priority prefix.
         let marker = match self.priority {
             0 => self.marker.to_owned(),
             priority => format!("p{priority}-{}", self.marker),
@@ -54,7 +57,7 @@ impl Election {
 
     async fn acquire_in(&self, session: SessionHandle, marker: &str) -> Result<LockGuard, Error> {
         loop {
-            // Without a name of its own it is called what its machine is.
+            // An empty id defaults to the session's name, which is usually the host name.
             let id = if self.id.is_empty() { session.name.as_ref() } else { self.id.as_str() };
             let node = WaiterNode::create(&session, &self.dir, marker, id.as_bytes()).await?;
             match node.wait_until_first(&[self.marker]).await {
@@ -65,7 +68,7 @@ impl Election {
         }
     }
 
-    /// Whether somebody waits whose priority is higher: then this one goes to the end of the line.
+    /// Returns true if a candidate with a higher priority is waiting. This one must then requeue.
     async fn is_outranked(&self, session: &SessionHandle) -> Result<bool, Error> {
         let names = session.children(&self.dir).await?;
         Ok(names.iter().any(|name| priority(name, self.marker) > self.priority))
@@ -76,7 +79,7 @@ impl Election {
         let mut candidates = Vec::new();
         for waiter in in_order(&session.children(&self.dir).await?, &[self.marker]) {
             let path = join(&self.dir, &waiter.name);
-            // One may have gone since.
+            // The znode may have been deleted since the listing.
             if let Some(node) = session.get(&path).await? {
                 let id = String::from_utf8_lossy(&node.data).into_owned();
                 candidates.push(Candidate { id, path, leads: candidates.is_empty() });
@@ -86,36 +89,41 @@ impl Election {
     }
 }
 
-/// What stands before the word in a candidate's name; 0 if nothing does.
+/// Parses the priority before the marker in a candidate's name. The default is 0.
 fn priority(name: &str, marker: &str) -> u32 {
     let before = name.rsplit_once(marker).map_or("", |(before, _)| before);
     let last = before.strip_suffix('-').and_then(|before| before.rsplit('-').next());
     last.and_then(|last| last.strip_prefix('p')?.parse().ok()).unwrap_or(0)
 }
 
-/// Has one of many do something, and another when that one is gone. Curator calls it `LeaderSelector`, kazoo `Election`.
+/// A leader election that runs a task while this process is the leader.
 ///
+/// Compatible with Curator's `LeaderSelector` and kazoo's `Election`.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/leader_selector.rs")]
 /// ```
 ///
-/// # What it guarantees
-/// What a leader does stands still while its session has no server, and is dropped as soon as another may lead ([`Held::run`]). Code that does not
-/// await anything meanwhile cannot be stopped: [`Held::fence`] is greater for each later leader, and lets others refuse the earlier ones.
+/// # Guarantees
+/// The leader's task is paused while the session is disconnected, and dropped as soon as another
+/// candidate may lead ([`LockGuard::run`]). Code cannot be stopped between await points, so pass
+/// [`LockGuard::fencing_token`] to external resources. It increases with each leader, which lets
+/// them reject earlier ones.
 ///
-/// # When the office is lost
-/// [`lead`](LeaderSelector::lead) says [`Error::Lost`]. To stand again, call it again.
+/// # Losing leadership
+/// [`lead`](LeaderSelector::lead) returns [`Error::Lost`]. Call it again to rejoin the election.
 #[derive(Clone, Debug)]
 pub struct LeaderSelector(Election);
 
 impl LeaderSelector {
-    /// The office at this path, and what this candidate calls itself.
+    /// Returns a candidate named `id` for the election at `path`.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str, id: &str) -> LeaderSelector {
         LeaderSelector(Election::new(sessions, path, id, Layout::Curator.lock()))
     }
 
-    /// Shares it with programs on another library.
+    /// Selects the znode layout, to share the election with clients of another library.
     #[must_use]
     pub fn layout(mut self, layout: Layout) -> LeaderSelector {
         self.0.marker = layout.lock();
@@ -123,76 +131,86 @@ impl LeaderSelector {
         self
     }
 
-    /// Whoever has a higher one goes first when the office is free; 0 if this is not said. Nobody who leads has to go. Programs on other
-    /// libraries take their turns in the order in which they came.
+    /// Sets the candidate's priority. The default is 0.
+    ///
+    /// When leadership becomes free, higher priorities go first. A current leader is never
+    /// preempted. Clients of other libraries ignore priorities and lead in arrival order.
     #[must_use]
     pub fn priority(mut self, priority: u32) -> LeaderSelector {
         self.0.priority = priority;
         self
     }
 
-    /// Waits for the office, does something as its holder, and gives it back. To stand again, call it again.
+    /// Waits for leadership, runs `work`, and then resigns. Call it again to rejoin the election.
     ///
     /// # Errors
-    /// [`Error::Lost`] if the office was lost before the work was done.
+    /// Returns [`Error::Lost`] if leadership was lost before `work` finished, or another error if
+    /// it could not be acquired.
     pub async fn lead<T, F: Future<Output = T>>(
         &self,
         work: impl FnOnce(LockGuard) -> F,
     ) -> Result<T, Error> {
         let leadership = self.acquire().await?;
         let done = leadership.run(work(leadership.clone())).await?;
-        // It will be free at the latest with the session; what was done is done.
+        // The work has succeeded, and leadership is released at the latest with the session.
         let _ = leadership.release().await;
         Ok(done)
     }
 
-    /// Waits for the office, and leaves it to its holder to look whether it is [lost](Held::lost).
+    /// Waits for leadership and returns its guard. The caller must watch for its
+    /// [loss](LockGuard::lost).
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden.
+    /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
+    /// rejects a request, for example because of an ACL.
     pub async fn acquire(&self) -> Result<LockGuard, Error> {
         self.0.acquire().await
     }
 
-    /// All who stand for it, the leader first.
+    /// Returns all candidates, the leader first.
     ///
     /// # Errors
-    /// When they cannot be listed.
+    /// Returns an error if the candidates cannot be read.
     pub async fn candidates(&self) -> Result<Vec<Candidate>, Error> {
         self.0.candidates().await
     }
 }
 
-/// Whether a candidate leads.
+/// A candidate's role in an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Somebody else does, or nobody.
+    /// This candidate is not the leader.
     Following,
-    /// It does. The number is greater than that of all who led before.
+    /// This candidate is the leader. The fencing token is greater than that of all earlier leaders.
     Leading(Zxid),
-    /// It did when its session was last heard, and that has no server now. Others may lead soon: whatever they must not do at the same time has to
-    /// rest.
+    /// This candidate was the leader, but is disconnected. Another may take over soon, so
+    /// leader-only work must pause.
     Suspended(Zxid),
 }
 
 impl Role {
-    /// Whether it leads, and knows it.
+    /// Returns `true` if this candidate is the leader and is connected.
     #[must_use]
     pub fn is_leader(self) -> bool {
         matches!(self, Role::Leading(_))
     }
 }
 
-/// Stands for an office in the background, and tells whether it has it. Curator calls it `LeaderLatch`.
+/// A leader election that runs in the background and reports this candidate's role.
 ///
+/// Compatible with Curator's `LeaderLatch`.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/leader_latch.rs")]
 /// ```
 ///
-/// It guarantees what [`LeaderSelector`] does, but leaves it to its user to stop.
+/// # Guarantees
+/// The guarantees are those of [`LeaderSelector`], except that the caller must stop its own work.
 ///
-/// # When the office is lost
-/// At [`Role::Suspended`] all that only a leader may do has to rest, at [`Role::Following`] it is over. It stands again by itself.
+/// # Losing leadership
+/// Pause leader-only work on [`Role::Suspended`], and stop it on [`Role::Following`]. The latch
+/// rejoins the election automatically.
 #[derive(Debug)]
 pub struct LeaderLatch {
     election: Election,
@@ -201,13 +219,13 @@ pub struct LeaderLatch {
 }
 
 impl LeaderLatch {
-    /// Stands for the office at this path, until it is dropped.
+    /// Joins the election at `path` as `id`, until the latch is dropped.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str, id: &str) -> LeaderLatch {
         LeaderLatch::with_priority(sessions, path, id, 0)
     }
 
-    /// The same with a [priority](LeaderSelector::priority).
+    /// Joins the election at `path` as `id`, with a [priority](LeaderSelector::priority).
     #[must_use]
     pub fn with_priority(sessions: &Sessions, path: &str, id: &str, priority: u32) -> LeaderLatch {
         let leadership = Election { priority, ..Election::new(sessions, path, id, "latch-") };
@@ -218,33 +236,33 @@ impl LeaderLatch {
         LeaderLatch { election: leadership, role: receiver, _task: task }
     }
 
-    /// Whether it leads now.
+    /// Returns the current role.
     #[must_use]
     pub fn role(&self) -> Role {
         *self.role.borrow()
     }
 
-    /// Waits until that is otherwise than when it was told last; none once the client is closed.
+    /// Waits for the role to change and returns it. Returns `None` once the client is closed.
     pub async fn changed(&mut self) -> Option<Role> {
         self.role.changed().await.ok()?;
         Some(*self.role.borrow_and_update())
     }
 
-    /// Waits until it leads. False if it never will: the client is closed.
+    /// Waits until this candidate is the leader. Returns `false` if the client is closed first.
     pub async fn wait_until_leading(&mut self) -> bool {
         self.role.wait_for(|role| role.is_leader()).await.is_ok()
     }
 
-    /// All who stand for it, the leader first.
+    /// Returns all candidates, the leader first.
     ///
     /// # Errors
-    /// When they cannot be listed.
+    /// Returns an error if the candidates cannot be read.
     pub async fn candidates(&self) -> Result<Vec<Candidate>, Error> {
         self.election.candidates().await
     }
 }
 
-/// Waits for an office, and has it until it is lost.
+/// Acquires leadership and publishes the role until leadership is lost.
 async fn hold(leadership: Election, role: watch::Sender<Role>) -> Result<(), Error> {
     let held = leadership.acquire().await?;
     let _resign = ResignOnDrop(&role);
@@ -259,7 +277,7 @@ async fn hold(leadership: Election, role: watch::Sender<Role>) -> Result<(), Err
                 Role::Suspended(fence)
             });
             let changed = status.wait_for(|now| (now.state == State::Connected) != is_connected);
-            // Once the session is over there is nothing to wait for.
+            // The status of an ended session never changes again.
             if changed.await.state.is_terminal() {
                 return;
             }
@@ -277,7 +295,7 @@ async fn wait_until_lost(held: &LockGuard, follow: impl Future<Output = ()>) {
     }
 }
 
-/// Says that somebody leads no more, however it comes.
+/// Sets the role to `Following` when dropped.
 struct ResignOnDrop<'r>(&'r watch::Sender<Role>);
 
 impl Drop for ResignOnDrop<'_> {

@@ -1,35 +1,37 @@
+//! The error type of all recipes.
+
 use rookeeper_client::{ErrorCode, RequestError, SessionEnd};
 
-/// Why a recipe did not do what it was asked for.
+/// An error from a recipe.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// A request for this znode has failed. With [`Failure::ConnectionLost`] nobody knows whether it was carried out.
+    /// A request failed. After [`RequestError::ConnectionLost`], it may have been applied.
     #[error("{path}: {failure}")]
     Failed {
-        /// The znode.
+        /// The path of the znode.
         path: String,
-        /// Why.
+        /// The cause.
         failure: RequestError,
     },
-    /// What is there is not what this recipe, or its counterpart in Java or Python, would have left.
+    /// A znode does not have the form that this recipe, or its Java or Python counterpart, writes.
     #[error("{path} is not as it should be: {what}")]
     Foreign {
-        /// The znode.
+        /// The path of the znode.
         path: String,
-        /// What is wrong with it.
+        /// A description of the problem.
         what: String,
     },
-    /// Somebody else has changed it since the version that this change was made for.
+    /// A conditional write failed because the znode changed after the given version.
     #[error("{path} was changed meanwhile")]
     Changed {
-        /// The znode.
+        /// The path of the znode.
         path: String,
     },
-    /// The session or the znode behind a lock, a lease or an office is gone: others may have it.
+    /// A lock, lease or leadership was lost with its session or znode. Another client may hold it.
     #[error("{path} is held no more")]
     Lost {
-        /// The znode that stood for it.
+        /// The path of the znode that represented it.
         path: String,
     },
 }
@@ -39,7 +41,7 @@ impl Error {
         Error::Foreign { path: path.to_owned(), what: what.into() }
     }
 
-    /// What the server has refused a request with, if it did.
+    /// Returns the ZooKeeper error code of the failed request, if there is one.
     #[must_use]
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
@@ -48,7 +50,7 @@ impl Error {
         }
     }
 
-    /// Why a request has failed.
+    /// Returns the request error. Other variants map to `NoNode`.
     pub(crate) fn failure(self) -> RequestError {
         match self {
             Error::Failed { failure, .. } => failure,
@@ -58,12 +60,12 @@ impl Error {
         }
     }
 
-    /// Whether it may succeed a moment later.
+    /// Returns true if a retry may succeed.
     pub(crate) fn is_transient(&self) -> bool {
         matches!(self, Error::Failed { failure, .. } if failure.is_transient())
     }
 
-    /// Whether another session could do it.
+    /// Returns true if the session expired, so that a new session may succeed.
     pub(crate) fn has_expired(&self) -> bool {
         matches!(
             self,
@@ -71,7 +73,7 @@ impl Error {
         )
     }
 
-    /// Whether no session will ever do it: the client was closed, or is not believed.
+    /// Returns true if no session can succeed: the client was closed, or authentication failed.
     pub(crate) fn is_final(&self) -> bool {
         matches!(
             self,
@@ -83,7 +85,7 @@ impl Error {
     }
 }
 
-/// Says which znode an error is about.
+/// Attaches a znode's path to a request error.
 pub(crate) trait At<T> {
     fn at(self, path: &str) -> Result<T, Error>;
 }

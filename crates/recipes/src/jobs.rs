@@ -1,4 +1,7 @@
-//! Jobs that somebody assigns, and workers do and report on.
+//! A job queue with status reports.
+//!
+//! Each job is a queue item plus a status znode. A worker writes the status in a multi that checks
+//! the item's version, so a worker that has lost the job cannot overwrite it.
 
 use std::time::Duration;
 
@@ -10,57 +13,60 @@ use crate::error::{At, Error};
 use crate::queue::{ById, Queue, QueueItem};
 use crate::sessions::{Sessions, join, name_of};
 
-/// Reports of progress are written no more often than this.
+/// Minimum interval between progress writes.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How far a job has come.
+/// The state of a job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum JobState {
-    /// Nobody has taken it yet, or whoever had it has died or given up.
+    /// No worker has the job: it is new, or its worker died or gave up.
     #[default]
     Waiting,
-    /// A worker does it. [Changes](Jobs::follow) say nothing of its death, [`Jobs::reports`] do.
+    /// A worker has the job. If that worker dies, [`Jobs::reports`] shows it, but
+    /// [changes](Jobs::follow) do not.
     Running,
-    /// It is done.
+    /// The job is finished.
     Done,
 }
 
-/// What is known of a job.
+/// The status of a job.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct JobStatus {
-    /// How far it has come.
+    /// The state of the job.
     pub state: JobState,
-    /// Who has said so.
+    /// The name of the worker that wrote this status.
     pub worker: String,
-    /// How often it was taken.
+    /// The number of times that the job was taken.
     pub attempts: u32,
-    /// How much of it is done, in hundredths.
+    /// The progress, from 0 to 100.
     pub percent: u8,
-    /// What the worker says about it: its result in the end.
+    /// The worker's latest message, or the result of a finished job.
     pub text: String,
 }
 
 impl JobStatus {
     fn to_json(&self) -> Vec<u8> {
-        // Texts and numbers always become JSON.
+        // Serializing strings and numbers cannot fail.
         serde_json::to_vec(self).unwrap_or_default()
     }
 }
 
-/// Work that is handed out: each job is done by one worker, and by another if that one dies.
+/// A job queue. Each job goes to one worker, and to another if that worker dies.
 ///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/jobs.rs")]
 /// ```
 ///
-/// # What it guarantees
-/// A job is begun at least once, and finished once: whoever has lost it to another worker can neither report on it nor finish it any more. One that [fails](Job::fail) comes
-/// again when all others have had their turn.
+/// # Guarantees
+/// A job is started at least once and finished once: a worker that has lost it can neither report
+/// progress nor finish it. A job that [fails](Job::fail) goes to the back of the queue.
 ///
-/// # When a job is lost
-/// [`Job::lost`] tells, and [`Job::progress`] and [`Job::done`] say [`Error::Lost`]: another worker does it, or it was called off. There is nothing left to do here.
+/// # Losing a job
+/// [`Job::lost`] completes, and [`Job::progress`] and [`Job::done`] return [`Error::Lost`]. The
+/// job was reassigned or removed, and the worker should abandon it.
 #[derive(Clone, Debug)]
 pub struct Jobs {
     sessions: Sessions,
@@ -69,7 +75,7 @@ pub struct Jobs {
 }
 
 impl Jobs {
-    /// The jobs at this path.
+    /// Returns a handle to the job queue at `path`.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str) -> Jobs {
         let queue = Queue::ordered(sessions, &join(path, "waiting"));
@@ -81,10 +87,12 @@ impl Jobs {
         join(&self.reports, &ById::sanitize(id))
     }
 
-    /// Hands a job out. False if there is or was one of this name.
+    /// Submits a job. Returns `false` if a job with this id exists, even a finished one.
     ///
     /// # Errors
-    /// When it cannot be written; with [`Failure::ConnectionLost`](rookeeper_client::Failure::ConnectionLost) it may have been, and assigning it again does no harm.
+    /// Returns an error if the job cannot be written. After
+    /// [`RequestError::ConnectionLost`](rookeeper_client::RequestError::ConnectionLost) it may have
+    /// been submitted, and a retry is safe.
     pub async fn assign(&self, id: &str, work: &[u8]) -> Result<bool, Error> {
         let session = self.sessions.current();
         let report = self.report(id);
@@ -105,10 +113,11 @@ impl Jobs {
         }
     }
 
-    /// Waits for a job that nobody has.
+    /// Waits for an unclaimed job and claims it.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden.
+    /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
+    /// rejects a request, for example because of an ACL.
     pub async fn take(&self) -> Result<Job, Error> {
         loop {
             let taken = self.queue.take().await?;
@@ -118,10 +127,11 @@ impl Jobs {
         }
     }
 
-    /// Takes a job if there is one that nobody has.
+    /// Claims a job, or returns `None` if none is available.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden.
+    /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
+    /// rejects a request, for example because of an ACL.
     pub async fn try_take(&self) -> Result<Option<Job>, Error> {
         while let Some(taken) = self.queue.try_take().await? {
             if let Some(job) = self.begin(taken).await? {
@@ -131,7 +141,7 @@ impl Jobs {
         Ok(None)
     }
 
-    /// Says that this worker does a job; none if it cannot.
+    /// Marks a claimed job as running. Returns `None` if the item is malformed or was lost.
     async fn begin(&self, taken: QueueItem) -> Result<Option<Job>, Error> {
         let [id, work] = taken.items() else {
             self.queue.dead_letter(taken).await?;
@@ -148,7 +158,8 @@ impl Jobs {
         let (written, queue) = (Duration::ZERO, self.queue.clone());
         let mut job = Job { id, work, taken, report, path, written, queue };
         match job.write().await {
-            // Another has it, or somebody has deleted its report: without one nobody could begin it.
+            // Another worker has the job, or its status znode was deleted. Recreate that, or the
+            // job could never start.
             Err(Error::Lost { .. }) => {
                 if job.taken.exists().await? {
                     let waiting = JobStatus::default().to_json();
@@ -160,10 +171,10 @@ impl Jobs {
         }
     }
 
-    /// What is known of all jobs, by name.
+    /// Returns the id and status of every job, sorted by id.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// Returns an error if the statuses cannot be read.
     pub async fn reports(&self) -> Result<Vec<(String, JobStatus)>, Error> {
         let session = self.sessions.current();
         let claimed = self.queue.claimed().await?;
@@ -182,13 +193,13 @@ impl Jobs {
         Ok(reports)
     }
 
-    /// Follows what is known of all jobs; [`Jobs::meaning`] reads it.
+    /// Returns a cache of all job statuses. Decode its changes with [`Jobs::decode_change`].
     #[must_use]
     pub fn follow(&self) -> Cache {
         Cache::children(&self.sessions, &self.reports)
     }
 
-    /// The job that a change is about, and what is known of it now.
+    /// Returns the job id and new status in a change, or `None` if the change carries no status.
     #[must_use]
     pub fn decode_change(&self, change: &Change) -> Option<(String, JobStatus)> {
         let (Change::Added(entry) | Change::Updated { new: entry, .. }) = change else {
@@ -198,17 +209,19 @@ impl Jobs {
         Some((name_of(&entry.path).to_owned(), report))
     }
 
-    /// Forgets a job, so that there may be another of this name. If it is not done nobody will do it: whoever works on it has [lost](Error::Lost) it.
+    /// Removes a job, so that its id can be reused. An unfinished job is canceled, and its worker
+    /// has [lost](Error::Lost) it.
     ///
     /// # Errors
-    /// When it cannot be deleted.
+    /// Returns an error if the job cannot be deleted.
     pub async fn remove(&self, id: &str) -> Result<(), Error> {
         self.queue.remove(id).await?;
         self.sessions.current().remove(&self.report(id)).await
     }
 }
 
-/// A job that a worker has. Dropped before it is [`done`](Job::done), another gets it.
+/// A job claimed by this worker. If it is dropped before [`done`](Job::done), another worker gets
+/// it.
 #[derive(Debug)]
 #[must_use = "what is dropped another worker gets"]
 pub struct Job {
@@ -222,39 +235,40 @@ pub struct Job {
 }
 
 impl Job {
-    /// Its name.
+    /// Returns the job's id.
     #[must_use]
     pub fn id(&self) -> &str {
         &self.id
     }
 
-    /// What is to be done.
+    /// Returns the job's payload.
     #[must_use]
     pub fn work(&self) -> &[u8] {
         &self.work
     }
 
-    /// Greater than that of every worker who had it before: who is given it can refuse earlier ones.
+    /// Returns a token that is greater than that of every earlier claim of this job. External
+    /// resources can use it to reject earlier workers.
     #[must_use]
     pub fn fencing_token(&self) -> Zxid {
         self.taken.fencing_token()
     }
 
-    /// How often it was taken, this time included.
+    /// Returns how many times the job was taken, including this time.
     #[must_use]
     pub fn attempts(&self) -> u32 {
         self.report.attempts
     }
 
-    /// Waits until another worker may have it, or it was called off.
+    /// Waits until the job may have been reassigned, or was removed.
     pub fn lost(&self) -> impl Future<Output = ()> + Send + use<> {
         self.taken.lost()
     }
 
-    /// Says how far it has come. It is written twice a second at most; whether it was.
+    /// Reports progress, at most twice per second. Returns `false` if the write was skipped.
     ///
     /// # Errors
-    /// [`Error::Lost`] if another worker has it now: then there is nothing left to do here.
+    /// Returns [`Error::Lost`] if another worker has the job. This worker should then abandon it.
     pub async fn progress(&mut self, percent: u8, text: &str) -> Result<bool, Error> {
         (self.report.percent, self.report.text) = (percent.min(100), text.to_owned());
         let now = self.taken.session().client.runtime().now();
@@ -270,10 +284,10 @@ impl Job {
         Ok(())
     }
 
-    /// Leaves it to whoever takes it when all others have had their turn, and says why.
+    /// Moves the job to the back of the queue, and records `reason` in its status.
     ///
     /// # Errors
-    /// [`Error::Lost`] if another worker has it now.
+    /// Returns [`Error::Lost`] if another worker has the job.
     pub async fn fail(self, reason: &str) -> Result<(), Error> {
         let Job { taken, report, path, queue, .. } = self;
         let report =
@@ -281,10 +295,10 @@ impl Job {
         queue.requeue(taken, &[Set::new(&path, &report)]).await
     }
 
-    /// Finishes it, with its result.
+    /// Finishes the job and records its result.
     ///
     /// # Errors
-    /// [`Error::Lost`] if another worker has it now: this result does not count.
+    /// Returns [`Error::Lost`] if another worker has the job. The result is then discarded.
     pub async fn done(self, result: &str) -> Result<(), Error> {
         let Job { taken, report, path, .. } = self;
         let text = result.to_owned();

@@ -1,18 +1,23 @@
+//! The znode naming conventions of Curator and kazoo.
+
 use crate::sessions::Sessions;
 
-/// Whose programs share a recipe: libraries name their znodes differently, and do not see each other's.
+/// The znode naming convention of a recipe.
+///
+/// Libraries name their znodes differently, so all clients that share a recipe must use one layout.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Layout {
-    /// Curator's for Java, which others follow.
+    /// The layout of Curator (Java), which other libraries also follow.
     #[default]
     Curator,
-    /// kazoo's for Python.
+    /// The layout of kazoo (Python).
     Kazoo,
 }
 
 impl Layout {
-    /// Sessions for those who share a folder. kazoo's programs see once that it is there: it must not go when it is empty.
+    /// Adapts `sessions` to the layout. kazoo creates a parent only once, so parents must not be
+    /// containers.
     pub(crate) fn sessions(self, sessions: Sessions) -> Sessions {
         match self {
             Layout::Curator => sessions,
@@ -20,7 +25,7 @@ impl Layout {
         }
     }
 
-    /// What stands before the number of who wants a lock, or to write.
+    /// Returns the text before the sequence number in a lock znode's name.
     pub(crate) fn lock(self) -> &'static str {
         match self {
             Layout::Curator => "lock-",

@@ -1,28 +1,33 @@
-//! What people build on ZooKeeper: locks, elections, queues, barriers, counters, caches, names, configuration, groups, jobs, and service discovery.
+//! Coordination recipes for ZooKeeper: locks, leader elections, queues, barriers, counters, caches,
+//! naming, configuration, group membership, jobs and service discovery.
 //!
-//! All of them stand on [`Sessions`]: one session after the other.
+//! Every recipe is built on [`Sessions`], which replaces an expired session with a new one.
 //!
+//! # Examples
 //! ```no_run
 //! use rookeeper_client::Client;
 //! use rookeeper_recipes::{Mutex, Sessions};
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! let sessions = Sessions::open(Client::connect("localhost:2181")).await?;
-//! let only_one = Mutex::new(&sessions, "/locks/only-one").acquire().await?;
-//! only_one.run(async { println!("no other of these processes does this now") }).await?;
+//! let guard = Mutex::new(&sessions, "/locks/report").acquire().await?;
+//! guard.run(async { println!("only one process runs this at a time") }).await?;
 //! # Ok(()) }
 //! ```
 //!
-//! # With whom they share the tree
-//! With programs on Curator for Java, whose names and bytes they write, and where there is a [`Layout`] for it with those on kazoo for Python. Each type says what its counterpart is
-//! called there.
+//! # Interoperability
+//! Recipes use the znode names and data formats of Curator, so Rust and Java processes can share
+//! them. Those that take a [`Layout`] can also be shared with kazoo (Python). Each type names its
+//! counterpart.
 //!
-//! # What is held may be lost
-//! A session that is not heard for its whole timeout is ended, and what it held goes to others. [`Held`] tells in time, has work stop by itself
-//! ([`Held::run`]), and has a number that lets others refuse who comes too late ([`Held::fence`]).
+//! # Locks can be lost
+//! If a client is out of contact for a whole session timeout, its session expires and its locks
+//! pass to others. [`LockGuard`] reports this in time. [`LockGuard::run`] stops the protected work
+//! automatically, and [`LockGuard::fencing_token`] lets external resources reject a stale holder.
 //!
-//! # When a future is dropped
-//! Whoever waits leaves the line, and what was just taken is given back. So any of them may stand in a `select!` or under a timeout.
+//! # Cancellation
+//! Dropping a future removes it from the wait queue and releases anything that it had just
+//! acquired. You can use these futures in `select!` or with a timeout.
 
 mod backlog;
 mod barrier;

@@ -1,3 +1,5 @@
+//! The distributed mutex, and the guard that all lock-like recipes return.
+
 use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;
@@ -11,22 +13,27 @@ use crate::layout::Layout;
 use crate::sessions::{SessionHandle, Sessions, join};
 use crate::waiter::{WaiterNode, in_order};
 
-/// What Curator writes into the znode of a lock that it wants back.
+/// The data that Curator writes to a lock's znode to request its release.
 const REVOKE: &[u8] = b"__REVOKE__";
 
-/// A lock that one holds at a time, in the order in which they came. Curator calls it `InterProcessMutex`, kazoo `Lock`.
+/// A fair distributed lock: one holder at a time, in arrival order.
 ///
+/// Compatible with Curator's `InterProcessMutex` and kazoo's `Lock`.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/mutex.rs")]
 /// ```
 ///
-/// # What it guarantees
-/// While a session lives that holds it, no other does. A holder that stands still or is cut off for a whole session timeout loses it without
-/// noticing at once: [`Held::run`] and [`Held::lost`] tell as soon as it can have happened, and [`Held::fence`] lets whatever is written to
-/// refuse who comes too late.
+/// # Guarantees
+/// At most one live session holds the lock. A holder that is paused or partitioned for a whole
+/// session timeout loses the lock, and may not notice at once. [`LockGuard::run`] and
+/// [`LockGuard::lost`] react as soon as a loss is possible, and [`LockGuard::fencing_token`] lets
+/// the protected resource reject a stale holder.
 ///
-/// # When it is lost
-/// Whatever it protects is somebody else's. [`Held::run`] has stopped the work already; all that is left is to ask for the lock again.
+/// # Losing the lock
+/// Another client may now use the protected resource. [`LockGuard::run`] has already stopped the
+/// work. Acquire the lock again to continue.
 #[derive(Clone, Debug)]
 pub struct Mutex {
     sessions: Sessions,
@@ -35,14 +42,14 @@ pub struct Mutex {
 }
 
 impl Mutex {
-    /// The lock at this path. All who use it use the path for nothing else.
+    /// Returns a handle to the lock at `path`. Do not use the path for anything else.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str) -> Mutex {
         let marker = Layout::Curator.lock();
         Mutex { sessions: sessions.clone(), dir: path.to_owned(), marker }
     }
 
-    /// Shares it with programs on another library.
+    /// Selects the znode layout, to share the lock with clients of another library.
     #[must_use]
     pub fn layout(mut self, layout: Layout) -> Mutex {
         self.marker = layout.lock();
@@ -50,23 +57,25 @@ impl Mutex {
         self
     }
 
-    /// Waits for it. Whoever drops this before it is there has given up waiting.
+    /// Waits for the lock. Dropping the future leaves the wait queue.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden.
+    /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
+    /// rejects a request, for example because of an ACL.
     pub async fn acquire(&self) -> Result<LockGuard, Error> {
         self.wait_queue().acquire(&self.sessions).await
     }
 
-    /// Takes it if it is free.
+    /// Acquires the lock if it is free, and returns `None` otherwise.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden.
+    /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
+    /// rejects a request, for example because of an ACL.
     pub async fn try_acquire(&self) -> Result<Option<LockGuard>, Error> {
         self.wait_queue().try_acquire(&self.sessions).await
     }
 
-    /// Before it is tried again.
+    /// Sleeps on the client's runtime.
     pub(crate) async fn sleep(&self, time: Duration) {
         self.sessions.current().sleep(time).await;
     }
@@ -75,20 +84,21 @@ impl Mutex {
         WaitQueue { dir: &self.dir, marker: self.marker, waits_for: [self.marker; 2] }
     }
 
-    /// The znodes of all who hold it or wait for it, in their order.
+    /// Returns the znode paths of the holder and all waiters, in queue order.
     ///
     /// # Errors
-    /// When they cannot be listed.
+    /// Returns an error if the znodes cannot be listed.
     pub async fn participants(&self) -> Result<Vec<String>, Error> {
         let names = self.sessions.current().children(&self.dir).await?;
         let waiters = in_order(&names, &[self.marker]);
         Ok(waiters.iter().map(|waiter| join(&self.dir, &waiter.name)).collect())
     }
 
-    /// Asks a participant to give it back; [`Held::revoked`] tells it there.
+    /// Asks a participant to release the lock. The holder observes this with
+    /// [`LockGuard::revoked`].
     ///
     /// # Errors
-    /// When it cannot be told.
+    /// Returns an error if the participant's znode cannot be written.
     pub async fn revoke(&self, participant: &str) -> Result<(), Error> {
         let session = self.sessions.current();
         session
@@ -99,13 +109,13 @@ impl Mutex {
     }
 }
 
-/// The line for a lock.
+/// The wait queue of a lock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WaitQueue<'l> {
     pub(crate) dir: &'l str,
-    /// What stands in a znode's name before its number.
+    /// The text before the sequence number in this waiter's znode name.
     pub(crate) marker: &'static str,
-    /// The words of those for whom one has to wait.
+    /// The markers of the earlier waiters that block this one.
     pub(crate) waits_for: [&'static str; 2],
 }
 
@@ -142,8 +152,10 @@ impl WaitQueue<'_> {
     }
 }
 
-/// Something that is held: a lock, a lease, an office. Clones hold the same, and it is given back with the last of them: so whoever holds a lock may
-/// take it again.
+/// A guard for a held lock, semaphore lease or leadership.
+///
+/// Clones share the hold, which is released when the last clone is dropped. Clone the guard to use
+/// a lock reentrantly.
 #[derive(Clone, Debug)]
 #[must_use = "what is dropped is given back"]
 pub struct LockGuard(Arc<WaiterNode>);
@@ -157,34 +169,41 @@ impl LockGuard {
         &self.0
     }
 
-    /// Its znode.
+    /// Returns the path of the znode that represents the hold.
     #[must_use]
     pub fn path(&self) -> &str {
         &self.0.owned.path
     }
 
-    /// Greater than that of everybody who held it before. Whatever is protected can remember the greatest that it was shown, and refuse lesser ones: then
-    /// somebody who has lost it without noticing does no harm.
+    /// Returns a token that is greater than that of every earlier holder.
+    ///
+    /// A protected resource can remember the greatest token that it has seen and reject smaller
+    /// ones. A holder that has lost the lock without noticing then does no harm.
     #[must_use]
     pub fn fencing_token(&self) -> Zxid {
         self.0.fencing_token
     }
 
-    /// Waits until others may have it: its session was not heard for its whole timeout, or is over, or somebody has deleted its znode.
+    /// Waits until another client may hold the lock.
+    ///
+    /// This happens when the session is out of contact for its whole timeout, ends or moves to a
+    /// read-only server, or when the znode is deleted.
     pub async fn lost(&self) {
         self.0.owned.lost().await;
     }
 
-    /// Waits until somebody asks for it back ([`Mutex::revoke`]), or it is gone.
+    /// Waits until another client requests a release ([`Mutex::revoke`]), or the znode is gone.
     pub async fn revoked(&self) {
         self.0.owned.watch_data(|data| data == REVOKE).await;
     }
 
-    /// Does something for as long as it is held. While the session is without a server the work stands still: it goes on where it was when there is a server
-    /// again, and is dropped when others may have taken over.
+    /// Runs `work` while the lock is held.
+    ///
+    /// `work` is not polled while the session is disconnected. It resumes after a reconnect, and is
+    /// dropped as soon as another client may hold the lock.
     ///
     /// # Errors
-    /// [`Error::Lost`]; the work was begun, and did not come to its end.
+    /// Returns [`Error::Lost`] if the lock was lost before `work` finished.
     pub async fn run<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
         let (mut work, mut lost) = (pin!(work), pin!(self.lost()));
         let mut status = self.0.owned.session.client.status_watch();
@@ -205,10 +224,11 @@ impl LockGuard {
         Err(Error::Lost { path: self.0.owned.path.clone() })
     }
 
-    /// Gives it back, and waits until that is done; if there are clones, they go on holding it.
+    /// Releases the lock and waits for confirmation. If clones exist, they keep holding it.
     ///
     /// # Errors
-    /// When nobody knows whether it was given back. It will be, at the latest with the session.
+    /// Returns an error if the release cannot be confirmed. It is retried in the background, and
+    /// happens at the latest when the session ends.
     pub async fn release(self) -> Result<(), Error> {
         match Arc::into_inner(self.0) {
             Some(node) => node.delete().await,
@@ -217,15 +237,18 @@ impl LockGuard {
     }
 }
 
-/// Takes several locks, or none. They are taken in the order of their paths, so that two who want the same ones do not wait for each other; a program on
-/// Curator's `InterProcessMultiLock` has to name them in that order.
+/// Acquires all of the locks, or none.
 ///
+/// Locks are acquired, and guards returned, in path order, which prevents deadlock. Users of
+/// Curator's `InterProcessMultiLock` must list the locks in that order too.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/acquire_all.rs")]
 /// ```
 ///
 /// # Errors
-/// That of the first which cannot be taken; those before it are given back.
+/// Returns the error of the first lock that cannot be acquired, and releases the earlier ones.
 pub async fn acquire_all(locks: &[Mutex]) -> Result<Vec<LockGuard>, Error> {
     let mut locks: Vec<&Mutex> = locks.iter().collect();
     locks.sort_by(|one, other| one.dir.cmp(&other.dir));
@@ -236,13 +259,13 @@ pub async fn acquire_all(locks: &[Mutex]) -> Result<Vec<LockGuard>, Error> {
     }
 }
 
-/// Takes one after the other; none if one that was there is lost meanwhile.
+/// Acquires the locks in order. Returns `None` if an acquired lock is lost meanwhile.
 async fn acquire_in_order(locks: &[&Mutex]) -> Result<Option<Vec<LockGuard>>, Error> {
     let mut held: Vec<LockGuard> = Vec::new();
     let mut last: Option<&Mutex> = None;
     for lock in locks {
         let is_same = last.is_some_and(|last| (&last.dir, last.marker) == (&lock.dir, lock.marker));
-        // Whoever has it may take it again.
+        // A lock that is listed twice shares one guard.
         let again = held.last().filter(|_| is_same).cloned();
         let next = match again {
             Some(again) => again,

@@ -1,4 +1,4 @@
-//! Who belongs to a group, and who is not heard any more.
+//! Group membership, and failure detection by heartbeats.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -13,14 +13,18 @@ use crate::node::PersistentNode;
 use crate::sessions::{Sessions, join, name_of, to_node_name};
 use crate::task::Task;
 
-/// Belongs to a group, and knows who else does. Curator calls it `GroupMember`, kazoo `Party`.
+/// A member of a group, with a view of the other members.
 ///
+/// Compatible with Curator's `GroupMember` and kazoo's `Party`.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/member.rs")]
 /// ```
 ///
-/// Dropped, it has left.
-/// When its session is lost, the others see it leave, and join again by itself once there is another session.
+/// # Leaving the group
+/// Dropping the member leaves the group. If its session expires, the others see it leave, and it
+/// rejoins automatically in the next session.
 #[derive(Debug)]
 pub struct Member {
     sessions: Sessions,
@@ -31,17 +35,17 @@ pub struct Member {
 }
 
 impl Member {
-    /// Joins the group at this path. Nobody else in it may have this name.
+    /// Joins the group at `path` in the background. `id` must be unique within the group.
     #[must_use]
     pub fn join(sessions: &Sessions, path: &str, id: &str, data: &[u8]) -> Member {
         let node = PersistentNode::new(sessions, &join(path, &to_node_name(id)), data);
         Member::join_as(sessions, path, id, node)
     }
 
-    /// The same once the others can see it.
+    /// Joins the group at `path` and waits until the other members can see this one.
     ///
     /// # Errors
-    /// When it cannot be created.
+    /// Returns an error if the member's znode cannot be created.
     pub async fn create(
         sessions: &Sessions,
         path: &str,
@@ -52,7 +56,8 @@ impl Member {
         Ok(Member::join_as(sessions, path, id, node))
     }
 
-    /// The same in a group that programs on another library belong to. kazoo's members have names and no data.
+    /// Joins a group that is shared with clients of another library. Members in kazoo's layout have
+    /// an id but no data.
     #[must_use]
     pub fn join_with(sessions: &Sessions, path: &str, id: &str, layout: Layout) -> Member {
         match layout {
@@ -72,7 +77,10 @@ impl Member {
         Member { sessions: sessions.clone(), id, node: node.into(), others, _heartbeat: None }
     }
 
-    /// Says so often that it is alive, for a [`Monitor`]. Servers notice by themselves when a whole session has died; this also shows that the program does something.
+    /// Sends a heartbeat for a [`Monitor`] every `interval`.
+    ///
+    /// Servers detect a dead session on their own. Heartbeats also show that the process is making
+    /// progress.
     #[must_use]
     pub fn heartbeat(mut self, interval: Duration) -> Member {
         let (sessions, node) = (self.sessions.clone(), Arc::downgrade(&self.node));
@@ -86,17 +94,18 @@ impl Member {
         self
     }
 
-    /// Waits until others see it. False if they never will: the client is closed.
+    /// Waits until the other members can see this one. Returns `false` if the client is closed
+    /// first.
     pub async fn wait_until_joined(&self) -> bool {
         self.node.wait_until_created().await
     }
 
-    /// Says something else about itself.
+    /// Sets this member's data. The write happens in the background.
     pub fn set(&self, data: &[u8]) {
         self.node.set(data);
     }
 
-    /// All members, itself included, and what they say about themselves.
+    /// Returns the data of all members by id, including this one.
     #[must_use]
     pub fn members(&self) -> BTreeMap<String, Vec<u8>> {
         let mut members = BTreeMap::from([(self.id.clone(), self.node.data())]);
@@ -115,28 +124,31 @@ impl Member {
     }
 }
 
-/// What happens to a group's members.
+/// A change to a group's members. Each variant contains the member's id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MemberChange {
-    /// One is there, with what it says about itself.
+    /// A member joined, with this data.
     Joined(String, Vec<u8>),
-    /// It says something else.
+    /// A member's data changed.
     Updated(String, Vec<u8>),
-    /// It has left, or its session has died.
+    /// A member left, or its session expired.
     Left(String),
-    /// Its session lives, but it has not [said](Member::beating) that it is alive for too long.
+    /// A member's session is alive, but its [heartbeat](Member::heartbeat) is overdue.
     Suspected(String),
-    /// It has said so again.
+    /// A suspected member sent a heartbeat again.
     Recovered(String),
 }
 
-/// Watches the members of a group.
+/// Watches a group for joins, departures and missed heartbeats.
 ///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/monitor.rs")]
 /// ```
 ///
-/// Silence is measured by this program's own clock, from when it heard of the last sign: no two clocks are compared. While it has no server itself, nobody is suspected.
+/// # Timing
+/// Silence is measured on the monitor's own clock, from the moment it saw the last heartbeat, so
+/// clock skew has no effect. No member becomes suspected while the monitor is disconnected.
 #[derive(Debug)]
 pub struct Monitor {
     sessions: Sessions,
@@ -149,16 +161,16 @@ pub struct Monitor {
 
 #[derive(Debug)]
 struct MemberState {
-    /// Its last sign.
+    /// The member's znode at its last heartbeat.
     entry: Arc<Entry>,
     at: Duration,
     is_suspected: bool,
-    /// Whether it was told when all were told again.
+    /// False from a cache restart until the member is reported again.
     is_present: bool,
 }
 
 impl Monitor {
-    /// Watches the group at this path; who is silent for longer is suspected.
+    /// Watches the group at `path`, and suspects members that are silent for `suspect_after`.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str, suspect_after: Duration) -> Monitor {
         let cache = Cache::children(sessions, path);
@@ -167,15 +179,15 @@ impl Monitor {
         Monitor { sessions, cache, changes, suspect_after, members: member, pending: event }
     }
 
-    /// Waits until it is known who is there.
+    /// Waits until the initial members are loaded.
     ///
     /// # Errors
-    /// When that cannot be read. It is tried again all the same, unless the client is closed.
+    /// Returns an error if they cannot be read. Loading is retried unless the client is closed.
     pub async fn wait_until_complete(&self) -> Result<(), Error> {
         self.cache.wait_until_complete().await
     }
 
-    /// What has happened next. None once the client is closed.
+    /// Waits for the next change. Returns `None` once the client is closed.
     pub async fn next(&mut self) -> Option<MemberChange> {
         loop {
             if let Some(event) = self.pending.pop_front() {
@@ -222,7 +234,7 @@ impl Monitor {
         }
     }
 
-    /// A member is there, and may have given a sign.
+    /// Handles an added or updated member znode. A new `mzxid` counts as a heartbeat.
     fn handle_entry(&mut self, entry: Arc<Entry>, now: Duration) {
         let (id, data) = (name_of(&entry.path).to_owned(), entry.data.clone());
         let Some(member) = self.members.get_mut(&id) else {
@@ -248,7 +260,7 @@ impl Monitor {
         let is_current = self.cache.is_current();
         for (id, member) in &mut self.members {
             if !is_current {
-                // It would not have heard them.
+                // Heartbeats cannot arrive while the cache is not current.
                 member.at = now;
             } else if !member.is_suspected && member.at + self.suspect_after <= now {
                 member.is_suspected = true;

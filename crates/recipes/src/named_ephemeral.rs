@@ -1,3 +1,7 @@
+//! Ephemeral znodes with a fixed name, which other clients may own before and afterward.
+//!
+//! Ownership is checked before deletion: by `czxid`, or by session if the create got no reply.
+
 use std::time::Duration;
 
 use rookeeper_client::{CreateError, Node, RequestError, Transient, Zxid};
@@ -6,31 +10,31 @@ use crate::error::Error;
 use crate::owned_node::OwnedNode;
 use crate::sessions::{RETRY_TIMEOUT, SessionHandle, parent_of};
 
-/// Between two attempts.
+/// Delay between create attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 
-/// An ephemeral znode whose name others may have before and after. Dropped, it is deleted, and nobody else's is.
+/// An ephemeral znode with a reusable name. Dropping it deletes the znode if it is still this one.
 #[derive(Debug)]
 pub(crate) struct NamedEphemeral {
     pub(crate) owned: OwnedNode,
     own: Ownership,
 }
 
-/// Which znode at a path is the own one.
+/// How to recognize the owned znode at the path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Ownership {
     None,
-    /// Whichever this session has created, if a request came through that was not answered.
+    /// A create may have succeeded without a reply, so any znode of this session matches.
     Unconfirmed,
-    /// The one that this transaction has created.
+    /// The znode with this `czxid`.
     CreatedAt(Zxid),
 }
 
 impl NamedEphemeral {
-    /// Creates it, and what is above it if that is missing.
+    /// Creates the znode and any missing parents.
     ///
     /// # Errors
-    /// [`CreateError::NodeExists`] if there is one that somebody else has created.
+    /// Returns [`CreateError::NodeExists`] if another owner's znode exists.
     pub(crate) async fn create(
         session: &SessionHandle,
         path: &str,
@@ -53,7 +57,7 @@ impl NamedEphemeral {
                         && session.client.runtime().now() - start < RETRY_TIMEOUT =>
                 {
                     if error != RequestError::ConnectionLost.into() {
-                        // Nobody has carried it out.
+                        // This attempt was not applied.
                         named.own = before;
                     }
                     session.sleep(RETRY_DELAY).await;
@@ -77,7 +81,7 @@ impl NamedEphemeral {
         }
     }
 
-    /// The znode that a request without an answer has created.
+    /// Returns the `czxid` of the znode that an unanswered create made, if any.
     async fn find_own_node(&self) -> Result<Option<Zxid>, RequestError> {
         let OwnedNode { session, path } = &self.owned;
         let node = session.sync_and_get(path).await.map_err(Error::failure)?;
@@ -85,12 +89,12 @@ impl NamedEphemeral {
         Ok(own.map(|node| node.stat.czxid))
     }
 
-    /// Whether this is the znode that it has created.
+    /// Returns true if `node` is the znode that this value created.
     pub(crate) fn owns(&self, node: &Node) -> bool {
         self.own.matches(&self.owned.session, node)
     }
 
-    /// Whether it goes with this session.
+    /// Returns true if the znode belongs to the given session.
     pub(crate) fn belongs_to(&self, session: &SessionHandle) -> bool {
         self.owned.session.session_id() == session.session_id()
     }

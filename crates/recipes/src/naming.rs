@@ -1,3 +1,5 @@
+//! A naming service: hierarchical names bound to JSON targets.
+
 use std::collections::BTreeMap;
 
 use rookeeper_client::ErrorCode;
@@ -9,53 +11,56 @@ use crate::error::Error;
 use crate::node::PersistentNode;
 use crate::sessions::{SessionHandle, Sessions, join};
 
-/// A name may stand for another one, and so on, but no further than this.
+/// Maximum number of lookups when following a chain of aliases.
 const ALIASES_MAX: usize = 8;
 
-/// What a name stands for.
+/// The value that a name is bound to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Target {
-    /// Where to find it.
+    /// The addresses of the named resource.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<String>,
-    /// Whatever else is to be known of it.
+    /// Application-defined attributes.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub metadata: BTreeMap<String, String>,
-    /// Another name that it stands for.
+    /// Another name to resolve instead.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub alias: Option<String>,
 }
 
 impl Target {
-    /// One that is found at these addresses.
+    /// Returns a target with these addresses.
     #[must_use]
     pub fn at(addresses: &[&str]) -> Target {
         let addresses = addresses.iter().map(|address| (*address).to_owned()).collect();
         Target { addresses, ..Target::default() }
     }
 
-    /// Another name.
+    /// Returns a target that refers to another name.
     #[must_use]
     pub fn alias(name: &str) -> Target {
         Target { alias: Some(name.to_owned()), ..Target::default() }
     }
 
     fn to_json(&self) -> String {
-        // Texts always become JSON.
+        // Serializing strings cannot fail.
         serde_json::to_string(self).unwrap_or_default()
     }
 }
 
-/// Names for whatever people have to find: addresses, metadata, other names; and numbers that are given once.
+/// A naming service that maps names to addresses, metadata or other names, and allocates unique
+/// numbers.
 ///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/names.rs")]
 /// ```
 ///
-/// What is [bound](Names::bind) stays so until somebody binds it anew or forgets it; what is bound [while a program lives](Names::bind_while_alive) goes with that, whoever
-/// has bound it anew meanwhile. A name stands for
-/// another's target as it is at that moment.
+/// # Lifetime of bindings
+/// A [binding](Names::bind) lasts until it is replaced or removed. An [ephemeral
+/// binding](Names::bind_while_alive) ends with its owner, even if another client has rebound the
+/// name since. An alias is followed at the time of each lookup.
 #[derive(Clone, Debug)]
 pub struct Names {
     sessions: Sessions,
@@ -63,10 +68,10 @@ pub struct Names {
 }
 
 impl Names {
-    /// The names below this path. Numbers are counted beside it, at `PATH-numbers`.
+    /// Returns a handle to the names under `path`. Counters are stored under `PATH-numbers`.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str) -> Names {
-        // What is above others may stand for something itself.
+        // A parent may be a bound name itself, so it must not be a container.
         Names { sessions: sessions.clone().with_persistent_parents(), root: path.to_owned() }
     }
 
@@ -74,28 +79,28 @@ impl Names {
         join(&self.root, name.trim_matches('/'))
     }
 
-    /// Has a name stand for something, whatever it stood for before.
+    /// Binds `name` to `target`, replacing any previous binding.
     ///
     /// # Errors
-    /// When it cannot be written.
+    /// Returns an error if the znode cannot be written.
     pub async fn bind(&self, name: &str, target: &Target) -> Result<(), Error> {
         self.sessions.current().write(&self.path(name), target.to_json().as_bytes()).await
     }
 
-    /// Has a name stand for something as long as this program keeps what is returned.
+    /// Binds `name` to `target` for as long as the returned value lives.
     #[must_use]
     pub fn bind_while_alive(&self, name: &str, target: &Target) -> PersistentNode {
         PersistentNode::new(&self.sessions, &self.path(name), target.to_json().as_bytes())
     }
 
-    /// Forgets a name, if it is there.
+    /// Removes the binding of `name`, if any.
     ///
     /// # Errors
-    /// When it cannot be deleted.
+    /// Returns an error if the znode cannot be deleted.
     pub async fn unbind(&self, name: &str) -> Result<(), Error> {
         let (session, path) = (self.sessions.current(), self.path(name));
         match session.remove(&path).await {
-            // Others are below it, and stay.
+            // Names below this one stay bound.
             Err(error) if error.code() == Some(ErrorCode::NotEmpty) => {
                 session.write(&path, b"").await
             }
@@ -103,10 +108,11 @@ impl Names {
         }
     }
 
-    /// What a name stands for in the end; none if it stands for nothing.
+    /// Resolves `name`, following aliases. Returns `None` if it is unbound.
     ///
     /// # Errors
-    /// When it cannot be read, or names stand for each other.
+    /// Returns an error if a binding cannot be read, or the aliases form a cycle or too long a
+    /// chain.
     pub async fn resolve(&self, name: &str) -> Result<Option<Target>, Error> {
         let session = self.sessions.current();
         let mut name = name.to_owned();
@@ -128,10 +134,10 @@ impl Names {
         target.map(Some).map_err(|error| Error::foreign(path, error.to_string()))
     }
 
-    /// The names right below one; below the root if it is empty.
+    /// Returns the sorted names directly below `name`, or below the root if `name` is empty.
     ///
     /// # Errors
-    /// When they cannot be listed.
+    /// Returns an error if the names cannot be listed.
     pub async fn list(&self, name: &str) -> Result<Vec<String>, Error> {
         let dir = if name.is_empty() { self.root.clone() } else { self.path(name) };
         let mut names = self.sessions.current().children(&dir).await?;
@@ -139,17 +145,18 @@ impl Names {
         Ok(names)
     }
 
-    /// Follows all names: [`Change`] tells what each stands for, as JSON.
+    /// Returns a cache of all names. Each [`Change`] carries a target as JSON.
     #[must_use]
     pub fn follow(&self) -> Cache {
         Cache::tree(&self.sessions, &self.root)
     }
 
-    /// What a change that [`follow`](Names::follow) tells means: a name, and what it stands for now.
+    /// Decodes a change from [`follow`](Names::follow) into a name and its new target, which is
+    /// `None` if the name was unbound.
     #[must_use]
     pub fn decode_change(&self, change: &Change) -> Option<(String, Option<Target>)> {
         let (entry, exists) = match change {
-            // It has lost its meaning, and others are below it.
+            // The name was unbound, but its znode stays because it has children.
             Change::Updated { old, new } if new.data.is_empty() => (old, false),
             Change::Added(entry) | Change::Updated { new: entry, .. } => (entry, true),
             Change::Removed(entry) => (entry, false),
@@ -160,10 +167,12 @@ impl Names {
         Some((name.to_owned(), exists.then_some(target)))
     }
 
-    /// A number that nobody else gets under this name: 1, 2, 3, ...
+    /// Returns the next unique number for `name`, starting at 1.
     ///
     /// # Errors
-    /// When there is none to be had; with [`Failure::ConnectionLost`](rookeeper_client::Failure::ConnectionLost) one may be left out.
+    /// Returns an error if the counter cannot be updated. After
+    /// [`RequestError::ConnectionLost`](rookeeper_client::RequestError::ConnectionLost), a number
+    /// may be skipped.
     pub async fn next_number(&self, name: &str) -> Result<i64, Error> {
         let path = join(&format!("{}-numbers", self.root), &name.replace('/', "."));
         Counter::long(&self.sessions, &path).add(1).await

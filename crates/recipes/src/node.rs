@@ -1,3 +1,5 @@
+//! An ephemeral znode that a background task recreates after deletion or session expiry.
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -10,19 +12,27 @@ use crate::named_ephemeral::NamedEphemeral;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::task::Task;
 
-/// After somebody else has deleted it.
+/// Delay before recreating a deleted znode, or retrying after a transient error.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Keeps an ephemeral znode in being: it is created anew when somebody has deleted it, and with each new session. Curator calls it
-/// `PersistentNode`.
+/// An ephemeral znode that is recreated after deletion and in each new session.
 ///
+/// This corresponds to Curator's `PersistentNode`.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/persistent_node.rs")]
 /// ```
 ///
-/// Dropped, it has the znode deleted. What others have left under its name is deleted, never taken over: it would go with their session. So of two programs that want
-/// one name the later has it, and the earlier has it again when that one has gone, or has lost its session.
-/// When its session is lost, it is gone until there is another session. What somebody else has set it to is what it holds then, too, if this program has heard of that.
+/// # Ownership
+/// Dropping the value deletes the znode. An existing ephemeral znode at the path is replaced
+/// rather than adopted, because it would vanish with its own session. If two processes want the
+/// same path, the later one gets it. The earlier one gets it back when the later one stops or
+/// loses its session.
+///
+/// # Session loss
+/// The znode is absent until a new session is established. It is recreated with the latest known
+/// data, including changes by other clients.
 #[derive(Debug)]
 pub struct PersistentNode {
     path: String,
@@ -32,16 +42,16 @@ pub struct PersistentNode {
 }
 
 impl PersistentNode {
-    /// Keeps a znode at this path.
+    /// Starts maintaining a znode at `path` in the background.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str, data: &[u8]) -> PersistentNode {
         PersistentNode::spawn(sessions, path, data, None)
     }
 
-    /// The same once it is there.
+    /// Creates the znode at `path`, and then maintains it in the background.
     ///
     /// # Errors
-    /// When it cannot be created.
+    /// Returns an error if the znode cannot be created.
     pub async fn create(
         sessions: &Sessions,
         path: &str,
@@ -77,35 +87,37 @@ impl PersistentNode {
         PersistentNode { path: path.to_owned(), data, exists, _task: task }
     }
 
-    /// Where it is.
+    /// Returns the path of the znode.
     #[must_use]
     pub fn path(&self) -> &str {
         &self.path
     }
 
-    /// What it is to hold from now on.
+    /// Sets the znode's data. The write happens in the background.
     pub fn set(&self, data: &[u8]) {
         self.data.send_replace(data.to_owned());
     }
 
-    /// Writes what it holds once more, for those who want a sign of life.
+    /// Rewrites the current data, as a heartbeat.
     pub(crate) fn touch(&self) {
         self.data.send_modify(|_| {});
     }
 
-    /// What it is to hold.
+    /// Returns the data that the znode is meant to hold.
     #[must_use]
     pub fn data(&self) -> Vec<u8> {
         self.data.borrow().clone()
     }
 
-    /// Waits until it is there, with the data that it was made with or later ones. False if it never will be: the client is closed.
+    /// Waits until the znode exists, with its initial or later data. Returns `false` if the client
+    /// is closed first.
     pub async fn wait_until_created(&self) -> bool {
         self.exists.clone().wait_for(|exists| *exists).await.is_ok()
     }
 }
 
-/// Creates it. What somebody else has left there goes first, unless that is a program that came later: then it waits until that one has gone.
+/// Creates the znode. If another session owns the path, the first creation deletes that znode. A
+/// later one waits for it to go, because its owner is a newer process.
 async fn create(
     session: SessionHandle,
     path: &str,
@@ -129,19 +141,19 @@ async fn create(
     }
 }
 
-/// Whether this owner is a session, and not nobody or the mark of a container or a TTL.
+/// Returns true if `owner` is a session id, and not zero or a container or TTL marker.
 fn is_ephemeral(owner: i64) -> bool {
     owner != 0 && owner != i64::MIN && owner >> 56 != -1
 }
 
-/// What keeps a znode with one session.
+/// Maintains the znode for the duration of one session.
 struct NodeTask {
     session: SessionHandle,
     path: String,
     exists_tx: watch::Sender<bool>,
-    /// Whether it was there with any session.
+    /// True if the znode has existed in any session.
     was_created: Arc<AtomicBool>,
-    /// What it holds, whoever has set it.
+    /// The latest data, from this process or another client.
     current: Arc<watch::Sender<Vec<u8>>>,
 }
 
@@ -153,7 +165,7 @@ impl NodeTask {
     ) -> Result<(), Error> {
         loop {
             let (own, mut last) = match first.take() {
-                // If it is to hold something else since, that is noticed below.
+                // A change of the desired data since the create is detected below.
                 Some((own, data)) => (own, Some(data)),
                 None => {
                     let data = desired.borrow_and_update().clone();
@@ -167,7 +179,7 @@ impl NodeTask {
                 match self.sync_once(&own, &mut last, &mut desired).await {
                     Ok(exists) if exists => {}
                     Ok(_) => break,
-                    // It is not given up for that: others would see it go and come.
+                    // Keep the znode, or other clients would see it disappear and return.
                     Err(error) if error.is_transient() => self.back_off(&own).await,
                     Err(error) => return Err(error),
                 }
@@ -176,7 +188,7 @@ impl NodeTask {
         }
     }
 
-    /// Nobody can be asked just now.
+    /// Waits after a transient error. Marks the znode absent if the session is lost.
     async fn back_off(&self, own: &NamedEphemeral) {
         if own.owned.check_session().is_err() {
             self.exists_tx.send_replace(false);
@@ -184,7 +196,8 @@ impl NodeTask {
         self.session.sleep(RETRY_DELAY).await;
     }
 
-    /// Waits until it is gone, or has it hold what is wanted. Whether it is there.
+    /// Waits for the znode to vanish or the desired data to change, and writes the data. Returns
+    /// true if the znode still exists.
     async fn sync_once(
         &self,
         own: &NamedEphemeral,
@@ -195,7 +208,7 @@ impl NodeTask {
             return Ok(false);
         }
         let next = desired.borrow_and_update().clone();
-        // If it fails, nobody knows what is there: it is written again, whatever is found.
+        // A failed write has an unknown outcome, so it is repeated regardless of what is read.
         *last = None;
         self.set(own, &next).await.inspect_err(|_| desired.mark_changed())?;
         *last = Some(next);
@@ -205,7 +218,7 @@ impl NodeTask {
     async fn set(&self, own: &NamedEphemeral, data: &[u8]) -> Result<(), Error> {
         let NodeTask { session, path, .. } = self;
         if !session.get(path).await?.is_some_and(|node| own.owns(&node)) {
-            // The next look finds that out.
+            // The next read detects the loss.
             return Ok(());
         }
         match session.with_retry(|| session.client.set(path, data)).await {
@@ -214,19 +227,19 @@ impl NodeTask {
         }
     }
 
-    /// Somebody else has set it, perhaps: that counts, unless this program has something else to say than it said last.
+    /// Adopts data written by another client, unless a local change is pending.
     fn adopt_data(&self, data: Vec<u8>, last: &mut Option<Vec<u8>>) {
         self.current.send_if_modified(|current| {
             if last.as_ref().is_some_and(|last| *current == *last && data != *last) {
                 current.clone_from(&data);
                 *last = Some(data);
             }
-            // Nobody need write it.
+            // The server already has this data, so do not trigger a write.
             false
         });
     }
 
-    /// Waits until it is gone, or is to hold something else.
+    /// Returns true when the znode is gone, or false when the desired data changes.
     async fn wait_for_change(
         &self,
         own: &NamedEphemeral,
@@ -242,7 +255,7 @@ impl NodeTask {
                     self.adopt_data(node.data, last);
                     change
                 }
-                // What is there now is somebody else's.
+                // Any znode at the path now belongs to another owner.
                 Ok(_) | Err(ReadError::NoNode) => return Ok(true),
                 Err(error) => return Err(error).at(path),
             };
@@ -250,7 +263,8 @@ impl NodeTask {
                 biased;
                 event = change.next() => {
                     if let Some(Event { kind: EventKind::Deleted, .. }) = event {
-                        // Whoever has deleted it to have the name comes first.
+                        // Let a client that deleted the znode to take the path create its own
+                        // first.
                         session.sleep(RETRY_DELAY).await;
                         return Ok(true);
                     }

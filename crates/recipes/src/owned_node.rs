@@ -1,3 +1,5 @@
+//! Loss detection for the ephemeral znodes that represent locks, memberships and claims.
+
 use std::time::Duration;
 
 use rookeeper_client::{Event, EventKind, ReadError, RequestError, State};
@@ -5,10 +7,10 @@ use rookeeper_client::{Event, EventKind, ReadError, RequestError, State};
 use crate::error::Error;
 use crate::sessions::SessionHandle;
 
-/// Between two looks at something that cannot be looked at just now.
+/// Delay after a failed read.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// An ephemeral znode that stands for something: a place in a line, a member, a claim. What it stands for is lost with it.
+/// An ephemeral znode that represents a queue position, membership or claim, which is lost with it.
 #[derive(Clone, Debug)]
 pub(crate) struct OwnedNode {
     pub(crate) session: SessionHandle,
@@ -16,8 +18,8 @@ pub(crate) struct OwnedNode {
 }
 
 impl OwnedNode {
-    /// Waits until others may have what it stands for: its session was not heard for its whole timeout, or is over, or somebody has deleted it. A server that only reads may be
-    /// cut off from those that end sessions: whoever is at one has lost it.
+    /// Waits until the session is lost or ended, or the znode is deleted. A read-only connection
+    /// counts as lost, because the quorum may expire the session without that server knowing.
     pub(crate) async fn lost(&self) {
         let mut status = self.session.client.status_watch();
         tokio::select! {
@@ -27,10 +29,10 @@ impl OwnedNode {
         }
     }
 
-    /// Sees that its session is not lost.
+    /// Checks that the session is not lost.
     ///
     /// # Errors
-    /// [`Error::Lost`] if it is.
+    /// Returns [`Error::Lost`] if it is lost, ended or read-only.
     pub(crate) fn check_session(&self) -> Result<(), Error> {
         let state = self.session.client.status().state;
         match matches!(state, State::Lost | State::ReadOnly) || state.is_terminal() {
@@ -39,7 +41,7 @@ impl OwnedNode {
         }
     }
 
-    /// Waits until its data is as wanted, or it is gone.
+    /// Waits until the znode's data satisfies `predicate`, or the znode is gone.
     pub(crate) async fn watch_data(&self, mut predicate: impl FnMut(&[u8]) -> bool) {
         let OwnedNode { session, path } = self;
         loop {
@@ -47,7 +49,7 @@ impl OwnedNode {
                 Ok((node, _)) if predicate(&node.data) => return,
                 Ok((_, change)) => change,
                 Err(ReadError::NoNode | ReadError::Failed(RequestError::SessionOver(_))) => return,
-                // Whether the session is lost others look at.
+                // Session loss is detected elsewhere.
                 Err(_) => {
                     session.sleep(RETRY_DELAY).await;
                     continue;

@@ -1,3 +1,5 @@
+//! A distributed read-write lock.
+
 use std::ops::Deref;
 
 use crate::error::Error;
@@ -6,13 +8,18 @@ use crate::lock::{LockGuard, WaitQueue};
 use crate::sessions::Sessions;
 use crate::waiter::WaiterNode;
 
-/// A lock that many hold who read, or one who writes, in the order in which they came. Curator calls it `InterProcessReadWriteLock`.
+/// A fair distributed read-write lock: many readers or one writer, in arrival order.
 ///
+/// Compatible with Curator's `InterProcessReadWriteLock`.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/read_write_lock.rs")]
 /// ```
 ///
-/// It guarantees what [`Mutex`](crate::Mutex) does. There is no way from reading to writing: two who tried would wait for each other for ever.
+/// # Guarantees
+/// The guarantees are those of [`Mutex`](crate::Mutex). A read lock cannot be upgraded, because
+/// two readers that tried would deadlock.
 #[derive(Clone, Debug)]
 pub struct ReadWriteLock {
     sessions: Sessions,
@@ -21,14 +28,14 @@ pub struct ReadWriteLock {
 }
 
 impl ReadWriteLock {
-    /// The lock at this path. All who use it use the path for nothing else.
+    /// Returns a handle to the lock at `path`. Do not use the path for anything else.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str) -> ReadWriteLock {
         let (sessions, dir) = (sessions.clone(), path.to_owned());
         ReadWriteLock { sessions, dir, layout: Layout::default() }
     }
 
-    /// Shares it with programs on another library.
+    /// Selects the znode layout, to share the lock with clients of another library.
     #[must_use]
     pub fn layout(mut self, layout: Layout) -> ReadWriteLock {
         self.layout = layout;
@@ -36,35 +43,39 @@ impl ReadWriteLock {
         self
     }
 
-    /// Waits until nobody writes who came before.
+    /// Acquires a read lock, waiting for all earlier writers.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden.
+    /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
+    /// rejects a request, for example because of an ACL.
     pub async fn read(&self) -> Result<LockGuard, Error> {
         self.read_queue().acquire(&self.sessions).await
     }
 
-    /// Takes it for reading if nobody writes or waits to write.
+    /// Acquires a read lock, or returns `None` if a writer holds the lock or waits for it.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden.
+    /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
+    /// rejects a request, for example because of an ACL.
     pub async fn try_read(&self) -> Result<Option<LockGuard>, Error> {
         self.read_queue().try_acquire(&self.sessions).await
     }
 
-    /// Waits until nobody reads or writes who came before.
+    /// Acquires the write lock, waiting for all earlier readers and writers.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden.
+    /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
+    /// rejects a request, for example because of an ACL.
     pub async fn write(&self) -> Result<WriteGuard, Error> {
         let held = self.write_queue().acquire(&self.sessions).await?;
         Ok(WriteGuard { held, lock: self.clone() })
     }
 
-    /// Takes it for writing if nobody has it or waits for it.
+    /// Acquires the write lock, or returns `None` if another client holds the lock or waits for it.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden.
+    /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
+    /// rejects a request, for example because of an ACL.
     pub async fn try_write(&self) -> Result<Option<WriteGuard>, Error> {
         let held = self.write_queue().try_acquire(&self.sessions).await?;
         Ok(held.map(|held| WriteGuard { held, lock: self.clone() }))
@@ -81,7 +92,7 @@ impl ReadWriteLock {
     }
 }
 
-/// A lock that is held for writing.
+/// A guard for a held write lock. Dropping it releases the lock.
 #[derive(Debug)]
 #[must_use = "what is dropped is given back"]
 pub struct WriteGuard {
@@ -90,26 +101,28 @@ pub struct WriteGuard {
 }
 
 impl WriteGuard {
-    /// Holds it for reading from now on: others may read too, and nobody has written in between.
+    /// Converts the write lock into a read lock, with no other writer in between.
     ///
     /// # Errors
-    /// [`Error::Lost`] if it was lost meanwhile; when no server is to be found for a while.
+    /// Returns [`Error::Lost`] if the lock was lost, or another error if no server is reachable
+    /// within the retry period.
     pub async fn downgrade(self) -> Result<LockGuard, Error> {
         let WriteGuard { held, lock } = self;
         let writing = held.node();
-        // In its own place: writers who wait stay behind it.
+        // Reuse the queue position, so that waiting writers stay after this reader.
         let marker = lock.layout.read();
         let node = WaiterNode::create_at_same_position(writing, &lock.dir, marker).await?;
         held.release().await?;
-        // If that was given back with its session, this one was, too.
+        // If the write lock ended with the session, so did the read lock.
         node.owned.check_session()?;
         Ok(LockGuard::new(node))
     }
 
-    /// Gives it back, and waits until that is done.
+    /// Releases the lock and waits for confirmation.
     ///
     /// # Errors
-    /// When nobody knows whether it was given back. It will be, at the latest with the session.
+    /// Returns an error if the release cannot be confirmed. It is retried in the background, and
+    /// happens at the latest when the session ends.
     pub async fn release(self) -> Result<(), Error> {
         self.held.release().await
     }

@@ -1,3 +1,7 @@
+//! Reads and watches znodes for a cache.
+//!
+//! Uses one persistent watch, or one-shot watches on each znode with servers before 3.6.
+
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,29 +13,30 @@ use crate::cache::{Depth, Entry};
 use crate::error::{At, Error};
 use crate::sessions::{SessionHandle, join};
 
-/// A znode, if it is there, and the paths of its children, if they are wanted.
+/// A znode, if it exists, and the paths of its children, if requested.
 pub(crate) type Read = (Option<Entry>, Vec<String>);
 
-/// How much longer the answer to a read is than the data.
+/// Size of a getData reply beyond the data itself.
 const REPLY_OVERHEAD_BYTES: u32 = 88;
 
-/// For a znode's data, and for its children.
+/// A znode's data watch and child watch.
 type Watches = (Option<Watch>, Option<Watch>);
 
-/// Reads znodes for a cache, and has the server tell of later changes.
+/// Reads znodes for a cache and keeps them watched.
 pub(crate) struct Reader {
     session: SessionHandle,
     root: String,
-    /// One watch for all, or, with servers before 3.6, two that fire once for each znode.
+    /// The one-shot watches by path, for servers before 3.6. `None` with a persistent watch.
     armed: Option<Mutex<BTreeMap<String, Watches>>>,
-    /// What was longer than the client takes, which costs the connection each time, with the number of its children if their list was.
+    /// Paths whose reply exceeded the limit, with the child count if the listing did. They are not
+    /// read again blindly, because each oversized reply closes the connection.
     too_long: Mutex<BTreeMap<String, Option<i32>>>,
 }
 
 pub(crate) type Events = Pin<Box<dyn Stream<Item = Event> + Send>>;
 
 impl Reader {
-    /// From here on changes are told.
+    /// Starts watching `root`, and returns the reader and its event stream.
     pub(crate) async fn begin(
         session: SessionHandle,
         root: &str,
@@ -60,7 +65,7 @@ impl Reader {
             let stat = self.stat(path).await?;
             let is_long = |stat: &Stat| {
                 let bytes = stat.data_length.unsigned_abs().saturating_add(REPLY_OVERHEAD_BYTES);
-                // A list is tried again once an eighth of it has gone.
+                // Retry a listing once an eighth of the children are gone.
                 let has_many =
                     |too_many| with_children && stat.num_children > too_many - too_many / 8;
                 bytes > self.session.client.response_bytes_max() || too_many.is_some_and(has_many)
@@ -74,7 +79,7 @@ impl Reader {
             Some(_) => self.read_and_arm(path, with_children).await,
         };
         match read {
-            // One of many must not keep the others from being known.
+            // One unreadable descendant must not block the rest of the cache.
             Err(Error::Failed { failure: RequestError::Refused(ErrorCode::NoAuth), .. })
                 if path != self.root =>
             {
@@ -96,7 +101,7 @@ impl Reader {
         }
     }
 
-    /// How long a znode is, and that it is told when that changes.
+    /// Returns a znode's metadata and keeps it watched.
     async fn stat(&self, path: &str) -> Result<Option<Stat>, Error> {
         let client = &self.session.client;
         if self.armed.is_none() {
@@ -108,7 +113,7 @@ impl Reader {
         Ok(stat)
     }
 
-    /// A list that is too long is not asked for again while it is about as long.
+    /// Remembers an oversized listing, so that it is not requested again at a similar size.
     fn record_oversized_list(&self, path: &str, stat: &Stat, error: &Error) {
         if let Error::Failed { failure: RequestError::TooLong, .. } = error {
             self.too_long().insert(path.to_owned(), Some(stat.num_children));
@@ -138,7 +143,7 @@ impl Reader {
         let client = &self.session.client;
         let (node, watch) = loop {
             match self.session.with_retry(|| client.get_and_watch(path)).await {
-                // Only the root is waited for: of others their parents tell.
+                // Only the root needs an exists watch. Other znodes are reported by their parents.
                 Err(ReadError::NoNode) if path != self.root => {
                     self.disarm(path);
                     return Ok((None, Vec::new()));
@@ -146,7 +151,7 @@ impl Reader {
                 Err(ReadError::NoNode) => {
                     let lookup = self.session.with_retry(|| client.exists_and_watch(path)).await;
                     let (stat, watch) = lookup.at(path)?;
-                    // Else it has come in between.
+                    // Otherwise the znode was just created, so read it again.
                     if stat.is_none() {
                         self.arm(path, (Some(watch), None));
                         return Ok((None, Vec::new()));

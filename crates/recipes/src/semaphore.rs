@@ -1,3 +1,8 @@
+//! A distributed counting semaphore.
+//!
+//! A contender takes an internal mutex, creates a lease znode, and keeps the mutex until the number
+//! of leases is within the limit.
+
 use rookeeper_client::ReadError;
 
 use crate::error::{At, Error};
@@ -6,26 +11,30 @@ use crate::lock::{LockGuard, Mutex};
 use crate::sessions::{SessionHandle, Sessions, join, name_of};
 use crate::waiter::WaiterNode;
 
-/// Leases of which so many are given out at a time, in the order in which they were asked for. Curator calls it `InterProcessSemaphoreV2`; with one
-/// lease it is its `InterProcessSemaphoreMutex`, a lock that cannot be taken twice.
+/// A fair distributed semaphore: a fixed number of leases, granted in arrival order.
 ///
+/// Compatible with Curator's `InterProcessSemaphoreV2`. With one lease, it is Curator's
+/// `InterProcessSemaphoreMutex`, a non-reentrant lock.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/semaphore.rs")]
 /// ```
 ///
-/// It guarantees what [`Mutex`] does. All who use the path must agree on how many leases there are.
+/// # Guarantees
+/// Each lease has the guarantees of a [`Mutex`]. All clients must use the same number of leases.
 #[derive(Clone, Debug)]
 pub struct Semaphore {
     sessions: Sessions,
     path: String,
-    /// Held by the one whose turn it is to get a lease.
+    /// Held by the contender that is next in line for a lease.
     turn: Mutex,
     leases: String,
     leases_max: usize,
 }
 
 impl Semaphore {
-    /// The leases at this path, and how many there are.
+    /// Returns a handle to the semaphore at `path`, with `leases_max` leases.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str, leases_max: usize) -> Semaphore {
         let turn = Mutex::new(sessions, &join(path, "locks"));
@@ -33,7 +42,7 @@ impl Semaphore {
         Semaphore { sessions, turn, leases: join(&path, "leases"), path, leases_max }
     }
 
-    /// Shares it with programs on another library.
+    /// Selects the znode layout, to share the semaphore with clients of another library.
     #[must_use]
     pub fn layout(self, layout: Layout) -> Semaphore {
         let Semaphore { sessions, path, leases_max, .. } = self;
@@ -50,7 +59,8 @@ impl Semaphore {
     /// Waits for a lease.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden.
+    /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
+    /// rejects a request, for example because of an ACL.
     pub async fn acquire(&self) -> Result<LockGuard, Error> {
         self.sessions.run_across_sessions(|session| Box::pin(self.acquire_in(session))).await
     }
@@ -64,7 +74,7 @@ impl Semaphore {
                 waited => {
                     waited?;
                     turn.release().await?;
-                    // If that was given back with its session, the lease was, too.
+                    // If the mutex ended with the session, so did the lease.
                     if lease.owned.check_session().is_ok() {
                         return Ok(LockGuard::new(lease));
                     }
@@ -73,10 +83,11 @@ impl Semaphore {
         }
     }
 
-    /// Takes a lease if one is free and nobody waits.
+    /// Acquires a lease, or returns `None` if none is free or another client is waiting.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden.
+    /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
+    /// rejects a request, for example because of an ACL.
     pub async fn try_acquire(&self) -> Result<Option<LockGuard>, Error> {
         self.sessions.run_across_sessions(|session| Box::pin(self.try_acquire_in(session))).await
     }
@@ -97,7 +108,7 @@ impl Semaphore {
         WaiterNode::create(session, &self.leases, "lease-", session.name.as_bytes()).await
     }
 
-    /// Waits until there are no more leases than there may be.
+    /// Waits until the number of leases is within the limit.
     async fn wait_for(&self, session: &SessionHandle, lease: &WaiterNode) -> Result<(), Error> {
         loop {
             let read = session.with_retry(|| session.client.children_and_watch(&self.leases)).await;
@@ -117,10 +128,10 @@ impl Semaphore {
         }
     }
 
-    /// How many leases are given out.
+    /// Returns the number of lease znodes. This includes that of the first waiter, if there is one.
     ///
     /// # Errors
-    /// When they cannot be listed.
+    /// Returns an error if the leases cannot be listed.
     pub async fn leases_in_use(&self) -> Result<usize, Error> {
         Ok(self.sessions.current().children(&self.leases).await?.len())
     }

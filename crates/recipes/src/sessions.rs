@@ -1,4 +1,4 @@
-//! Sessions that follow each other, and what recipes do with one.
+//! Automatic session renewal, and the retrying znode operations that all recipes use.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,17 +16,20 @@ use tokio::sync::watch;
 
 use crate::error::{At, Error};
 
-/// How long a request is repeated: long enough to come through a change of leaders.
+/// How long a request is retried. Long enough to outlast a leader election.
 pub(crate) const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Before something is tried again that goes on in the background.
+/// Delay between retries of a background deletion.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 const RETRY: Retry =
     Retry::backoff(Duration::from_millis(20), Duration::from_secs(1)).max_elapsed(RETRY_TIMEOUT);
 
-/// A session, and another when that one has expired: what all recipes stand on. Clones are the same.
+/// A ZooKeeper session that is replaced automatically when it expires.
 ///
+/// Every recipe takes one. Clones share the session.
+///
+/// # Examples
 /// ```no_run
 /// use rookeeper_client::Client;
 /// use rookeeper_recipes::Sessions;
@@ -46,7 +49,7 @@ pub struct Sessions {
 struct Shared {
     builder: ClientBuilder,
     client: Mutex<Client>,
-    /// Which paths are being given up, and how often.
+    /// The number of pending background deletions, by path.
     cleanups: Arc<watch::Sender<BTreeMap<String, usize>>>,
 }
 
@@ -57,19 +60,19 @@ impl fmt::Debug for Sessions {
 }
 
 impl Sessions {
-    /// The first session.
+    /// Connects and establishes the first session.
     ///
     /// # Errors
-    /// When no server gives one in time.
+    /// Returns an error if the connect string is invalid, or no server grants a session in time.
     pub async fn open(builder: ClientBuilder) -> Result<Sessions, ConnectError> {
         let client = builder.clone().await?;
         Ok(Sessions::from_client(builder, client))
     }
 
-    /// The same without waiting for a server.
+    /// Returns immediately and establishes the first session in the background.
     ///
     /// # Errors
-    /// When the connect string is none.
+    /// Returns an error if the connect string is invalid.
     pub fn start(builder: ClientBuilder) -> Result<Sessions, AddressError> {
         let client = builder.clone().start()?;
         Ok(Sessions::from_client(builder, client))
@@ -88,27 +91,29 @@ impl Sessions {
         }
     }
 
-    /// The same with a name, for people who look into the tree to see who holds a lock. It is the machine's if this is not said.
+    /// Sets the name that recipes write to their znodes, for example to identify a lock's holder.
+    /// The default is the host name.
     #[must_use]
     pub fn named(mut self, name: &str) -> Sessions {
         self.name = name.into();
         self
     }
 
-    /// The same, but only these may do something with what recipes create. Everybody may do everything if this is not said.
+    /// Sets the access control list of the znodes that recipes create. The default grants all
+    /// permissions to everyone.
     #[must_use]
     pub fn with_acl(mut self, acl: &[Acl<'static>]) -> Sessions {
         self.acl = acl.into();
         self
     }
 
-    /// The same for recipes whose folders may hold something themselves: they are no containers, which go once they are empty.
+    /// Creates parents as persistent znodes instead of containers, which are deleted when empty.
     pub(crate) fn with_persistent_parents(mut self) -> Sessions {
         self.persistent_parents = true;
         self
     }
 
-    /// The session of this moment. Has the one before expired, this is a new one.
+    /// Returns the client of the current session, starting a new session if the last one expired.
     #[must_use]
     pub fn client(&self) -> Client {
         let mut now = self.shared.client.lock().unwrap_or_else(PoisonError::into_inner);
@@ -120,7 +125,7 @@ impl Sessions {
         now.clone()
     }
 
-    /// Ends the session, and with it what depends on it; there will be no other.
+    /// Closes the session for good, which releases its locks and stops all recipes that use it.
     pub async fn close(&self) {
         self.client().close().await;
     }
@@ -135,7 +140,7 @@ impl Sessions {
         }
     }
 
-    /// Does something with a session, and all of it again with the next if that one expires.
+    /// Runs `work`, and restarts it in a new session whenever the session expires.
     pub(crate) async fn run_across_sessions<'a, T>(
         &self,
         work: impl Fn(SessionHandle) -> BoxFuture<'a, Result<T, Error>>,
@@ -149,24 +154,23 @@ impl Sessions {
     }
 }
 
-/// What the machine calls itself.
 fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
-/// One session in a recipe's hands.
+/// One session, with the settings and helpers that recipes need.
 #[derive(Clone, Debug)]
 pub(crate) struct SessionHandle {
     pub(crate) client: Client,
     pub(crate) acl: Arc<[Acl<'static>]>,
-    /// Who this is, in the data of what has no other.
+    /// The client's name, stored in znodes that have no other data.
     pub(crate) name: Arc<str>,
     persistent_parents: bool,
     cleanups: Arc<watch::Sender<BTreeMap<String, usize>>>,
 }
 
 impl SessionHandle {
-    /// Carries out what may be done twice, until it succeeds or has failed for a reason that stays.
+    /// Runs an idempotent request, retrying transient errors for up to `RETRY_TIMEOUT`.
     pub(crate) fn with_retry<'a, T, E, A>(
         &'a self,
         attempt: impl FnMut() -> A + Send + 'a,
@@ -179,7 +183,7 @@ impl SessionHandle {
         RETRY.run(&self.client, attempt)
     }
 
-    /// The owner of what this session creates that goes with it.
+    /// Returns the session id, as it appears in `ephemeral_owner`.
     pub(crate) fn session_id(&self) -> Option<i64> {
         self.client.status().session.map(|session| session.0)
     }
@@ -192,7 +196,7 @@ impl SessionHandle {
         self.client.create(path, data).acl(&self.acl)
     }
 
-    /// A znode's data; none if there is no such znode.
+    /// Reads a znode. Returns `None` if it does not exist.
     pub(crate) async fn get(&self, path: &str) -> Result<Option<Node>, Error> {
         match self.with_retry(|| self.client.get(path)).await {
             Err(ReadError::NoNode) => Ok(None),
@@ -200,13 +204,14 @@ impl SessionHandle {
         }
     }
 
-    /// The same behind all that this session has sent before, answered or not.
+    /// Reads a znode after a `sync`, so that the result reflects all earlier requests of this
+    /// session, even unanswered ones.
     pub(crate) async fn sync_and_get(&self, path: &str) -> Result<Option<Node>, Error> {
         self.with_retry(|| self.client.sync(path)).await.at(path)?;
         self.get(path).await
     }
 
-    /// The names of a znode's children; none if there is no such znode.
+    /// Lists a znode's children. A missing znode has none.
     pub(crate) async fn children(&self, path: &str) -> Result<Vec<String>, Error> {
         match self.with_retry(|| self.client.children(path)).await {
             Err(ReadError::NoNode) => Ok(Vec::new()),
@@ -214,7 +219,7 @@ impl SessionHandle {
         }
     }
 
-    /// Deletes a znode, if it is there.
+    /// Deletes a znode if it exists.
     pub(crate) async fn remove(&self, path: &str) -> Result<(), Error> {
         match self.with_retry(|| self.client.delete(path)).await {
             Err(DeleteError::NoNode) => Ok(()),
@@ -222,7 +227,7 @@ impl SessionHandle {
         }
     }
 
-    /// Deletes a znode in the background, as often as it takes, unless the session ends before or it is not the one that is meant.
+    /// Deletes a znode in the background if `is_own` accepts it, retrying until the session ends.
     pub(crate) fn delete_in_background(
         &self,
         path: &str,
@@ -234,11 +239,11 @@ impl SessionHandle {
             let _cleanup = cleanups;
             loop {
                 let deleted = match session.sync_and_get(&path).await {
-                    // Once: another may have the name before this is tried again.
+                    // No blind retry: another client may have taken the path by then.
                     Ok(Some(node)) if is_own(&node) => session.client.delete(&path).await.at(&path),
                     lookup => lookup.map(drop),
                 };
-                // Whatever else is the matter, it will not get better.
+                // Stop on success or a permanent error.
                 if !deleted.is_err_and(|error| error.is_transient()) {
                     return;
                 }
@@ -247,18 +252,18 @@ impl SessionHandle {
         }));
     }
 
-    /// Waits until nothing at this path is given up any more: whoever wants the name again must not lose it to that.
+    /// Waits for pending background deletions of `path`, which could otherwise delete a new znode.
     pub(crate) async fn wait_for_cleanup(&self, path: &str) {
-        // The sender is this one's own.
+        // This cannot fail, because `self` holds the sender.
         let _ = self.cleanups.subscribe().wait_for(|cleanups| !cleanups.contains_key(path)).await;
     }
 
-    /// Sees that there is a znode, one that stays.
+    /// Creates a persistent znode and its parents, unless it exists.
     pub(crate) async fn create_if_absent(&self, path: &str, data: &[u8]) -> Result<(), Error> {
         loop {
             match self.with_retry(|| self.create(path, data)).await {
                 Ok(_) | Err(CreateError::NodeExists) => return Ok(()),
-                // Without what stands for the root there is nothing to be made.
+                // If the parent is the root, the chroot is missing and cannot be created.
                 Err(CreateError::NoNode) if parent_of(path) != "/" => {
                     self.ensure(parent_of(path)).await?;
                 }
@@ -267,7 +272,7 @@ impl SessionHandle {
         }
     }
 
-    /// Has a znode hold this. If there was none it is one that stays.
+    /// Sets a znode's data, creating a persistent znode if there is none.
     pub(crate) async fn write(&self, path: &str, data: &[u8]) -> Result<(), Error> {
         loop {
             match self.with_retry(|| self.client.set(path, data)).await {
@@ -277,16 +282,16 @@ impl SessionHandle {
         }
     }
 
-    /// Sees that a znode exists, and those above it: containers, which go once they are empty, or persistent ones where servers know no
-    /// containers.
+    /// Creates `path` and its ancestors if they are missing. They are containers, unless persistent
+    /// parents are requested or the server has no containers.
     pub(crate) async fn ensure(&self, path: &str) -> Result<(), Error> {
-        // Whoever may use it need not be allowed to create it.
+        // Check first: a client may be allowed to use the znode but not to create it.
         if self.with_retry(|| self.client.exists(path)).await.at(path)?.is_some() {
             return Ok(());
         }
         let ends: Vec<usize> = path.match_indices('/').map(|(index, _)| index).skip(1).collect();
         let levels: Vec<&str> = ends.iter().map(|end| &path[..*end]).chain([path]).collect();
-        // The last may be there already; if it is not, those above it are looked at from below.
+        // Walk up until a create succeeds, and then back down.
         let mut level = levels.len() - 1;
         while level < levels.len() {
             match self.create_parent(levels[level]).await {
@@ -316,7 +321,7 @@ impl SessionHandle {
         }
     }
 
-    /// Creates something, and what is above it if that is missing.
+    /// Runs `create`, creating the parent `dir` if it is missing.
     pub(crate) async fn create_with_parents(
         &self,
         dir: &str,
@@ -324,7 +329,7 @@ impl SessionHandle {
     ) -> Result<Created, CreateError> {
         loop {
             match create.await {
-                // It may go again in between: a container that is empty.
+                // Loop, because the server may delete an empty container in between.
                 Err(CreateError::NoNode) if dir != "/" => {
                     self.ensure(dir).await.map_err(Error::failure)?;
                 }
@@ -334,7 +339,7 @@ impl SessionHandle {
     }
 }
 
-/// Something that is being given up. Dropped, it is gone, or will never be.
+/// Marks a background deletion as pending until dropped.
 struct Cleanup {
     all: Arc<watch::Sender<BTreeMap<String, usize>>>,
     path: String,
@@ -359,22 +364,22 @@ impl Drop for Cleanup {
     }
 }
 
-/// What somebody is called, as it may stand in a path.
+/// Converts an id to a znode name by replacing slashes.
 pub(crate) fn to_node_name(id: &str) -> String {
     id.replace('/', "_")
 }
 
-/// A child's path.
+/// Returns the path of the child `name`.
 pub(crate) fn join(dir: &str, name: &str) -> String {
     format!("{}/{name}", dir.trim_end_matches('/'))
 }
 
-/// A path's last name.
+/// Returns the last component of a path.
 pub(crate) fn name_of(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or_default()
 }
 
-/// The path above; the root's is the root.
+/// Returns the parent's path. The root is its own parent.
 pub(crate) fn parent_of(path: &str) -> &str {
     match path.rsplit_once('/') {
         Some(("", _)) | None => "/",

@@ -1,3 +1,8 @@
+//! Distribution of a fixed set of shards among live workers.
+//!
+//! Each worker computes its share from the sorted list of workers. A lock per shard ensures
+//! exclusion while their views differ.
+
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::time::Duration;
@@ -11,21 +16,26 @@ use crate::node::PersistentNode;
 use crate::sessions::{Sessions, join, name_of};
 use crate::task::Task;
 
-/// After a lock that could not be had.
+/// Delay after a failed attempt to lock a shard.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Parts of some work, shared among the workers that are there. It does what kazoo's `SetPartitioner` does, with a tree of its own.
+/// Distributes a fixed set of shards among the live workers.
 ///
+/// This serves the purpose of kazoo's `SetPartitioner`, but uses its own znode layout.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/shards.rs")]
 /// ```
 ///
-/// # What it guarantees
-/// Nobody else has a shard as long as a worker holds it ([`Held`]); each has its share, give or take one, once those who have too many have let go. Whoever has a shard is asked for it
-/// when workers come: [`Shard::wanted_back`].
+/// # Guarantees
+/// Each shard has at most one holder ([`LockGuard`]). Shares differ by at most one, once workers
+/// have released their excess. When workers join, [`Shard::release_requested`] asks holders to
+/// hand shards over.
 ///
-/// # When a shard is lost
-/// [`Shard::run`] has stopped the work, and says [`Error::Lost`]. If it is still this worker's, it comes again.
+/// # Losing a shard
+/// [`Shard::run`] stops the work and returns [`Error::Lost`]. If the shard is still assigned to
+/// this worker, it is delivered again.
 #[derive(Debug)]
 pub struct Shards {
     receiver: mpsc::Receiver<Shard>,
@@ -34,7 +44,8 @@ pub struct Shards {
 }
 
 impl Shards {
-    /// Joins those who share the work at this path. Nobody else may have this name, and all must name the same shards.
+    /// Joins the workers at `path`. `worker` must be unique, and all workers must pass the same
+    /// `shards`.
     #[must_use]
     pub fn join(sessions: &Sessions, path: &str, worker: &str, shards: &[&str]) -> Shards {
         let workers = join(path, "workers");
@@ -54,13 +65,14 @@ impl Shards {
         Shards { receiver, _node: node, _tasks: tasks }
     }
 
-    /// The next shard that this worker gets. None once the client is closed.
+    /// Waits for the next shard that this worker acquires. Returns `None` once the client is
+    /// closed.
     pub async fn next(&mut self) -> Option<Shard> {
         self.receiver.recv().await
     }
 }
 
-/// Finds out which shards are this worker's: every n-th from its own place among n on.
+/// Publishes this worker's share: among n workers, every n-th shard, starting at its own index.
 async fn follow(
     workers: Cache,
     me: String,
@@ -87,7 +99,7 @@ async fn follow(
     }
 }
 
-/// Gets one shard whenever it is this worker's.
+/// Acquires one shard whenever it is assigned to this worker.
 struct ShardTask {
     name: String,
     lock: Mutex,
@@ -103,7 +115,7 @@ impl ShardTask {
                 biased;
                 changed = unassigned.wait_for(|mine| !mine.contains(&self.name)) => match changed {
                     Ok(_) => continue,
-                    // Nobody says any more what is whose.
+                    // The assignment task has stopped.
                     Err(_) => return,
                 },
                 held = self.lock.acquire() => held,
@@ -126,44 +138,48 @@ impl ShardTask {
             if self.sender.send(shard).await.is_err() {
                 return;
             }
-            // Until it was given back, whatever the reason.
+            // Wait until the `Shard` is dropped.
             let _ = released.await;
         }
     }
 }
 
-/// A part of the work that this worker has. Dropped, it is given back.
+/// A shard that this worker holds. Dropping it releases the shard.
 #[derive(Debug)]
 #[must_use = "what is dropped is given back"]
 pub struct Shard {
     name: String,
     held: LockGuard,
     assigned: watch::Receiver<BTreeSet<String>>,
-    /// Tells the seeker that it is gone.
+    /// Notifies the shard's task when dropped.
     _back: oneshot::Sender<()>,
 }
 
 impl Shard {
-    /// Which part it is.
+    /// Returns the shard's name.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// What holds it: with a number for those who have to tell earlier holders from later ones.
+    /// Returns the guard of the shard's lock, which provides the fencing token.
     pub fn held(&self) -> &LockGuard {
         &self.held
     }
 
-    /// Waits until it should go to another worker, since some have come.
+    /// Waits until the shard is no longer assigned to this worker, for example because others
+    /// joined.
     pub async fn release_requested(&self) {
         let _ = self.assigned.clone().wait_for(|mine| !mine.contains(&self.name)).await;
     }
 
-    /// Works on it until that is done, the shard is wanted back, or it is lost; then gives it back. What the work has returned, if it came to its end.
+    /// Runs `work` until it finishes, a release is requested, or the shard is lost, and then
+    /// releases the shard.
+    ///
+    /// Returns the output of `work`, or `None` if a release was requested first.
     ///
     /// # Errors
-    /// [`Error::Lost`] if another may have had it meanwhile.
+    /// Returns [`Error::Lost`] if another worker may have acquired the shard.
     pub async fn run<T>(self, work: impl Future<Output = T>) -> Result<Option<T>, Error> {
         let done = tokio::select! {
             biased;

@@ -1,3 +1,6 @@
+//! Consistent reads of subtrees: list the paths, read them in one multi, and check that no list of
+//! children changed in between.
+
 use std::collections::BTreeMap;
 
 use rookeeper_client::{AccessError, ErrorCode, Node, ReadError, RequestError};
@@ -5,10 +8,11 @@ use rookeeper_client::{AccessError, ErrorCode, Node, ReadError, RequestError};
 use crate::error::{At, Error};
 use crate::sessions::{SessionHandle, join};
 
-/// So often it is begun anew when others change it meanwhile; then it is read as it comes.
+/// Attempts at a consistent read before falling back to reading znodes one by one.
 const ATTEMPTS: usize = 10;
 
-/// All that is at these paths and below them, as of one moment if the servers can tell (since ZooKeeper 3.6, and if it fits into one answer).
+/// Reads `roots` and their descendants. The result is a consistent snapshot if the server is 3.6 or
+/// later, it fits in one reply, and concurrent writes allow.
 pub(crate) async fn read(
     session: &SessionHandle,
     roots: &[String],
@@ -36,7 +40,7 @@ pub(crate) async fn read(
     Ok(all)
 }
 
-/// The paths, and in which transaction the children of each changed last.
+/// Returns every path in the subtrees, with its `pzxid`.
 async fn list(session: &SessionHandle, roots: &[String]) -> Result<BTreeMap<String, i64>, Error> {
     let mut listed = BTreeMap::new();
     let mut dirs = roots.to_vec();
@@ -53,7 +57,7 @@ async fn list(session: &SessionHandle, roots: &[String]) -> Result<BTreeMap<Stri
     Ok(listed)
 }
 
-/// What was read, if nothing has come or gone since it was listed.
+/// Returns the nodes if no znode was created or deleted since the listing.
 fn consistent_nodes(
     listed: &BTreeMap<String, i64>,
     nodes: Vec<Result<Node, ReadError>>,

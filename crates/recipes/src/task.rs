@@ -1,3 +1,5 @@
+//! Background tasks that are canceled when their handle is dropped.
+
 use std::future::Future;
 use std::time::Duration;
 
@@ -7,13 +9,13 @@ use tokio::sync::oneshot;
 use crate::error::Error;
 use crate::sessions::{SessionHandle, Sessions};
 
-/// After the first failure.
+/// Backoff after the first failure, and after transient ones.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
 
-/// After many in a row, for a reason that does not pass by itself.
+/// Maximum backoff after repeated non-transient failures.
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 
-/// Something that goes on in the background until this is dropped.
+/// A handle to a background task. Dropping it cancels the task.
 #[derive(Debug)]
 pub(crate) struct Task {
     _owner: oneshot::Sender<()>,
@@ -42,7 +44,8 @@ impl Task {
         Task { _owner: owner }
     }
 
-    /// Something that is begun anew with each session, and whenever it has failed, until the client is closed.
+    /// Spawns `work`, and restarts it in each new session and after each failure, until the client
+    /// is closed.
     pub(crate) fn with_each_session<F: Future<Output = Result<(), Error>> + Send>(
         sessions: &Sessions,
         mut work: impl FnMut(SessionHandle) -> F + Send + 'static,

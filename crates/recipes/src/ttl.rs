@@ -1,3 +1,5 @@
+//! A TTL znode that is kept alive by periodic writes to a child.
+
 use std::time::Duration;
 
 use rookeeper_client::{CreateError, SetError};
@@ -6,21 +8,25 @@ use crate::error::{At, Error};
 use crate::sessions::{SessionHandle, Sessions, join, parent_of};
 use crate::task::Task;
 
-/// Keeps a znode that goes by itself some time after this program has ended, whatever becomes of its sessions. Curator calls it `PersistentTtlNode`.
+/// A znode that outlives sessions and expires some time after this process stops.
 ///
+/// This corresponds to Curator's `PersistentTtlNode`.
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/ttl_node.rs")]
 /// ```
 ///
-/// Servers need `extendedTypesEnabled=true`. Dropped, it is touched no more, and goes when its time is over.
-/// When this program has had no server for that long, it is made anew once there is one.
+/// # Lifetime
+/// Servers need `extendedTypesEnabled=true`. Dropping the value stops the refreshes, and the znode
+/// then expires. If it expires during a long disconnect, it is recreated after the reconnect.
 #[derive(Debug)]
 pub struct TtlNode {
     _task: Task,
 }
 
 impl TtlNode {
-    /// Keeps a znode that lives for so long without a sign from here.
+    /// Starts maintaining a znode at `path` with this `ttl`, refreshing it every `ttl / 2`.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str, data: &[u8], ttl: Duration) -> TtlNode {
         let (path, data) = (path.to_owned(), data.to_owned());
@@ -40,21 +46,21 @@ async fn keep(
         Ok(_) => {}
         Err(CreateError::NodeExists) => {
             match session.with_retry(|| session.client.set(&path, &data)).await {
-                // It is made anew.
+                // The znode just expired. The task restarts and recreates it.
                 Err(SetError::NoNode) => return Ok(()),
                 set => drop(set.at(&path)?),
             }
         }
         Err(error) => return Err(error).at(&path),
     }
-    // A child keeps it from being empty, and is set again and again.
+    // A TTL znode with a child does not expire, so only the child needs refreshing.
     let touch = join(&path, "touch");
     loop {
         match session.with_retry(|| session.client.set(&touch, session.name.as_bytes())).await {
             Err(SetError::NoNode) => {
                 let create = session.create(&touch, session.name.as_bytes()).ttl(ttl);
                 match create.await {
-                    // It has gone itself: it is made anew.
+                    // The parent expired. The task restarts and recreates it.
                     Err(CreateError::NoNode) => return Ok(()),
                     Ok(_) | Err(CreateError::NodeExists) => {}
                     Err(error) => return Err(error).at(&touch),

@@ -1,18 +1,24 @@
+//! A shared value that is updated by compare-and-set on its znode's version.
+
 use rookeeper_client::{CreateError, Node, RequestError, SetError};
 
 use crate::cache::Cache;
 use crate::error::{At, Error};
 use crate::sessions::{SessionHandle, Sessions, parent_of};
 
-/// Something that many read and change. Curator calls it `SharedValue`; a number is a [`Counter`](crate::Counter).
+/// A byte string that many processes read and update atomically.
 ///
+/// Compatible with Curator's `SharedValue`. For numbers, use [`Counter`](crate::Counter).
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../examples/recipes/shared_value.rs")]
 /// ```
 ///
-/// # What it guarantees
-/// Each change is made once, or not at all, and to what it was made for. Only with [`Failure::ConnectionLost`] nobody knows which: the connection broke, and somebody else has
-/// changed the value since.
+/// # Guarantees
+/// Each update is applied at most once, and only to the value that it was computed from. The
+/// outcome is unknown only after [`RequestError::ConnectionLost`], which means that the connection
+/// broke and the value may have changed since.
 #[derive(Clone, Debug)]
 pub struct SharedValue {
     sessions: Sessions,
@@ -20,7 +26,7 @@ pub struct SharedValue {
 }
 
 impl SharedValue {
-    /// The value at this path.
+    /// Returns a handle to the value at `path`.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str) -> SharedValue {
         SharedValue { sessions: sessions.clone(), path: path.to_owned() }
@@ -30,18 +36,22 @@ impl SharedValue {
         &self.path
     }
 
-    /// What it is; none if there is no znode.
+    /// Returns the current value, or `None` if the znode does not exist.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// Returns an error if the znode cannot be read.
     pub async fn get(&self) -> Result<Option<Vec<u8>>, Error> {
         Ok(self.sessions.current().get(&self.path).await?.map(|node| node.data))
     }
 
-    /// Changes it by what it is, as often as others come in between; it stays as it is if `next` says none. Returns what it is then.
+    /// Replaces the value with the result of `next`, and returns the resulting value.
+    ///
+    /// `next` is called again after each conflicting write. If it returns `None`, the value is
+    /// unchanged.
     ///
     /// # Errors
-    /// When it cannot be changed; with [`Failure::ConnectionLost`] it may have been.
+    /// Returns an error if the update fails. After [`RequestError::ConnectionLost`], it may have
+    /// been applied.
     pub async fn update(
         &self,
         mut next: impl FnMut(Option<&[u8]>) -> Option<Vec<u8>>,
@@ -49,13 +59,13 @@ impl SharedValue {
         self.try_update(|data| Ok(next(data))).await
     }
 
-    /// Follows it.
+    /// Returns a cache that tracks the value.
     #[must_use]
     pub fn follow(&self) -> Cache {
         Cache::node(&self.sessions, &self.path)
     }
 
-    /// The same as [`SharedValue::update`] with a change that may fail.
+    /// Like [`SharedValue::update`], with a function that may fail.
     pub(crate) async fn try_update(
         &self,
         mut next: impl FnMut(Option<&[u8]>) -> Result<Option<Vec<u8>>, Error>,
@@ -82,14 +92,16 @@ impl SharedValue {
         }
     }
 
-    /// Whether it is certain that an attempt without an answer has changed nothing: the version is the same, and it will not be changed any more, since
-    /// servers carry out nothing that a session has sent on a connection before its present one.
+    /// Returns true if an unanswered write is known to have had no effect: the version is
+    /// unchanged. It cannot be applied later, because servers reject requests from a session's
+    /// earlier connections.
     async fn is_unchanged(&self, session: &SessionHandle, version: Option<i32>) -> bool {
         let node = session.sync_and_get(&self.path).await;
         node.is_ok_and(|node| version_of(node.as_ref()) == version)
     }
 
-    /// Whether it was still in that state, and has this data now.
+    /// Writes `data` if the znode still has `version`, where `None` means absent. Returns false on
+    /// conflict.
     async fn compare_and_set(
         &self,
         session: &SessionHandle,
@@ -112,7 +124,7 @@ impl SharedValue {
     }
 }
 
-/// Which of the znode's states it is; none if there is no znode.
+/// Returns the znode's data version, or `None` if it does not exist.
 fn version_of(node: Option<&Node>) -> Option<i32> {
     node.map(|node| node.stat.version)
 }

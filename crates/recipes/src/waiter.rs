@@ -1,11 +1,13 @@
-//! People standing in line: what locks, leases and elections have in common.
+//! The wait queue that underlies locks, semaphores and elections.
 //!
-//! Whoever wants something creates a numbered ephemeral znode in a folder. The lowest number comes first; everybody else watches the one
-//! before, so that one departure wakes one who waits.
+//! Each waiter creates an ephemeral sequential znode under a common parent. The lowest sequence
+//! number goes first. Every other waiter watches its predecessor, which avoids the herd effect.
 //!
 //! # Invariants
-//! - A [`Place`] is of one session. It is given up when it is dropped, and never taken over by a later session.
-//! - Numbers are compared by their difference: they go on with the negative ones after 2^31 (ZOOKEEPER-4706).
+//! - A [`WaiterNode`] belongs to one session. It is deleted when dropped, and never adopted by a
+//!   later session.
+//! - Sequence numbers are compared by wrapping difference, because they turn negative after 2^31
+//!   (ZOOKEEPER-4706).
 
 use rookeeper_client::{DeleteError, ReadError, RequestError, Zxid};
 
@@ -13,31 +15,33 @@ use crate::error::{At, Error};
 use crate::owned_node::OwnedNode;
 use crate::sessions::{SessionHandle, join, name_of};
 
-/// A million before numbers go on with the negative ones, which others take for the first (ZOOKEEPER-4706).
+/// One million below the point where sequence numbers turn negative, which other libraries sort
+/// first (ZOOKEEPER-4706).
 const SEQUENCE_WARN_THRESHOLD: i32 = i32::MAX - 1_000_000;
 
-/// Somebody who stands in line.
+/// A waiter, parsed from its znode's name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Waiter {
-    /// The whole name of its znode.
+    /// The full name of the znode.
     pub(crate) name: String,
     pub(crate) number: i32,
 }
 
 impl Waiter {
-    /// The one whom a znode stands for whose name has one of these words before its number.
+    /// Parses a name that ends with one of `markers` and a sequence number.
     pub(crate) fn parse(name: &str, markers: &[&str]) -> Option<Waiter> {
         let number = markers.iter().find_map(|marker| name.rsplit_once(marker)?.1.parse().ok())?;
         Some(Waiter { name: name.to_owned(), number })
     }
 
-    /// How far it stands behind somebody else.
+    /// Returns the wrapping distance from the sequence number `other`, negative if this waiter is
+    /// earlier.
     fn distance_from(&self, other: i32) -> i32 {
         self.number.wrapping_sub(other)
     }
 }
 
-/// All who stand in line, the first of them first.
+/// Returns the waiters among `names`, in queue order.
 pub(crate) fn in_order(names: &[String], markers: &[&str]) -> Vec<Waiter> {
     let mut waiters: Vec<Waiter> =
         names.iter().filter_map(|name| Waiter::parse(name, markers)).collect();
@@ -47,30 +51,30 @@ pub(crate) fn in_order(names: &[String], markers: &[&str]) -> Vec<Waiter> {
     waiters
 }
 
-/// The words of lines that heed each other: of locks, of locks for reading and writing, of leaders, and of kazoo's. Two who use one path for two kinds
-/// would both believe to be alone.
+/// The groups of markers that wait for each other: mutex, read-write lock, leader latch and kazoo.
+/// Recipes of different groups on one path would not exclude each other.
 const KINDS: [&[&str]; 4] =
     [&["lock-"], &["__READ__", "__WRIT__"], &["latch-"], &["__lock__", "__rlock__"]];
 
-/// Whether a znode stands in a line that does not heed the one with these words. Semaphores have folders there.
+/// Returns true if `name` belongs to a recipe that ignores `markers`. `leases` is a semaphore's.
 fn is_of_another_kind(name: &str, markers: &[&str]) -> bool {
     let others = KINDS.iter().filter(|kind| !kind.iter().any(|marker| markers.contains(marker)));
     name == "leases" || others.into_iter().any(|kind| Waiter::parse(name, kind).is_some())
 }
 
-/// A place in the line.
+/// This client's znode in a wait queue.
 #[derive(Debug)]
 pub(crate) struct WaiterNode {
     pub(crate) owned: OwnedNode,
     dir: String,
-    /// The transaction that has created it.
+    /// The zxid that created the znode.
     pub(crate) fencing_token: Zxid,
     number: i32,
     is_deleted: bool,
 }
 
 impl WaiterNode {
-    /// Joins the line. The znode's name ends with `word` and its number.
+    /// Joins the queue with a znode whose name ends with `marker` and a sequence number.
     pub(crate) async fn create(
         session: &SessionHandle,
         dir: &str,
@@ -91,7 +95,8 @@ impl WaiterNode {
         Ok(WaiterNode::at(session, dir, (created.path, created.stat.czxid), number))
     }
 
-    /// The same place once more, for something else. Who has stood behind it has a greater fence.
+    /// Creates a znode with another marker and the same sequence number and fencing token as
+    /// `before`. Later waiters therefore still have greater tokens.
     pub(crate) async fn create_at_same_position(
         before: &WaiterNode,
         dir: &str,
@@ -114,7 +119,8 @@ impl WaiterNode {
         WaiterNode { owned, dir: dir.to_owned(), fencing_token, number, is_deleted: false }
     }
 
-    /// The last before this one whose name has one of these words; an error if this one is gone.
+    /// Returns the path of the closest earlier waiter with one of `markers`. Fails if this waiter's
+    /// znode is gone.
     async fn predecessor(&self, markers: &[&str]) -> Result<Option<String>, Error> {
         let names = self.owned.session.children(&self.dir).await?;
         if !names.iter().any(|name| name == name_of(&self.owned.path)) {
@@ -141,15 +147,15 @@ impl WaiterNode {
         Ok(last.map(|waiter| join(&self.dir, &waiter.name)))
     }
 
-    /// Whether nobody is before this one whose name has one of these words.
+    /// Returns true if no earlier waiter has one of `markers`.
     pub(crate) async fn is_first(&self, markers: &[&str]) -> Result<bool, Error> {
         Ok(self.predecessor(markers).await?.is_none())
     }
 
-    /// Waits until nobody is before this one whose name has one of these words.
+    /// Waits until no earlier waiter has one of `markers`.
     ///
     /// # Errors
-    /// [`Error::Lost`] if somebody has deleted its znode.
+    /// Returns [`Error::Lost`] if this waiter's znode was deleted.
     pub(crate) async fn wait_until_first(&self, markers: &[&str]) -> Result<(), Error> {
         while let Some(ahead) = self.predecessor(markers).await? {
             match self
@@ -158,7 +164,7 @@ impl WaiterNode {
                 .with_retry(|| self.owned.session.client.get_and_watch(&ahead))
                 .await
             {
-                // If the session ends, the next look says so.
+                // If the session ends, the next listing reports it.
                 Ok((_, mut change)) => drop(change.next().await),
                 Err(ReadError::NoNode) => {}
                 Err(error) => return Err(error).at(&ahead),
@@ -167,10 +173,10 @@ impl WaiterNode {
         Ok(())
     }
 
-    /// Leaves the line, and waits until that is done.
+    /// Deletes the znode and waits for the result.
     ///
     /// # Errors
-    /// When nobody knows whether it is. It is tried again in the background.
+    /// Returns an error if the deletion cannot be confirmed. It is then retried in the background.
     pub(crate) async fn delete(mut self) -> Result<(), Error> {
         let deleted = self
             .owned
@@ -178,7 +184,7 @@ impl WaiterNode {
             .with_retry(|| self.owned.session.client.delete(&self.owned.path))
             .await;
         match deleted {
-            // With its session it is gone as well.
+            // An ephemeral znode ends with its session.
             Ok(())
             | Err(DeleteError::NoNode | DeleteError::Failed(RequestError::SessionOver(_))) => {
                 self.is_deleted = true;
@@ -233,7 +239,7 @@ mod tests {
         let names = ["lock--2147483648", "lock-2147483647", "lock--2147483647", "lock-2147483646"];
         let expected = [i32::MAX - 1, i32::MAX, i32::MIN, i32::MIN + 1];
         assert_eq!(numbers(&names, &["lock-"]), expected);
-        // Nine digits and a sign take ten places.
+        // The sign counts toward the width of ten characters.
         assert_eq!(numbers(&["lock--000000005"], &["lock-"]), [-5]);
     }
 }

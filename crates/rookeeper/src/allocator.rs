@@ -21,9 +21,11 @@ static OPTIONS: &c_char = unsafe { &*c"narenas:1,tcache_gc_incr_bytes:1048576".a
 
 const DECAY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Does `work`, and sees meanwhile that freed memory goes back to the system: jemalloc thinks of that only while it is asked for more.
-/// With a thread of its own for it, it would no longer give the largest blocks back at once.
-/// The thread that does so also calls `every_second`.
+/// Runs `work` while a background thread returns freed memory to the system and calls
+/// `every_second`.
+///
+/// jemalloc runs its decay only during allocation, so an idle server would keep its memory. With
+/// jemalloc's own background thread, the largest blocks would no longer be released immediately.
 pub(crate) fn with_decay_thread<R>(every_second: fn(), work: impl FnOnce() -> R) -> R {
     thread::scope(|scope| {
         let (_running, ended) = channel::<()>();
@@ -44,8 +46,8 @@ pub(crate) fn with_decay_thread<R>(every_second: fn(), work: impl FnOnce() -> R)
 
 #[allow(unsafe_code, reason = "no library has a safe call for it")]
 fn decay_arenas() {
-    // The number stands for all arenas (`MALLCTL_ARENAS_ALL`).
+    // 4096 selects all arenas (`MALLCTL_ARENAS_ALL`).
     let name = c"arena.4096.decay";
-    // SAFETY: the name ends with a zero, and this control neither reads nor writes a value.
+    // SAFETY: the name is zero-terminated, and this control neither reads nor writes a value.
     unsafe { tikv_jemalloc_sys::mallctl(name.as_ptr(), null_mut(), null_mut(), null_mut(), 0) };
 }

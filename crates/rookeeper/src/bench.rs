@@ -20,31 +20,32 @@ pub(crate) enum Command {
     /// Send a mix of requests and report throughput and latencies.
     #[command(after_help = "Example:\n  rookeeper bench load -c 32 -p 16 --mix get=90,set=10")]
     Load(load::Load),
-    /// Create a tree as fast as possible, and leave it.
+    /// Create a tree of znodes as fast as possible, and keep it for later runs.
     #[command(after_help = "Example:\n  rookeeper bench fill --keys 100000")]
     Fill(load::Fill),
-    /// Remove a znode and all below it.
+    /// Delete a subtree.
     #[command(after_help = "Example:\n  rookeeper bench clear /bench")]
     Clear(load::Clear),
-    /// Change a znode that many sessions watch, and report when each of them knows.
+    /// Change a znode that many sessions watch, and report the notification latency.
     #[command(after_help = "Example:\n  rookeeper bench fan-out --watchers 1000")]
     FanOut(crowd::FanOut),
     /// Open sessions as fast as possible.
     #[command(after_help = "Example:\n  rookeeper bench sessions --count 1000")]
     Sessions(crowd::Sessions),
-    /// Register watches.
+    /// Register watches as fast as possible.
     #[command(after_help = "Example:\n  rookeeper bench watches --count 10000")]
     Watches(crowd::Watches),
-    /// Run a server that remembers nothing: the ceiling for a real one.
+    /// Run a stateless stub server, to measure the upper bound for a real one.
     ///
-    /// It takes requests apart, answers reads with a constant, and appends writes to a file and syncs it before it answers.
+    /// It decodes requests, answers reads with a constant, and appends each write to a file and
+    /// fsyncs it before replying.
     #[command(after_help = "Example:\n  rookeeper bench null --port 2190 --dir /tmp")]
     Null(Null),
 }
 
 #[derive(clap::Args)]
 pub(crate) struct Servers {
-    /// Where the servers are; connections go to them in turn.
+    /// Servers: a:2181,b:2181. Connections are distributed round-robin.
     #[arg(
         long,
         env = "ROOKEEPER_SERVER",
@@ -57,7 +58,7 @@ pub(crate) struct Servers {
     #[arg(long, env = "ROOKEEPER_AUTH", hide_env_values = true, value_name = "SCHEME:ID")]
     auth: Option<Credentials>,
 
-    /// Seconds that a server may be silent before the run fails.
+    /// Seconds to wait for a response before the run fails.
     #[arg(long, alias = "patience", value_name = "SECONDS", default_value = "10", value_parser = seconds)]
     timeout: Duration,
 }
@@ -78,7 +79,7 @@ pub(crate) struct Null {
     /// Directory of the file that writes are appended to.
     #[arg(long)]
     dir: PathBuf,
-    /// Bytes of the value that reads answer.
+    /// Size in bytes of the value that reads return.
     #[arg(long, default_value_t = 100)]
     value_bytes: usize,
 }
@@ -95,7 +96,7 @@ impl From<BenchError> for Failure {
     }
 }
 
-/// A time as people write it: `0.5`.
+/// Parses a number of seconds, which may be fractional: `0.5`.
 pub(crate) fn seconds(text: &str) -> Result<Duration, String> {
     let seconds: f64 = text.parse().map_err(|_| format!("`{text}` is no number of seconds"))?;
     Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string())

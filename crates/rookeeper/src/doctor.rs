@@ -91,7 +91,7 @@ fn print_data_report(report: &DoctorReport) {
     report.notes.iter().for_each(|note| outln!("  ! {note}"));
 }
 
-/// On a terminal, since much takes long.
+/// Shows loading progress if stderr is a terminal, since a large database takes long to read.
 fn show_progress(progress: Progress) {
     let mut stderr = std::io::stderr();
     if stderr.is_terminal() {
@@ -99,7 +99,7 @@ fn show_progress(progress: Progress) {
             Progress::Snapshot { read, of } => format!("snapshot: {} %", read * 100 / of.max(1)),
             Progress::Log { txns, .. } => format!("log: {txns} transactions"),
         };
-        // Nobody misses a line that is written over.
+        // A lost progress line does not matter.
         let _ = write!(stderr, "\r\x1b[K  {text}");
     }
 }

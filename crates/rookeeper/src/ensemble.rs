@@ -1,4 +1,4 @@
-//! `rookeeper ensemble`: several servers on one machine, for trying out what an ensemble does.
+//! `rookeeper ensemble`: runs several servers on one machine, for experiments.
 
 mod control;
 mod member;
@@ -16,7 +16,7 @@ use tools::{eprint_line, outln};
 use control::Control;
 use member::Member;
 
-/// How far the ports are apart by which servers reach each other: ZooKeeper's usual 2181, 2888 and 3888, nearly.
+/// Offsets from the client port. They turn 2181 into ZooKeeper's usual 2888 and 3888.
 const QUORUM_PORT_OFFSET: u16 = 707;
 const ELECTION_PORT_OFFSET: u16 = 1707;
 
@@ -107,7 +107,7 @@ fn server_line(arguments: &Arguments, id: u16) -> String {
     format!("server.{id}=127.0.0.1:{quorum}:{election}{role}\n")
 }
 
-/// Writes the server's configuration and its number; returns where.
+/// Writes the server's `zoo.cfg` and `myid`. Returns the path of `zoo.cfg`.
 fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<PathBuf> {
     fs::create_dir_all(&arguments.dir)?;
     let folder = arguments.dir.canonicalize()?.join(format!("server-{id}"));
@@ -116,7 +116,7 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<PathBuf>
     fs::write(data.join("myid"), format!("{id}\n"))?;
     let role = if id > arguments.servers { "peerType=observer\n" } else { "" };
     let port = arguments.port + id - 1;
-    // All of Apache's would listen on one port.
+    // Apache's admin server listens on a fixed port, which may be in use.
     let admin = if arguments.java.is_some() { "admin.enableServer=false\n" } else { "" };
     let text = format!(
         "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir={}\nclientPort={port}\n{admin}\

@@ -1,4 +1,4 @@
-//! ZooKeeper, built anew: one binary, a subcommand for each thing that it does.
+//! The `rookeeper` binary: the server, the clients and the tools, each as a subcommand.
 
 mod allocator;
 mod bench;
@@ -21,7 +21,7 @@ use tools::ClosedOutput;
 /// The exit code for invalid arguments, as clap uses it.
 const USAGE: u8 = 2;
 
-/// ZooKeeper, built anew: server, tools and benchmark in one binary.
+/// A ZooKeeper-compatible server, client, tools and benchmark in one binary.
 #[derive(Parser)]
 #[command(name = "rookeeper", version = server::version::full_version(), max_term_width = 100)]
 #[command(
@@ -39,14 +39,15 @@ enum Command {
     /// Without arguments it serves on port 2181 and keeps its data in ./rookeeper-data.
     Server(serve::Arguments),
 
-    /// Run an ensemble on this machine, to try out what it does.
+    /// Run an ensemble on this machine, for experiments.
     ///
-    /// Three servers, with clients on ports 2181 to 2183. Kill one, and see what happens.
+    /// By default, starts three servers with client ports 2181 to 2183. Kill one to see a failover.
     Ensemble(ensemble::Arguments),
 
-    /// Say whether Rookeeper would start on an installation, and what it would find there.
+    /// Check whether Rookeeper would start on an installation, and report the data it finds.
     ///
-    /// It reads configuration and data as a start does, and changes nothing; a server may run on them meanwhile.
+    /// Reads the configuration and data as a server does at startup, and changes nothing. It is
+    /// safe to use while a server is running.
     Doctor(doctor::Arguments),
 
     /// Repair the data directory of a stopped server.
@@ -81,7 +82,8 @@ enum Command {
 
     /// Print the contents of a snapshot file, as zkSnapShotToolkit.sh does.
     ///
-    /// -d also prints the data of each znode, in base64. -json prints the tree in the format of ncdu.
+    /// -d also prints the data of each znode, in base64. -json prints the tree in the format of
+    /// ncdu.
     #[command(override_usage = "rookeeper snapshot [-d | -json] FILE")]
     #[command(after_help = "Example:\n  rookeeper snapshot -d data/version-2/snapshot.0")]
     Snapshot(ToolArguments),
@@ -112,7 +114,7 @@ enum Command {
     #[command(after_help = "Example:\n  rookeeper purge /var/lib/zookeeper -n 3")]
     Purge(ToolArguments),
 
-    /// Measure a server: any that speaks ZooKeeper's client protocol.
+    /// Benchmark any server that implements ZooKeeper's client protocol.
     #[command(subcommand)]
     #[command(after_help = "Example:\n  rookeeper bench load --mix get=90,set=10")]
     Bench(bench::Command),
@@ -126,15 +128,15 @@ enum Command {
     Man(reference::Man),
 }
 
-/// Arguments that are handed on as they are.
+/// Arguments that are passed to a tool unchanged.
 #[derive(clap::Args)]
 struct ToolArguments {
-    /// As ZooKeeper's scripts take them.
+    /// The arguments of the corresponding ZooKeeper script.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     arguments: Vec<String>,
 }
 
-/// Runs a tool, and ends as it says.
+/// Runs a tool, prints its error, and returns its exit code.
 fn run_tool(
     tool: fn(&[String]) -> Result<(), tools::Failure>,
     tool_arguments: &ToolArguments,
@@ -146,11 +148,12 @@ fn run_tool(
     ExitCode::from(u8::try_from(failure.exit_code).unwrap_or(1))
 }
 
-/// Lets this process have as many files as it may, as Java does: a server needs one for each client.
+/// Raises the open-file limit to the hard limit, as the JVM does. A server needs one descriptor per
+/// client.
 fn raise_file_limit() {
     let mut limit = getrlimit(Resource::Nofile);
     limit.current = limit.maximum;
-    // What the system refuses is no more than it would have been.
+    // On failure, the old limit remains.
     let _ = setrlimit(Resource::Nofile, limit);
 }
 

@@ -9,7 +9,8 @@ use tools::outln;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// A line for each piece: MS quorum|election CONNECTION FROM>TO BYTES, the last in hexadecimal digits.
+    /// Capture file with one line per chunk: MS quorum|election CONNECTION FROM>TO BYTES, with
+    /// BYTES in hexadecimal.
     #[arg(value_name = "FILE")]
     capture: PathBuf,
 }

@@ -40,7 +40,7 @@ pub(crate) enum Command {
 
 #[derive(clap::Args)]
 pub(crate) struct Configuration {
-    /// The configuration, as `rookeeper server` takes it.
+    /// The arguments of `rookeeper server`: a zoo.cfg file and any -Dname=value properties.
     #[arg(
         value_name = "ZOO.CFG",
         required = true,

@@ -8,7 +8,7 @@ use tools::{eprint_line, write_output};
 
 #[derive(clap::Args)]
 pub(crate) struct Completions {
-    /// The shell to complete in.
+    /// The shell to generate completions for.
     shell: clap_complete::Shell,
 }
 

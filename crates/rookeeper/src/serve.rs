@@ -10,15 +10,15 @@ use server::{ExitReason, Server, ServerError, Signals};
 use crate::allocator::with_decay_thread;
 use crate::logging;
 
-/// Where data is kept when no configuration says anything.
+/// The data directory of a server that is started without a configuration.
 const DEFAULT_DATA_DIR: &str = "rookeeper-data";
 
-/// What a JVM exits with after SIGHUP, SIGINT and SIGTERM, and so what scripts expect (C-007).
+/// The JVM's exit codes after SIGHUP, SIGINT and SIGTERM, which existing scripts expect (C-007).
 const EXIT_SIGHUP: u8 = 129;
 const EXIT_SIGINT: u8 = 130;
 const EXIT_SIGTERM: u8 = 143;
 
-/// How a server exits that could not write its log (C-012).
+/// The exit code after a failed write to the transaction log (C-012).
 const DISK_FAILED: u8 = 10;
 
 #[derive(clap::Args)]
@@ -39,7 +39,7 @@ pub(crate) struct Arguments {
     #[arg(long, env = "ROOKEEPER_READY_FILE", value_name = "FILE")]
     ready_file: Option<PathBuf>,
 
-    /// A configuration file, or a port and a directory; and properties.
+    /// A configuration file, or a port and a data directory, and any properties.
     #[arg(
         value_name = "ZOO.CFG | PORT DATADIR [TICKTIME] [MAXCNXNS]",
         help = "A zoo.cfg file, or: port dataDir [tickTime] [maxClientCnxns]",
@@ -52,7 +52,7 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    // The words behind the file are the server's, but for this one.
+    // clap leaves options after the first operand in `words`, so extract `--log-json` here.
     let (switch, words): (Vec<_>, Vec<_>) =
         arguments.words.iter().cloned().partition(|word| word == "--log-json");
     let json = arguments.log_json || !switch.is_empty();

@@ -6,7 +6,7 @@ use std::{env, fs};
 use anyhow::{Result, ensure};
 use compat::workspace::{BIN, binary};
 
-/// True only for the test build of `cargo xtask`, which shows that these checks can see mutants.
+/// True only for the test build of `cargo xtask`, which proves that these checks detect mutants.
 fn expects_mutants() -> bool {
     cfg!(rookeeper_mutants) && env::var_os(BIN).is_none()
 }

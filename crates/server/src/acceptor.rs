@@ -1,4 +1,5 @@
-//! Takes clients in, within the limits, and hands them to the I/O threads.
+//! Accepts client connections, enforces the connection limits, and distributes the connections
+//! round-robin over the I/O threads.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -27,32 +28,33 @@ use crate::outbox::Outbox;
 use crate::server::Stage;
 use crate::startup_port::Waiting;
 
-/// Length of the queue of connections that wait to be accepted. Java's 50 drops clients that come
-/// back all at once after an outage, each of which then loses a second or more (C-009).
+/// Default listen backlog. Java's default of 50 drops clients that all reconnect after an outage,
+/// which costs each of them a second or more (C-009).
 const BACKLOG: u32 = 4096;
 
-/// How long a failed accept is left alone: the machine is out of something, and waiting is all that helps.
+/// Backoff after a failed accept. The machine has run out of some resource, so only waiting helps.
 pub(crate) const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 
-/// How many open files clients leave to the server: it must go on logging whatever they do (C-030).
+/// File descriptors that clients cannot use up, so that the server can always write its log
+/// (C-030).
 const RESERVED_FDS: u64 = 64;
 
-/// Whether a client may stay with this socket. The system gives out the lowest number that is free, so a high one says
-/// how many files are open.
+/// True if keeping this socket leaves enough file descriptors for the server. The kernel assigns
+/// the lowest free descriptor, so its number indicates how many are open.
 pub(crate) fn has_fd_headroom(socket: &impl AsRawFd) -> bool {
     let Some(limit) = getrlimit(Resource::Nofile).current else { return true };
     let number = u64::try_from(socket.as_raw_fd()).unwrap_or(0);
     number < limit - RESERVED_FDS.min(limit / 4)
 }
 
-/// A client on its way to the I/O thread that will serve it.
+/// An accepted connection on its way to an I/O thread.
 pub(crate) struct Accepted {
     socket: TcpStream,
     peer: SocketAddr,
     permit: ConnectionPermit,
 }
 
-/// How many clients there may be, in all and from one address; 0 is any number.
+/// Enforces `maxClientCnxns` (per address) and `maxCnxns` (total). A limit of 0 means unlimited.
 #[derive(Debug)]
 pub(crate) struct ConnectionLimiter {
     per_ip_max: u32,
@@ -66,7 +68,7 @@ struct ConnectionCounts {
     total: u32,
 }
 
-/// One client's place; it is free again when dropped.
+/// Counts one connection against the limits until it is dropped.
 #[derive(Debug)]
 pub(crate) struct ConnectionPermit {
     limiter: Arc<ConnectionLimiter>,
@@ -105,10 +107,10 @@ impl Drop for ConnectionPermit {
     }
 }
 
-/// Opens the client port: all addresses of both kinds, unless one is named.
+/// Binds the client port, on all IPv4 and IPv6 addresses unless one is configured.
 ///
 /// # Errors
-/// When the address is taken or is none of this machine's.
+/// Returns an error if the address is in use or does not belong to this machine.
 pub(crate) fn bind(listen: &Listen) -> io::Result<TcpListener> {
     let backlog = listen.backlog.unwrap_or(BACKLOG);
     match listen.ip {
@@ -120,7 +122,7 @@ pub(crate) fn bind(listen: &Listen) -> io::Result<TcpListener> {
     }
 }
 
-/// Listens on all addresses of IPv4 and, if the machine has it, of IPv6.
+/// Listens on all IPv4 addresses, and on all IPv6 addresses if the machine supports IPv6.
 pub(crate) fn listen_everywhere(port: u16, backlog: u32) -> io::Result<TcpListener> {
     match bind_to(SocketAddr::from(([0u16; 8], port)), backlog) {
         Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
@@ -133,7 +135,7 @@ pub(crate) fn listen_everywhere(port: u16, backlog: u32) -> io::Result<TcpListen
 fn bind_to(address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
     let socket = if address.is_ipv6() { TcpSocket::new_v6() } else { TcpSocket::new_v4() }?;
     if address.is_ipv6() {
-        // As in Java, IPv4 clients connect whatever `net.ipv6.bindv6only` says.
+        // As in Java, accept IPv4 clients regardless of `net.ipv6.bindv6only`.
         rustix::net::sockopt::set_ipv6_v6only(&socket, false)?;
     }
     socket.set_reuseaddr(true)?;
@@ -141,22 +143,22 @@ fn bind_to(address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
     socket.listen(backlog)
 }
 
-/// How long something must not have happened to be said again.
+/// How long an event must not have occurred before it is logged again.
 const LOG_QUIET_PERIOD: Duration = Duration::from_secs(60);
 
-/// Something that happens again and again, and is said once.
+/// Limits a recurring event to one log line per burst.
 #[derive(Debug, Default)]
 struct LogLimiter(Option<Instant>);
 
 impl LogLimiter {
-    /// It happens. Whether to say so.
+    /// Records an occurrence. Returns true if it should be logged.
     fn should_log(&mut self) -> bool {
         let before = self.0.replace(Instant::now());
         before.is_none_or(|before| before.elapsed() > LOG_QUIET_PERIOD)
     }
 }
 
-/// Admits the connections that have waited during the start, then accepts until told to stop.
+/// Admits the connections that waited during startup, then accepts new ones until shutdown.
 pub(crate) async fn accept(
     listener: TcpListener,
     waiting: Vec<Waiting>,
@@ -206,11 +208,12 @@ pub(crate) async fn accept(
     }
 }
 
-/// What all I/O threads count connections with.
+/// The connection id counter that all I/O threads share.
 #[derive(Debug, Default)]
 pub(crate) struct ConnIds(AtomicU64);
 
-/// One I/O thread: serves the clients that it is given until there are no more to come.
+/// Main task of an I/O thread: spawns a task for each connection from the acceptor, until the
+/// channel closes.
 pub(crate) async fn serve_clients(
     context: Arc<ConnectionContext>,
     ids: Arc<ConnIds>,
@@ -223,7 +226,7 @@ pub(crate) async fn serve_clients(
         flush_worker.borrow_mut().poll_flush_task(cx, &driver);
         Poll::<()>::Pending
     }));
-    // Of this thread alone: nothing bounces between cores that every batch of requests touches.
+    // One pool per thread, so that the hot path does not move cache lines between cores.
     let buffers = BufferPool::default();
     while let Some(accepted_conn) = incoming.recv().await {
         let conn = ConnId(ids.0.fetch_add(1, Ordering::Relaxed));
@@ -266,13 +269,13 @@ async fn serve(
     permit: ConnectionPermit,
 ) {
     let driver = connection.context.driver.clone();
-    // Most connections wait for most of their lives: they keep no timer.
+    // The timer is dropped after the handshake, so that idle connections hold none.
     let mut handshake_timer = Some(Box::pin(tokio::time::sleep(handshake_timeout)));
     poll_fn(|cx| {
         let mut worker = worker.borrow_mut();
         let ended = connection.poll(cx, &mut worker);
         if ended.is_pending() && connection.is_awaiting_handshake() {
-            // Who says nothing for so long is no client.
+            // Close a connection that sends no handshake in time.
             if handshake_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready()) {
                 worker.recorder.add(Counter::SessionlessConnectionsExpired, 1);
                 return Poll::Ready(());
@@ -283,7 +286,7 @@ async fn serve(
         ended
     })
     .await;
-    // What it asked for comes before its end.
+    // The core must see the connection's requests before its disconnect.
     worker.borrow_mut().flush(&driver);
     drop(connection);
     drop(permit);

@@ -1,39 +1,41 @@
+//! Request throttling, the counterpart of ZooKeeper's `RequestThrottler`: decides whether a request
+//! is admitted, held, dropped or rejected.
+
 use wire::OpCode;
 
 use crate::config::RequestThrottle;
 
-/// Decides what becomes of a request when its turn at the brain has come.
+/// Decides what happens to a request just before the core would handle it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Admission(RequestThrottle);
 
-/// What is known of a request.
+/// The inputs of the decision for one request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Candidate {
     pub(crate) op: OpCode,
-    /// Since it came, in milliseconds.
+    /// Time since the request was received.
     pub(crate) waited_ms: i64,
-    /// Of its session, in milliseconds.
     pub(crate) session_timeout_ms: i32,
-    /// Whether its connection has ended.
+    /// True if the request's connection has closed.
     pub(crate) is_disconnected: bool,
-    /// Requests that the brain owes answers to.
+    /// Requests that the core has accepted and not yet answered.
     pub(crate) in_flight: usize,
-    /// Whether it would take memory that is not there.
+    /// True if memory is low and the request may grow the tree.
     pub(crate) lacks_memory: bool,
 }
 
-/// What becomes of a request.
+/// What happens to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Decision {
-    /// It is carried out.
+    /// Process the request.
     Admit,
-    /// It is carried out although nobody may wait for it any more.
+    /// Process the request, although its client may no longer be waiting.
     AdmitStale,
-    /// It waits until others are done.
+    /// Queue the request until others complete.
     Hold,
-    /// It is dropped, and its connection ends, lest what follows is carried out without it.
+    /// Drop the request and close its connection, so that later requests cannot run without it.
     Drop,
-    /// It is answered with ZooKeeper's throttling error.
+    /// Reply with ZooKeeper's throttling error.
     Reject,
 }
 
@@ -42,12 +44,12 @@ impl Admission {
         Admission(settings)
     }
 
-    /// Whether requests may have to wait for others.
+    /// True if the number of in-flight requests is limited.
     pub(crate) fn may_hold(&self) -> bool {
         self.0.max_requests > 0
     }
 
-    /// Whether there is room for another request.
+    /// True if another request may be in flight.
     pub(crate) fn has_room(&self, in_flight: usize) -> bool {
         !self.may_hold() || in_flight < self.0.max_requests as usize
     }
@@ -68,7 +70,7 @@ impl Admission {
         if is_stale { Decision::AdmitStale } else { Decision::Admit }
     }
 
-    /// The end of a session outlives whoever asked for it.
+    /// `closeSession` is never stale: it must take effect even if its client is gone.
     fn is_stale(&self, candidate: &Candidate) -> bool {
         let too_late = || candidate.waited_ms > i64::from(candidate.session_timeout_ms);
         candidate.op != OpCode::CloseSession
@@ -77,7 +79,7 @@ impl Admission {
     }
 }
 
-/// What sessions live by is never refused.
+/// Requests that create, close or keep alive a session are never rejected for being late.
 fn may_be_throttled(op: OpCode) -> bool {
     !matches!(op, OpCode::Ping | OpCode::CreateSession | OpCode::CloseSession)
 }

@@ -1,25 +1,27 @@
+//! A pool of reply buffers.
+
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-/// How many buffers are kept at most: as many as connections are busy at a time, not as there are.
+/// Maximum number of pooled buffers. Only connections that are busy at the same time need one.
 const POOLED_MAX: usize = 64;
 
-/// The largest buffer that is kept, in bytes.
+/// Capacity above which a buffer is freed instead of pooled.
 const POOLED_BYTES_MAX: usize = 64 << 10;
 
-/// Buffers for replies that somebody has used and emptied. A connection that waits holds none, and
-/// most wait for most of their lives; one that is busy finds one here with room for its next batch.
+/// Empty reply buffers for reuse. Idle connections, which are the majority, hold no buffer; a busy
+/// connection takes one that is already large enough for its next batch.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BufferPool(Arc<Mutex<Vec<Vec<u8>>>>);
 
 impl BufferPool {
-    /// An empty buffer.
+    /// Returns an empty buffer.
     pub(crate) fn take(&self) -> Vec<u8> {
         self.0.lock().pop().unwrap_or_default()
     }
 
-    /// Takes a buffer back; its content is gone.
+    /// Clears a buffer and returns it to the pool.
     pub(crate) fn put(&self, mut buffer: Vec<u8>) {
         buffer.clear();
         if (1..=POOLED_BYTES_MAX).contains(&buffer.capacity()) {

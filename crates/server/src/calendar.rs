@@ -1,6 +1,8 @@
+//! Formats UTC timestamps in the Gregorian calendar.
+
 use std::fmt;
 
-/// A moment in UTC, to the second, for people to read (C-020).
+/// A UTC timestamp with second precision, for display (C-020).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Utc {
     days: i64,
@@ -20,7 +22,7 @@ const MONTHS: [&str; 12] =
     ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
 impl Utc {
-    /// From seconds since 1970.
+    /// Creates a timestamp from seconds since the Unix epoch.
     #[must_use]
     pub const fn from_seconds(seconds: i64) -> Self {
         Self {
@@ -29,13 +31,13 @@ impl Utc {
         }
     }
 
-    /// From milliseconds since 1970.
+    /// Creates a timestamp from milliseconds since the Unix epoch.
     #[must_use]
     pub const fn from_millis(millis: i64) -> Self {
         Self::from_seconds(millis.div_euclid(1000))
     }
 
-    /// `2026-11-26 00:31`: the date of a build.
+    /// Formats the timestamp as a build date: `2026-11-26 00:31`.
     #[must_use]
     pub fn minute(self) -> String {
         let Date { year, month, day } = self.date();
@@ -69,7 +71,7 @@ impl Utc {
     }
 }
 
-/// `Thu Nov 26 00:31:47 UTC 2026`, as Java shows a date.
+/// Formats like Java's `Date`: `Thu Nov 26 00:31:47 UTC 2026`.
 impl fmt::Display for Utc {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Date { year, month, day } = self.date();

@@ -1,13 +1,13 @@
-//! What members of an ensemble have said to each other, written down as it came, and told in words.
+//! Parses and prints captures of the traffic between ensemble members.
 //!
-//! A capture is text with a line for each piece that came on a connection: the time in milliseconds, the port, the connection's
-//! number, who said it to whom, and the bytes.
+//! A capture is text with one line per chunk received on a connection: the time in milliseconds,
+//! the port, the connection number, sender and receiver, and the bytes in hexadecimal.
 //!
 //! ```text
 //! 12 quorum 3 2>1 0000000b0000000000000000
 //! ```
 //!
-//! Whoever speaks first on a connection has called.
+//! The side that sends first on a connection is taken to be its initiator.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,33 +21,33 @@ use wire::{
     DecodeError, ElectionGreeting, ElectionNotification, Limits, LogEntry, OpCode, Packets, Txn,
 };
 
-/// Which port of the other server a connection is to.
+/// The port that a connection was made to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Port {
-    /// Where a leader is followed.
+    /// The quorum port, on which learners connect to the leader.
     Quorum,
-    /// Where servers tell each other how they vote.
+    /// The election port, on which servers exchange votes.
     Election,
 }
 
-/// Bytes that came together.
+/// Bytes received in one read: one line of a capture.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chunk {
-    /// When, in milliseconds since the capture began.
+    /// Time of receipt, in milliseconds since the capture began.
     pub at_ms: u64,
-    /// On which port.
+    /// The port of the connection.
     pub port: Port,
-    /// The connection's number.
+    /// The connection number.
     pub connection: u64,
-    /// Who said it, by `myid`.
+    /// The sender's `myid`.
     pub from: i64,
-    /// To whom.
+    /// The receiver's `myid`.
     pub to: i64,
-    /// What.
+    /// The raw bytes.
     pub bytes: Vec<u8>,
 }
 
-/// A line that is none of a capture.
+/// The error for a line that is not in the capture format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a line is MS quorum|election CONNECTION FROM>TO BYTES, the last in hexadecimal digits")]
 pub struct ParseChunkError;
@@ -94,50 +94,51 @@ impl FromStr for Chunk {
     }
 }
 
-/// Something that was said.
+/// The decoded content of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MessageBody {
-    /// The first words of whoever calls on an election port.
+    /// The initiator's first message on an election connection.
     Handshake(ElectionGreeting),
-    /// How a server votes.
+    /// An election notification.
     Vote(ElectionNotification),
-    /// By a learner to its leader.
+    /// A packet from a learner to the leader.
     FromLearner(PeerMessage),
-    /// By a leader to a learner.
+    /// A packet from the leader to a learner.
     FromLeader(PeerMessage),
-    /// The whole state, of so many nodes.
+    /// A snapshot, with its number of znodes.
     Snapshot(usize),
-    /// What cannot be understood; nothing behind it on the connection is.
+    /// Bytes that cannot be decoded, with the reason. The rest of the stream is not decoded.
     Malformed(String),
 }
 
-/// Something that was said, with the bytes that said it.
+/// A decoded message with its raw bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// When its last byte came, in milliseconds since the capture began.
+    /// Time at which the last byte arrived, in milliseconds since the capture began.
     pub at_ms: u64,
-    /// On which port.
+    /// The port of the connection.
     pub port: Port,
-    /// The connection's number.
+    /// The connection number.
     pub connection: u64,
-    /// Who said it, by `myid`.
+    /// The sender's `myid`.
     pub from: i64,
-    /// To whom.
+    /// The receiver's `myid`.
     pub to: i64,
-    /// What.
+    /// The decoded content.
     pub body: MessageBody,
-    /// As it was written.
+    /// The raw bytes.
     pub bytes: Vec<u8>,
 }
 
-/// What one side said on a connection.
+/// One direction of a connection.
 struct Stream<'p> {
-    /// Its pieces, with their places in the capture.
+    /// The chunks, each with its index in the capture.
     chunks: Vec<(usize, &'p Chunk)>,
     is_initiator: bool,
 }
 
-/// What was said, in the order in which it was complete. What is cut off at the end of the capture is left out.
+/// Decodes the messages of a capture, in order of completion. Messages that are incomplete at the
+/// end of the capture are omitted.
 #[must_use]
 pub fn messages(chunks: &[Chunk]) -> Vec<Message> {
     let mut streams: BTreeMap<(u64, i64), Stream<'_>> = BTreeMap::new();
@@ -155,7 +156,7 @@ pub fn messages(chunks: &[Chunk]) -> Vec<Message> {
 }
 
 impl Stream<'_> {
-    /// Each with the place of the piece that made it whole.
+    /// Returns each message with the index of the chunk that completed it.
     fn messages(&self) -> Vec<(usize, Message)> {
         let bytes: Vec<u8> =
             self.chunks.iter().flat_map(|(_, chunk)| &chunk.bytes).copied().collect();
@@ -184,7 +185,7 @@ impl Stream<'_> {
         messages
     }
 
-    /// The next thing that is said, and how many bytes that takes; none if it is not whole.
+    /// Decodes the next message and returns it with its length, or `None` if it is incomplete.
     fn next(
         &self,
         bytes: &[u8],
@@ -224,7 +225,8 @@ fn read_vote(bytes: &[u8]) -> Result<Option<(MessageBody, usize)>, DecodeError> 
     Ok(Some((MessageBody::Vote(ElectionNotification::read(payload)?), 4 + bytes)))
 }
 
-/// A state that is not whole is none: the capture ended meanwhile.
+/// Returns `None` for an incomplete snapshot, which means that the capture ended during the
+/// transfer.
 fn read_snapshot(bytes: &[u8], zxid: Zxid) -> Result<Option<(MessageBody, usize)>, DecodeError> {
     let received = receive_snapshot(bytes, zxid, tree::Options::default());
     Ok(received
@@ -317,7 +319,7 @@ fn fmt_packet(packet: &Packet<node::Entry>, f: &mut fmt::Formatter<'_>) -> fmt::
     }
 }
 
-/// A transaction, by what it does.
+/// Displays a transaction's operation, session and path.
 struct TxnSummary<'e>(&'e [u8]);
 
 impl fmt::Display for TxnSummary<'_> {

@@ -1,3 +1,6 @@
+//! The server's implementation of `node::Sink`: writes the core's output to client outboxes and
+//! records metrics.
+
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -12,19 +15,20 @@ use crate::large_requests::LargeRequests;
 use crate::metrics::{Counter, CounterSet, Recorder, Summary, namespace};
 use crate::traffic::{record_read, record_write};
 
-/// What an empty buffer begins with: room for a short reply, or an event, which one change may
-/// cause for all clients at once.
+/// Initial capacity of an empty buffer: enough for a short reply or one watch event, which a single
+/// change may send to all clients.
 const INITIAL_CAPACITY: usize = 128;
 
-/// The connections as the brain sees them, for the length of a section.
+/// The core's view of the client connections during one call.
 pub(crate) struct ClientSink<'h> {
     pub(crate) now: Now,
     pub(crate) clients: &'h Connections,
     pub(crate) recorder: &'h Recorder,
     pub(crate) large_requests: &'h LargeRequests,
-    /// Those that have something to send since; each once.
+    /// Connections with new output to flush, each listed once.
     pub(crate) dirty: &'h mut Vec<Arc<ConnectionHandle>>,
-    /// Whether nobody is read from, or was until a moment ago.
+    /// True during and shortly after backpressure. Pings may be unread, so sessions must not
+    /// expire.
     pub(crate) expiry_suspended: bool,
 }
 

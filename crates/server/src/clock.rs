@@ -1,13 +1,15 @@
+//! The server's monotonic and wall clocks.
+
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use base::{Mutant, Now, is_planted};
 
-/// Reads the server's two clocks. The only place that does.
+/// The source of the monotonic and wall-clock time that the core sees.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Clock(Instant);
 
 impl Clock {
-    /// A clock whose monotonic side starts at zero now.
+    /// Creates a clock whose monotonic time starts at zero.
     pub(crate) fn start() -> Clock {
         Clock(Instant::now())
     }

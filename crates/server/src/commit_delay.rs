@@ -1,44 +1,46 @@
-//! Whether a sync waits for those whom the last one has answered (decision 0006).
+//! Adaptive delay for group commit (decision 0006).
 //!
-//! Clients that write again as soon as they are answered just miss the next sync, for that begins at once with what came meanwhile. So
-//! they fall into two crowds that take turns, and each write takes two syncs. On a slow disk it is better to wait for them.
+//! A client that writes again as soon as it gets a reply just misses the next fsync, which starts
+//! immediately with the writes queued meanwhile. Such clients split into two alternating groups,
+//! and each write takes two fsyncs. On a slow disk it is faster to wait for them.
 //!
 //! # Invariants
-//! - No wait is longer than half a sync, nor than [`PATIENCE_MAX`]; a fast disk never waits.
-//! - Each wait in vain doubles the pause before the next, up to [`TRIED_EVERY`] syncs.
+//! - A delay never exceeds half an fsync or [`DELAY_MAX`]. A fast disk never delays.
+//! - Each useless delay doubles the backoff before the next, up to [`BACKOFF_FSYNCS_MAX`] fsyncs.
 
 use std::time::Duration;
 
-/// From here on a disk is slow: a round trip to a client is shorter than half of it.
+/// The fsync time from which a disk is slow: a client round trip takes less than half of it.
 const SLOW_FSYNC: Duration = Duration::from_millis(1);
 
 const DELAY_MAX: Duration = Duration::from_millis(5);
 
-/// A sync of more takes long for its bytes, and one for twice as many would take twice as long.
+/// Above this batch size, fsync time grows with the bytes, so a larger batch gains nothing.
 pub(crate) const BYTES_MAX: usize = 128 << 10;
 
 const BACKOFF_FSYNCS_MAX: u32 = 32;
 
-/// What is known of the disk and of the clients.
+/// Tracks the fsync time and whether delays have been worthwhile.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CommitDelay {
     last_took: Duration,
-    /// For so many syncs it was not tried after it last was in vain, and so many of them are left.
+    /// The current backoff in fsyncs, and how much of it remains.
     backoff: u32,
     backoff_left: u32,
 }
 
 impl CommitDelay {
-    /// A sync of so many bytes took so long: how long the next may wait, if at all.
+    /// Records an fsync, and returns how long the next one may be delayed, if at all.
     pub(crate) fn next_delay(&mut self, bytes: usize, took: Duration) -> Option<Duration> {
-        // One that is slow says nothing of the next.
+        // Use the faster of the last two fsyncs, so that one outlier causes no delay.
         let usual = took.min(std::mem::replace(&mut self.last_took, took));
         self.backoff_left = self.backoff_left.saturating_sub(1);
         let is_worthwhile = usual >= SLOW_FSYNC && bytes <= BYTES_MAX && self.backoff_left == 0;
         is_worthwhile.then(|| DELAY_MAX.min(usual / 2))
     }
 
-    /// So many transactions came while as many as `answered` were waited for. Those that come at their own pace are half as many at most.
+    /// Records that `arrived` transactions came during a delay that waited for `answered`. Clients
+    /// that do not wait for replies contribute at most half as many.
     pub(crate) fn record_outcome(&mut self, arrived: u64, answered: u64) {
         let was_worthwhile = 5 * arrived >= 4 * answered;
         self.backoff = if was_worthwhile {
@@ -56,7 +58,7 @@ mod tests {
 
     const MS: Duration = Duration::from_millis(1);
 
-    /// The waits behind so many syncs that each answer ten.
+    /// Returns the delays after `syncs` fsyncs of ten transactions each.
     fn waits(
         commit_delay: &mut CommitDelay,
         syncs: u32,

@@ -1,4 +1,8 @@
-//! A connection's own task: reads frames, answers reads beside the writer, hands on the rest.
+//! The task of a client connection: reads frames, serves reads directly from the replica, and
+//! submits all other requests to the driver.
+//!
+//! Backpressure is applied by not reading the socket. Each poll has a cost budget, so that one
+//! connection cannot starve the others on its I/O thread.
 
 use std::future::Future;
 use std::pin::{Pin, pin};
@@ -22,31 +26,31 @@ use crate::metrics::{Counter, Recorder};
 use crate::outbox::Flushed;
 use crate::status_collector::StatusCollector;
 
-/// How large the buffer is that sockets are read into.
+/// Size of the per-thread buffer that sockets are read into.
 const SCRATCH_BYTES: usize = 64 << 10;
 
-/// Requests of one connection that may be under way at once; beyond, it is not read.
+/// In-flight requests per connection at which its socket is no longer read.
 const IN_FLIGHT_MAX: usize = 4096;
 
-/// Reads of one connection that may wait behind its writes: nobody knows how long the replies will
-/// be, and all of them come at once.
+/// Maximum reads of one connection that are queued after its writes. Their reply sizes are unknown,
+/// and all replies are produced at once.
 pub(crate) const QUEUED_READS_MAX: usize = 128;
 
-/// Past this many bytes, what was posted does not wait for others.
+/// Batch size above which enqueued messages are submitted immediately.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
-/// What a connection may cost before the others on its thread get their turn.
+/// The cost that a connection may spend in one poll before it yields to others on its thread.
 const POLL_BUDGET: usize = 512;
 
-/// Bytes, in or out, that cost as much as a request does by itself.
+/// Bytes, received or sent, that cost as much as one request.
 const COST_BYTES: usize = 2 << 10;
 
-/// What a request costs with so many bytes, or a read of the socket.
+/// The cost of a request or socket read of this size.
 pub(crate) fn cost(bytes: usize) -> usize {
     1 + bytes / COST_BYTES
 }
 
-/// What every connection's task needs.
+/// The settings and services that all connections share.
 pub(crate) struct ConnectionContext {
     pub(crate) driver: Arc<Driver>,
     pub(crate) schemes: tree::Authenticator,
@@ -57,18 +61,18 @@ pub(crate) struct ConnectionContext {
     pub(crate) status: StatusCollector,
 }
 
-/// What one I/O thread lends to the connections that it runs.
+/// Per-I/O-thread state, lent to each connection while it is polled.
 pub(crate) struct WorkerContext {
-    /// Where every read of a socket goes first: an idle connection holds no buffer.
+    /// The target of every socket read, so that an idle connection needs no buffer.
     pub(crate) scratch: Vec<u8>,
-    /// What the connection whose turn it is may still cost.
+    /// Remaining cost budget of the connection being polled.
     pub(crate) budget: usize,
-    /// What the brain is to be told once all have had their turn whose requests came together.
+    /// Messages to submit to the driver once all ready connections have been polled.
     batch: Vec<Message>,
     batch_bytes: usize,
-    /// What has come since this thread last saw to memory.
+    /// Bytes received since this thread last enforced the memory limits.
     unmeasured_bytes: usize,
-    /// Wakes the thread's courier.
+    /// Wakes the thread's flush task.
     flush_waker: Option<Waker>,
     pub(crate) recorder: Recorder,
 }
@@ -86,9 +90,9 @@ impl WorkerContext {
         }
     }
 
-    /// Leaves a message for the courier, who takes all that there are to the brain at once: it
-    /// stands in the queue of tasks behind those that were woken before. Much is delivered at once,
-    /// for back-pressure to see it.
+    /// Adds a message to the batch and wakes the flush task. That task runs after the tasks that
+    /// are already ready, so it submits their messages together. A large batch is submitted
+    /// immediately, so that it counts toward backpressure.
     pub(crate) fn enqueue(&mut self, driver: &Driver, message: Message) {
         if self.batch.is_empty()
             && let Some(flush_waker) = &self.flush_waker
@@ -102,7 +106,7 @@ impl WorkerContext {
         }
     }
 
-    /// Takes all that was posted to the brain.
+    /// Submits the batch to the driver.
     pub(crate) fn flush(&mut self, driver: &Driver) {
         if !self.batch.is_empty() {
             self.batch_bytes = 0;
@@ -110,7 +114,7 @@ impl WorkerContext {
         }
     }
 
-    /// The courier's turn.
+    /// The body of the flush task.
     pub(crate) fn poll_flush_task(&mut self, cx: &mut Context<'_>, driver: &Driver) {
         self.flush_waker = Some(cx.waker().clone());
         self.flush(driver);
@@ -131,13 +135,13 @@ impl WorkerContext {
     }
 }
 
-/// How long the client of a connection that is ending may take nothing of its last replies.
+/// How long a closing connection waits for a client that reads none of its last replies.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// So much of a handshake is kept while the rest is awaited; clients send 49 bytes.
+/// Maximum size of a buffered partial handshake. Clients send 49 bytes.
 const HANDSHAKE_BYTES_MAX: usize = 1 << 10;
 
-/// What a client may not make the server keep.
+/// A client has exceeded a limit on buffered input.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 enum LimitError {
     #[error("no handshake is so long")]
@@ -146,16 +150,16 @@ enum LimitError {
     RequestStalled,
 }
 
-/// How far the connection has come.
+/// The lifecycle of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// Nothing has come yet: a handshake, or a four-letter word.
+    /// Waiting for a handshake or a four-letter word.
     AwaitingHandshake,
-    /// The handshake is with the brain; what the client sends meanwhile stays where it is.
+    /// The core is processing the handshake. Further input is not processed yet.
     Connecting,
-    /// Requests are taken.
+    /// Requests are processed.
     Serving,
-    /// Nothing more is read; the connection ends when all is sent.
+    /// Nothing more is read. The connection closes once all output is sent.
     Closing,
 }
 
@@ -165,18 +169,18 @@ pub(crate) struct Connection {
     pub(crate) client: Arc<ConnectionHandle>,
     socket: OwnedReadHalf,
     pub(crate) stage: Stage,
-    /// What has come and was not taken at once: part of a frame, or more than there was room for.
+    /// Unprocessed input: a partial frame, or frames deferred by backpressure or the poll budget.
     read_buf: Vec<u8>,
-    /// Room for the frame that it begins with, if that is long.
+    /// The reservation for the first frame in `read_buf`, if that frame is large.
     permit: Option<Box<InputPermit>>,
-    /// How much of it has been taken since.
+    /// Bytes at the front of `read_buf` that have been processed.
     consumed: usize,
-    /// Whether there may be whole frames in it.
+    /// True if `read_buf` may contain complete frames.
     pub(crate) has_more: bool,
-    /// Reads handed to the brain since nothing was under way.
+    /// Reads submitted to the core since the connection last had nothing in flight.
     pub(crate) queued_reads: usize,
     pub(crate) identities: Arc<[Id<'static>]>,
-    /// Set once the connection is ending and its socket full.
+    /// Set once the connection is closing and its socket is full.
     linger: Option<Pin<Box<Sleep>>>,
 }
 
@@ -203,12 +207,11 @@ impl Connection {
         }
     }
 
-    /// Whether the client has not said yet who it is.
     pub(crate) fn is_awaiting_handshake(&self) -> bool {
         self.stage == Stage::AwaitingHandshake
     }
 
-    /// Drives the connection as far as it goes without waiting; ready once it has ended.
+    /// Makes all progress that is possible without waiting. Ready once the connection has closed.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>, worker: &mut WorkerContext) -> Poll<()> {
         self.client.waker.register(cx.waker());
         self.context.driver.enforce_output_limit();
@@ -233,12 +236,12 @@ impl Connection {
         if ready!(self.poll_flush(cx)) == Flushed::Ended {
             return Poll::Ready(());
         }
-        // Sockets are looked at before the connection goes on: nobody waits behind it for long.
+        // Yield so that the runtime polls for I/O events before this connection runs again.
         let _ = pin!(tokio::task::yield_now()).poll(cx);
         Poll::Pending
     }
 
-    /// Sends what is there; pending while the socket is full and nothing else can be done.
+    /// Flushes the outbox. Pending while the socket is full and the connection can do nothing else.
     fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<Flushed> {
         let mut outbox = self.client.outbox.lock();
         loop {
@@ -248,7 +251,8 @@ impl Connection {
                 return Poll::Ready(flushed);
             }
             if outbox.unsent_bytes() < before {
-                // Who takes replies is there, though what it says may have to wait.
+                // A client that reads replies is alive, even if its own requests are not being
+                // read.
                 self.client
                     .last_seen_ms
                     .store(self.context.driver.clock.mono_ms(), Ordering::Relaxed);
@@ -261,14 +265,14 @@ impl Connection {
         }
         if outbox.is_open() {
             if outbox.is_full() {
-                // It is the client's own doing now.
+                // The client now causes the pause, so its session may expire.
                 self.set_backpressured(false);
                 drop(outbox);
                 return self.poll_stalled(cx).map(|()| Flushed::Ended);
             }
             return Poll::Ready(Flushed::Blocked);
         }
-        // The connection is ending, and its client does not take what is left.
+        // The connection is closing, and the client does not read the remaining output.
         (self.permit, self.read_buf, self.consumed) = (None, Vec::new(), 0);
         let linger = self.linger.get_or_insert_with(|| Box::pin(sleep(LINGER_TIMEOUT)));
         ready!(linger.as_mut().poll(cx));
@@ -276,7 +280,8 @@ impl Connection {
         Poll::Ready(Flushed::Ended)
     }
 
-    /// Whether nothing may be taken from the client now; then whoever changes that wakes the task.
+    /// Returns true if no input may be processed now. The thread that lifts the pause wakes the
+    /// task.
     fn check_paused(&self) -> bool {
         if self.can_read() {
             if self.client.is_paused.load(Ordering::Relaxed) {
@@ -285,7 +290,7 @@ impl Connection {
             self.set_backpressured(false);
             return false;
         }
-        // Whoever changes that looks at the flag; what changed before it was set is seen now.
+        // Set the flag, then check again: a change made before the flag was set has woken no task.
         self.client.is_paused.store(true, Ordering::SeqCst);
         self.set_backpressured(
             self.stage == Stage::Serving && !self.client.outbox.lock().is_full(),
@@ -297,7 +302,8 @@ impl Connection {
         true
     }
 
-    /// Notes whether the client is kept from being heard. Once it is not, it has all of its time again.
+    /// Records whether the server's backpressure keeps the client from being read. Each change
+    /// restarts the session timeout.
     fn set_backpressured(&self, is_backpressured: bool) {
         let client = &self.client;
         if client.is_backpressured.load(Ordering::Relaxed) != is_backpressured {
@@ -306,7 +312,7 @@ impl Connection {
         }
     }
 
-    /// Whether there is room for another request.
+    /// True if another request may be processed.
     pub(crate) fn can_read(&self) -> bool {
         let is_ready = match self.stage {
             Stage::AwaitingHandshake => true,
@@ -325,7 +331,7 @@ impl Connection {
                 && !self.context.driver.is_over_outstanding_limit()
     }
 
-    /// Reads what has come; ready with false if there will be nothing more.
+    /// Reads from the socket and processes the input. Ready with false on EOF, error or eviction.
     fn poll_read(&mut self, cx: &mut Context<'_>, worker: &mut WorkerContext) -> Poll<bool> {
         let read_limit = ready!(self.poll_input_budget(cx));
         let mut buffer = ReadBuf::new(&mut worker.scratch[..read_limit]);
@@ -354,7 +360,8 @@ impl Connection {
         Poll::Ready(true)
     }
 
-    /// Lets go of what was taken, and waits for room if the rest is the begin of a long frame. Ready with how many bytes may be read.
+    /// Discards consumed input, and waits for a permit if the rest is the start of a large frame.
+    /// Ready with the number of bytes that may be read.
     fn poll_input_budget(&mut self, cx: &mut Context<'_>) -> Poll<usize> {
         if self.consumed > 0 {
             self.read_buf = self.read_buf.split_off(std::mem::take(&mut self.consumed));
@@ -377,14 +384,15 @@ impl Connection {
             && input_budget.is_full()
             && is_buffered()
         {
-            // It is taken in the same breath.
+            // The frame is completed and processed in this poll, so it needs no permit.
             return Poll::Ready(missing);
         }
         let permit = self.permit.get_or_insert_with(|| Box::new(input_budget.acquire(len)));
         permit.poll_granted(cx, self.read_buf.len()).map(|()| SCRATCH_BYTES)
     }
 
-    /// Nothing can be read, by the client's doing. Ready once it has lost its connection for the room that it keeps from others.
+    /// Called when the client keeps the server from reading. Ready once the connection is closed
+    /// for holding an input permit while others wait.
     fn poll_stalled(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let Some(permit) = &mut self.permit else { return Poll::Pending };
         ready!(permit.poll_stalled(cx, self.read_buf.len(), &self.context.driver.memory.input));
@@ -396,17 +404,17 @@ impl Connection {
         let read_buf = std::mem::take(&mut self.read_buf);
         self.consumed += self.process(&read_buf[self.consumed..], worker);
         if self.consumed > 0 && self.permit.take().is_some() {
-            // Its room goes with it.
+            // Free the large buffer together with its permit.
             self.read_buf = read_buf[std::mem::take(&mut self.consumed)..].to_vec();
         } else if self.consumed < read_buf.len() {
             self.read_buf = read_buf;
         } else {
-            // The buffer goes back to the allocator.
+            // Everything is consumed, so the buffer is freed.
             self.consumed = 0;
         }
     }
 
-    /// Takes the frames at the front of `bytes`; returns how much that was.
+    /// Processes the frames at the front of `bytes`. Returns the number of bytes consumed.
     fn process(&mut self, bytes: &[u8], worker: &mut WorkerContext) -> usize {
         self.has_more = false;
         let mut consumed = 0;
@@ -419,13 +427,13 @@ impl Connection {
         if self.stage == Stage::Closing { bytes.len() } else { consumed }
     }
 
-    /// Nothing more is taken from the client.
+    /// Stops reading, and closes the connection once all output is sent.
     pub(crate) fn close(&mut self) {
         self.stage = Stage::Closing;
         self.client.outbox.lock().close();
     }
 
-    /// Ends the connection because of what the client sent.
+    /// Logs an error in the client's input and closes the connection.
     pub(crate) fn close_with_error(&mut self, error: &dyn std::error::Error) {
         let (peer, session) = (self.client.peer, self.client.stats.lock().session);
         tracing::warn!(%peer, %session, %error, "closing the connection");

@@ -1,3 +1,5 @@
+//! The shared half of a client connection: its outbox, flags and statistics.
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicUsize, Ordering};
@@ -11,7 +13,7 @@ use wire::OpCode;
 
 use crate::outbox::{Flushed, Outbox};
 
-/// A client's connection, as its task, the brain's turns and the four-letter words share it.
+/// The connection state that the connection's task, the driver and the four-letter words share.
 #[derive(Debug)]
 pub(crate) struct ConnectionHandle {
     pub(crate) id: ConnId,
@@ -19,32 +21,34 @@ pub(crate) struct ConnectionHandle {
     pub(crate) opened_wall_ms: i64,
     pub(crate) gate: Arc<ReadGate>,
     pub(crate) outbox: Mutex<Outbox>,
-    /// Wakes the connection's task: the handshake is done, or the socket must be waited for.
+    /// Wakes the connection's task, for example when the handshake completes or the socket is full.
     pub(crate) waker: AtomicWaker,
-    /// When the client was last heard of. All that a request leaves for session expiry to find.
+    /// Time of the client's last activity. This is the only thing that a request updates for
+    /// session expiry.
     pub(crate) last_seen_ms: AtomicI64,
-    /// Whether the task waits for fewer requests under way before it reads on.
+    /// True while the task has stopped reading and waits to be woken.
     pub(crate) is_paused: AtomicBool,
-    /// Whether that is the server's doing: what the client says meanwhile is not read, and is no silence.
+    /// True if the pause is the server's backpressure. Pings may be unread, so the session must not
+    /// expire.
     pub(crate) is_backpressured: AtomicBool,
-    /// The session's timeout, in milliseconds; 0 before the handshake.
+    /// The session timeout; 0 before the handshake.
     pub(crate) timeout_ms: AtomicI32,
-    /// Bytes of its large requests under way.
+    /// Bytes of this connection's large requests in flight.
     pub(crate) large_bytes: AtomicUsize,
     phase: AtomicPhase,
     pub(crate) stats: Mutex<ConnectionStats>,
 }
 
-/// How far the connection has come, for those to see who do not run it.
+/// The connection's lifecycle, readable from other threads.
 #[derive(Debug, Default)]
 struct AtomicPhase {
     established: AtomicBool,
-    /// A request of the client was dropped, so nothing behind it may be carried out.
+    /// A request was dropped, so no later request may be processed.
     invalid: AtomicBool,
     closed: AtomicBool,
 }
 
-/// What `cons` tells of a connection.
+/// The statistics that `cons` shows for a connection.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ConnectionStats {
     pub(crate) session: SessionId,
@@ -53,12 +57,12 @@ pub(crate) struct ConnectionStats {
     pub(crate) latency: Latency,
 }
 
-/// The last request that was answered.
+/// The most recently answered request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LastResponse {
-    /// None if it failed before it was told what it is.
+    /// `None` before the first response, and after a failed request other than a multi.
     pub(crate) op: Option<OpCode>,
-    /// The client's own number of its last request; pings and the like have none.
+    /// The last non-negative xid. Pings and other requests with reserved xids do not change it.
     pub(crate) xid: Option<i32>,
     pub(crate) zxid: Zxid,
     pub(crate) response_ms: i64,
@@ -91,11 +95,11 @@ impl Latency {
 }
 
 impl ConnectionStats {
-    /// Notes an answer, and how long after its request it comes, in milliseconds.
+    /// Records a response and returns its latency in milliseconds.
     pub(crate) fn record_response(&mut self, answered: Completion, now_ms: i64) -> u64 {
         let latency_ms = u64::try_from(now_ms - answered.received_ms).unwrap_or(0);
         self.latency.add(latency_ms);
-        // As in Java, where a write that fails as a whole is not told by name.
+        // As in Java, a failed request is not shown by name, unless it is a multi.
         let hides_op = answered.err != 0 && answered.op != OpCode::Multi;
         self.last = LastResponse {
             op: (!hides_op).then_some(answered.op),
@@ -106,7 +110,7 @@ impl ConnectionStats {
         latency_ms
     }
 
-    /// What `crst` does.
+    /// Resets everything but the session id, for `crst`.
     pub(crate) fn reset(&mut self) {
         *self = ConnectionStats { session: self.session, ..ConnectionStats::default() };
     }
@@ -136,7 +140,7 @@ impl ConnectionHandle {
         }
     }
 
-    /// Whether the handshake is done, so that requests may be read.
+    /// True once the handshake is complete and requests may be read.
     pub(crate) fn is_established(&self) -> bool {
         self.phase.established.load(Ordering::Acquire)
     }
@@ -148,19 +152,18 @@ impl ConnectionHandle {
         self.waker.wake();
     }
 
-    /// Whether nothing of the client may be carried out any more.
+    /// True if no further request of this connection may be processed.
     pub(crate) fn is_invalid(&self) -> bool {
         self.phase.invalid.load(Ordering::Relaxed)
     }
 
-    /// A request is dropped: so is all that follows, and the connection ends.
+    /// Closes the connection after a dropped request. All later requests are dropped too.
     pub(crate) fn invalidate(&self) {
         self.phase.invalid.store(true, Ordering::Relaxed);
         self.outbox.lock().close();
         self.waker.wake();
     }
 
-    /// Whether the connection has ended.
     pub(crate) fn is_closed(&self) -> bool {
         self.phase.closed.load(Ordering::Relaxed)
     }
@@ -170,13 +173,14 @@ impl ConnectionHandle {
         self.outbox.lock().abort();
     }
 
-    /// What `crst` does.
+    /// Resets the statistics, for `crst`.
     pub(crate) fn reset_stats(&self) {
         self.stats.lock().reset();
         self.outbox.lock().packets = 0;
     }
 
-    /// Sends what the socket takes; whatever then needs waiting is the connection's task's.
+    /// Writes as much as the socket accepts. Wakes the connection's task if it is paused, or if the
+    /// socket is full or closed.
     pub(crate) fn flush(&self) {
         let flushed = {
             let mut outbox = self.outbox.lock();

@@ -1,4 +1,8 @@
-//! The one thread that writes: group commit, rolling, and when snapshots are taken.
+//! The disk thread, the only writer of the transaction log: group commit, log rolling and snapshot
+//! scheduling.
+//!
+//! A batch is reported as persisted only after its fsync. The first I/O error stops the thread, and
+//! with it the server.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,17 +23,18 @@ use crate::idle_detector::IdleDetector;
 use crate::log_queue::{LogQueue, QueuedBatch, Work};
 use crate::metrics::{Counter, Metrics, Summary};
 
-/// How much room for a group is kept for the next.
+/// Capacity of the frame buffer that is retained between writes.
 const FRAMES_RETAINED_BYTES: usize = 4 << 20;
 
-/// After so long without anything to write, it is made durable how much is durable.
+/// Idle time after which the durability watermark is fsynced.
 const WATERMARK_IDLE_DELAY: Duration = Duration::from_millis(100);
 
-/// Under load that takes one part in so many of the time, and happens this often at least.
+/// Under load, fsyncing the watermark takes 1 part in this many of the time, but happens at least
+/// once per `WATERMARK_INTERVAL_MAX`.
 const WATERMARK_TIME_DIVISOR: u32 = 200;
 const WATERMARK_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
-/// How the log is written and when snapshots are taken.
+/// Settings for the transaction log and for snapshots.
 pub(crate) struct DiskSettings {
     pub(crate) log: LogOptions,
     pub(crate) snapshot: SnapshotOptions,
@@ -37,7 +42,7 @@ pub(crate) struct DiskSettings {
     pub(crate) fsync_warning: Duration,
 }
 
-/// The log, and all that happens on its thread.
+/// The state of the disk thread.
 pub(crate) struct DiskThread {
     pub(crate) driver: Arc<Driver>,
     pub(crate) directory: Arc<DataDirectory>,
@@ -47,23 +52,24 @@ pub(crate) struct DiskThread {
     pub(crate) settings: DiskSettings,
     /// Transactions and bytes logged since the last snapshot.
     pub(crate) since_snapshot: (u64, u64),
-    /// Bytes logged since the start, for a snapshot under way to see.
+    /// Bytes logged since startup. The snapshot throttle reads this.
     pub(crate) logged: Arc<AtomicU64>,
     pub(crate) idle: IdleDetector,
-    /// When it was made durable how much is durable, and how long that may rest.
+    /// When the watermark was last known to be durable, and the interval until its next fsync under
+    /// load.
     pub(crate) watermark_synced: Instant,
     pub(crate) watermark_interval: Duration,
-    /// The snapshot under way.
+    /// The thread that is writing a snapshot, if any.
     pub(crate) snapshot: Option<JoinHandle<Option<SnapshotFile>>>,
     pub(crate) member: MemberDisk,
 }
 
 impl DiskThread {
-    /// Writes until the queue is closed and empty.
+    /// Processes the queue until it is closed and empty.
     ///
     /// # Errors
-    /// The first failed write or fsync: nothing that was not durable has been acknowledged, and
-    /// nothing may be from then on.
+    /// Returns the first failed write or fsync. Only durable transactions have been acknowledged,
+    /// and none may be acknowledged afterward.
     pub(crate) fn run(mut self) -> Result<(), Error> {
         let (mut frames, mut commit_delay) = (Vec::new(), CommitDelay::default());
         self.record_newest_snapshot();
@@ -91,29 +97,33 @@ impl DiskThread {
         }
         self.log.roll()?;
         self.finish_snapshot();
-        // It may have been catching up with a leader. A server without others has no such files.
+        // After a stop during synchronization, the log may be ahead of the epoch files. A
+        // standalone server has no epoch files.
         self.directory.advance_epochs(self.member.last)
     }
 
-    /// Tells the policy of a snapshot that this thread has not had written. If that fails, the next comes early.
+    /// Gives the policy the size of a snapshot that this thread did not start. If the size cannot
+    /// be read, the next snapshot is taken early.
     pub(crate) fn record_newest_snapshot(&mut self) {
         self.policy.record_snapshot(self.directory.snapshot_bytes().unwrap_or(0));
     }
 
-    /// Waits for the snapshot under way.
+    /// Waits for the snapshot in progress, if any.
     pub(crate) fn finish_snapshot(&mut self) {
         if let Some(snapshot) = self.snapshot.take() {
-            // Its own error is in the log already.
+            // The snapshot thread has logged its own error.
             let _ = snapshot.join();
         }
     }
 
-    /// Begins to write anew, behind whatever the directory holds by now: it ends with `last`, or that is not known (0).
+    /// Creates a new log writer that appends after the directory's current contents. `last` is
+    /// their last zxid, or 0 if that is unknown.
     pub(crate) fn reopen_log(&mut self, last: Zxid) {
         self.log = self.directory.log_writer(self.settings.log).with_last_zxid(last);
     }
 
-    /// Waits for something to do; none once there will be no more.
+    /// Waits for work, meanwhile fsyncing the watermark and starting idle snapshots. Returns `None`
+    /// once the queue is closed and empty.
     fn next_work(&mut self) -> Result<Option<Work>, Error> {
         if !self.log.is_watermark_synced() {
             let work = match self.watermark_synced.elapsed() < self.watermark_interval {
@@ -131,7 +141,8 @@ impl DiskThread {
         }
         let mut work = None;
         while work.is_none() && self.is_snapshot_due_when_idle() && !self.driver.log.is_closed() {
-            // Whoever starts on these files has much to replay, even if nothing is written any more.
+            // Take the snapshot even if no more writes arrive; otherwise a restart has much to
+            // replay.
             work = self.driver.log.take_timeout(WATERMARK_INTERVAL_MAX);
             if work.is_none() {
                 self.snapshot_or_roll()?;
@@ -150,7 +161,8 @@ impl DiskThread {
         }
     }
 
-    /// Whether time alone will bring one. A server that has logged nothing yet writes none (C-008).
+    /// True if a snapshot becomes due as soon as the log is idle. A server that has logged nothing
+    /// since startup writes none (C-008).
     fn is_snapshot_due_when_idle(&self) -> bool {
         let (txns, bytes) = self.since_snapshot;
         self.logged.load(Ordering::Relaxed) > 0 && self.policy.is_due_when_idle(txns, bytes)
@@ -197,7 +209,8 @@ impl DiskThread {
         }
     }
 
-    /// Begins a snapshot if one is due and the last is written, or another log file if this one is long.
+    /// Starts a snapshot if one is due and none is in progress. Otherwise rolls the log if its file
+    /// exceeds the size limit.
     fn snapshot_or_roll(&mut self) -> Result<(), Error> {
         if let Some(finished) = self.snapshot.take_if(|snapshot| snapshot.is_finished())
             && let Ok(Some(file)) = finished.join()
@@ -220,8 +233,8 @@ impl DiskThread {
         self.log.roll()?;
         let state = LiveSnapshot::capture(&self.driver);
         if self.driver.log.has_disk_ops() || state.view().last_zxid() == Zxid::ZERO {
-            // The tree may not belong to these files. A leader's snapshot replaces it only after a
-            // chore was queued, and the empty tree that stands in meanwhile has zxid 0.
+            // The tree may not match these files. A leader's snapshot replaces the tree only after
+            // a disk operation was queued, and the empty placeholder tree has zxid 0.
             return Ok(());
         }
         self.since_snapshot = (0, 0);
@@ -257,7 +270,7 @@ impl DiskThread {
     }
 }
 
-/// Counts `count` transactions in groups that were taken from the queue then and are durable now.
+/// Records metrics for `count` transactions that were dequeued at `taken` and are now durable.
 fn record_batch(metrics: &Metrics, batches: &VecDeque<QueuedBatch>, count: u64, taken: Instant) {
     metrics.local(|recorder| {
         recorder.sample(Summary::SyncProcessorQueueSize, count);
@@ -293,12 +306,11 @@ fn take_snapshot(
     directory.write_snapshot(&mut state, options, &mut throttle)
 }
 
-/// The pace of a snapshot that is written beside the log.
+/// Throttles a snapshot that shares the disk with the transaction log.
 struct SnapshotThrottle<'h> {
     shared: SharedDiskThrottle,
     logged: &'h AtomicU64,
     log: &'h LogQueue,
-    /// When the piece under way was begun.
     chunk_started: Instant,
 }
 

@@ -1,4 +1,4 @@
-//! What a server would find in its data directory, and say about it, without a change to anything.
+//! The checks of `rookeeper doctor`: a dry run of startup and recovery that changes no file.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,32 +13,32 @@ use crate::listening::probe_ports;
 use crate::recovery::{quarantine_notice, recovery_options};
 use crate::server::ServerError;
 
-/// What is in a data directory, as a server would begin with it.
+/// The state that a server would recover from a data directory.
 #[derive(Clone, Debug)]
 pub struct DoctorReport {
-    /// The last transaction.
+    /// The zxid of the last transaction.
     pub zxid: Zxid,
-    /// What the state is made of.
+    /// The source from which the state was recovered.
     pub origin: Origin,
     /// Number of znodes.
     pub znodes: usize,
-    /// Number of sessions, and of ephemeral znodes.
+    /// Number of sessions.
     pub sessions: usize,
-    /// See [`Examination::sessions`].
+    /// Number of ephemeral znodes.
     pub ephemerals: usize,
     /// The epoch files.
     pub epochs: Epochs,
-    /// What the server would say at its start, a line each.
+    /// Messages that the server would log at startup, one line each.
     pub notes: Vec<String>,
     /// Reasons why the server would start, but not serve its clients as they expect.
     pub problems: Vec<String>,
 }
 
 impl DoctorReport {
-    /// Loads what is there, as a start with this configuration would. A server may run on it meanwhile.
+    /// Loads the data as a startup with `config` would. Safe while a server runs on the directory.
     ///
     /// # Errors
-    /// What the start would be refused with.
+    /// Returns the error with which startup would fail.
     pub fn collect(
         config: &ServerConfig,
         progress: &mut dyn FnMut(Progress),
@@ -72,10 +72,10 @@ impl DoctorReport {
     }
 }
 
-/// This user may put files into the folder, or into the one that it would be made in.
+/// Checks that this user can create files in `version-2`, or in its nearest existing ancestor.
 fn check_writable(data_dir: &Path) -> Result<(), Error> {
     let folder = data_dir.join("version-2");
-    // What does not exist at all is refused elsewhere.
+    // A missing directory is rejected elsewhere.
     let folder = std::path::absolute(&folder).unwrap_or(folder);
     let Some(nearest) = folder.ancestors().find(|folder| folder.exists()) else { return Ok(()) };
     access(nearest, Access::WRITE_OK | Access::EXEC_OK).map_err(|error| Error::Directory {

@@ -1,3 +1,14 @@
+//! The driver: runs the `ServerCore` for all threads, using flat combining.
+//!
+//! Threads put messages in the inbox, and the thread that gets the lock handles all of them as one
+//! batch. A batch passes inputs to the core, queues appends for the disk thread, applies committed
+//! transactions, and updates the backpressure state.
+//!
+//! # Invariants
+//! - A thread that releases the lock checks the inbox again, or wakes a thread that does, so no
+//!   message is stranded.
+//! - Client outboxes and links are flushed after the lock is released.
+
 use std::collections::{HashMap, VecDeque};
 use std::ops::Deref;
 use std::sync::Arc;
@@ -27,21 +38,23 @@ use crate::memory::{Memory, MemoryBudget};
 use crate::metrics::{Counter, Metrics, Recorder, Summary};
 use crate::throttle::{ConnectKind, ConnectionThrottle};
 
-/// If nobody is read from for so long, the disk stands. Under much load it is so for moments again and again, which keeps nobody from being heard.
+/// Backpressure on all clients that lasts this long means a disk stall, and suspends session
+/// expiry. Shorter episodes are normal under load and do not keep pings from being read.
 const OVERLOAD_MS: i64 = 500;
 
-/// Once everybody is read from again behind that, for so long nobody's silence counts: what clients have said meanwhile is read first.
+/// How long session expiry stays suspended after such backpressure, so that queued pings are read
+/// first.
 const EXPIRY_GRACE_MS: i64 = 2000;
 
-/// Once so many transactions are prepared a log thread that has nothing to do is given them, so that the
-/// disk works while the rest is prepared.
+/// Number of prepared transactions that are passed to an idle disk thread early, so that the disk
+/// works while the rest of the batch is prepared.
 const EARLY_APPEND_TXNS: usize = 64;
 
-/// From so many requests in process on the log thread leaves the answers to an I/O thread: the first who is answered would have its next
-/// write wait for the last.
+/// With at least this many requests in flight, the disk thread leaves the replies to an I/O thread.
+/// Otherwise the first client's next write would wait until the last reply is sent.
 const DISK_THREAD_REPLY_LIMIT: usize = 4;
 
-/// The watches, for readers under the shared lock to take turns at.
+/// A mutex around the watches, so that readers can set watches under the replica's read lock.
 pub(crate) struct WatchCell(Mutex<Watches>);
 
 impl WatchCell {
@@ -60,44 +73,44 @@ impl WatchLock for WatchCell {
     }
 }
 
-/// The connections by their ids, which nobody outside chooses.
+/// The connections by id. Clients cannot choose the ids, so a fixed hash seed is safe.
 pub(crate) type Connections = HashMap<ConnId, Arc<ConnectionHandle>, foldhash::fast::FixedState>;
 
-/// The brain with its connections: what one thread at a time has.
+/// The state under the driver's lock: the core and its connections.
 pub(crate) struct DriverState {
     pub(crate) server_core: ServerCore,
     pub(crate) clients: Connections,
     pub(crate) recorder: Recorder,
     quorum_metrics: QuorumMetrics,
     admission: Admission,
-    /// Since when nobody is read from, if that is so.
+    /// When backpressure on all clients began, while it lasts.
     overloaded_since_ms: Option<i64>,
-    /// Until when nobody's silence counts, since that was so for long.
+    /// Sessions do not expire before this time, because of recent backpressure.
     expiry_suspended_until_ms: i64,
-    /// What waits for requests in process to end, in order (`request_throttle_max_requests`).
+    /// Inputs held by `request_throttle_max_requests`, in arrival order.
     held: VecDeque<Message>,
-    /// The inbox's other vector: the two change places at each turn.
+    /// The spare vector that is swapped with the inbox's for each batch.
     messages: Vec<Message>,
 }
 
-/// The connection throttle, with its own luck.
+/// The connection throttle with its random number generator.
 pub(crate) struct ConnectRateLimiter {
     pub(crate) throttle: ConnectionThrottle,
     pub(crate) prng: Prng,
-    /// What a client without a session gets here.
+    /// The kind of session that a new client gets on this server.
     pub(crate) new_session: ConnectKind,
 }
 
 impl ConnectRateLimiter {
-    /// Whether a client may go on that connects.
+    /// Returns true if a connecting client is admitted.
     pub(crate) fn try_admit(&mut self, kind: ConnectKind, now_ms: i64) -> bool {
         let draw = u32::try_from(self.prng.below(1 << 31)).unwrap_or(0);
         self.throttle.try_admit(kind, now_ms, f64::from(draw) / f64::from(1u32 << 31))
     }
 }
 
-/// A look at the core. Whoever came meanwhile found nobody driving and left: what they left is
-/// attended to afterwards.
+/// Read access to the driver's state. Dropping it handles the messages that other threads submitted
+/// while it held the lock.
 pub(crate) struct StateGuard<'h> {
     driver: &'h Driver,
     state: Option<MutexGuard<'h, DriverState>>,
@@ -120,24 +133,23 @@ impl Drop for StateGuard<'_> {
     }
 }
 
-/// Where all threads meet: the brain, the replica, and the way to both.
+/// The state that all threads share: the core, the replica and their queues.
 ///
-/// Nobody waits for the brain. Whoever brings it something leaves it in the inbox and, if the brain
-/// is free, takes a turn as its driver until the inbox is empty; if it is not, whoever drives it
-/// now will find the message. So a write costs no thread switch on its way in, and while there is
-/// little to do the thread that made it durable answers it; while there is much, that thread goes
-/// on writing and an I/O thread answers.
+/// Submitting never waits for the core. A thread puts its messages in the inbox and, if the lock is
+/// free, runs the core until the inbox is empty. Otherwise the lock holder handles them. So a write
+/// needs no thread switch on its way in. Under light load the disk thread also sends the reply;
+/// under heavy load it keeps writing and an I/O thread replies.
 ///
-/// Locks are taken in this order: core, replica, watches or outbox. Nothing is sent under the core,
-/// and it is let go after each turn, for the four-letter words to look in.
+/// The lock order is state, replica, then watches or outbox. Replies are not sent under the state
+/// lock, and it is released after each batch so that four-letter words can take it.
 pub(crate) struct Driver {
     inbox: Inbox,
-    /// Requests in process beyond which who has some there is not read (`globalOutstandingLimit`).
+    /// `globalOutstandingLimit`: above it, connections that have requests in flight are not read.
     outstanding_limit: usize,
     state: Mutex<DriverState>,
     pub(crate) replica: RwLock<Replica<WatchCell>>,
     pub(crate) log: LogQueue,
-    /// Rung when something was left in the inbox, or many clients are to be sent to.
+    /// Wakes an I/O thread to process the inbox or the flush queue.
     work_ready: Notify,
     flush_queue: FlushQueue,
     pub(crate) clock: Clock,
@@ -147,13 +159,13 @@ pub(crate) struct Driver {
     pub(crate) memory: Memory,
     pub(crate) auth_failed: AtomicU64,
     next_timeout_ms: AtomicI64,
-    /// Rung when something is due earlier than was said before.
+    /// Notified when the core's next timeout moves earlier.
     pub(crate) timer_changed: Notify,
-    /// Whether a [`Message::Tick`] waits for the brain.
+    /// True while a [`Message::Tick`] is in the inbox.
     is_tick_pending: AtomicBool,
     /// True while this member has no leader and accepts no session.
     is_looking: AtomicBool,
-    /// The connections to other members of an ensemble.
+    /// The connections to other members; `None` if standalone.
     pub(crate) links: Option<PeerLinks>,
 }
 
@@ -210,36 +222,37 @@ impl Driver {
         self.is_looking.load(Ordering::Relaxed)
     }
 
-    /// Whether all requests must wait in their sockets.
+    /// True if no client may be read.
     pub(crate) fn is_overloaded(&self) -> bool {
         self.inbox.in_flight().bytes > MemoryBudget::IN_FLIGHT_HARD.bytes()
     }
 
-    /// Whether those must wait whose clients have requests in process already.
+    /// True if connections that already have requests in flight may not be read.
     pub(crate) fn is_over_outstanding_limit(&self) -> bool {
         let load = self.inbox.in_flight();
         load.requests > self.outstanding_limit || load.bytes > MemoryBudget::IN_FLIGHT_SOFT.bytes()
     }
 
-    /// When a [`Message::Tick`] has something to do next, on the monotonic clock.
+    /// The monotonic time at which the core next needs a [`Message::Tick`].
     pub(crate) fn next_timeout_ms(&self) -> i64 {
         self.next_timeout_ms.load(Ordering::Relaxed)
     }
 
-    /// Leaves messages for the brain and sees that somebody attends to them.
+    /// Queues messages for the core, and handles them unless another thread holds the lock.
     pub(crate) fn submit(&self, messages: impl IntoIterator<Item = Message>) {
         self.inbox.put(messages);
         self.drive();
     }
 
-    /// Tells the brain that time has passed, unless it has yet to hear of the last time: a standstill has to show as one.
+    /// Submits a tick unless one is still pending, so that the core sees a pause as a single gap
+    /// between ticks.
     pub(crate) fn tick(&self) {
         if !self.is_tick_pending.swap(true, Ordering::Relaxed) {
             self.submit([Message::Tick { mono_ms: self.clock.mono_ms() }]);
         }
     }
 
-    /// Hears something on a link; false if nobody wants to hear of that link any more.
+    /// Submits input from a link. Returns false if the link is no longer current.
     pub(crate) fn submit_from_link(
         &self,
         link: &Arc<Link>,
@@ -255,41 +268,41 @@ impl Driver {
         &self.inbox
     }
 
-    /// Sees that somebody attends to what was left in the inbox.
+    /// Handles the queued messages, unless another thread holds the lock.
     pub(crate) fn process_inbox(&self) {
         self.drive();
     }
 
-    /// The core, to look in; no other lock may be held when the look ends.
+    /// Locks the state for reading. No other lock may be held when the guard is dropped.
     pub(crate) fn lock(&self) -> StateGuard<'_> {
         StateGuard { driver: self, state: Some(self.state.lock()) }
     }
 
-    /// The log thread reports what is durable. It answers as well, but only while few wait and there is nothing to
-    /// be written; else an I/O thread goes on, unless somebody drives the brain already.
+    /// Called by the disk thread when the log is durable up to `position`. That thread also runs
+    /// the core, but only while few requests are in flight and it has nothing to write. Otherwise
+    /// it wakes an I/O thread, unless the core is already running.
     pub(crate) fn on_persisted(&self, position: LogPosition) {
         self.inbox.put([Message::Persisted(position)]);
         let are_few = || self.inbox.in_flight().requests < DISK_THREAD_REPLY_LIMIT;
         self.drive_while(|| self.log.is_empty() && are_few());
-        // Who holds the core looks into the inbox once more after it has let go.
+        // A thread that holds the lock checks the inbox again after releasing it.
         if !self.inbox.is_empty() && self.state.try_lock().is_some() {
             self.work_ready.notify_one();
         }
         while self.log.is_empty() && self.flush_queue.flush_batch() {}
     }
 
-    /// Whether nothing was left for the brain.
     pub(crate) fn is_inbox_empty(&self) -> bool {
         self.inbox.is_empty()
     }
 
-    /// Drives the brain whenever something was left for it, and helps with sending.
+    /// The task in each I/O thread that processes the inbox and the flush queue when woken.
     pub(crate) async fn run(&self) {
         loop {
             self.work_ready.notified().await;
             self.drive();
             while self.flush_queue.flush_batch() {
-                // Whose requests come meanwhile has its turn first, and so has what is durable.
+                // Between flushes, give priority to new requests and to completed fsyncs.
                 tokio::task::yield_now().await;
                 if !self.inbox.is_empty() {
                     self.drive();
@@ -298,14 +311,15 @@ impl Driver {
         }
     }
 
-    /// Sends what the turn has left in outboxes.
+    /// Flushes the connections that a batch wrote to, sharing the work if there are many.
     fn flush_connections(&self, dirty: &mut Vec<Arc<ConnectionHandle>>) {
         if FlushQueue::should_share(dirty) {
-            // The reply to whoever has made the change stands behind all events.
+            // Reverse the order: the reply to the writer was appended after all watch events.
             self.flush_queue.extend(dirty.drain(..).rev());
-            // Not in one go by this thread: its own connections would not be heard meanwhile.
+            // Wake all I/O threads. Flushing everything here would starve this thread's
+            // connections.
             self.work_ready.notify_waiters();
-            // One ring is kept, for who has just found nothing and is about to wait.
+            // Also store a permit, for a thread that found no work and is about to wait.
             self.work_ready.notify_one();
         } else {
             dirty.drain(..).for_each(|client| client.flush());
@@ -316,7 +330,8 @@ impl Driver {
         self.drive_while(|| true);
     }
 
-    /// Takes turns at the brain until nothing is left for it.
+    /// Runs batches until the inbox is empty, another thread holds the lock, or `has_time` returns
+    /// false.
     fn drive_while(&self, has_time: impl Fn() -> bool) {
         let mut dirty = Vec::new();
         while has_time() {
@@ -328,7 +343,7 @@ impl Driver {
                 links.flush();
             }
             self.flush_connections(&mut dirty);
-            // What came while the brain was being left was left for us.
+            // Messages submitted while this thread held the lock are its responsibility.
             if self.inbox.is_empty() {
                 return;
             }
@@ -350,7 +365,7 @@ impl Driver {
                 state.recorder.sample(Summary::PrepProcessTime, took_ms);
             }
             self.log_and_apply(state, now, dirty);
-            // What was held may have room now, and nothing else would bring it up again.
+            // Held requests may fit now, and no other event would retry them.
             if state.held.is_empty()
                 || !state.admission.has_room(state.server_core.outstanding_requests())
             {
@@ -366,7 +381,7 @@ impl Driver {
         }
     }
 
-    /// Lets the brain take in all messages, or all that there is room for.
+    /// Passes the messages to the core, except those that the request throttle holds.
     fn handle_messages(
         &self,
         state: &mut DriverState,
@@ -402,7 +417,7 @@ impl Driver {
         state.recorder.add(Counter::OutstandingChangesQueued, more as u64);
     }
 
-    /// Gives the log thread what is prepared, and others what concerns them.
+    /// Passes prepared transactions to the disk thread, and executes the core's other effects.
     fn dispatch_outputs(&self, state: &mut DriverState, now: Now) {
         if let Some(append) = state.server_core.poll_append() {
             self.submit_disk_op(state, DiskOp::Append(append));
@@ -445,7 +460,7 @@ impl Driver {
         }
     }
 
-    /// The brain, and the connections as it sees them.
+    /// Borrows the core together with the sink for its client output.
     fn core_and_sink<'c>(
         &'c self,
         state: &'c mut DriverState,
@@ -460,7 +475,7 @@ impl Driver {
         )
     }
 
-    /// Has the brain take in one message; hands it back if it must wait.
+    /// Passes one message to the core. Returns the message if it must be held.
     fn handle_message(
         &self,
         state: &mut DriverState,
@@ -471,7 +486,8 @@ impl Driver {
     ) -> Option<Message> {
         match message {
             Message::Opened(client) => {
-                // It may have seen an overload whose end nobody has told it of.
+                // The task may have paused for backpressure that ended before it was registered
+                // here.
                 client.waker.wake();
                 state.clients.insert(client.id, client);
             }
@@ -482,7 +498,7 @@ impl Driver {
                 };
                 let ended = match &input {
                     Input::Disconnected { conn } => Some(*conn),
-                    // Nothing is sent, but the task may wait for this to be done.
+                    // Nothing is sent, but the task may be paused until this input is handled.
                     Input::Authenticated { conn, .. } => {
                         dirty.extend(state.clients.get(conn).cloned());
                         None
@@ -500,7 +516,7 @@ impl Driver {
                 server_core.handle_peer_input(replica, now, peer_input, &mut sink);
             }
             Message::LearnerConnected(link, peer_message) => {
-                // What the brain has wanted until now is for the link before this one.
+                // Effects that the core has produced so far belong to the previous link.
                 self.dispatch_outputs(state, now);
                 if self.links.as_ref().is_some_and(|links| links.admit(&link)) {
                     let (server_core, mut sink) = self.core_and_sink(state, now, dirty);
@@ -524,7 +540,8 @@ impl Driver {
         None
     }
 
-    /// Decides whether an input is taken in: none if it is dropped, an error if it must wait.
+    /// Applies the request throttle. Returns `Ok(None)` if the input is dropped, and `Err` if it
+    /// must be held.
     fn admit(
         &self,
         state: &DriverState,
@@ -540,8 +557,8 @@ impl Driver {
             }
         };
         let Some(client) = state.clients.get(&conn) else { return Ok(None) };
-        // The gate stays shut behind a dropped request: what comes after it is dropped as well, and
-        // no read may be answered in its place.
+        // The read gate stays closed after a dropped request: later requests are dropped too, and
+        // no read may overtake it.
         if client.is_invalid() {
             return Ok(None);
         }
@@ -566,7 +583,7 @@ impl Driver {
         }
     }
 
-    /// A connection has ended: nobody waits for its replies, and it holds nothing any more.
+    /// Removes a closed connection and releases its share of the large-request budget.
     fn remove_connection(&self, state: &mut DriverState, conn: ConnId) {
         let Some(client) = state.clients.remove(&conn) else { return };
         state.recorder.add(Counter::StaleReplies, client.gate.in_flight() as u64);
@@ -591,7 +608,7 @@ impl Driver {
     }
 }
 
-/// Prepares the lookups of the writes among the next messages. The reads behind them have time.
+/// Prefetches the znodes of the next writes. Reads queued after them run later and are skipped.
 fn prefetch(tree: &Tree, messages: &[Message]) {
     let next = messages.iter().take(Tree::PREFETCH_MAX);
     tree.prefetch(next.filter_map(|message| match message {
@@ -622,7 +639,7 @@ fn record_decision(recorder: &Recorder, candidate: &Candidate, decision: Decisio
     recorder.sample(Summary::PrepProcessorQueueTimeMs, waited_ms);
 }
 
-/// The same request, to be answered with ZooKeeper's throttling error when its turn comes.
+/// Converts a request into one that is answered, in order, with ZooKeeper's throttling error.
 fn into_throttled(input: Input) -> Input {
     match input {
         Input::Requested { conn, xid, op, body, received_ms } => {

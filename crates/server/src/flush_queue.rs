@@ -1,3 +1,6 @@
+//! Shares the flushing of many connections among threads, as after a change that fires many
+//! watches.
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -5,30 +8,29 @@ use parking_lot::Mutex;
 
 use crate::connection_handle::ConnectionHandle;
 
-/// Clients that are sent to in one go: some 0.3 ms of work, which requests that come meanwhile wait
-/// for.
+/// Connections flushed at once: about 0.3 ms of work, for which new requests wait.
 const BATCH: usize = 64;
 
-/// From how many on sending is shared: below, one thread is done before another has woken up.
+/// Minimum number of connections worth sharing. With fewer, one thread finishes before another
+/// wakes up.
 const SHARED_MIN: usize = 4 * BATCH;
 
-/// Clients that have something to be sent, when one change has told very many of them: for all
-/// threads to help with.
+/// Connections with output that any thread may flush.
 #[derive(Debug, Default)]
 pub(crate) struct FlushQueue(Mutex<VecDeque<Arc<ConnectionHandle>>>);
 
 impl FlushQueue {
-    /// Whether it is worth while to share them.
+    /// True if there are enough connections to share the work.
     pub(crate) fn should_share(clients: &[Arc<ConnectionHandle>]) -> bool {
         clients.len() >= SHARED_MIN
     }
 
-    /// Leaves clients to whoever helps.
+    /// Queues connections for flushing.
     pub(crate) fn extend(&self, clients: impl Iterator<Item = Arc<ConnectionHandle>>) {
         self.0.lock().extend(clients);
     }
 
-    /// Sends to a few of them; whether there were any.
+    /// Flushes one batch of connections. Returns false if the queue was empty.
     pub(crate) fn flush_batch(&self) -> bool {
         let batch: Vec<_> = {
             let mut clients = self.0.lock();

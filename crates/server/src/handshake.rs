@@ -1,4 +1,4 @@
-//! The first thing that a client sends: a four-letter word, or the handshake.
+//! Handles a client's first frame: a four-letter word or the session handshake.
 
 use node::{Handshake, Input};
 use wire::{ConnectRequest, Frames, password_matches};
@@ -11,7 +11,7 @@ use crate::throttle::ConnectKind;
 use crate::wrong_protocol::WrongProtocol;
 
 impl Connection {
-    /// Takes the first frame; returns its length.
+    /// Processes the first frame. Returns the number of bytes consumed.
     pub(crate) fn process_first_frame(
         &mut self,
         bytes: &[u8],
@@ -35,7 +35,8 @@ impl Connection {
     }
 
     fn answer_word(&mut self, word: Word, bytes: &[u8], worker: &WorkerContext) {
-        // The mask follows the word, and may come later; who may not set it is told at once.
+        // The mask follows `stmk` and may arrive later. If `stmk` is not whitelisted, reply at
+        // once.
         let takes_mask = word == Word::Stmk && self.context.status.whitelist.allows(word);
         if takes_mask && bytes.len() < 12 {
             return;

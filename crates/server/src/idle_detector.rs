@@ -1,19 +1,21 @@
-/// A lull lasts so long before it counts.
+//! Detects periods of light write load, in which snapshots are taken earlier.
+
+/// How long the load must stay light before the log counts as idle.
 const IDLE_MS: i64 = 1000;
 
-/// So much may be logged meanwhile: a thousand usual writes.
+/// Bytes that may be logged in that time: about a thousand typical writes.
 const IDLE_BYTES: u64 = 256 << 10;
 
-/// Tells whether the log has little to do.
+/// Detects whether the log is nearly idle.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct IdleDetector {
-    /// Since when no more than [`LULL_BYTES`] were logged, and how many.
+    /// The start of the current window, and the bytes logged in it, at most [`IDLE_BYTES`].
     since_ms: i64,
     bytes: u64,
 }
 
 impl IdleDetector {
-    /// So many bytes were logged now, on the monotonic clock.
+    /// Records a write at the monotonic time `now_ms`.
     pub(crate) fn record_write(&mut self, bytes: u64, now_ms: i64) {
         self.bytes += bytes;
         if self.bytes > IDLE_BYTES {

@@ -1,3 +1,5 @@
+//! The driver's input queue, and the in-flight totals that backpressure is based on.
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -7,22 +9,22 @@ use parking_lot::Mutex;
 use crate::connection_handle::ConnectionHandle;
 use crate::ensemble::Link;
 
-/// What the brain is to know.
+/// An input for the driver.
 pub(crate) enum Message {
-    /// A connection is there.
+    /// A client connection was accepted.
     Opened(Arc<ConnectionHandle>),
-    /// Something has happened at a connection.
+    /// An input from a client connection.
     Input(Input),
-    /// Another member of the ensemble has said something, or the disk has done something for it.
+    /// An input from another member, or the result of a member's disk operation.
     Peer(PeerInput),
-    /// A learner has come on this link, and says who it is.
+    /// A learner has connected on this link, and this is its first packet.
     LearnerConnected(Arc<Link>, PeerMessage),
-    /// The log is durable up to here.
+    /// The log is durable up to this position.
     Persisted(LogPosition),
-    /// Time has passed.
+    /// A timer tick.
     Tick {
-        /// When that was, on the monotonic clock: the process may stand still before the brain hears of it, and nobody is
-        /// silent for that (C-031).
+        /// The monotonic time of submission. The process may pause before the core handles the
+        /// tick, and that pause must not expire sessions (C-031).
         mono_ms: i64,
     },
 }
@@ -43,7 +45,7 @@ impl Message {
     }
 }
 
-/// Requests, and the bytes that they hold.
+/// A number of requests and their total size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Load {
     pub(crate) requests: usize,
@@ -57,14 +59,14 @@ impl Load {
     }
 }
 
-/// What is on its way to the brain, and how much is in process altogether, from here to the answer.
+/// The messages queued for the core, and the total load of requests from submission to reply.
 ///
-/// Reads that are answered beside the writer never come here, so they cost nothing of this.
+/// Reads that are served directly never pass through the inbox and are not counted.
 #[derive(Default)]
 pub(crate) struct Inbox {
     waiting: Mutex<Waiting>,
-    /// What is in process, for all connections to see. Written under the lock only: nothing is
-    /// counted twice, or lost.
+    /// The in-flight totals, readable without the lock. They are written only under the lock, so
+    /// that no update is lost or counted twice.
     requests: AtomicUsize,
     bytes: AtomicUsize,
 }
@@ -87,15 +89,15 @@ impl Inbox {
         self.set(fresh);
     }
 
-    /// Changes places between what waits and an empty vector; how much that is. It stays in process
-    /// until [`Inbox::settle`] tells what has become of it.
+    /// Swaps the queued messages with an empty vector and returns their load. That load stays in
+    /// flight until the next [`Inbox::update_load`].
     pub(crate) fn take(&self, messages: &mut Vec<Message>) -> Load {
         let mut waiting = self.waiting.lock();
         std::mem::swap(messages, &mut waiting.messages);
         std::mem::take(&mut waiting.load)
     }
 
-    /// Beyond what waits here, so much is in process. Returns what was told before.
+    /// Sets the in-flight load to `elsewhere` plus the queued load. Returns the previous total.
     pub(crate) fn update_load(&self, mut elsewhere: Load) -> Load {
         let waiting = self.waiting.lock();
         let before = self.in_flight();
@@ -142,7 +144,7 @@ mod tests {
         let mut messages = Vec::new();
         assert_eq!(inbox.take(&mut messages), Load { requests: 2, bytes: 30 });
         assert_eq!((messages.len(), inbox.is_empty()), (3, true));
-        // Whoever comes meanwhile is counted once.
+        // A request that arrives meanwhile is counted once.
         inbox.put([request(5)]);
         assert_eq!(inbox.in_flight(), Load { requests: 3, bytes: 35 });
         inbox.update_load(Load { requests: 1, bytes: 20 });

@@ -1,11 +1,13 @@
+//! ZooKeeper's large-request throttle (`largeRequestThreshold`, `largeRequestMaxBytes`).
+
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::config::Limits;
 
-/// Keeps large requests from filling the memory together: so many bytes of them may be under way.
+/// Limits the total size of large requests in flight.
 #[derive(Debug)]
 pub(crate) struct LargeRequests {
-    /// What counts as large, in bytes; none if nothing does.
+    /// Size in bytes above which a request is large. `None` disables the limit.
     threshold: Option<usize>,
     bytes_max: usize,
     bytes: AtomicUsize,
@@ -24,13 +26,13 @@ impl LargeRequests {
         self.threshold.is_some_and(|threshold| bytes > threshold)
     }
 
-    /// Whether a request of that size could be taken now; asked before the rest of it is read.
+    /// True if a request of this size would fit now. Checked before its body is read.
     pub(crate) fn can_acquire(&self, bytes: usize) -> bool {
         !self.is_large(bytes) || self.bytes.load(Ordering::Relaxed) + bytes <= self.bytes_max
     }
 
-    /// Takes a request in: how many bytes it is to [leave](LargeRequests::leave) with, 0 if it is
-    /// not large; none if there is no room for it.
+    /// Reserves space for a request. Returns the bytes to [release](LargeRequests::release) later,
+    /// which is 0 if it is not large, or `None` if it does not fit.
     pub(crate) fn try_acquire(&self, bytes: usize) -> Option<usize> {
         if !self.is_large(bytes) {
             return Some(0);
@@ -43,7 +45,7 @@ impl LargeRequests {
         Some(bytes)
     }
 
-    /// How much a request of that size was counted with.
+    /// The bytes that were reserved for a request of this size.
     pub(crate) fn charged_bytes(&self, bytes: usize) -> usize {
         if self.is_large(bytes) { bytes } else { 0 }
     }
@@ -80,7 +82,7 @@ mod tests {
         assert!(!requests.can_acquire(41) && requests.can_acquire(40));
         assert_eq!(requests.try_acquire(41), None);
         assert_eq!(requests.try_acquire(40), Some(40));
-        // Small ones are not in the way.
+        // Small requests are not limited.
         assert_eq!(requests.try_acquire(10), Some(0));
         requests.release(60);
         assert_eq!(requests.try_acquire(41), Some(41));

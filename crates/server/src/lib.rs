@@ -1,7 +1,9 @@
-//! The shell around the brain: configuration, sockets, the disk thread, four-letter words, metrics.
+//! The shell around `node::ServerCore`: configuration, sockets, the disk thread, four-letter words
+//! and metrics.
 //!
-//! Threads: one or more for clients' sockets, each a single-threaded runtime; one for the log. They
-//! meet in the hub, whose brain is driven by whoever brings it something.
+//! One or more I/O threads, each a single-threaded runtime, serve the sockets, and one disk thread
+//! writes the log. They share the `Driver`, in which any thread that submits a message may run the
+//! core (flat combining).
 
 mod acceptor;
 mod admission;

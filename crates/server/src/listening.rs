@@ -1,4 +1,4 @@
-//! Opening the ports: the one for clients, and a member's two for the others.
+//! Binds the client port, and a member's election and quorum ports.
 
 use std::io::{Error, ErrorKind};
 use std::time::Duration;
@@ -31,10 +31,11 @@ pub(crate) async fn bind_client_port(config: &ServerConfig) -> Result<TcpListene
     })
 }
 
-/// How long a member waits before it tries again to open its ports.
+/// Backoff between attempts to bind a member's ports.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Opens the ports for other members. In a container a name may be known only when the others are there, too: that is waited for.
+/// Binds the election and quorum ports, with retries: in a container, this server's name may
+/// resolve only once the other members have started.
 pub(crate) async fn bind_peer_ports(config: &ServerConfig) -> Result<Option<Ports>, ServerError> {
     let attempts = config.ensemble.as_ref().map_or(1, |ensemble| ensemble.bind_attempts);
     let mut attempt = 1;
@@ -53,7 +54,7 @@ pub(crate) async fn bind_peer_ports(config: &ServerConfig) -> Result<Option<Port
     }
 }
 
-/// Nothing is opened for a server alone.
+/// Returns `None` for a standalone server.
 async fn try_bind_peer_ports(config: &ServerConfig) -> Result<Option<Ports>, ServerError> {
     let Some(ensemble) = &config.ensemble else { return Ok(None) };
     let opened = open_ports(ensemble).await;
@@ -69,7 +70,8 @@ async fn try_bind_peer_ports(config: &ServerConfig) -> Result<Option<Ports>, Ser
     })
 }
 
-/// Opens all ports for a moment. Returns those that are taken: perhaps by the server that runs here now.
+/// Binds and releases all ports. Returns the addresses that are in use, possibly by a running
+/// instance of this server.
 pub(crate) fn probe_ports(config: &ServerConfig) -> Result<Vec<String>, ServerError> {
     let attempts = single_threaded()?.block_on(async {
         [bind_client_port(config).await.map(drop), try_bind_peer_ports(config).await.map(drop)]

@@ -1,3 +1,8 @@
+//! The FIFO queue from the driver to the disk thread.
+//!
+//! Consecutive appends are dequeued together for group commit. Any other disk operation is a
+//! barrier: appends are never reordered across it.
+
 use std::collections::VecDeque;
 use std::pin::pin;
 use std::time::{Duration, Instant};
@@ -9,52 +14,53 @@ use tokio::sync::Notify;
 use crate::commit_delay;
 use crate::memory::MemoryBudget;
 
-/// So many bytes are written at once, and one group more: whoever waits for the first of a long backlog is not to wait for the last.
+/// Size limit of one write, exceeded by at most one batch, so that the start of a long backlog does
+/// not wait for its end.
 const WRITE_BYTES_MAX: usize = 8 << 20;
 
-/// Groups on their way to the log. Bounded by back-pressure: nothing is read, neither from clients nor from other servers, while too
-/// many bytes are under way.
+/// Work for the disk thread. Bounded by backpressure: neither clients nor the leader are read while
+/// too many bytes are pending.
 #[derive(Debug, Default)]
 pub(crate) struct LogQueue {
     state: Mutex<State>,
     changed: Condvar,
-    /// Rung when the disk keeps up again.
+    /// Notified when the pending bytes fall back within the limit.
     has_room: Notify,
-    /// Something is durable.
+    /// Notified after each fsync.
     has_written: Condvar,
 }
 
-/// A group that waits for its turn at the log.
+/// A batch of transactions with the time at which it was queued.
 #[derive(Debug)]
 pub(crate) struct QueuedBatch {
     pub(crate) append: AppendBatch,
     pub(crate) since: Instant,
 }
 
-/// What the log's thread does next.
+/// The disk thread's next unit of work.
 pub(crate) enum Work {
-    /// Writes all of these at once.
+    /// Batches to write with one fsync.
     Batches(VecDeque<QueuedBatch>),
-    /// Something else, for a member of an ensemble.
+    /// Another disk operation; only in an ensemble member.
     Op(DiskOp),
 }
 
 #[derive(Debug, Default)]
 struct State {
     batches: VecDeque<QueuedBatch>,
-    /// What is to be done behind them: chores, and the groups behind those.
+    /// Work after `batches`: other disk operations, and the appends queued after them.
     deferred: VecDeque<(DiskOp, Instant)>,
     is_closed: bool,
-    /// Whether the log thread waits for groups.
+    /// True while the disk thread waits for work.
     is_idle: bool,
-    /// Bytes that wait, and those that are being written.
+    /// Bytes queued, and bytes being written.
     waiting: usize,
     writing: usize,
-    /// Groups that were ever pushed, taken and written.
+    /// Total numbers of batches pushed, taken and written.
     pushed: u64,
     taken: u64,
     written: u64,
-    /// Transactions that were pushed since the last were written.
+    /// Transactions pushed since the last fsync completed.
     arrived: u64,
 }
 
@@ -62,7 +68,7 @@ impl LogQueue {
     pub(crate) fn push(&self, op: DiskOp) {
         let since = Instant::now();
         let mut state = self.state.lock();
-        // Nobody is told that it was done, so nobody relies on it.
+        // Dropping it is safe: its completion is never reported, so nothing depends on it.
         if state.is_closed {
             return;
         }
@@ -80,17 +86,17 @@ impl LogQueue {
         self.changed.notify_one();
     }
 
-    /// Whether nothing waits to be written.
+    /// True if no work is queued.
     pub(crate) fn is_empty(&self) -> bool {
         self.state.lock().has_no_work()
     }
 
-    /// Whether anything but groups waits.
+    /// True if an operation other than an append is queued.
     pub(crate) fn has_disk_ops(&self) -> bool {
         self.state.lock().deferred.iter().any(|(op, _)| !matches!(op, DiskOp::Append(_)))
     }
 
-    /// Whether the log thread has nothing to do.
+    /// True if the disk thread is waiting and no work is queued.
     pub(crate) fn is_idle(&self) -> bool {
         let state = self.state.lock();
         state.is_idle && state.has_no_work()
@@ -101,16 +107,16 @@ impl LogQueue {
         self.state.lock().bytes()
     }
 
-    /// True if the disk keeps up.
+    /// True if the pending bytes are within the backpressure limit.
     pub(crate) fn has_room(&self) -> bool {
         self.bytes() <= MemoryBudget::IN_FLIGHT_SOFT.bytes()
     }
 
-    /// Waits until the disk keeps up.
+    /// Waits until the pending bytes are within the backpressure limit.
     pub(crate) async fn wait_for_room(&self) {
         loop {
             let mut notified = pin!(self.has_room.notified());
-            // From now on no ringing is missed.
+            // Register before checking, so that no notification is missed.
             notified.as_mut().enable();
             if self.has_room() {
                 return;
@@ -119,18 +125,18 @@ impl LogQueue {
         }
     }
 
-    /// Whether no more groups are taken in: the server ends.
+    /// True once the server is shutting down and no more work is accepted.
     pub(crate) fn is_closed(&self) -> bool {
         self.state.lock().is_closed
     }
 
-    /// No more groups are taken in; those there are will still be written.
+    /// Stops accepting work. Work that is already queued is still done.
     pub(crate) fn close(&self) {
         self.state.lock().is_closed = true;
         self.changed.notify_one();
     }
 
-    /// Waits for groups and takes all there are; none once the queue is closed and empty.
+    /// Waits for the next unit of work. Returns `None` once the queue is closed and empty.
     pub(crate) fn take(&self) -> Option<Work> {
         let mut state = self.state.lock();
         state.is_idle = true;
@@ -138,7 +144,7 @@ impl LogQueue {
         state.taken()
     }
 
-    /// The same, but it waits no longer than so.
+    /// Like `take`, but also returns `None` after the timeout.
     pub(crate) fn take_timeout(&self, timeout: Duration) -> Option<Work> {
         let mut state = self.state.lock();
         state.is_idle = true;
@@ -146,8 +152,9 @@ impl LogQueue {
         state.taken()
     }
 
-    /// Waits until so many transactions have come since the last were written, though no longer than so, and not if there is something
-    /// else to do. Returns how many have.
+    /// Waits until `wanted` transactions have arrived since the last fsync, and returns how many
+    /// have. Returns early on timeout, on close, if another operation is queued, or if the queued
+    /// bytes are already large.
     pub(crate) fn wait_for_txns(&self, wanted: u64, timeout: Duration) -> u64 {
         let mut state = self.state.lock();
         let waits = |it: &mut State| {
@@ -160,14 +167,15 @@ impl LogQueue {
         state.arrived
     }
 
-    /// Waits until all that was pushed so far is durable, though no longer than so.
+    /// Waits until all batches pushed so far are durable, or the timeout passes.
     pub(crate) fn wait_until_written(&self, timeout: Duration) {
         let mut state = self.state.lock();
         let upto = state.pushed;
         self.has_written.wait_while_for(&mut state, |state| state.written < upto, timeout);
     }
 
-    /// What was taken is durable. To be said before anybody hears of it: who waits for room looks then.
+    /// Marks the dequeued batches as durable. Call this before reporting them to the core, whose
+    /// backpressure check reads the pending bytes.
     pub(crate) fn mark_written(&self) {
         let mut state = self.state.lock();
         let was_full = state.bytes() > MemoryBudget::IN_FLIGHT_SOFT.bytes();
@@ -201,7 +209,7 @@ impl State {
             self.batches.push_back(QueuedBatch { append, since });
         }
         let batches = self.next_batches();
-        // Groups behind a chore that is done come next as if there had been none.
+        // Appends that no other operation precedes any longer join the ordinary queue.
         while let Some((DiskOp::Append(_), _)) = self.deferred.front() {
             if let Some((DiskOp::Append(append), since)) = self.deferred.pop_front() {
                 self.batches.push_back(QueuedBatch { append, since });
@@ -210,7 +218,7 @@ impl State {
         Some(Work::Batches(batches))
     }
 
-    /// All groups that wait, or as many as are written at once.
+    /// Dequeues the batches for one write.
     fn next_batches(&mut self) -> VecDeque<QueuedBatch> {
         let together = self.batches.iter().scan(0, |before, batch| {
             let fits = *before < WRITE_BYTES_MAX;

@@ -1,3 +1,8 @@
+//! The output side of a client connection.
+//!
+//! Replies and watch events share one buffer, so the client receives them in the order in which
+//! they were appended. Unsent bytes count against the `OutputBudget`.
+
 use std::io;
 use std::time::Instant;
 
@@ -9,45 +14,45 @@ use crate::metrics::Recorder;
 use crate::send_buffer::SendBuffer;
 use crate::traffic::record_sent;
 
-/// Past this many unsent bytes no more requests are read from the client, so that one who asks
-/// faster than it listens holds back itself alone.
+/// Unsent bytes above which the client's requests are not read, so that a client that reads slowly
+/// throttles only itself.
 const PAUSE_BYTES: usize = 1 << 20;
 
-/// How far a connection's end has come.
+/// The lifecycle of the output side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Open,
-    /// Ends once everything is sent.
+    /// Closes once everything is sent.
     Closing,
     Closed,
 }
 
-/// Everything for one client, in the order in which it must arrive: replies and events alike.
+/// The replies and events for one client, in delivery order.
 ///
-/// Whoever appends sends as well, as far as the socket takes it; the rest is for the connection's
-/// own task, which is woken when the socket takes more.
+/// The thread that appends also writes as much as the socket accepts. The connection's task writes
+/// the rest when the socket becomes writable.
 #[derive(Debug)]
 pub(crate) struct Outbox {
     socket: Option<OwnedWriteHalf>,
     buffer: SendBuffer,
-    /// Where the buffer comes from, and goes to when it is empty.
+    /// The pool that the buffer is taken from, and returned to when it is empty.
     pool: BufferPool,
     budget: OutputUsage,
     stage: Stage,
-    /// Replies and events so far, as `cons` shows them.
+    /// Packets sent so far, for `cons`.
     pub(crate) packets: u64,
-    /// Whether the connection is among those to be flushed at the end of the turn.
+    /// True if the connection is already listed for flushing after the current batch.
     pub(crate) is_dirty: bool,
 }
 
-/// What a flush has left.
+/// The result of a flush.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flushed {
-    /// Nothing.
+    /// Everything was sent.
     All,
-    /// Something: the socket is full.
+    /// The socket is full, and data remains.
     Blocked,
-    /// Nothing, for good: the connection has ended.
+    /// The connection is closed.
     Ended,
 }
 
@@ -64,7 +69,7 @@ impl Outbox {
         }
     }
 
-    /// Appends replies and events; false once the connection is ending.
+    /// Appends replies and events. Returns false if the connection is closing.
     pub(crate) fn append(&mut self, recorder: &Recorder, write: impl FnOnce(&mut Vec<u8>)) -> bool {
         self.evict_if_slow();
         let start = self.buffer.len();
@@ -74,7 +79,8 @@ impl Outbox {
         was_open
     }
 
-    /// Appends what is no reply to a request: the end of the handshake, the answer to a word.
+    /// Appends output without a reply header: a handshake response or the answer to a four-letter
+    /// word.
     pub(crate) fn append_raw(
         &mut self,
         recorder: &Recorder,
@@ -111,14 +117,14 @@ impl Outbox {
         is_open
     }
 
-    /// Lets what was appended out, then ends the connection.
+    /// Closes the connection once the buffered output is sent.
     pub(crate) fn close(&mut self) {
         if self.stage == Stage::Open {
             self.stage = Stage::Closing;
         }
     }
 
-    /// Ends the connection now; what was not sent is lost.
+    /// Closes the connection now, discarding unsent output.
     pub(crate) fn abort(&mut self) {
         self.stage = Stage::Closed;
         self.socket = None;
@@ -126,7 +132,7 @@ impl Outbox {
         self.update_usage();
     }
 
-    /// Whether the client must first take what it was sent before it is read again.
+    /// True if the client must read its pending output before more of its requests are read.
     pub(crate) fn is_full(&self) -> bool {
         self.unsent_bytes() > PAUSE_BYTES
     }
@@ -147,7 +153,7 @@ impl Outbox {
         self.socket.as_ref()
     }
 
-    /// Sends as much as the socket takes without waiting.
+    /// Writes as much as the socket accepts without blocking.
     pub(crate) fn flush(&mut self) -> Flushed {
         let Some(socket) = &self.socket else { return Flushed::Ended };
         while self.buffer.len() > 0 {

@@ -1,4 +1,4 @@
-//! Loads what the data directory holds, and tells how long that takes.
+//! Recovers the data directory at startup, and reports progress and timing.
 
 use std::time::{Duration, Instant};
 
@@ -12,13 +12,13 @@ use crate::memory::MemoryBudget;
 use crate::metrics::{Counter, Metrics, Summary};
 use crate::server::{ServerError, random_seed, snapshot_options};
 
-/// How often the operator is told how far loading has come.
+/// Interval between progress lines in the log.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How loading went by the clock.
+/// Times the phases of recovery.
 struct Stopwatch {
     started: Instant,
-    /// When the snapshot was loaded and the log's turn came.
+    /// When the snapshot was loaded and log replay started.
     replay_started: Option<Instant>,
     reported: Instant,
 }
@@ -44,7 +44,7 @@ impl Stopwatch {
 /// Recovers the tree.
 ///
 /// # Errors
-/// Whatever makes it doubtful that the tree is the one that was acknowledged.
+/// Returns an error if the recovered tree might differ from the acknowledged state.
 pub(crate) fn recover(
     config: &ServerConfig,
     directory: &DataDirectory,
@@ -60,7 +60,8 @@ pub(crate) fn recover(
         {
             let begun = directory.start_empty(options.tree)?;
             if begun.epochs.accepted.is_none() {
-                // What it has promised is lost as well: it could take that back.
+                // `acceptedEpoch` is lost too, so the server could accept an epoch that it must
+                // reject.
                 return Err(storage::Error::Refused(finding).into());
             }
             tracing::error!("{finding}");
@@ -77,7 +78,7 @@ pub(crate) fn recover(
         return Ok(recovered);
     }
     if recovered.origin == Origin::Unformatted {
-        // Java serves here with zxid -1 and files named after it, which nothing can be built on
+        // Java serves here with zxid -1 and names its files after it, which is unusable later
         // (C-013).
         let findings: Vec<String> = recovered.findings.iter().map(ToString::to_string).collect();
         return Err(ServerError::Unformatted(findings.join("; ")));
@@ -94,7 +95,7 @@ pub(crate) fn recover(
     Ok(recovered)
 }
 
-/// Says why a member is quarantined, and what the operator can do.
+/// The message that explains a quarantine and its remedies.
 pub(crate) fn quarantine_notice(reason: &str) -> String {
     format!(
         "quarantined, so this server neither votes nor serves: {reason}; stop it and run \
@@ -103,7 +104,7 @@ pub(crate) fn quarantine_notice(reason: &str) -> String {
     )
 }
 
-/// True if a member is quarantined, which is then logged.
+/// Returns true, and logs the reason, if the member is quarantined.
 pub(crate) fn is_quarantined(directory: &DataDirectory) -> Result<bool, ServerError> {
     let reason = directory.quarantine_reason()?;
     Ok(reason.inspect(|reason| tracing::error!("{}", quarantine_notice(reason))).is_some())
@@ -118,7 +119,7 @@ pub(crate) fn recovery_options(config: &ServerConfig) -> RecoveryOptions {
             enabled: features.extended_types,
             emulate_353: features.emulate_353_ttl_nodes,
         },
-        // What the log holds was let in once: its fields are as long as they are.
+        // Logged transactions were accepted once, so no size limit applies to them.
         limits: wire::Limits::new(i32::MAX.cast_unsigned(), 0),
     };
     RecoveryOptions {

@@ -1,4 +1,8 @@
-//! Requests: reads whose turn it is are answered at once, everything else takes its turn.
+//! Processes the requests of an established connection.
+//!
+//! A read is served directly from the replica, under its read lock, if the connection has nothing
+//! in flight (the `ReadGate` is open). Other reads and all writes go through the core, which
+//! preserves each client's FIFO order. Authentication is handled here.
 
 use std::sync::atomic::Ordering;
 
@@ -15,33 +19,32 @@ use crate::inbox::Message;
 use crate::metrics::{Counter, Recorder, Summary};
 use crate::traffic::record_read;
 
-/// What the reads that are answered within one shared section may [`cost`]: the writer waits for
-/// its end.
+/// Maximum [`cost`] of the reads served per hold of the replica's read lock, which blocks writes.
 const READ_LOCK_COST_MAX: usize = 128;
 
-/// Room for the replies to a batch of small reads.
+/// Capacity reserved for the replies to a batch of small reads.
 const BATCH_BYTES: usize = 4 << 10;
 
-/// So many identities, and so many bytes of them, one connection may have.
+/// Limits on the number and total size of a connection's identities.
 const IDENTITIES_MAX: usize = 64;
 const IDENTITY_BYTES_MAX: usize = 64 << 10;
 
 /// Length of a request's header.
 const HEADER_BYTES: usize = 8;
 
-/// A read that is answered beside the writer.
+/// A read that is served without the core.
 struct DirectRead<'b> {
     xid: i32,
     op: OpCode,
     body: &'b [u8],
 }
 
-/// What has come at once of a connection. The requests in it that take their turn share one copy.
+/// The input of one socket read. The requests in it that go to the core share one copy.
 struct Batch<'b> {
     bytes: &'b [u8],
-    /// Where the last frame that was taken ends.
+    /// End offset of the last frame taken.
     end: usize,
-    /// All from that place on.
+    /// A start offset, and a copy of all bytes from there on.
     copy: Option<(usize, Bytes)>,
 }
 
@@ -55,7 +58,7 @@ impl Batch<'_> {
     }
 }
 
-/// A large request that there is no room for.
+/// A request that exceeds the large-request budget.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("request of {bytes} bytes: so many large ones are under way (largeRequestMaxBytes)")]
 struct TooLarge {
@@ -63,7 +66,8 @@ struct TooLarge {
 }
 
 impl Connection {
-    /// Takes whole requests as long as there is room; returns the length of all of them.
+    /// Processes complete requests until backpressure or the poll budget stops it. Returns the
+    /// number of bytes consumed.
     pub(crate) fn process_requests(&mut self, bytes: &[u8], worker: &mut WorkerContext) -> usize {
         let now_ms = self.context.driver.clock.mono_ms();
         let mut frames = Frames::new(bytes, self.context.limits);
@@ -97,8 +101,8 @@ impl Connection {
         self.client.stats.lock().received += 1;
     }
 
-    /// Answers the reads at the front, within one shared section and one hold of the outbox, as
-    /// long as nothing of the connection is under way; whether there were any.
+    /// Serves the leading reads under one hold of the replica and outbox locks, if the connection
+    /// has nothing in flight. Returns true if it served any.
     fn serve_direct_reads(
         &mut self,
         frames: &mut Frames<'_>,
@@ -141,7 +145,7 @@ impl Connection {
                 recorder.packet_received();
                 recorder.request_answered(0);
                 recorder.sample(Summary::ReadLatency, 0);
-                // To count takes as long as there are nodes, however short the answer is.
+                // Counting takes time proportional to the subtree, however short the reply is.
                 let counts = op == OpCode::GetAllChildrenNumber;
                 spent += if counts { READ_LOCK_COST_MAX } else { cost(out.len() - before) };
                 let has_budget = spent < READ_LOCK_COST_MAX;
@@ -152,7 +156,7 @@ impl Connection {
         true
     }
 
-    /// Takes the next frame if it is a read that may be answered beside the writer.
+    /// Takes the next frame if it is a read that may be served directly.
     fn next_direct_read<'b>(&self, frames: &mut Frames<'b>) -> Option<DirectRead<'b>> {
         if !self.client.gate.is_open() {
             return None;
@@ -165,7 +169,7 @@ impl Connection {
         Some(DirectRead { xid: header.xid, op, body: &payload[HEADER_BYTES..] })
     }
 
-    /// A request that is no read, or a read that takes its turn.
+    /// Handles any request other than a direct read.
     fn handle_request(
         &mut self,
         payload: &[u8],
@@ -200,7 +204,8 @@ impl Connection {
         }
     }
 
-    /// Notes that a request is on its way to the brain; false if it is one large request too many.
+    /// Accounts for a request that goes to the core. Returns false, and closes the connection, if
+    /// it exceeds the large-request budget.
     fn try_reserve(&mut self, op: OpCode, bytes: usize, recorder: &Recorder) -> bool {
         let Some(large_bytes) = self.context.driver.large_requests.try_acquire(bytes) else {
             self.reject_large(bytes, recorder);
@@ -210,15 +215,16 @@ impl Connection {
             self.client.large_bytes.fetch_add(large_bytes, Ordering::Relaxed);
         }
         let before = if self.client.gate.is_open() { 0 } else { self.queued_reads };
-        // To count takes as long as there are nodes: nothing more is answered in the same breath.
+        // Counting takes time proportional to the subtree, so no further request is queued after
+        // it.
         let counts = op == OpCode::GetAllChildrenNumber;
         self.queued_reads = before + if counts { QUEUED_READS_MAX } else { is_read(op).into() };
         self.client.gate.enter();
         true
     }
 
-    /// Looks at the length of what is not here yet: the rest of a large request is not even read
-    /// if there is no room for it.
+    /// Checks the length prefix of a partial frame, so that a large request that does not fit is
+    /// rejected before its body is read.
     fn check_next_frame_size(&mut self, partial: &[u8], recorder: &Recorder) {
         let Some(len) = partial.first_chunk() else { return };
         let bytes = u32::from_be_bytes(*len) as usize;
@@ -236,7 +242,7 @@ impl Connection {
         self.client.outbox.lock().append(recorder, |out| write_reply(out, header, body));
     }
 
-    /// Adds to what the connection has proved to be. The requests behind it already count on it.
+    /// Handles an auth packet. The new identities apply to all later requests of the connection.
     fn authenticate(&mut self, xid: i32, body: &[u8], worker: &mut WorkerContext) {
         let packet: AuthPacket<'_> = match Reader::new(body, self.context.limits).read() {
             Ok(packet) => packet,
@@ -280,7 +286,7 @@ impl Connection {
         }
     }
 
-    /// The `ensemble` scheme gives no identity. It keeps a client from using the wrong ensemble.
+    /// The `ensemble` scheme adds no identity. It keeps a client from using the wrong ensemble.
     fn check_ensemble_name(&mut self, xid: i32, expected: &[u8], recorder: &Recorder) {
         let names = self.context.ensemble_names.as_deref().unwrap_or_default();
         if names.is_empty() || expected.is_empty() {
@@ -296,7 +302,8 @@ impl Connection {
         self.reply(recorder, ReplyHeader { xid, zxid: base::Zxid::ZERO, err: 0 }, |_| {});
     }
 
-    /// The answer of a server without a SASL login: no token, and the client goes on without.
+    /// Replies like a Java server without a SASL login: with no token, so the client continues
+    /// unauthenticated.
     fn decline_sasl(&mut self, xid: i32, body: &[u8], recorder: &Recorder) {
         let token = Reader::new(body, self.context.limits).buffer();
         if let Err(error) = token.and_then(|token| token.ok_or(DecodeError::Null)) {
@@ -307,14 +314,15 @@ impl Connection {
     }
 }
 
-/// Whether a connection has proved to be more than anybody is. All of it is copied with each proof, and goes to the leader with each write.
+/// True if a connection has too many identities. They are copied on each authentication, and
+/// forwarded to the leader with each write.
 fn exceeds_identity_limits(identities: &[Id<'_>]) -> bool {
     let texts = identities.iter().flat_map(|id| [&id.scheme, &id.id]).flatten();
     let bytes: usize = texts.map(|text| text.len()).sum();
     identities.len() > IDENTITIES_MAX || bytes > IDENTITY_BYTES_MAX
 }
 
-/// Prepares the lookups of a read and of the next behind it that may be answered with it.
+/// Prefetches the znodes of a read and of the reads that directly follow it.
 fn prefetch(tree: &Tree, first: &[u8], frames: &Frames<'_>, limits: Limits) {
     let mut ahead = frames.clone();
     let bodies = std::iter::from_fn(|| {

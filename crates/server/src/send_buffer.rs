@@ -1,4 +1,6 @@
-/// What was appended, and how much of it the socket has taken.
+//! The send buffer of client connections and peer links.
+
+/// Buffered output, and how much of it has been written to the socket.
 #[derive(Debug, Default)]
 pub(crate) struct SendBuffer {
     pub(crate) bytes: Vec<u8>,
@@ -14,15 +16,16 @@ impl SendBuffer {
         &self.bytes[self.sent..]
     }
 
-    /// Lets go of what was sent once it is the larger part: a client that takes replies steadily may
-    /// never have taken all. Each byte is moved once at most.
+    /// Discards the sent prefix once it is at least half of the buffer, because a client that reads
+    /// steadily may never drain it. The cost is amortized to one move per byte.
     pub(crate) fn compact(&mut self) {
         if self.sent >= self.len() {
             self.bytes.drain(..std::mem::take(&mut self.sent));
         }
     }
 
-    /// Gives back most of the room that is not used, but for so many bytes: limits go by the length.
+    /// Frees most unused capacity beyond `spare_bytes`, because the memory limits count only the
+    /// length.
     pub(crate) fn shrink(&mut self, spare_bytes: usize) {
         self.bytes.shrink_to(4 * self.bytes.len() + spare_bytes);
     }

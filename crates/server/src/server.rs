@@ -1,4 +1,5 @@
-//! A server's life: recover, open the port, serve, end.
+//! The server's lifecycle: bind the client port, recover the data, start the threads, serve, and
+//! shut down.
 
 use std::collections::hash_map::RandomState;
 use std::hash::{BuildHasher, Hasher};
@@ -37,54 +38,56 @@ use crate::startup_port::{StartupPort, Waiting};
 use crate::status_collector::{StatusCollector, log_status, quorum_conf};
 use crate::version::full_version;
 
-/// A standalone server's id, as its session ids show it.
+/// The server id in the session ids of a standalone server.
 const STANDALONE_ID: u8 = 1;
 
-/// Clients that wait between the acceptor and an I/O thread.
+/// Capacity of the queue from the acceptor to each I/O thread.
 const ACCEPTED_QUEUE_MAX: usize = 1024;
 
-/// The longest that time goes unnoticed.
+/// The longest interval between ticks.
 const TICK_MAX: Duration = Duration::from_millis(100);
 
-/// Who wakes up so much later than planned may have stood still.
+/// A timer that fires this late indicates that the process was paused.
 const PAUSE_THRESHOLD: Duration = Duration::from_millis(500);
 
-/// How often in a row that is believed: who is late again and again is busy, and time must not stop for that.
+/// Maximum consecutive pauses that delay a tick. A process that is always late is overloaded, and
+/// timeouts must still expire.
 const PAUSES_MAX: usize = 3;
 
-/// How long a server that ends looks after those who go on asking.
+/// How long shutdown waits for the inbox to drain while clients keep sending.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long a member that ends waits for its brain to leave the ensemble, which hands over sooner unless it is busy with its files.
+/// How long shutdown waits for the core to leave the ensemble. A hand-over takes less, unless the
+/// core is waiting for the disk.
 const LEAVE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Why a server does not start, or cannot go on.
+/// An error that keeps the server from starting or continuing.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ServerError {
-    /// The data directory, or what is in it.
+    /// The data directory or its contents are unusable.
     #[error(transparent)]
     Storage(#[from] storage::Error),
-    /// Nothing is there, and nothing may be made.
+    /// There is no database, and creating one is disabled.
     #[error("{0}")]
     Unformatted(String),
-    /// The client port.
+    /// A port cannot be bound.
     #[error("cannot listen on {address}: {source}{hint}")]
     Listen {
-        /// Where clients were to connect.
+        /// The address that could not be bound.
         address: String,
-        /// What the system says.
+        /// The operating system's error.
         source: std::io::Error,
-        /// What to do.
+        /// The suggested remedy.
         hint: String,
     },
-    /// The machine gives no thread or runtime.
+    /// A thread or runtime cannot be created.
     #[error("cannot start a thread: {0}")]
     Thread(#[from] std::io::Error),
 }
 
 impl ServerError {
-    /// The exit code that a Java server ends with in this case.
+    /// Returns the exit code that a Java server uses for this error.
     #[must_use]
     pub fn exit_code(&self) -> u8 {
         match self {
@@ -97,7 +100,7 @@ impl ServerError {
     }
 }
 
-/// A running server. It ends when [`Server::stop`] is called or its disk fails.
+/// A running server. It runs until [`Server::stop`] is called or its disk fails.
 pub struct Server {
     address: SocketAddr,
     driver: Arc<Driver>,
@@ -107,7 +110,7 @@ pub struct Server {
     threads: Vec<JoinHandle<()>>,
 }
 
-/// How serving ended.
+/// The reason that the server stopped serving.
 #[derive(Debug)]
 pub enum ExitReason {
     /// SIGTERM.
@@ -118,12 +121,13 @@ pub enum ExitReason {
     HungUp,
     /// The log cannot be written. Nothing that was acknowledged is lost.
     DiskFailed(storage::Error),
-    /// The ensemble has gone on in a way that this server's files or configuration do not allow. The error says what is to be done.
+    /// The ensemble has changed in a way that this server's files or configuration do not allow.
+    /// The error includes the remedy.
     ConfigMismatch(storage::Error),
 }
 
 impl ExitReason {
-    /// How the log's thread ended.
+    /// Classifies the error that stopped the disk thread.
     fn from_disk_error(error: storage::Error) -> ExitReason {
         match error {
             storage::Error::Directory { .. } => ExitReason::ConfigMismatch(error),
@@ -132,26 +136,27 @@ impl ExitReason {
     }
 }
 
-/// How far the server's life has come.
+/// The server's lifecycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stage {
     Serving,
-    /// No more clients are taken.
+    /// No more connections are accepted.
     Closing,
-    /// Everything that can be said has been said.
+    /// All replies have been flushed, and the I/O threads exit.
     Ended,
 }
 
 impl Server {
-    /// Recovers the data directory, opens the client port and serves.
+    /// Binds the ports, recovers the data directory, and starts serving.
     ///
     /// # Errors
-    /// [`ServerError`], with nothing touched that was not understood.
+    /// Returns a [`ServerError`] if any step fails. Files that recovery does not understand are
+    /// left unchanged.
     pub fn start(config: &ServerConfig) -> Result<Server, ServerError> {
         config.memory_limit_bytes.into_iter().for_each(crate::memory::configure);
         let clock = Clock::start();
         let metrics = Metrics::new();
-        // The port is opened first, so that a taken one is reported before any file is touched.
+        // Bind first, so that a port in use is reported before any file is touched.
         let runtime = single_threaded()?;
         let listener = runtime.block_on(bind_client_port(config))?;
         let address = listener.local_addr()?;
@@ -165,7 +170,7 @@ impl Server {
         let watches = WatchCell::new(Watches::new(seed));
         let since_snapshot = (recovered.replayed_txns, recovered.replayed_bytes);
         let last = recovered.tree.last_zxid();
-        // Damaged files, if any, are kept until a leader's state takes their place, and behind it.
+        // Damaged files are kept, even after a leader's snapshot has replaced them.
         let is_lost = recovered.origin == Origin::Unformatted;
         let member = MemberDisk {
             old_files: if is_lost { OldFiles::Kept } else { OldFiles::Removed },
@@ -182,7 +187,7 @@ impl Server {
         let disk = disk_thread(config, &driver, &directory, (last, since_snapshot), member);
         let disk = thread::Builder::new().name("log".into()).spawn(move || {
             if let Err(error) = disk.run() {
-                // Nobody listening means that the server is ending anyway.
+                // The receiver is gone only if the server is already stopping.
                 let _ = fail.try_send(error);
             }
         })?;
@@ -195,14 +200,14 @@ impl Server {
         Ok(Server { address, driver, stages, failed, disk, threads })
     }
 
-    /// Where clients connect.
+    /// Returns the address of the client port.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Serves until SIGTERM, SIGINT or SIGHUP comes, and then stops cleanly, or until the log cannot
-    /// be written.
+    /// Serves until SIGTERM, SIGINT or SIGHUP and then stops cleanly, or until the disk thread
+    /// fails.
     pub fn serve(mut self, signals: &mut Signals) -> ExitReason {
         let failure = async {
             // The channel closes without an error only when the server is stopped.
@@ -218,11 +223,13 @@ impl Server {
         })
     }
 
-    /// Takes no more clients, makes durable and answers what is under way, then ends.
+    /// Stops accepting connections, persists and answers the requests in flight, and joins the
+    /// threads.
     pub fn stop(self) {
         let voters = self.driver.lock().server_core.voters();
         if let Some(links) = self.driver.links.as_ref().filter(|_| voters > Some(1)) {
-            // A leader hands over. Then the others elect at once, and clients look for another server.
+            // A leader hands over first, so that the others elect at once and clients reconnect
+            // elsewhere.
             self.driver.submit([Message::Peer(PeerInput::Zab(Input::Shutdown))]);
             links.wait_until_left(LEAVE_TIMEOUT);
             close_connections(&self.driver);
@@ -230,7 +237,8 @@ impl Server {
         self.stages.send_replace(Stage::Closing);
         self.driver.log.close();
         join(self.disk);
-        // What became durable last may still wait for somebody to answer it; clients may go on asking.
+        // Let the last durable transactions be answered. Clients may keep sending, hence the
+        // deadline.
         let deadline = Instant::now() + DRAIN_TIMEOUT;
         loop {
             let _state = self.driver.lock();
@@ -244,12 +252,12 @@ impl Server {
     }
 }
 
-/// Waits until a member can open its ports, recovers the data, and opens them.
+/// Waits until a member's ports can be bound, recovers the data, and binds them.
 async fn load(
     config: &ServerConfig,
     metrics: &Metrics,
 ) -> Result<(Arc<DataDirectory>, Recovered, Option<Ports>), ServerError> {
-    // The ports are closed again during the recovery, or elections would wait for this member.
+    // The ports stay closed during recovery; otherwise elections would wait for this member.
     drop(bind_peer_ports(config).await?);
     let (owned, metrics) = (config.clone(), metrics.clone());
     let recovering = tokio::task::spawn_blocking(move || {
@@ -265,7 +273,7 @@ async fn load(
     Ok((directory, recovered, bind_peer_ports(config).await?))
 }
 
-/// Clients get what was written for them, and nothing more.
+/// Closes all client connections once their buffered output is sent.
 fn close_connections(driver: &Driver) {
     let clients: Vec<_> = driver.lock().clients.values().cloned().collect();
     for client in clients {
@@ -275,7 +283,7 @@ fn close_connections(driver: &Driver) {
 }
 
 fn join(thread: JoinHandle<()>) {
-    // A thread that panicked has said so itself.
+    // A thread that panicked has already printed its message.
     let _ = thread.join();
 }
 
@@ -306,7 +314,7 @@ fn receiver_options(config: &ServerConfig, directory: &Arc<DataDirectory>) -> Re
     }
 }
 
-/// How a hash seed is drawn from the machine's randomness.
+/// Returns a hash seed from the operating system's randomness.
 pub(crate) fn random_seed() -> u64 {
     RandomState::new().build_hasher().finish()
 }
@@ -353,7 +361,7 @@ fn settings(config: &ServerConfig) -> Settings {
     let limits = limits(config);
     Settings {
         server_id: config.ensemble.as_ref().map_or(STANDALONE_ID, |ensemble| {
-            // As in Java the lowest byte is all that session ids show.
+            // As in Java, session ids contain only the lowest byte of the server id.
             ensemble.my_id.to_le_bytes()[0]
         }),
         tick_ms: config.sessions.tick_time_ms.into(),
@@ -379,7 +387,8 @@ fn settings(config: &ServerConfig) -> Settings {
     }
 }
 
-/// The log's thread. No snapshot is written at the start (C-008): recovery has left one.
+/// Builds the disk thread's state. No snapshot is written at startup (C-008): recovery ensures that
+/// one exists.
 fn disk_thread(
     config: &ServerConfig,
     driver: &Arc<Driver>,
@@ -466,8 +475,8 @@ fn connection_context(
     }
 }
 
-/// Removes old snapshots and logs now and then, if the configuration says so. A stop does not wait
-/// for this thread: it may be reading a large snapshot, and a purge is safe to interrupt.
+/// Periodically removes old snapshots and logs, if configured. Shutdown does not wait for this
+/// thread: it may be reading a large snapshot, and a purge is safe to interrupt.
 fn spawn_purge(
     config: &ServerConfig,
     directory: &Arc<DataDirectory>,
@@ -503,14 +512,15 @@ fn purge(directory: &DataDirectory, retain: usize) {
     }
 }
 
-/// As configured, else one for every two cores: the other core is the clients', the log's, the kernel's.
+/// The configured count, or one thread per two cores, from 1 to 8. The other cores are left to
+/// clients, the disk thread and the kernel.
 fn io_thread_count(configured: Option<u32>) -> usize {
     let by_cores =
         || thread::available_parallelism().map_or(1, |cores| (cores.get() / 2).clamp(1, 8));
     configured.and_then(|count| usize::try_from(count).ok()).unwrap_or_else(by_cores)
 }
 
-/// What the first I/O thread has besides its clients.
+/// The runtime and listeners that the first I/O thread takes over from startup.
 struct Listeners {
     runtime: tokio::runtime::Runtime,
     listener: tokio::net::TcpListener,
@@ -536,7 +546,7 @@ fn io_threads(
     let limiter = ConnectionLimiter::new(config.limits.max_client_cnxns, config.limits.max_cnxns);
     let Listeners { runtime, listener, waiting, members } = listeners;
     let mut first = Some((listener, waiting, members, workers));
-    // If one cannot be had, no client has come yet.
+    // Create all runtimes first, so that a failure occurs before any client is served.
     let others = (1..receivers.len()).map(|_| single_threaded());
     let runtimes = std::iter::once(Ok(runtime)).chain(others).collect::<Result<Vec<_>, _>>()?;
     for (number, (receiver, runtime)) in receivers.into_iter().zip(runtimes).enumerate() {
@@ -565,20 +575,20 @@ fn io_threads(
                     stage.clone(),
                 ));
             }
-            // Dropping the set ends the connections that are still there.
+            // Dropping the `LocalSet` closes the remaining connections.
             let _ended = runtime.block_on(local.run_until(async {
                 let ended = stage.wait_for(|stage| *stage == Stage::Ended);
                 tokio::join!(serving, ended).1.is_ok()
             }));
-            // A name that is being looked up may take long.
+            // Do not wait for name lookups, which may be slow.
             runtime.shutdown_background();
         })?);
     }
     Ok(threads)
 }
 
-/// Sleeps, and again after a sleep that was much too long: then the process was stopped, or its whole machine, and what
-/// clients said meanwhile is to be read before it is decided who was silent (C-031).
+/// Sleeps, and sleeps again after waking much too late. The process or its machine was then paused,
+/// and the pings received meanwhile must be read before sessions are expired (C-031).
 async fn sleep_detecting_pause(mut wait: Duration) {
     for _ in 0..PAUSES_MAX {
         let wakes = Instant::now() + wait;
@@ -595,7 +605,7 @@ async fn sleep_detecting_pause(mut wait: Duration) {
     }
 }
 
-/// Tells the brain when time has come for something.
+/// Submits a tick when the core's timeout is due, and runs the periodic memory checks.
 async fn tick(driver: Arc<Driver>, mut stage: watch::Receiver<Stage>) {
     let mut compactor = Compactor::new();
     loop {

@@ -1,7 +1,7 @@
-//! Signals, from the first moment of the process to its last.
+//! Signal handling for the whole life of the process.
 //!
-//! Process 1 ignores every signal that has no handler, so the handlers are installed before the
-//! configuration is read, and the start runs on another thread.
+//! PID 1 ignores every signal that has no handler, so the handlers are installed before the
+//! configuration is read, and startup runs on another thread.
 
 use std::io;
 use std::thread;
@@ -12,10 +12,11 @@ use tokio::sync::oneshot;
 
 use crate::server::{ExitReason, single_threaded};
 
-/// The stack of the start thread: as large as the main thread's usually is.
+/// Stack size of the startup thread: the usual size for a main thread.
 const STACK_BYTES: usize = 8 << 20;
 
-/// The handlers of SIGTERM, SIGINT and SIGHUP, which end the server, and of SIGQUIT, which does not.
+/// The handlers of SIGTERM, SIGINT and SIGHUP, which end the server, and of SIGQUIT, which does
+/// not.
 pub struct Signals {
     runtime: Runtime,
     terminate: ExitSignal,
@@ -28,7 +29,7 @@ impl Signals {
     /// Installs the handlers.
     ///
     /// # Errors
-    /// If the system has no resources for them.
+    /// Returns an error if the runtime or a handler cannot be created.
     pub fn install() -> io::Result<Signals> {
         let runtime = single_threaded()?;
         let context = runtime.enter();
@@ -41,11 +42,11 @@ impl Signals {
         Ok(Signals { runtime, terminate, interrupt, hang_up, quit })
     }
 
-    /// Runs `start` on another thread. If a signal ends the server first, the thread is abandoned,
-    /// and the caller must exit. That is safe, because a start survives a crash at any point.
+    /// Runs `start` on another thread. If a signal ends the server first, the thread is abandoned
+    /// and the caller must exit. That is safe, because startup tolerates a crash at any point.
     ///
     /// # Errors
-    /// If no thread can be spawned.
+    /// Returns an error if the thread cannot be spawned or panics.
     pub fn during_start<T: Send + 'static>(
         &mut self,
         start: impl FnOnce() -> T + Send + 'static,
@@ -97,14 +98,14 @@ impl ExitSignal {
     }
 }
 
-/// Whether this process does something at a signal: `nohup`, say, has it ignore some.
+/// Returns true unless the process ignores the signal, as it does SIGHUP under `nohup`.
 #[must_use]
 pub fn is_not_ignored(signal: i32) -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     !is_ignored(&status, signal)
 }
 
-/// Whether the process ignores the signal, by the system's account of it.
+/// True if the signal is in the `SigIgn` mask of `/proc/self/status`.
 fn is_ignored(status: &str, number: i32) -> bool {
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let ignored = ignored.and_then(|set| u64::from_str_radix(set.trim(), 16).ok()).unwrap_or(0);

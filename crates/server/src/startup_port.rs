@@ -1,8 +1,9 @@
-//! The client port while the server starts: while it waits for its own name, or loads its data.
+//! Serves the client port during startup, while the server waits for its name to resolve or loads
+//! its data.
 //!
-//! `ruok` is answered, so that a liveness probe passes (C-045). A member says to other words that
-//! it is not serving, and closes sessions at once, because its clients have other servers to try.
-//! A standalone server keeps all other connections waiting until it serves.
+//! `ruok` is answered, so that a liveness probe passes (C-045). A member answers other words with
+//! "not serving" and closes session connections at once, because its clients have other servers to
+//! try. A standalone server keeps all other connections waiting until it serves.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -16,19 +17,19 @@ use tokio::time::{sleep, timeout};
 use crate::acceptor::{ACCEPT_RETRY, has_fd_headroom};
 use crate::four_letter::{self, Whitelist, Word};
 
-/// Limit for the connections that are being looked at, and again for those that wait.
+/// Limit on unclassified connections, and separately on waiting ones.
 const CONNECTIONS_MAX: usize = 4096;
 
 /// How long a connection may take to send its first four bytes.
 const FIRST_BYTES_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How often a connection is looked at again that has sent only a part of them.
+/// Polling interval for a connection that has sent fewer than four bytes.
 const PARTIAL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// A connection that was accepted during the start. Nothing has been read from it.
+/// A connection that was accepted during startup. Nothing has been read from it.
 pub(crate) type Waiting = (TcpStream, SocketAddr);
 
-/// How connections are treated during the start.
+/// The settings for handling connections during startup.
 #[derive(Clone, Copy)]
 pub(crate) struct StartupPort {
     pub(crate) whitelist: Whitelist,
@@ -36,7 +37,7 @@ pub(crate) struct StartupPort {
 }
 
 impl StartupPort {
-    /// Answers probes until `start` has ended. Returns its result and the waiting connections.
+    /// Answers probes until `start` completes. Returns its result and the waiting connections.
     pub(crate) async fn serve_during<T>(
         self,
         listener: &TcpListener,
@@ -93,7 +94,7 @@ impl StartupPort {
     }
 }
 
-/// The first four bytes, which stay in the socket. `None` if the connection ends before them.
+/// Peeks at the first four bytes. Returns `None` if the connection closes first.
 async fn peek_code(socket: &TcpStream) -> Option<[u8; 4]> {
     let mut code = [0; 4];
     loop {

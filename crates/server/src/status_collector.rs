@@ -1,4 +1,5 @@
-//! Gathers what the four-letter words show.
+//! Collects the server state that the four-letter words show, and dispatches each word to its
+//! formatter.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -19,26 +20,27 @@ use crate::metrics::{
 };
 use crate::version::full_version;
 
-/// The longest answer, in bytes: nobody may make the server build more by four letters.
+/// Size limit of a response, so that a four-byte request cannot exhaust the server's memory.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 
-/// What the server waits for on a socket, as Java numbers it.
+/// Java NIO's interest flags.
 const READ: u32 = 1;
 const WRITE: u32 = 4;
 
-/// What the words show that does not change while the server runs, and where the rest is found.
+/// Answers four-letter words. Holds their static data; the rest is read from the driver.
 pub(crate) struct StatusCollector {
     pub(crate) whitelist: Whitelist,
     pub(crate) conf: four_letter::ConfView,
     pub(crate) environment: four_letter::Environment,
     pub(crate) directory: Arc<DataDirectory>,
-    /// Connections that idle this long lose their place in `dump`, in milliseconds.
+    /// The timeout of a connection without a session, and the width of the connection buckets in
+    /// `dump`.
     pub(crate) idle_bucket_ms: i64,
     pub(crate) trace_mask: AtomicI64,
 }
 
 impl StatusCollector {
-    /// The answer to a word; `after` is what the client sent behind it.
+    /// Returns the response to a word. `after` holds the bytes that followed the word.
     pub(crate) fn answer(
         &self,
         driver: &Driver,
@@ -155,7 +157,7 @@ impl StatusCollector {
     }
 
     fn gauges(&self, driver: &Driver) -> GaugeValues {
-        // Counting them takes a while: nobody is to wait for that.
+        // Counting descriptors is slow, so do it before taking the locks.
         let files = FileDescriptors::of_process();
         let state = driver.lock();
         let replica = driver.replica.read();
@@ -219,8 +221,8 @@ impl StatusCollector {
         four_letter::dump(out, &sessions, locals.as_ref(), ephemerals, &connections)
     }
 
-    /// The sessions by the moments at which they expire unless they are heard of; those whose
-    /// connections have heard of them since the brain looked stand where it will put them.
+    /// Groups sessions by expiry time. A session with activity that the core has not seen yet is
+    /// listed in the bucket that it will move to.
     fn sessions_by_expiry(
         &self,
         state: &DriverState,
@@ -264,7 +266,7 @@ impl StatusCollector {
     }
 }
 
-/// How the server serves; none while it looks for a leader.
+/// The server's mode; `None` while it is looking for a leader.
 fn mode(driver: &Driver) -> Option<four_letter::Mode> {
     match driver.lock().server_core.mode() {
         ServerMode::Standalone => Some(four_letter::Mode::Standalone),
@@ -276,7 +278,7 @@ fn mode(driver: &Driver) -> Option<four_letter::Mode> {
     }
 }
 
-/// The moment at which a bucket ends, of those that are so wide, in milliseconds.
+/// The end of the bucket of width `width_ms` that contains `at_ms`.
 fn bucket(at_ms: i64, width_ms: i64) -> i64 {
     (at_ms / width_ms + 1) * width_ms
 }
@@ -287,7 +289,7 @@ fn expiry_sets<T>(sets: BTreeMap<i64, Vec<T>>, to_wall: i64) -> four_letter::Exp
     four_letter::ExpirySets { sets: sets.into_iter().map(set).collect(), member_count }
 }
 
-/// The connections in the order in which they came.
+/// The connections in the order in which they were accepted.
 fn sorted_connections(state: &DriverState) -> Vec<&Arc<ConnectionHandle>> {
     let mut clients: Vec<_> = state.clients.values().collect();
     clients.sort_unstable_by_key(|client| client.id);
@@ -307,7 +309,7 @@ fn quota_gauge(
     })
 }
 
-/// What `conf` says of an ensemble.
+/// The ensemble settings for `conf`.
 pub(crate) fn quorum_conf(ensemble: &Ensemble) -> Option<four_letter::QuorumConf> {
     let me = ensemble.servers.get(&ensemble.my_id)?;
     Some(four_letter::QuorumConf {
@@ -336,7 +338,7 @@ fn quorum_gauges(driver: &Driver, state: &DriverState, now_ms: i64) -> Option<Qu
     Some(QuorumGauges { size: state.server_core.voters()? as u64, leader })
 }
 
-/// Logs what a JVM's thread dump would be read for: the answer to SIGQUIT.
+/// Logs the server's status on SIGQUIT, in place of a JVM's thread dump.
 pub(crate) fn log_status(driver: &Driver) {
     let state = driver.lock();
     let mode = match state.server_core.mode() {

@@ -1,21 +1,22 @@
+//! The connection throttle, the counterpart of ZooKeeper's `BlueThrottle`.
+
 use crate::config::ConnectionThrottle as Settings;
 
-/// What a client wants that connects: sessions cost the server differently.
+/// The kind of handshake, which determines its cost in tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ConnectKind {
-    /// A session.
+    /// A new global session.
     New,
-    /// A session that only this server will know.
+    /// A new local session.
     NewLocal,
-    /// The session that it has.
+    /// A reconnect to an existing session.
     Renew,
 }
 
-/// Holds new sessions back: a bucket of tokens, of which each takes some, and a probability with
-/// which clients are sent away while it is empty (BLUE: it rises while the bucket is found empty
-/// and falls while it is found full).
+/// Limits the rate of handshakes with a token bucket and random drops (the BLUE algorithm). The
+/// drop probability rises while the bucket is empty and falls while it is nearly full.
 ///
-/// Time and chance are handed in.
+/// The caller supplies the time and the random numbers.
 #[derive(Debug)]
 pub(crate) struct ConnectionThrottle {
     settings: Settings,
@@ -28,9 +29,9 @@ pub(crate) struct ConnectionThrottle {
 }
 
 impl ConnectionThrottle {
-    /// A full bucket.
+    /// Creates a throttle with a full bucket.
     pub(crate) fn new(settings: Settings, now_ms: i64) -> ConnectionThrottle {
-        // With weights, the operator counts in new sessions.
+        // With weights, the configured counts are in units of new global sessions.
         let unit = settings.weights.map_or(1, |weights| u64::from(weights.global_session));
         let tokens_max = u64::from(settings.tokens) * unit;
         ConnectionThrottle {
@@ -44,7 +45,7 @@ impl ConnectionThrottle {
         }
     }
 
-    /// Whether the client may go on. `chance` is any number from 0 up to 1.
+    /// Returns true if the client is admitted. `random` is uniform in `0..1`.
     pub(crate) fn try_admit(&mut self, kind: ConnectKind, now_ms: i64, random: f64) -> bool {
         if self.tokens_max == 0 {
             return true;
@@ -58,12 +59,12 @@ impl ConnectionThrottle {
         left.is_some()
     }
 
-    /// Tokens that the bucket lacks.
+    /// The number of tokens missing from a full bucket.
     pub(crate) fn deficit(&self) -> u64 {
         self.tokens_max - self.tokens
     }
 
-    /// With which probability the next client is sent away whatever the bucket holds.
+    /// The probability that the next client is rejected regardless of the tokens.
     pub(crate) fn drop_probability(&self) -> f64 {
         self.drop_probability
     }
@@ -133,10 +134,10 @@ mod tests {
         let mut throttle = ConnectionThrottle::new(settings(3), 0);
         assert_eq!(admitted(&mut throttle, 0, 5), 3);
         assert_eq!(throttle.deficit(), 3);
-        // Not before the interval is over.
+        // No refill before the interval has passed.
         assert_eq!(admitted(&mut throttle, 10, 5), 0);
         assert_eq!(admitted(&mut throttle, 20, 5), 2);
-        // Never more than it holds.
+        // The bucket never exceeds its capacity.
         assert_eq!(admitted(&mut throttle, 1_000_000, 5), 3);
     }
 
@@ -165,7 +166,7 @@ mod tests {
             assert!(!throttle.try_admit(ConnectKind::New, now_ms, 0.9));
             assert!((throttle.drop_probability() - probability).abs() < 1e-9, "at {now_ms}");
         }
-        // A full bucket calms it down, one step each interval.
+        // With a full bucket the probability falls by one step per interval.
         assert!(!throttle.try_admit(ConnectKind::New, 2_000, 0.5));
         assert!(throttle.try_admit(ConnectKind::New, 2_010, 0.5));
         assert!((throttle.drop_probability() - 0.2).abs() < 1e-9);

@@ -1,4 +1,4 @@
-//! Counts what goes to clients, by looking at the frames themselves.
+//! Records traffic metrics for replies, events, reads and writes.
 
 use bstr::ByteSlice;
 use tree::Change;
@@ -6,10 +6,10 @@ use wire::{ReplyHeader, path};
 
 use crate::metrics::{Counter, Recorder, SummarySet};
 
-/// The size of a stat on the wire, which a read is counted with.
+/// The wire size of a stat, which is added to the size of each read.
 const STAT_BYTES: usize = 68;
 
-/// Counts the replies and events in a run of whole frames; returns their number.
+/// Records the replies and events in a sequence of complete frames. Returns their number.
 pub(crate) fn record_sent(recorder: &Recorder, mut frames: &[u8]) -> u64 {
     let mut packets = 0;
     while let Some((head, rest)) = frames.split_first_chunk::<4>() {
@@ -28,13 +28,13 @@ fn record_packet(recorder: &Recorder, payload: &[u8]) {
     recorder.response_encoded(bytes);
     match payload.first_chunk().map(|xid| i32::from_be_bytes(*xid)) {
         Some(ReplyHeader::NOTIFICATION_XID) => recorder.add(Counter::WatchBytes, bytes),
-        // As in Java.
+        // As in Java, ping and auth replies do not count as response bytes.
         Some(ReplyHeader::PING_XID | ReplyHeader::AUTH_XID) | None => {}
         Some(_) => recorder.add(Counter::ResponseBytes, bytes),
     }
 }
 
-/// Counts a read that has taken so many bytes from the node that its request's `body` begins with.
+/// Records a read that returned `bytes` from the znode whose path starts the request's `body`.
 pub(crate) fn record_read(recorder: &Recorder, body: &[u8], bytes: usize) {
     if let Some(path) = path::leading(body) {
         record_namespace(
@@ -46,7 +46,7 @@ pub(crate) fn record_read(recorder: &Recorder, body: &[u8], bytes: usize) {
     }
 }
 
-/// Counts a change of a node.
+/// Records a change to a znode.
 pub(crate) fn record_write(recorder: &Recorder, change: &Change<'_>) {
     let path = change.path.as_bytes();
     let bytes = path.len() + change.data_bytes;
@@ -59,7 +59,7 @@ fn record_namespace(recorder: &Recorder, set: SummarySet, path: &[u8], bytes: us
     }
 }
 
-/// The first component of a path, which is looked at no further: every read counts.
+/// The first component of a path. The rest is not validated, because this runs for every read.
 fn namespace(path: &[u8]) -> Option<&str> {
     let names = path.strip_prefix(b"/")?;
     let end = names.find_byte(b'/').unwrap_or(names.len());

@@ -4,26 +4,26 @@ use std::sync::OnceLock;
 
 use crate::calendar::Utc;
 
-/// The release of Apache ZooKeeper whose behaviour is reproduced.
+/// The release of Apache ZooKeeper whose behavior is reproduced.
 pub const ZOOKEEPER_VERSION: &str = "3.9.5";
 
 static VERSION: OnceLock<String> = OnceLock::new();
 
-/// Names the commit that the binary was built from, and its time in seconds since 1970.
+/// Sets the commit that the binary was built from, and its time in seconds since the Unix epoch.
 ///
-/// The binary calls this first thing in `main`. The values come from its build script, so that
-/// no library is rebuilt when they change.
+/// The binary calls this first in `main`. The values come from its build script, so that no library
+/// is rebuilt when they change.
 ///
 /// # Panics
-/// If the version has already been set or read.
+/// Panics if the version has already been set or read.
 pub fn set_build(commit: &str, seconds: i64) {
     let is_first = VERSION.set(format_version(commit, seconds)).is_ok();
     assert!(is_first, "the build must be named before the version is read");
 }
 
-/// `3.9.5-rookeeper.<version>-<commit>, built on yyyy-MM-dd HH:mm UTC`.
+/// Returns `3.9.5-rookeeper.<version>-<commit>, built on yyyy-MM-dd HH:mm UTC`.
 ///
-/// Clients take the digits before the first `-` for ZooKeeper's version (C-001).
+/// Clients parse the digits before the first `-` as the ZooKeeper version (C-001).
 #[must_use]
 pub fn full_version() -> &'static str {
     VERSION.get_or_init(|| format_version("unknown", 0))
@@ -51,7 +51,7 @@ mod tests {
         assert_eq!(built, "2026-02-11 20:18 UTC");
     }
 
-    /// What kazoo's `server_version` and Telegraf's and Datadog's checks take from the text.
+    /// kazoo's `server_version` and the Telegraf and Datadog checks parse the version this way.
     #[test]
     fn leading_digits_are_the_zookeeper_version() {
         let digits = |c: char| c.is_ascii_digit() || c == '.';

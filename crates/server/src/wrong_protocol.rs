@@ -1,7 +1,9 @@
-/// Somebody who has come to the wrong door.
+//! Detects connections that use the wrong protocol, for clearer error messages.
+
+/// A protocol that this port does not serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum WrongProtocol {
-    /// Another member with `sslQuorum`, or a client that wants a secure port.
+    /// A member with `sslQuorum`, or a client that expects a secure port.
     #[error("it speaks TLS, which this server does not yet: that has to be off there")]
     Tls,
     #[error("it speaks HTTP")]
@@ -9,11 +11,12 @@ pub(crate) enum WrongProtocol {
 }
 
 impl WrongProtocol {
-    /// Who somebody is by the first bytes; none if that cannot be told.
+    /// Detects the protocol from a connection's first bytes. Returns `None` if it is not
+    /// recognized.
     pub(crate) fn detect(first: &[u8]) -> Option<WrongProtocol> {
         const METHODS: [&[u8]; 5] = [b"GET ", b"POST ", b"HEAD ", b"PUT ", b"OPTIONS "];
         match first {
-            // A handshake, or the complaint that ours is none.
+            // A TLS handshake record, or an alert in response to non-TLS bytes.
             [0x16 | 0x15, 3, ..] => Some(WrongProtocol::Tls),
             _ if METHODS.iter().any(|method| first.starts_with(method)) => {
                 Some(WrongProtocol::Http)

@@ -1,5 +1,6 @@
-//! What Apache ZooKeeper's servers said to each other, recorded by `compat/examples/record_quorum.rs`: we understand all of it, write it
-//! as they do, and say the same in their places.
+//! Replays traffic between Apache ZooKeeper servers, recorded by
+//! `compat/examples/record_quorum.rs`. Rookeeper must decode all of it, encode it identically, and
+//! send the same packets in each role.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +37,8 @@ fn fault_19_4787_java_messages_round_trip() {
                 bytes.extend(u32::try_from(payload.len()).expect("it is short").to_be_bytes());
                 bytes.extend(payload);
             }
-            // The members that it names, our leaders do not repeat; nobody reads them.
+            // Rookeeper's NEWLEADER omits the member list, which is not read. Snapshots are not
+            // re-encoded.
             MessageBody::FromLeader(PeerMessage::Zab(Packet::NewLeader(_)))
             | MessageBody::Snapshot(_) => continue,
             MessageBody::FromLearner(sent) | MessageBody::FromLeader(sent) => {
@@ -51,7 +53,7 @@ fn fault_19_4787_java_messages_round_trip() {
     assert!(written > 140, "{written} messages");
 }
 
-/// A packet without the announcement that Java's servers ignore (C-046).
+/// Strips the extension announcement, which Java servers ignore, from a packet (C-046).
 fn without_extensions(bytes: &[u8]) -> Vec<u8> {
     let mut packets = wire::Packets::new(bytes, wire::Limits::default());
     let mut packet = packets.next_packet().expect("it is well-formed").expect("it is complete");
@@ -63,7 +65,7 @@ fn without_extensions(bytes: &[u8]) -> Vec<u8> {
     standard
 }
 
-/// A server among three, whose disk is done at once.
+/// One of three servers, whose disk operations complete immediately.
 struct Member(Peer<Entry>);
 
 impl Member {
@@ -80,14 +82,14 @@ impl Member {
             election: ElectionTimeouts::default(),
             epoch_txns_max: u32::MAX,
         };
-        // It remembers the last few.
+        // The history holds the last few transactions.
         let base = Zxid(last.0 - i64::from(last.counter().min(3)));
         let kept = (base.0 + 1..=last.0).map(|zxid| (Zxid(zxid), Entry::new()));
         let history = History::recovered(base, kept, Zxid::ZERO, RETENTION);
         Member(Peer::new(me, ensemble, timing, epochs, history, 0))
     }
 
-    /// What it says to others then.
+    /// Handles an input and returns the packets sent in response.
     fn handle(&mut self, input: Input<Entry>) -> Vec<(ServerId, Packet<Entry>)> {
         self.0.handle(1, input);
         self.drain_packets()
@@ -115,7 +117,7 @@ impl Member {
         sent
     }
 
-    /// It hears that this server leads.
+    /// Delivers the notifications of an ensemble in which `leader` already leads.
     fn announce_leader(&mut self, leader: ServerId) -> Vec<(ServerId, Packet<Entry>)> {
         let vote = Vote { epoch: i64::MAX >> 33, zxid: Zxid(i64::MAX), leader };
         let others = (1..=3).map(ServerId).filter(|id| *id != leader);
@@ -129,7 +131,7 @@ impl Member {
     }
 }
 
-/// What belongs to the agreement, but for pings: they come with time.
+/// The message's Zab packet, unless it is a ping, which depends on timing.
 fn zab_packet(body: &MessageBody) -> Option<&Packet<Entry>> {
     match body {
         MessageBody::FromLearner(PeerMessage::Zab(packet))
@@ -140,7 +142,7 @@ fn zab_packet(body: &MessageBody) -> Option<&Packet<Entry>> {
     }
 }
 
-/// For each connection of a learner: what it said, and what its leader said.
+/// The Zab messages of each learner connection, in both directions.
 fn links() -> BTreeMap<u64, Vec<Message>> {
     let mut links: BTreeMap<u64, Vec<Message>> = BTreeMap::new();
     for message in recorded().into_iter().filter(|message| zab_packet(&message.body).is_some()) {
@@ -159,7 +161,7 @@ fn learner_sends_the_same_packets_as_java() {
             by_it.filter_map(|message| zab_packet(&message.body).cloned())
         };
         let mut java: Vec<_> = packets(me).collect();
-        // They acknowledge UPTODATE, too, which no leader waits for.
+        // Java learners also acknowledge UPTODATE, which no leader waits for.
         java.dedup();
         let (mut epochs, mut last) = (Epochs::default(), Zxid::ZERO);
         for packet in &java {
@@ -183,14 +185,15 @@ fn learner_sends_the_same_packets_as_java() {
             ours.extend(member.handle(Input::Received(leader, packet)));
         }
         let ours: Vec<_> = ours.into_iter().map(|(_, packet)| packet).collect();
-        // Who is killed has not acknowledged all.
+        // A learner that was killed has not acknowledged everything.
         assert!(java.len() > 2 && ours.len() >= java.len(), "#{connection}: {ours:?}");
         assert_eq!(ours[..java.len()], java, "#{connection}");
     }
     assert!(kinds.iter().all(|count| *count > 0), "DIFF, TRUNC, SNAP: {kinds:?}");
 }
 
-/// The connections of one epoch, all that was said on them in its order, and what our leader would have said on each.
+/// Replays the learners' packets of one epoch in order, and compares the leader's packets on each
+/// connection.
 #[test]
 fn leader_sends_the_same_packets_as_java() {
     let all = recorded();
@@ -237,11 +240,11 @@ fn leader_sends_the_same_packets_as_java() {
     }
     let mut compared = 0;
     for (connection, java) in java {
-        // Whoever has nothing gets the whole state of them, and the log of us, as long as that is all there.
+        // Java sends SNAP to an empty learner. Rookeeper sends DIFF while its log is complete.
         if java.iter().any(|packet| matches!(packet, Packet::Snap(_))) {
             continue;
         }
-        // When somebody has acknowledged depends on the disks.
+        // The timing of commits depends on the disks, so they are compared separately.
         let parts = |sent: &[Packet<Entry>]| {
             sent.iter().cloned().partition::<Vec<_>, _>(|it| matches!(it, Packet::Commit(_)))
         };

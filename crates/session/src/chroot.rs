@@ -1,24 +1,26 @@
+//! Translation between client paths and server paths.
+
 use alloc::borrow::Cow;
 use alloc::format;
 use alloc::string::String;
 
 use wire::path::{self, PathError};
 
-/// The part of the tree that a client takes for the whole: what stands behind the servers in a connect string.
+/// The subtree that a client treats as its root: the path suffix of a connect string.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Chroot(String);
 
 impl Chroot {
-    /// The part below this path; `/` is everything.
+    /// Returns the chroot at `path`. `/` is the whole tree.
     ///
     /// # Errors
-    /// When it is no path.
+    /// Returns an error if `path` is invalid.
     pub fn new(path: &str) -> Result<Chroot, PathError> {
         path::validate(path)?;
         Ok(Chroot(path.trim_end_matches('/').into()))
     }
 
-    /// What a server calls the client's `path`.
+    /// Converts a client path to a server path.
     #[must_use]
     pub fn to_server<'p>(&self, path: &'p str) -> Cow<'p, str> {
         match (self.0.as_str(), path) {
@@ -28,14 +30,14 @@ impl Chroot {
         }
     }
 
-    /// Whether a server's `path` is a part of it.
+    /// Returns true if the server path `path` is inside the chroot.
     #[must_use]
     pub fn contains(&self, path: &str) -> bool {
         path.strip_prefix(self.0.as_str())
             .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
-    /// What the client calls a server's `path`. One outside stays as it is.
+    /// Converts a server path to a client path. A path outside the chroot is unchanged.
     #[must_use]
     pub fn to_client<'p>(&self, path: &'p str) -> &'p str {
         match path.strip_prefix(self.0.as_str()) {

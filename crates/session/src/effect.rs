@@ -1,3 +1,5 @@
+//! The outputs of a session: states, watch events and effects.
+
 use alloc::string::String;
 
 use base::{SessionId, Zxid};
@@ -5,60 +7,61 @@ use wire::EventType;
 
 use crate::request::{Outcome, RequestId};
 
-/// How a session stands.
+/// The state of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// There is no session yet.
+    /// No session has been established yet.
     New,
-    /// A server serves it.
+    /// Connected to a server.
     Connected(SessionId),
-    /// A server serves it that has lost the others: it only shows what it has.
+    /// Connected to a server in read-only mode.
     ReadOnly(SessionId),
-    /// No server does at the moment; it lives on until its timeout.
+    /// Disconnected. The session stays valid until its timeout.
     Suspended,
-    /// It was not heard for its whole timeout: no server need keep it any more. What it stood for must
-    /// be given up, even if a server should still know it and take it back.
+    /// Out of contact for a whole session timeout, so the session may have expired. The application
+    /// must give up its locks, even though a reconnect can still succeed.
     Lost,
-    /// A server has said that it is over.
+    /// A server reported that the session expired.
     Expired,
-    /// A server does not believe that the client is who it says it is.
+    /// A server rejected the credentials.
     Refused,
-    /// It was ended on purpose.
+    /// The client closed the session.
     Closed,
 }
 
 impl State {
-    /// Whether nothing can be asked any more.
+    /// Returns true if the session has ended and accepts no more requests.
     #[must_use]
     pub fn is_terminal(self) -> bool {
         matches!(self, State::Expired | State::Refused | State::Closed)
     }
 }
 
-/// A watch fired.
+/// A watch notification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WatchEvent {
-    /// What happened.
+    /// The type of change.
     pub kind: EventType,
-    /// To which node.
+    /// The path of the changed znode.
     pub path: String,
-    /// In which transaction; -1 if that was while no server served the session.
+    /// The zxid of the change, or -1 if it happened while the session was disconnected.
     pub zxid: Zxid,
 }
 
-/// What the owner of the connection is to do, or to know.
+/// An action for the shell to perform, or an event for it to deliver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Open a connection to the server at this place of the list.
+    /// Open a connection to the server with this index.
     Connect(usize),
-    /// Ask the server at this place whether it has a leader, beside the connection that there is; if so, tell [`Input::Writable`](crate::Input).
+    /// Ask the server with this index, on a separate connection, whether it accepts writes. If so,
+    /// report [`Input::Writable`](crate::Input).
     Probe(usize),
-    /// End the connection, or the attempt. Nothing more may be told of it.
+    /// Close the connection or abort the attempt. Report no further input from it.
     Disconnect,
-    /// A request has its outcome.
+    /// A request completed.
     Done(RequestId, Outcome),
-    /// Something happened to a node that is watched.
+    /// A watch fired.
     Fired(WatchEvent),
-    /// The session stands otherwise now.
+    /// The session's state changed.
     Changed(State),
 }

@@ -1,13 +1,13 @@
-//! The client half of a session: requests and their outcomes, pings, reconnects, watches.
+//! The client side of a ZooKeeper session, without I/O: requests, pings, reconnects and watches.
 //!
-//! [`Session`] owns no socket and reads no clock. Whoever does tells it what has happened
-//! ([`Session::handle`]), sends what [`Session::take_output`] gives, and does what
-//! [`Session::poll_effect`] asks for; a simulator does so as a client library does.
+//! [`Session`] owns no socket and reads no clock. Its shell, a client library or the simulator,
+//! reports inputs ([`Session::handle`]), sends the bytes from [`Session::take_output`], and
+//! performs the effects from [`Session::poll_effect`].
 //!
 //! # What may be concluded from an outcome
-//! - [`Outcome::Answered`]: the server has carried the request out, or refused it with an error code.
-//! - [`Outcome::ConnectionLost`]: it was sent, and nobody knows whether it was carried out.
-//! - [`Outcome::Unreachable`], [`Outcome::SessionOver`]: it was never sent.
+//! - [`Outcome::Answered`]: the server applied the request, or rejected it with an error code.
+//! - [`Outcome::ConnectionLost`]: the request was sent, and may or may not have been applied.
+//! - [`Outcome::Unreachable`], [`Outcome::SessionOver`]: the request was never sent.
 #![no_std]
 #![deny(clippy::wildcard_enum_match_arm)]
 

@@ -1,3 +1,5 @@
+//! Requests and their outcomes.
+
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -7,41 +9,41 @@ use wire::{OpCode, WatchedKind};
 
 use crate::watches::Watch;
 
-/// Names a request to whoever made it. The session only hands it back.
+/// A caller-chosen request id. The session returns it with the outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub u64);
 
-/// A request, ready to be sent.
+/// An encoded request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// What is asked for.
+    /// The operation.
     pub op: OpCode,
-    /// What follows the header, as it goes over the wire.
+    /// The wire encoding that follows the header.
     pub body: Vec<u8>,
-    /// What it does to the watches at the server if it succeeds.
+    /// The effect on server-side watches if the request succeeds.
     pub watching: Watching,
 }
 
-/// What a request does to the watches at the server.
+/// The effect of a request on server-side watches.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Watching {
-    /// Nothing.
+    /// No effect.
     #[default]
     Unchanged,
-    /// It leaves one.
+    /// Sets a watch.
     Adds(Watch),
-    /// It removes those of a node.
+    /// Removes the watches of this kind from a path.
     Removes(String, WatchedKind),
 }
 
-/// A server's answer.
+/// A server's reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reply {
-    /// The state that it speaks of.
+    /// The zxid of the state that the reply reflects.
     pub zxid: Zxid,
-    /// 0, or an error code: the request has then changed nothing.
+    /// 0 on success. Otherwise an error code, and the request changed nothing.
     pub err: i32,
-    /// What follows the header.
+    /// The bytes after the header.
     pub body: Vec<u8>,
 }
 
@@ -67,17 +69,18 @@ impl fmt::Display for OversizedReply {
     }
 }
 
-/// What has become of a request.
+/// The outcome of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The server has answered.
+    /// The server replied.
     Answered(Reply),
-    /// It was sent, but no answer came: it was carried out, or will be, or never.
+    /// The request was sent, but no reply arrived. It may have been applied, or may still be.
     ConnectionLost,
-    /// The server has answered, with more than may come at once; what was asked for is done or refused, and nobody knows which.
+    /// The reply exceeded the size limit, so it is unknown whether the request succeeded.
     TooLong,
-    /// No server served the session for as long as requests wait ([`Settings::patience_ms`](crate::Settings)); it was not sent.
+    /// No server was available within [`Settings::connect_timeout_ms`](crate::Settings). The
+    /// request was not sent.
     Unreachable,
-    /// The session was over before it was sent.
+    /// The session ended before the request was sent.
     SessionOver,
 }

@@ -1,20 +1,22 @@
+//! Server selection and reconnect backoff.
+
 use alloc::vec::Vec;
 
 use base::Prng;
 
-/// The longest pause before an attempt to connect, in milliseconds.
+/// Maximum backoff before a connection attempt.
 const BACKOFF_MS_MAX: u64 = 1000;
-/// The pause after all servers were tried once, at most, in milliseconds; it doubles each time.
+/// Base of the backoff bound, which doubles with each failed round.
 const BACKOFF_BASE_MS: u64 = 50;
 
-/// The order in which servers are tried: drawn once, so that clients spread over them, then round
-/// and round. Only after a whole round without a session is there a pause before each attempt.
+/// Round-robin over the servers, shuffled once so that clients spread out. Backoff starts only
+/// after a whole round has failed.
 #[derive(Clone, Debug)]
 pub(crate) struct Servers {
     order: Vec<usize>,
-    /// Attempts so far.
+    /// Position of the next attempt in the rotation.
     turn: usize,
-    /// Attempts since a server last served.
+    /// Attempts since the last reply from a server.
     failures: usize,
 }
 
@@ -32,7 +34,7 @@ impl Servers {
         self.order.len()
     }
 
-    /// The next to try.
+    /// Returns the next server to try.
     pub(crate) fn next(&mut self) -> usize {
         let server = self.order[self.turn % self.order.len()];
         self.turn += 1;
@@ -40,19 +42,19 @@ impl Servers {
         server
     }
 
-    /// Has this one be the next.
+    /// Makes `server` the next one to try.
     pub(crate) fn prefer(&mut self, server: usize) {
         if let Some(index) = self.order.iter().position(|it| *it == server) {
             self.turn = index;
         }
     }
 
-    /// The one that was tried last serves.
+    /// Resets the backoff after a reply.
     pub(crate) fn succeeded(&mut self) {
         self.failures = 0;
     }
 
-    /// How long to wait before the next attempt, in milliseconds.
+    /// Returns a random delay before the next attempt.
     pub(crate) fn backoff_ms(&self, prng: &mut Prng) -> u64 {
         match self.failures / self.order.len() {
             0 => 0,

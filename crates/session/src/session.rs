@@ -1,11 +1,12 @@
-//! The session itself: one connection at a time, and what outlives it.
+//! The client's session state machine (sans-IO): one connection at a time, and the state that
+//! survives reconnects.
 //!
 //! # Invariants
-//! - Requests are sent in the order in which they were asked for, and answered in that order; an
-//!   answer out of order ends the connection.
-//! - Every ticket gets one outcome.
-//! - After a reconnect the session proves again who it is, and the watches are set again, before anything else is asked: what was
-//!   missed is told to those who may know it, and before any answer that shows it.
+//! - Requests are sent in submission order and answered in that order. An out-of-order reply closes
+//!   the connection.
+//! - Every accepted request gets exactly one outcome, unless it is withdrawn.
+//! - After a reconnect, credentials and then watches are sent before any other request. Missed
+//!   events therefore pass the ACL check, and arrive before any reply that reflects them.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -22,77 +23,78 @@ use crate::request::{Outcome, OversizedReply, Reply, Request, RequestId, Watchin
 use crate::servers::Servers;
 use crate::watches::{Watch, WatchKind, Watches};
 
-/// No server in order grants less, in milliseconds.
+/// A smaller negotiated session timeout is a protocol error.
 const TIMEOUT_MS_MIN: i32 = 10;
 
-/// A server has at least so long to be reached, and to give a session, however soon requests give up, in milliseconds.
+/// Minimum time for one server to accept the connection and to complete the handshake, however
+/// short the connect timeout is.
 const OPENING_MS_MIN: i64 = 1000;
 const HANDSHAKE_MS_MIN: i64 = 5000;
 
-/// The first pause between two looks for a server that has a leader, in milliseconds; it doubles each time.
+/// Initial delay between probes for a writable server. It doubles each time.
 const PROBE_MS_MIN: i64 = 100;
 const PROBE_MS_MAX: i64 = 60_000;
 
-/// What a session is told at its birth.
+/// The configuration of a session.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
     /// Number of servers; at least one.
     pub servers: usize,
-    /// The session timeout to ask for, in milliseconds.
+    /// The session timeout to request, in milliseconds.
     pub timeout_ms: i32,
-    /// How many requests may be without an outcome at once.
+    /// Maximum number of pending requests.
     pub requests_max: usize,
-    /// How long a request may wait for a server, in milliseconds.
+    /// How long a request may wait for a connection, in milliseconds.
     pub connect_timeout_ms: i64,
-    /// Whether servers will do that have lost the others, and only show what they have.
+    /// Whether servers in read-only mode are accepted.
     pub may_be_read_only: bool,
-    /// How long frames and fields may be that servers send.
+    /// Size limits for frames and fields from servers.
     pub limits: Limits,
 }
 
-/// What has happened.
+/// An event that the shell reports to the session.
 #[derive(Clone, Debug)]
 pub enum Input<'a> {
-    /// The connection that [`Effect::Connect`] asked for is open.
+    /// The connection requested by [`Effect::Connect`] is open.
     Connected,
-    /// Bytes have come on it.
+    /// Bytes arrived on the connection.
     Received(&'a [u8]),
-    /// It has ended, or never came about.
+    /// The connection closed, or the attempt failed.
     Disconnected,
-    /// The session is not wanted any more.
+    /// The application is closing the session.
     Closed,
-    /// The server that [`Effect::Probe`] named has a leader.
+    /// The server probed by [`Effect::Probe`] accepts writes.
     Writable(usize),
-    /// The time of [`Session::poll_timeout`] has come.
+    /// The deadline from [`Session::poll_timeout`] has passed.
     TimePassed,
 }
 
-/// So many requests are without an outcome that no more are taken.
+/// The limit on pending requests is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("too many requests wait for their answers")]
 pub struct Full;
 
-/// How far the connection has come. Times are on the monotonic clock, in milliseconds.
+/// The state of the connection. Times are monotonic milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Link {
-    /// There is none; the next attempt is due then.
+    /// Disconnected until the next attempt at `retry_ms`.
     Down { retry_ms: i64 },
-    /// It is being opened, and given up then.
+    /// Connecting, with a deadline.
     Opening { until_ms: i64 },
-    /// The session was asked for, and the answer is awaited until then.
+    /// The connect request was sent, and its response has a deadline.
     Handshaking { until_ms: i64 },
-    /// Requests are sent.
+    /// Established.
     Up,
-    /// There will be no other.
+    /// The session has ended and will not reconnect.
     Finished,
 }
 
-/// A request that was sent.
+/// A request in flight.
 #[derive(Debug)]
 struct Sent {
     xid: i32,
     op: OpCode,
-    /// None of our own.
+    /// `None` for the session's own requests.
     request_id: Option<RequestId>,
     watching: Watching,
     sent_ms: i64,
@@ -100,7 +102,7 @@ struct Sent {
     read_body: Option<Vec<u8>>,
 }
 
-/// A session of a client, over any number of connections.
+/// A client session, across any number of connections.
 #[derive(Debug)]
 pub struct Session {
     settings: Settings,
@@ -110,40 +112,39 @@ pub struct Session {
     state: State,
     id: SessionId,
     password: [u8; PASSWORD_LEN],
-    /// As negotiated, in milliseconds.
+    /// The negotiated session timeout.
     timeout_ms: i64,
-    /// The newest state that was seen.
+    /// The highest zxid seen.
     zxid: Zxid,
     last_xid: i32,
-    /// What is to be sent, and until when it may wait.
+    /// Unsent requests with their deadlines.
     waiting: VecDeque<(RequestId, Request, i64)>,
     sent: VecDeque<Sent>,
     watches: Watches,
-    /// What proves who it is, as each server is told it.
+    /// Encoded auth packets, sent again on each connection.
     credentials: Vec<Vec<u8>>,
-    /// What has come of a frame that is not whole yet.
+    /// Received bytes of an incomplete frame.
     input: Vec<u8>,
     output: Vec<u8>,
     effects: VecDeque<Effect>,
-    /// When the newest message was sent that was answered: a server heard of us then, or later.
+    /// Send time of the newest answered message. The server renewed the session then or later.
     confirmed_ms: i64,
-    /// When the last answer came.
     last_reply_ms: i64,
     last_sent_ms: i64,
-    /// When messages were sent that have no number of their own and no answer yet, by what stands for it.
+    /// Send times of unanswered pings, auth packets and SetWatches requests, by reserved xid.
     unnumbered_ms: BTreeMap<i32, VecDeque<i64>>,
     protocol_errors: usize,
     oversized_reply: Option<OversizedReply>,
-    /// Whether the session's end was asked for.
+    /// True once the application has asked to close the session.
     is_closing: bool,
-    /// Whether more than one server knows of the session.
+    /// True once a read-write server has granted the session, so that it can move between servers.
     is_global: bool,
-    /// When to look next for a server that has a leader, and the pause after that.
+    /// The time of the next probe for a writable server, and the delay after it.
     probe: (i64, i64),
 }
 
 impl Session {
-    /// A session that is asked for at once. `seed` decides which servers it tries first.
+    /// Creates a session and starts connecting. `seed` determines the order of the servers.
     #[must_use]
     pub fn new(settings: Settings, seed: u64, now_ms: i64) -> Session {
         let mut prng = Prng::new(seed);
@@ -179,25 +180,25 @@ impl Session {
         session
     }
 
-    /// How the session stands.
+    /// Returns the current state.
     #[must_use]
     pub fn state(&self) -> State {
         self.state
     }
 
-    /// The newest state that was seen.
+    /// Returns the highest zxid seen in a reply.
     #[must_use]
     pub fn zxid(&self) -> Zxid {
         self.zxid
     }
 
-    /// The longest that is taken of a server.
+    /// Returns the size limits for replies.
     #[must_use]
     pub fn limits(&self) -> Limits {
         self.settings.limits
     }
 
-    /// How many connections were given up because the server said what cannot be.
+    /// Returns the number of connections that were closed because of an invalid frame.
     #[must_use]
     pub fn protocol_errors(&self) -> usize {
         self.protocol_errors
@@ -208,10 +209,10 @@ impl Session {
         self.oversized_reply.take()
     }
 
-    /// Takes a request; its outcome comes as [`Effect::Done`].
+    /// Queues a request. Its outcome arrives as [`Effect::Done`].
     ///
     /// # Errors
-    /// [`Full`]; the request is not taken then.
+    /// Returns [`Full`], without queuing the request, if too many are pending.
     pub fn submit(
         &mut self,
         now_ms: i64,
@@ -233,13 +234,13 @@ impl Session {
         Ok(())
     }
 
-    /// Takes a request back that was not sent yet; it gets no outcome. Whether it could be.
+    /// Withdraws an unsent request, which then gets no outcome. Returns false if it is too late.
     pub fn withdraw(&mut self, request_id: RequestId) -> bool {
         let index = self.waiting.iter().position(|(waits, ..)| *waits == request_id);
         index.is_some_and(|index| self.waiting.remove(index).is_some())
     }
 
-    /// Proves to be somebody, to this server and to all later ones. What is asked for from now on may rely on it.
+    /// Adds credentials for this and all later connections. They apply to all later requests.
     pub fn authenticate(&mut self, now_ms: i64, scheme: &str, credentials: &[u8]) {
         let mut auth_body = Vec::new();
         let packet = AuthPacket { kind: 0, scheme: Some(scheme.into()), auth: Some(credentials) };
@@ -250,7 +251,7 @@ impl Session {
         self.credentials.push(auth_body);
     }
 
-    /// Takes in what has happened.
+    /// Processes an input.
     pub fn handle(&mut self, now_ms: i64, input: Input<'_>) {
         match input {
             Input::Connected => self.send_connect_request(now_ms),
@@ -267,25 +268,26 @@ impl Session {
         }
     }
 
-    /// What is to be sent; empty if there is nothing.
+    /// Takes the bytes to send, which may be none.
     #[must_use]
     pub fn take_output(&mut self) -> Vec<u8> {
         core::mem::take(&mut self.output)
     }
 
-    /// The same, in exchange for an empty buffer that was used before.
+    /// Takes the bytes to send in exchange for an empty buffer, whose allocation is reused.
     pub fn swap_output(&mut self, empty: &mut Vec<u8>) {
         debug_assert!(empty.is_empty(), "what was not sent yet would be lost");
         core::mem::swap(&mut self.output, empty);
     }
 
-    /// What is to be done next.
+    /// Takes the next effect.
     #[must_use]
     pub fn poll_effect(&mut self) -> Option<Effect> {
         self.effects.pop_front()
     }
 
-    /// When [`Input::TimePassed`] has something to do next, in milliseconds of the monotonic clock.
+    /// Returns when [`Input::TimePassed`] is next due, in monotonic milliseconds, or `None` if the
+    /// session has ended.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<i64> {
         let link_ms = match self.link {
@@ -307,9 +309,9 @@ impl Session {
         matches!(self.state, State::ReadOnly(_))
     }
 
-    /// A server that answers nothing for so long is not there any more. As Java's client has it: a
-    /// third of the timeout is left to find another. One that is behind with its answers is left only when it may not
-    /// have heard of us for the whole timeout.
+    /// Returns when to abandon the server. As in the Java client, that is after two thirds of the
+    /// timeout without a reply, which leaves a third to find another. A server that replies slowly
+    /// is kept until the session may have expired.
     fn read_deadline_ms(&self) -> i64 {
         (self.last_reply_ms + self.timeout_ms * 2 / 3).min(self.session_deadline_ms())
     }
@@ -318,8 +320,8 @@ impl Session {
         self.last_sent_ms + self.timeout_ms / 3
     }
 
-    /// No server need keep the session for longer: what it heard of us last may be what it answered
-    /// last.
+    /// Returns the earliest time at which the session can expire: the newest answered message may
+    /// be the last that the server received.
     fn session_deadline_ms(&self) -> i64 {
         self.confirmed_ms + self.timeout_ms
     }
@@ -354,7 +356,8 @@ impl Session {
         }
     }
 
-    /// Tells at once if servers need not keep the session any more: whoever has slept for long is not to go on for a moment.
+    /// Reports `Lost` as soon as the session may have expired, so that a process resuming from a
+    /// long pause stops at once.
     fn check_session_lost(&mut self, now_ms: i64) {
         let is_overlooked = is_planted(Mutant::LossOverlooked);
         if self.state == State::Suspended && now_ms >= self.session_deadline_ms() && !is_overlooked
@@ -370,7 +373,7 @@ impl Session {
         }
     }
 
-    // --- the connection
+    // --- Connection
 
     fn connect(&mut self, now_ms: i64) {
         let limit_ms = self.connect_timeout_per_server_ms().max(OPENING_MS_MIN);
@@ -379,12 +382,13 @@ impl Session {
         self.effects.push_back(Effect::Connect(self.servers.next()));
     }
 
-    /// How long one server may take for anything, so that all have their turn before the session is over.
+    /// Returns one server's share of the session timeout, so that all can be tried before expiry.
     fn session_timeout_per_server_ms(&self) -> i64 {
         (self.timeout_ms / i64::try_from(self.servers.count()).unwrap_or(1)).max(1)
     }
 
-    /// The same, so that others have their turn before those give up who wait for one.
+    /// Returns one server's share of the connect timeout, so that all can be tried before waiting
+    /// requests fail.
     fn connect_timeout_per_server_ms(&self) -> i64 {
         self.settings.connect_timeout_ms / i64::try_from(self.servers.count()).unwrap_or(1)
     }
@@ -398,7 +402,7 @@ impl Session {
             until_ms: now_ms + self.session_timeout_per_server_ms().min(limit_ms),
         };
         if !self.is_global {
-            // The one server that knew it has lost the others, or has not answered.
+            // Only a read-only or unresponsive server knew the session, so request a new one.
             (self.id, self.password) = (SessionId::NONE, [0; PASSWORD_LEN]);
         }
         let request = ConnectRequest {
@@ -415,7 +419,7 @@ impl Session {
         self.last_sent_ms = now_ms;
     }
 
-    /// The connection is of no use any more.
+    /// Closes the connection and schedules a reconnect.
     fn disconnect(&mut self, now_ms: i64) {
         self.effects.push_back(Effect::Disconnect);
         self.handle_connection_loss(now_ms);
@@ -437,7 +441,7 @@ impl Session {
             return;
         }
         if self.is_closing {
-            // The server ends it, now or when it has been silent for long enough.
+            // The server closes the session, either on this request or by expiry.
             return self.finish(State::Closed);
         }
         if matches!(self.state, State::Connected(_) | State::ReadOnly(_)) {
@@ -448,7 +452,7 @@ impl Session {
         self.link = Link::Down { retry_ms: now_ms + backoff_ms };
     }
 
-    /// Nothing can be asked any more.
+    /// Ends the session and fails all pending requests.
     fn finish(&mut self, state: State) {
         self.link = Link::Finished;
         self.effects.push_back(Effect::Disconnect);
@@ -477,17 +481,17 @@ impl Session {
                 });
             }
             Link::Finished => {}
-            // The server will find out by itself.
+            // The session will expire on the server.
             Link::Down { .. } | Link::Opening { .. } | Link::Handshaking { .. } => {
                 self.finish(State::Closed);
             }
         }
     }
 
-    // --- requests
+    // --- Requests
 
     fn next_xid(&mut self) -> i32 {
-        // As Java's client: numbers above 0 alone.
+        // As in the Java client, xids are positive.
         self.last_xid = self.last_xid.checked_add(1).unwrap_or(1);
         self.last_xid
     }
@@ -516,7 +520,7 @@ impl Session {
         }
     }
 
-    // --- what comes
+    // --- Replies
 
     fn receive(&mut self, now_ms: i64, bytes: &[u8]) {
         if !self.is_receiving() {
@@ -534,7 +538,7 @@ impl Session {
                     None
                 }
             };
-            // Whoever sends what cannot be is no server to rely on.
+            // Disconnect from a server that violates the protocol.
             if taken.is_none() {
                 self.protocol_errors += 1;
                 return self.disconnect(now_ms);
@@ -548,7 +552,8 @@ impl Session {
         self.input = input;
     }
 
-    /// What is too long is the answer to what was asked first: asked again it would be no shorter.
+    /// Fails the oldest request in flight, which the oversized frame answers. A retry would not
+    /// help.
     fn record_oversized_reply(&mut self, length: i32) {
         if self.link != Link::Up || length < 0 {
             return;
@@ -570,7 +575,7 @@ impl Session {
         matches!(self.link, Link::Up | Link::Handshaking { .. })
     }
 
-    /// None if the frame cannot be from a server in order.
+    /// Returns `None` on a protocol violation.
     fn handle_frame(&mut self, now_ms: i64, payload: &[u8]) -> Option<()> {
         match self.link {
             Link::Handshaking { .. } => self.handle_connect_response(now_ms, payload),
@@ -623,9 +628,9 @@ impl Session {
             let sent_ms = self.unnumbered_ms.get_mut(&header.xid)?.pop_front()?;
             self.confirm(now_ms, sent_ms);
             match header.xid {
-                // No other server will believe it either.
+                // Other servers would reject the credentials too.
                 ReplyHeader::AUTH_XID if header.err != 0 => self.finish(State::Refused),
-                // Watches that are not set are watches lost.
+                // The watches were not restored, so try another connection.
                 ReplyHeader::SET_WATCHES_XID if header.err != 0 => return None,
                 _ => {}
             }
@@ -646,7 +651,7 @@ impl Session {
         Some(())
     }
 
-    /// The server answers now what was sent then.
+    /// Records a reply to the message that was sent at `sent_ms`.
     fn confirm(&mut self, now_ms: i64, sent_ms: i64) {
         self.last_reply_ms = now_ms;
         self.confirmed_ms = self.confirmed_ms.max(sent_ms);
@@ -665,7 +670,8 @@ impl Session {
         }
     }
 
-    /// A watch that was to be removed is gone with the connection, and is not set again.
+    /// Treats a failed watch removal as done: the watch ends with the connection and is not
+    /// restored.
     fn forget_removed(&mut self, watching: &Watching) {
         if let Watching::Removes(path, kind) = watching {
             self.watches.remove(path, *kind);
@@ -677,7 +683,8 @@ impl Session {
         let kind = EventType::from_code(event.event_type)?;
         let is_new = self.watches.fired(kind, &event.path) || zxid.0 >= 0;
         if !is_new {
-            // Watches set again are answered one by one: a deletion is told for each of a node's.
+            // A duplicate: after SetWatches, a deletion is reported once for each watch on the
+            // znode.
             return Some(());
         }
         let path = event.path.into_owned();

@@ -1,3 +1,5 @@
+//! Tests of the session state machine against a scripted server.
+
 use std::vec;
 use std::vec::Vec;
 
@@ -12,7 +14,7 @@ use wire::{
 
 const ID: SessionId = SessionId(0x1_0000);
 
-/// A session with a server that says what the test says.
+/// A session whose server is played by the test.
 struct Fixture {
     now_ms: i64,
     session: Session,
@@ -34,7 +36,7 @@ impl Fixture {
         Fixture { now_ms: 0, session: Session::new(Fixture::settings(servers), 1, 0) }
     }
 
-    /// One that a server serves.
+    /// Returns a fixture with an established session.
     fn connected() -> Fixture {
         let mut fixture = Fixture::new(1);
         fixture.connect();
@@ -50,7 +52,7 @@ impl Fixture {
         self.session.handle(self.now_ms, input);
     }
 
-    /// Lets time pass up to the next thing to do.
+    /// Advances the clock to the session's next deadline.
     fn wait(&mut self) {
         self.now_ms = self.session.poll_timeout().unwrap();
         self.handle(Input::TimePassed);
@@ -91,7 +93,7 @@ impl Fixture {
         std::iter::from_fn(|| frames.next_frame().unwrap().map(<[u8]>::to_vec)).collect()
     }
 
-    /// Xid and operation of what was sent.
+    /// Returns the xid and operation of each sent request.
     fn sent(&mut self) -> Vec<(i32, OpCode)> {
         let header = |payload: &Vec<u8>| {
             let header: RequestHeader = Reader::new(payload, Limits::default()).read().unwrap();
@@ -151,7 +153,7 @@ fn connection_loss_fails_only_sent_requests() {
         ]
     );
     fixture.wait();
-    // The same session, which has seen the ninth transaction.
+    // The client resumes the same session, with last seen zxid 9.
     assert_eq!(fixture.connect(), (ID, Zxid(9)));
     assert_eq!(fixture.sent(), [(3, OpCode::SetData)]);
 }
@@ -189,7 +191,7 @@ fn watches_are_restored_before_requests() {
     let frames = fixture.frames();
     let mut input = Reader::new(&frames[0], Limits::default());
     assert_eq!(input.read(), Ok(RequestHeader { xid: -8, op: OpCode::SetWatches.code() }));
-    // Up to the last answer, and /a alone.
+    // SetWatches carries the zxid of the last reply, and only /a.
     let mut expected = Vec::new();
     Zxid(4).write(&mut expected);
     vec![wire::Text::Borrowed("/a")].write(&mut expected);
@@ -234,7 +236,7 @@ fn idle_session_pings_and_silent_server_times_out() {
     assert_eq!(lost, 3000);
 }
 
-/// Servers count from what they hear: events show only that they speak.
+/// Events do not prove that the server receives from the client, which is what renews the session.
 #[test]
 fn watch_events_do_not_extend_read_deadline() {
     let mut fixture = Fixture::connected();
@@ -249,7 +251,7 @@ fn watch_events_do_not_extend_read_deadline() {
     assert!(fixture.now_ms == 2000 && fixture.effects().contains(&Effect::Disconnect));
 }
 
-/// What it answers was asked long ago: it has much to do, and is there.
+/// The server is alive but overloaded: it answers requests that were sent long ago.
 #[test]
 fn slow_server_is_kept_until_session_deadline() {
     let mut fixture = Fixture::connected();
@@ -314,7 +316,7 @@ fn requests_over_the_limit_are_rejected() {
     fixture.submit(4, OpCode::Sync, Watching::Unchanged).unwrap();
 }
 
-/// Whatever comes, in pieces of any size: no panic, and every request has one outcome.
+/// Random bytes in small chunks cause no panic, and the request gets exactly one outcome.
 #[test]
 fn garbage_only_closes_the_connection() {
     let mut prng = base::Prng::new(3);
@@ -351,7 +353,7 @@ fn unsent_request_times_out_as_unreachable() {
     assert_eq!(done, [Effect::Done(RequestId(1), Outcome::Unreachable)]);
 }
 
-/// The session that a server without a leader gives is its own, and another one is asked for elsewhere.
+/// A read-only server's session is local to it, so the client requests a new one elsewhere.
 #[test]
 fn read_only_session_moves_to_writable_server() {
     let mut fixture = Fixture::new(2);
@@ -391,7 +393,7 @@ fn auth_replies_keep_connection_alive() {
     }
 }
 
-/// The servers have granted less than was asked for, or those who wait give up earlier.
+/// Connection attempts use the negotiated timeout, which may be shorter than the requested one.
 #[test]
 fn session_timeout_is_divided_among_servers() {
     let mut fixture = Fixture::new(3);
@@ -418,7 +420,7 @@ fn connect_timeout_is_divided_among_servers() {
     let mut fixture = Fixture { now_ms: 0, session: Session::new(settings, 1, 0) };
     fixture.wait();
     assert_eq!(fixture.now_ms, 3000);
-    // One that is there may take its time.
+    // A server that accepts the connection gets longer for the handshake.
     fixture.wait();
     fixture.handle(Input::Connected);
     assert_eq!(fixture.session.poll_timeout(), Some(fixture.now_ms + 5000));

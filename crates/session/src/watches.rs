@@ -1,3 +1,5 @@
+//! The client's record of its server-side watches, used to restore them after a reconnect.
+
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -5,23 +7,24 @@ use alloc::vec::Vec;
 use base::{Mutant, Zxid, is_planted};
 use wire::{EventType, OpCode, SetWatchesRequest, Text, WatchedKind};
 
-/// How a node is watched.
+/// The kind of a watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum WatchKind {
-    /// Once, for changes of what is there. (`getData`, and `exists` of a node that exists.)
+    /// One-shot, for a data change or deletion. Set by `getData`, and by `exists` on an existing
+    /// znode.
     Data,
-    /// Once, for its creation. (`exists` of a node that does not.)
+    /// One-shot, for creation. Set by `exists` on a missing znode.
     Exist,
-    /// Once, for children coming and going.
+    /// One-shot, for a change to the list of children.
     Children,
-    /// Always, for both.
+    /// Persistent, for changes to the znode and to its list of children.
     Persistent,
-    /// Always, and for everything below it.
+    /// Persistent, for the znode and all its descendants.
     Recursive,
 }
 
 impl WatchKind {
-    /// Whether a server tells such a watch of this.
+    /// Returns true if `event` triggers a watch of this kind.
     #[must_use]
     pub fn is_triggered_by(self, event: EventType) -> bool {
         match (self, event) {
@@ -32,27 +35,27 @@ impl WatchKind {
         }
     }
 
-    /// Whether it is told once.
+    /// Returns true if the watch is removed when it fires.
     #[must_use]
     pub fn is_one_shot(self) -> bool {
         matches!(self, WatchKind::Data | WatchKind::Exist | WatchKind::Children)
     }
 }
 
-/// A watch at the server.
+/// A server-side watch.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Watch {
-    /// How.
+    /// The kind of watch.
     pub kind: WatchKind,
-    /// What.
+    /// The watched path.
     pub path: String,
 }
 
-/// How long a request for watches may be, in bytes: as Java's client cuts them.
+/// Size at which SetWatches requests are split, as in the Java client.
 const SET_BYTES_MAX: usize = 128 << 10;
 
-/// The watches that a server must know of. Servers forget them with the connection; they are set
-/// again at the next, with the last zxid seen, so that it tells what was missed.
+/// The session's watches. A server drops them with the connection, so the client restores them with
+/// its last seen zxid, and the next server reports what was missed.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Watches(BTreeSet<Watch>);
 
@@ -61,7 +64,7 @@ impl Watches {
         self.0.insert(watch);
     }
 
-    /// An event of the server's uses up those that watch once; whether anybody watches at all.
+    /// Removes the one-shot watches that an event triggers. Returns true if any watch matched.
     pub(crate) fn fired(&mut self, event: EventType, path: &str) -> bool {
         use WatchKind::{Children, Data, Exist};
         let before = self.0.len();
@@ -78,7 +81,7 @@ impl Watches {
             || ends.into_iter().any(|end| watches(WatchKind::Recursive, &path[..end]))
     }
 
-    /// Those at `path` that are meant are gone.
+    /// Removes the watches of the given kind at `path`.
     pub(crate) fn remove(&mut self, path: &str, watched_kind: WatchedKind) {
         use WatchKind::{Children, Data, Exist, Persistent, Recursive};
         let kinds: &[WatchKind] = match watched_kind {
@@ -94,7 +97,7 @@ impl Watches {
         self.0.retain(|watch| watch.path != path || !kinds.contains(&watch.kind));
     }
 
-    /// The requests that set them all again, each with its body.
+    /// Returns the opcode and body of each request that is needed to restore all watches.
     pub(crate) fn restore_requests(&self, seen: Zxid) -> Vec<(OpCode, Vec<u8>)> {
         let mut requests = Vec::new();
         let mut rest = self.0.iter().peekable();
@@ -121,7 +124,7 @@ impl Watches {
                 }
             }
             let is_old = request.persistent.is_empty() && request.persistent_recursive.is_empty();
-            // Servers before 3.6 know the first one only.
+            // Servers before 3.6 do not support SetWatches2.
             let op = if is_old { OpCode::SetWatches } else { OpCode::SetWatches2 };
             let mut body = Vec::new();
             request.write(op, &mut body);

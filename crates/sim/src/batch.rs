@@ -1,3 +1,5 @@
+//! Runs many seeds in parallel and sums up the results.
+
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
@@ -5,16 +7,16 @@ use crate::checkers::Violation;
 use crate::plan::Plan;
 use crate::simulation::run;
 
-/// What came of many worlds.
+/// The combined result of many runs.
 #[derive(Clone, Debug, Default)]
 pub struct Summary {
     /// Simulated seconds.
     pub seconds: u64,
-    /// Answers that were looked at.
+    /// The number of replies checked.
     pub checked: usize,
-    /// How often servers started.
+    /// The number of server starts.
     pub starts: usize,
-    /// The seeds that failed, in order.
+    /// The seeds that failed, in ascending order.
     pub failed: Vec<(u64, Violation)>,
 }
 
@@ -35,7 +37,7 @@ impl Summary {
     }
 }
 
-/// Lives through the worlds that are drawn from these seeds, each in one thread, and as many at once as there are processors.
+/// Runs the plan for each seed, with one thread per CPU. Each run is single-threaded.
 #[must_use]
 pub fn run_many(
     make_plan: impl Fn(u64) -> Plan + Sync,

@@ -1,3 +1,6 @@
+//! A simulated client that issues random operations on the real session state machine, and records
+//! its history for the checkers.
+
 use std::collections::BTreeSet;
 
 use base::{Prng, Zxid};
@@ -9,41 +12,43 @@ use crate::network::LinkId;
 use crate::operation::{Operation, USER_CREDENTIALS};
 use crate::sim_client::{ClientAction, ClientEvent, SimClient};
 
-/// The session timeout that clients ask for, in milliseconds.
+/// The session timeout that clients request, in milliseconds.
 pub(crate) const TIMEOUT_MS: i32 = 6000;
 
-/// The client that writes nothing, and the one that says so little that its session lives on pings: a server's brain hears of neither.
+/// One client never writes, and another is so idle that pings keep its session alive. The server's
+/// core sees no traffic from either.
 const READ_ONLY_CLIENT: usize = 2;
 const IDLE_CLIENT: usize = 5;
 
-/// A user with a session, and with another when that is over. It asks for anything.
+/// A client that issues random operations. When its session ends, it opens a new one.
 pub struct Client {
     number: usize,
-    /// How many servers there are.
+    /// The number of servers.
     servers: usize,
     session: Session,
     link: Option<LinkId>,
     prng: Prng,
     request_count: u64,
-    /// What follows the session's end, which no client in order sends.
+    /// A request to send after closeSession, which a well-behaved client would not do.
     after_close: Vec<u8>,
-    /// Connections of the sessions before that were given up.
+    /// Connections that earlier sessions dropped because of a protocol violation.
     protocol_errors: usize,
     losses: ConnectionLosses,
-    /// The session as it goes on, and those before it.
+    /// The history of the current session.
     history: SessionHistory,
     past_sessions: Vec<SessionHistory>,
 }
 
-/// Connections that a session has lost.
+/// Tracks a session's connection losses for the liveness check.
 #[derive(Default)]
 struct ConnectionLosses {
-    /// Whether a handshake is unanswered.
+    /// True while a handshake is unanswered.
     is_handshaking: bool,
-    /// Whether one was given up since the last loss. It may still reach its server, which then has the session: the connection that was
-    /// made meanwhile ends with its first write, however late that comes (Java: `SessionMovedException`).
+    /// True if a handshake was abandoned since the last loss. It may still reach its server, which
+    /// then owns the session. The newer connection is then closed at its first write, however late
+    /// that is (Java: `SessionMovedException`).
     has_abandoned_handshake: bool,
-    /// When the last was lost without such a reason.
+    /// The time of the last loss that an abandoned handshake does not explain.
     last_us: Option<u64>,
 }
 
@@ -63,7 +68,7 @@ impl ConnectionLosses {
 }
 
 impl Client {
-    /// The user of this number, among so many servers.
+    /// Creates client `number` for an ensemble of `servers` servers.
     #[must_use]
     pub fn new(number: usize, servers: usize, seed: u64, now_ms: i64) -> Client {
         let mut prng = Prng::new(seed);
@@ -83,7 +88,7 @@ impl Client {
         }
     }
 
-    /// What it has done and seen in its present session.
+    /// The history of the current session.
     #[must_use]
     pub fn history(&self) -> &SessionHistory {
         &self.history
@@ -100,7 +105,7 @@ impl Client {
         matches!(self.session.state(), State::Connected(_))
     }
 
-    /// Whether a request of before then has no outcome.
+    /// True if a request issued before `before_us` has not completed.
     fn has_pending_before(&self, before_us: u64) -> bool {
         let mut waiting = BTreeSet::new();
         for (at_us, observed) in &self.history.events {
@@ -119,7 +124,7 @@ impl Client {
 }
 
 impl SimClient for Client {
-    /// What the session tells becomes history.
+    /// Also records the session's events in the history.
     fn poll_action(&mut self, now_us: u64) -> Option<ClientAction> {
         while let Some(effect) = self.session.poll_effect() {
             self.losses.record(&effect, now_us);
@@ -129,7 +134,7 @@ impl SimClient for Client {
                     Some(link) => return Some(ClientAction::Disconnect(link)),
                     None => continue,
                 },
-                // No server here serves without a leader.
+                // Simulated servers have no read-only mode.
                 Effect::Probe(_) => continue,
                 Effect::Done(request_id, outcome) => SessionEvent::Completed(request_id, outcome),
                 Effect::Fired(event) => SessionEvent::WatchFired(event),
@@ -187,7 +192,7 @@ impl SimClient for Client {
         self.session.zxid()
     }
 
-    /// Asks for anything, if there is room.
+    /// Issues a random operation, unless the session's queue is full.
     fn issue_request(&mut self, now_us: u64) {
         self.request_count += 1;
         if self.number == IDLE_CLIENT && !self.prng.one_in(32) {
@@ -201,7 +206,7 @@ impl SimClient for Client {
         self.submit(now_us, ask);
     }
 
-    /// Ends the session right behind a write, and asks for another in spite of that.
+    /// Sends a write, closes the session, and sends another write after the close.
     fn close_session(&mut self, now_us: u64) {
         if !self.is_connected() {
             return;
@@ -251,7 +256,7 @@ fn session(servers: usize, is_authenticated: bool, prng: &mut Prng, now_ms: i64)
         servers,
         timeout_ms: TIMEOUT_MS,
         requests_max: 64,
-        // The world itself ends what cannot go on.
+        // No connect timeout: the simulation's liveness check catches a client that is stuck.
         connect_timeout_ms: i64::MAX,
         may_be_read_only: false,
         limits: Limits::default(),
@@ -263,7 +268,7 @@ fn session(servers: usize, is_authenticated: bool, prng: &mut Prng, now_ms: i64)
     session
 }
 
-/// Microseconds as milliseconds.
+/// Converts microseconds to milliseconds.
 pub(crate) fn ms(us: u64) -> i64 {
     i64::try_from(us / 1000).unwrap_or(i64::MAX)
 }

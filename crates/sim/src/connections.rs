@@ -1,3 +1,6 @@
+//! The client connections of a simulated server, and the `Sink` through which the core writes to
+//! them.
+
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +12,7 @@ use wire::{Id, TxnHeader};
 
 use crate::network::LinkId;
 
-/// The watches, for a single thread.
+/// Single-threaded access to the watch tables.
 pub(crate) struct WatchCell(pub(crate) RefCell<Watches>);
 
 impl WatchLock for WatchCell {
@@ -22,22 +25,22 @@ impl WatchLock for WatchCell {
     }
 }
 
-/// How far a connection has come.
+/// The state of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// Nothing has come yet.
+    /// No connect request has arrived yet.
     AwaitingHandshake,
-    /// The handshake is with the brain.
+    /// The core is processing the connect request.
     Connecting,
-    /// Requests are taken.
+    /// The connection accepts requests.
     Serving,
-    /// It ends once everything is sent.
+    /// The connection closes once its output is sent.
     Closing,
-    /// Nobody is there any more.
+    /// The connection is closed, and is removed once the core knows.
     Closed,
 }
 
-/// What a server keeps of a connection.
+/// The server's state for one connection.
 pub(crate) struct Connection {
     pub(crate) link: LinkId,
     pub(crate) stage: Stage,
@@ -45,7 +48,7 @@ pub(crate) struct Connection {
     pub(crate) identities: Arc<[Id<'static>]>,
     pub(crate) session: SessionId,
     pub(crate) last_seen_ms: i64,
-    /// What has come and was not taken.
+    /// Received bytes that are not parsed yet.
     pub(crate) input: Vec<u8>,
     pub(crate) outbox: Vec<u8>,
 }
@@ -69,13 +72,13 @@ impl Connection {
     }
 }
 
-/// All connections of a server, as its brain sees them.
+/// All client connections of a server.
 #[derive(Default)]
 pub(crate) struct Connections {
     all: BTreeMap<ConnId, Connection>,
-    /// The last transaction that made another tree here than where it was prepared.
+    /// The last transaction whose digest did not match this server's tree.
     pub(crate) digest_mismatch: Option<Zxid>,
-    /// What was applied since this was looked at last, each with what the tree ended with before, if that is known.
+    /// The transactions applied since the last check, as (previous zxid if known, zxid).
     pub(crate) applied: Vec<(Option<Zxid>, Zxid)>,
 }
 
@@ -92,7 +95,7 @@ impl Connections {
         self.all.remove(&conn);
     }
 
-    /// Those for which there is something to do.
+    /// The connections that have pending input or output, or are closing.
     pub(crate) fn busy(&self) -> Vec<ConnId> {
         let busy = self.all.iter().filter(|(_, connection)| connection.is_busy());
         busy.map(|(conn, _)| *conn).collect()

@@ -1,8 +1,12 @@
-//! What members deliver, held against Zab's invariants I-1 to I-7 and I-10 (Ouyang et al., "Multi-Grained Specifications for Distributed
-//! System Model Checking and Verification", EuroSys 2025, table 2). To deliver is to apply; a member delivers what it has replayed at its
-//! start when it begins to serve.
+//! Checks delivered transactions against Zab's invariants I-1 to I-7 and I-10 (Ouyang et al.,
+//! "Multi-Grained Specifications for Distributed System Model Checking and Verification", EuroSys
+//! 2025, table 2).
 //!
-//! A transaction is its zxid here: that a zxid has one transaction, the witness sees.
+//! "Deliver" is the paper's word for apply. Transactions replayed at startup count as delivered
+//! when the member starts serving.
+//!
+//! A transaction is identified by its zxid. `OnlineChecker` verifies that each zxid has only one
+//! payload.
 
 use std::collections::BTreeMap;
 
@@ -10,18 +14,19 @@ use base::Zxid;
 
 use crate::checkers::Violation;
 
-/// What is known of an established epoch.
+/// The state of an established epoch.
 #[derive(Clone, Copy, Debug)]
 struct Epoch {
     leader: usize,
-    /// The end of the history with which it began.
+    /// The last zxid of the epoch's initial history.
     initial: Zxid,
-    /// The last that its leader has broadcast, and the last of these that anybody has delivered.
+    /// The last zxid that the leader has broadcast. `delivered` is the last of these that any
+    /// member has delivered.
     broadcast: Zxid,
     delivered: Zxid,
 }
 
-/// All established epochs.
+/// Tracks the established epochs and checks deliveries against them.
 #[derive(Debug, Default)]
 pub(crate) struct DeliveryChecker {
     epochs: BTreeMap<i64, Epoch>,
@@ -54,12 +59,12 @@ impl DeliveryChecker {
         self.epochs.keys().next_back().copied()
     }
 
-    /// The end of the history with which the epoch of this transaction began.
+    /// The last zxid of the initial history of this transaction's epoch.
     pub(crate) fn before_epoch_of(&self, zxid: Zxid) -> Zxid {
         self.epochs.get(&epoch_of(zxid)).map_or(Zxid::ZERO, |epoch| epoch.initial)
     }
 
-    /// A server begins to lead an epoch, with everything up to `initial`.
+    /// Checks a server that starts leading `epoch` with history up to `initial`.
     pub(crate) fn on_leader(
         &mut self,
         leader: usize,
@@ -82,9 +87,9 @@ impl DeliveryChecker {
         if initial == Zxid::ZERO { Ok(()) } else { self.on_delivery(None, initial) }
     }
 
-    /// A learner begins to serve in an epoch, with everything up to `last`.
+    /// Checks a learner that starts serving in `epoch` with history up to `last`.
     pub(crate) fn on_learner(&mut self, epoch: i64, last: Zxid) -> Result<(), Violation> {
-        // Its leader may have gone in the moment in which it would have served.
+        // The epoch may be unknown, if the leader failed just before it would have served.
         let is_consistent = |it: &Epoch| it.initial == last || epoch_of(last) == epoch;
         require(
             self.epochs.get(&epoch).is_none_or(is_consistent),
@@ -94,14 +99,15 @@ impl DeliveryChecker {
         if last == Zxid::ZERO { Ok(()) } else { self.on_delivery(None, last) }
     }
 
-    /// A server logs a transaction: if it leads the epoch, it broadcasts it.
+    /// Records a logged transaction. It counts as broadcast if `server` leads its epoch.
     pub(crate) fn on_logged(&mut self, server: usize, zxid: Zxid) {
         if let Some(epoch) = self.epochs.get_mut(&epoch_of(zxid)).filter(|it| it.leader == server) {
             epoch.broadcast = epoch.broadcast.max(zxid);
         }
     }
 
-    /// A server delivers a transaction right behind another, if it is known which.
+    /// Checks the delivery of `zxid`. `before` is the transaction delivered just before it, if
+    /// known.
     pub(crate) fn on_delivery(
         &mut self,
         before: Option<Zxid>,
@@ -137,7 +143,8 @@ mod tests {
         Zxid(epoch << 32 | counter)
     }
 
-    /// Server 0 has broadcast four in epoch 1. Server 1 has begun epoch 2 with three of them, and broadcast two.
+    /// Server 0 has broadcast four transactions in epoch 1. Server 1 has started epoch 2 with three
+    /// of them, and broadcast two.
     fn two_epochs() -> DeliveryChecker {
         let mut checker = DeliveryChecker::default();
         checker.on_leader(0, 1, Zxid::ZERO).unwrap();

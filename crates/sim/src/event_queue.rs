@@ -1,10 +1,13 @@
+//! The event queue of the discrete-event simulation.
+
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// What is to happen when. Of what is due at one time, the earlier planned comes first.
+/// A priority queue of events by time. Events with equal times keep their insertion order.
 #[derive(Debug)]
 pub(crate) struct EventQueue<E> {
-    /// Microseconds, the number of the entry, and the place of its event: events are large, and stay where they are.
+    /// Time in microseconds, sequence number, and index into `events`. Events are large, so the
+    /// heap does not move them.
     heap: BinaryHeap<Reverse<(u64, u64, usize)>>,
     events: Vec<Option<E>>,
     free: Vec<usize>,
@@ -26,7 +29,7 @@ impl<E> EventQueue<E> {
         self.heap.push(Reverse((at_us, self.count, slot)));
     }
 
-    /// The next event, with its time.
+    /// Removes the earliest event and returns it with its time.
     pub(crate) fn pop(&mut self) -> Option<(u64, E)> {
         let Reverse((at_us, _, slot)) = self.heap.pop()?;
         self.free.push(slot);

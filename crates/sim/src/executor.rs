@@ -1,8 +1,9 @@
-//! The client library in a world: its connections, its time, its tasks and its chance.
+//! A deterministic async runtime for the client library: simulated sockets, timers, tasks and
+//! randomness.
 //!
 //! # Invariants
-//! - Tasks run one at a time, those that are ready in the order of their numbers: which of several was woken first makes no difference, since
-//!   that depends on chance in libraries.
+//! - Tasks run one at a time, and ready tasks run in the order of their ids. Wake order is ignored,
+//!   because it depends on randomness inside other libraries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -19,7 +20,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use crate::network::LinkId;
 use crate::sim_client::ClientAction;
 
-/// What the library sees of the world.
+/// The executor and simulated environment of one client program.
 pub(crate) struct Executor {
     state: Mutex<State>,
     ready: Arc<ReadyQueue>,
@@ -27,29 +28,29 @@ pub(crate) struct Executor {
 
 struct State {
     now_us: u64,
-    /// What all clocks of the world show in the beginning, in milliseconds since 1970.
+    /// The wall-clock time at the start of the run, in milliseconds since the Unix epoch.
     wall_start_ms: u64,
     prng: Prng,
-    /// Those that were asked for, by number.
+    /// The sockets that the library has opened, by id.
     sockets: BTreeMap<u64, Socket>,
-    /// Who waits, by when and in which order they began to.
+    /// Pending timers, keyed by deadline and then by creation order.
     timers: BTreeMap<(u64, u64), Waker>,
     tasks: BTreeMap<u64, Option<BoxFuture<'static, ()>>>,
-    /// Numbers that were given so far.
+    /// The last id given to a socket, timer or task.
     count: u64,
-    /// Nothing is begun any more.
+    /// True once new tasks are dropped instead of spawned.
     is_shut_down: bool,
 }
 
-/// A connection, as the library has it.
+/// The client side of a simulated connection.
 #[derive(Default)]
 struct Socket {
     server: usize,
     link: Option<LinkId>,
     is_open: bool,
-    /// The other end is gone.
+    /// True if the connection was refused or lost.
     is_broken: bool,
-    /// The library has dropped it.
+    /// True if the library has dropped the stream.
     is_dropped: bool,
     incoming: Vec<u8>,
     outgoing: Vec<u8>,
@@ -95,7 +96,7 @@ impl Executor {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Lets all tasks do what they can at this time.
+    /// Advances the clock, and runs tasks until none is ready.
     pub(crate) fn run(&self, now_us: u64) {
         let mut state = self.state();
         state.now_us = now_us;
@@ -114,13 +115,13 @@ impl Executor {
                 self.state().tasks.insert(number, Some(task));
             } else {
                 self.state().tasks.remove(&number);
-                // What it held may want something of the machine.
+                // Drop the task outside the lock, because its destructors may call the executor.
                 drop(task);
             }
         }
     }
 
-    /// Ends all tasks: they hold the machine, and it holds them.
+    /// Drops all tasks, which breaks the reference cycle between them and the executor.
     pub(crate) fn shut_down(&self) {
         let mut state = self.state();
         state.is_shut_down = true;
@@ -129,12 +130,12 @@ impl Executor {
         drop(tasks);
     }
 
-    /// When the next sleeper wakes up.
+    /// The deadline of the next timer.
     pub(crate) fn due_us(&self) -> Option<u64> {
         self.state().timers.keys().next().map(|(due_us, _)| *due_us)
     }
 
-    /// What the library wants of the network.
+    /// Returns the next network action that the library requests.
     pub(crate) fn poll_action(&self) -> Option<ClientAction> {
         let mut state = self.state();
         state.sockets.retain(|_, socket| !(socket.is_dropped && socket.link.is_none()));
@@ -164,7 +165,7 @@ impl Executor {
         self.state().sockets.values().filter_map(|socket| socket.link).collect()
     }
 
-    /// Something happens to a connection.
+    /// Applies an event to the socket of `link`, and wakes its task.
     pub(crate) fn on_socket_event(&self, link: LinkId, change: SocketEvent<'_>) {
         let mut state = self.state();
         let Some(socket) = state.sockets.values_mut().find(|it| it.link == Some(link)) else {
@@ -181,19 +182,19 @@ impl Executor {
     }
 }
 
-/// What happens to a connection.
+/// A network event on a socket.
 pub(crate) enum SocketEvent<'a> {
     Opened,
     Received(&'a [u8]),
     Broken,
 }
 
-/// The machine, as its programs have it.
+/// The `Runtime` through which a program uses its executor.
 #[derive(Clone)]
 pub(crate) struct Handle(pub(crate) Arc<Executor>);
 
 impl Runtime for Handle {
-    /// Servers are named by their numbers.
+    /// The host name is the server's index.
     fn connect(&self, server: &Server) -> BoxFuture<'static, io::Result<Box<dyn Transport>>> {
         let server = server.host.parse().unwrap_or(0);
         let mut state = self.0.state();
@@ -271,7 +272,7 @@ impl Drop for Sleep {
     }
 }
 
-/// The library's end of a connection.
+/// The stream that the library reads and writes.
 struct SimStream {
     executor: Arc<Executor>,
     number: u64,

@@ -1,3 +1,5 @@
+//! The faults that the simulator injects, and their random distribution.
+
 use std::fmt;
 
 use base::Prng;
@@ -7,143 +9,146 @@ use crate::partition::PartitionShape;
 use crate::protocol_checker::SyncStep;
 use crate::simulation::Action;
 
-/// Something that goes wrong.
+/// An injected fault. Unless it names a client, it targets the server that the plan picks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The server's process is killed; the machine goes on.
+    /// The server's process is killed. The host keeps running.
     Kill,
-    /// Power goes: what was not synced is lost, or any part of it.
+    /// The host loses power. Any part of the data that was not fsynced may be lost.
     PowerCut,
-    /// The same, as soon as something is written and not synced.
+    /// A power cut between the next write and its fsync.
     PowerCutBeforeFsync,
-    /// The same, as soon as a member has the history of a new epoch and does not take part in it yet.
+    /// A power cut after a member has received a new epoch's history and before it saves
+    /// `currentEpoch`.
     PowerCutBeforeEpoch,
-    /// One of the next calls of the disk fails.
+    /// A disk call fails with an I/O error.
     Io {
-        /// How many succeed before it.
+        /// The number of calls that succeed first.
         after: u64,
     },
-    /// One of the next calls finds the disk full.
+    /// A disk call fails because the disk is full.
     DiskFull {
-        /// How many succeed before it.
+        /// The number of calls that succeed first.
         after: u64,
     },
-    /// One of the next writes is done by half, and fails.
+    /// A write is done only in part, and fails.
     TornWrite {
-        /// How many calls succeed before it.
+        /// The number of calls that succeed first.
         after: u64,
     },
-    /// A bit turns on the disk, and power is cut, so that it is read.
+    /// A bit flips on the disk. A power cut follows, so that recovery reads the file.
     BitRot,
-    /// The disk says that the next write is done, and does something else.
+    /// The disk acknowledges the next write but loses or misdirects it.
     SilentDiskFault(SilentFault),
-    /// Every sync takes so much longer for a while.
+    /// Every fsync is slower for a while.
     SlowDisk {
-        /// In microseconds.
+        /// The extra latency, in microseconds.
         by_us: u64,
     },
-    /// A client's connection breaks, and both ends are told.
+    /// A client's connection breaks, and both ends are notified.
     Disconnect {
-        /// Whose.
+        /// The client's index.
         client: usize,
     },
-    /// It breaks and nobody is told.
+    /// A client's connection breaks, and neither end is notified.
     HalfOpen {
-        /// Whose.
+        /// The client's index.
         client: usize,
     },
-    /// What is sent on it takes longer for a while.
+    /// A client's traffic is delayed for a while.
     SlowLink {
-        /// Whose.
+        /// The client's index.
         client: usize,
-        /// In microseconds.
+        /// The maximum extra delay, in microseconds.
         by_us: u64,
     },
-    /// Nothing reaches or leaves a client for a while.
+    /// A client is partitioned from all servers for a while.
     Isolation {
-        /// Whom.
+        /// The client's index.
         client: usize,
-        /// In microseconds.
+        /// The duration, in microseconds.
         for_us: u64,
     },
-    /// A client does nothing for a while.
+    /// A client's process is paused.
     ClientPause {
-        /// Which.
+        /// The client's index.
         client: usize,
-        /// In microseconds.
+        /// The duration, in microseconds.
         for_us: u64,
     },
-    /// The same, and its connection breaks.
+    /// A client's process is paused, and its connection breaks.
     PauseAndDisconnect {
-        /// Whose.
+        /// The client's index.
         client: usize,
-        /// In microseconds.
+        /// The duration, in microseconds.
         for_us: u64,
     },
-    /// A client ends its session, and asks for more.
+    /// A client closes its session, and sends another request after the close.
     CloseSession {
-        /// Which.
+        /// The client's index.
         client: usize,
     },
     /// The server's wall clock jumps.
     ClockJump {
-        /// In milliseconds.
+        /// The offset, in milliseconds.
         by_ms: i64,
     },
-    /// Some servers do not hear others for a while.
+    /// The network between the servers is partitioned for a while.
     Partition {
-        /// Who does not hear whom.
+        /// The links that are blocked.
         shape: PartitionShape,
-        /// In microseconds.
+        /// The duration, in microseconds.
         for_us: u64,
     },
-    /// What it says to the others takes longer for a while.
+    /// The server's messages to its peers are delayed for a while.
     SlowPeer {
-        /// In microseconds.
+        /// The maximum extra delay, in microseconds.
         by_us: u64,
     },
-    /// All its connections to other servers break.
+    /// All of the server's peer connections break.
     Reset,
-    /// The same at whoever leads, who hears nothing for a while, not even that: it goes on beside its successor.
+    /// The leader's peer connections break, but it receives nothing for a while, not even the
+    /// resets. It keeps leading alongside its successor.
     UnnoticedReset {
-        /// In microseconds.
+        /// The duration, in microseconds.
         for_us: u64,
     },
-    /// Its process is told to end, and comes back.
+    /// The server shuts down gracefully, and restarts later.
     Stop,
-    /// This happens to all servers, one after the other.
+    /// The fault is injected into each server in turn.
     Rolling(&'static Fault),
-    /// Power goes everywhere at once.
+    /// All hosts lose power at once.
     Blackout,
-    /// Something goes wrong at a chosen moment of the next synchronisation.
+    /// A fault is injected at a chosen step of the next learner synchronization.
     Triggered(TriggeredFault),
     /// An operator works on the servers' files.
     Operator(Action),
-    /// Its disk does nothing for a while.
+    /// The server's disk stalls.
     DiskStall {
-        /// In microseconds.
+        /// The duration, in microseconds.
         for_us: u64,
     },
-    /// Its process does nothing for a while; what is sent to it waits in its sockets.
+    /// The server's process is paused. Its input waits in the sockets.
     ServerPause {
-        /// In microseconds.
+        /// The duration, in microseconds.
         for_us: u64,
     },
 }
 
-/// A fault that waits for its moment. A learner joins within milliseconds: what strikes at any time hardly ever strikes then.
+/// A fault that is triggered by a synchronization packet. A learner synchronizes within
+/// milliseconds, so a fault at a random time would rarely hit that window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TriggeredFault {
-    /// When this word arrives.
+    /// The packet whose arrival triggers the fault.
     pub at: SyncStep,
-    /// Whether it strikes who has said it, or who hears it.
+    /// True to target the packet's sender, false to target its receiver.
     pub targets_sender: bool,
-    /// What happens.
+    /// The fault to inject.
     pub fault: &'static Fault,
 }
 
 impl TriggeredFault {
-    /// So long it waits, in microseconds: longer than a server stays away.
+    /// How long the trigger stays armed, in microseconds. Longer than a crashed server stays down.
     pub(crate) const ARMED_US: u64 = 7_000_000;
 
     const FAULTS: &[Fault] = &[
@@ -167,7 +172,7 @@ impl TriggeredFault {
 }
 
 impl Fault {
-    /// Any of them; `client` is whom it happens to, if it happens to one.
+    /// Generates a fault of a single server or client. A client fault targets `client`.
     pub(crate) fn random(prng: &mut Prng, client: usize) -> Fault {
         let after = prng.below(12);
         match prng.below(24) {
@@ -194,16 +199,16 @@ impl Fault {
         }
     }
 
-    /// What somebody has to notice by itself who holds something.
+    /// Generates a client partition, in which the holder of a lock must detect the loss by itself.
     pub(crate) fn random_isolation(prng: &mut Prng, clients: usize) -> Fault {
         let for_us = 100_000 + prng.below(Fault::DURATION_US_MAX - 100_000);
         Fault::Isolation { client: prng.pick(clients), for_us }
     }
 
-    /// The longest that one between servers lasts, in microseconds.
+    /// The maximum duration of a partition, stall or pause, in microseconds.
     pub(crate) const DURATION_US_MAX: u64 = 12_000_000;
 
-    /// One that happens between servers.
+    /// Generates a fault that applies only to ensembles.
     pub(crate) fn random_ensemble_fault(prng: &mut Prng) -> Fault {
         let for_us = 100_000 + prng.below(Fault::DURATION_US_MAX - 100_000);
         match prng.pick(22) {

@@ -1,3 +1,5 @@
+//! Harnesses that drive a single server synchronously, for the fuzz targets.
+
 use base::{Now, Prng, ServerId};
 use node::zab::Input as ZabInput;
 use node::{AppendBatch, MemberEffect, PeerInput};
@@ -9,7 +11,7 @@ use crate::process::{HostEffect, Process, Topology};
 
 const CONN: ConnId = ConnId(1);
 
-/// A server with a single client, whose bytes are anybody's.
+/// A standalone server with one client connection that accepts arbitrary bytes.
 pub struct StandaloneHarness {
     disk: FakeDisk,
     process: Process,
@@ -24,10 +26,10 @@ impl Default for StandaloneHarness {
 }
 
 impl StandaloneHarness {
-    /// A fresh server, and a connection to it.
+    /// Starts a server on an empty disk and opens a connection to it.
     ///
     /// # Panics
-    /// If it does not start.
+    /// Panics if the server does not start.
     #[must_use]
     pub fn new() -> StandaloneHarness {
         let (mut prng, now) = (Prng::new(1), Now { mono_ms: 0, wall_ms: 1_700_000_000_000 });
@@ -37,10 +39,10 @@ impl StandaloneHarness {
         StandaloneHarness { disk, process, prng, now }
     }
 
-    /// The client says this; returns what it is told, once the server has nothing left to do.
+    /// Feeds bytes from the client, runs the server until it is idle, and returns its output.
     ///
     /// # Panics
-    /// If the disk in memory fails.
+    /// Panics if the in-memory disk fails.
     pub fn receive(&mut self, bytes: &[u8]) -> Vec<u8> {
         self.now.mono_ms += 1;
         self.now.wall_ms += 1;
@@ -61,15 +63,16 @@ impl StandaloneHarness {
         process.connections.get(CONN).map(|it| std::mem::take(&mut it.outbox)).unwrap_or_default()
     }
 
-    /// The transactions that it has logged.
+    /// The payloads of the transactions that the server has logged.
     pub fn logged(&self) -> impl Iterator<Item = &[u8]> {
         self.process.logged.iter().flat_map(AppendBatch::payloads)
     }
 
-    /// Whatever a client has made it log, it starts again, and with the same tree (known faults 31b and 33b).
+    /// Asserts that the server restarts with the same tree, regardless of what the client made it
+    /// log (known faults 31b and 33b).
     ///
     /// # Panics
-    /// If it does not.
+    /// Panics if the restart fails or the digests differ.
     pub fn assert_restarts(mut self) {
         let restarted = Process::start(&self.disk, self.now, &mut self.prng, None);
         let restarted =
@@ -78,23 +81,23 @@ impl StandaloneHarness {
     }
 }
 
-/// A member of an ensemble of three voters and an observer, whose others are anybody.
+/// One member of an ensemble of three voters and an observer. The caller plays the other members.
 pub struct MemberHarness {
     process: Process,
     prng: Prng,
     now: Now,
-    /// Whether it still listens to them.
+    /// True once the server has failed or started a new election.
     has_stopped: bool,
 }
 
 impl MemberHarness {
-    /// Which of them it is.
+    /// The id of the server under test.
     pub const ME: ServerId = ServerId(2);
 
-    /// A fresh server that looks for a leader.
+    /// Starts a server on an empty disk, in the LOOKING state.
     ///
     /// # Panics
-    /// If it does not start.
+    /// Panics if the server does not start.
     #[must_use]
     pub fn start() -> MemberHarness {
         let (mut prng, now) = (Prng::new(1), Now { mono_ms: 0, wall_ms: 1_700_000_000_000 });
@@ -109,20 +112,21 @@ impl MemberHarness {
         MemberHarness { process: process.expect("an empty disk"), prng, now, has_stopped: false }
     }
 
-    /// Another server says this, and it does all that comes of it. Whether it listens to more: it may have ended, or look for another leader.
+    /// Feeds an input from a peer and runs the server until it is idle. Returns false if the server
+    /// has failed or started a new election.
     ///
     /// # Panics
-    /// If memory does not take a state.
+    /// Panics if serializing a snapshot into memory fails.
     pub fn receive(&mut self, input: PeerInput) -> bool {
         self.now.mono_ms += 1;
         self.now.wall_ms += 1;
         self.process.push_input(input);
-        // What its disk refuses ends a server with a word.
+        // A storage error stops the server cleanly, so it is not a finding.
         while !self.has_stopped && self.step().unwrap_or(false) {}
         !self.has_stopped
     }
 
-    /// Whether there is more to be done.
+    /// Runs one step. Returns true if more work is pending.
     fn step(&mut self) -> Result<bool, Error> {
         let (now, process) = (self.now, &mut self.process);
         process.step_core(now);

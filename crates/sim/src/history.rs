@@ -1,4 +1,4 @@
-//! What clients saw, and what the log held: all that the checkers know.
+//! The input of the checkers: what clients observed, the log, and the final tree.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,42 +9,42 @@ use wire::{ErrorCode, Stat};
 
 use crate::operation::Operation;
 
-/// Something that a client did or saw.
+/// An action or observation of a client.
 #[derive(Clone, Debug)]
 pub enum SessionEvent {
-    /// It asked for something.
+    /// The client issued a request.
     Requested(RequestId, Operation),
-    /// That has an outcome.
+    /// A request completed or failed.
     Completed(RequestId, Outcome),
     /// A watch fired.
     WatchFired(WatchEvent),
-    /// Its session stands otherwise.
+    /// The session's state changed.
     StateChanged(State),
 }
 
-/// A client's session, from its beginning to its end.
+/// The events of one client session, from start to end.
 #[derive(Clone, Debug, Default)]
 pub struct SessionHistory {
-    /// Whether it has proved to be a friend.
+    /// True if the client authenticates as the test user.
     pub is_authenticated: bool,
-    /// In the order in which the client saw them, with the times in microseconds.
+    /// The events in the order observed, with their times in microseconds.
     pub events: Vec<(u64, SessionEvent)>,
 }
 
-/// All there is to judge a run by.
+/// The complete record of a run.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// The sessions of all clients.
     pub sessions: Vec<SessionHistory>,
-    /// The payloads of the log as it was in the end, from the first on.
+    /// The payloads of the final log, from the first transaction on.
     pub log: Vec<Vec<u8>>,
-    /// The server's tree as it was in the end: data and stat of each path.
+    /// The final tree: the data and stat of each path.
     pub tree: BTreeMap<String, (Vec<u8>, Stat)>,
-    /// Whether there was one server: others may be behind.
+    /// True if there was only one server. In an ensemble, reads may be stale.
     pub is_standalone: bool,
 }
 
-/// As far as it says something by itself: which request an outcome belongs to, the one who prints it knows.
+/// An outcome is printed without its request, which the caller adds.
 impl fmt::Display for SessionEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -65,7 +65,7 @@ impl fmt::Display for SessionEvent {
 }
 
 impl SessionHistory {
-    /// The session, once it had one.
+    /// The session id, if the session was ever established.
     #[must_use]
     pub fn session(&self) -> Option<SessionId> {
         self.events.iter().find_map(|(_, fact)| match fact {

@@ -1,8 +1,8 @@
-//! A world in one thread: the brain, the storage and the client half of the product itself, with a
-//! network, disks and clocks that do what a seed says.
+//! Deterministic simulation testing. The real server core, storage and client code run in one
+//! thread, on a simulated network, disks and clocks driven by a seed.
 //!
-//! [`run`] lives through a [`Plan`] and has the [`checkers`] look at what happened. Equal plans give
-//! equal runs, to the last byte: a seed that fails is a test.
+//! [`run`] executes a [`Plan`] and passes the history to the [`checkers`]. Equal plans give
+//! identical runs, so a failing seed is a reproducible test.
 
 mod batch;
 pub mod checkers;

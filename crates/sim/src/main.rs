@@ -1,4 +1,4 @@
-//! Runs worlds from seeds; one that fails can be replayed and read.
+//! The simulator's command line: runs many seeds, or replays one and prints its trace.
 
 use std::ops::RangeInclusive;
 use std::process::ExitCode;
@@ -9,32 +9,32 @@ use clap::Parser;
 use clap::builder::RangedU64ValueParser;
 use sim::{Plan, Recipe, Summary, find_seed, plan_for_mutant, run, run_many, shrink, with_mutant};
 
-/// Lives through simulated worlds and checks what clients saw
+/// Run deterministic simulations with fault injection and check the client histories
 #[derive(Parser)]
 #[command(name = "sim")]
 struct Arguments {
-    /// Replay this seed with as few faults as still make it fail, and print what happened
+    /// Replay this seed and print its trace, with the fewest faults that still make it fail
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Run so many seeds
+    /// Number of seeds to run
     #[arg(long, value_name = "COUNT", default_value_t = 100)]
     seeds: u64,
-    /// The first of them
+    /// First seed to run
     #[arg(long, value_name = "N", default_value_t = 1)]
     from: u64,
-    /// Plant a bug first, for the simulator to find; "all" hunts for each in turn
+    /// Enable this deliberate bug and search for a seed that detects it; "all" tries each in turn
     #[arg(long, value_name = "NAME", value_parser = mutants)]
     mutant: Option<SelectedMutants>,
-    /// Have clients use a recipe together, on the client library: this one, or each in turn
+    /// Run programs that use this recipe on the client library; without a name, each recipe in turn
     #[arg(long, value_name = "NAME", num_args = 0..=1)]
     recipe: Option<Option<Recipe>>,
-    /// Have an operator restore or wipe a majority, and then return the stale members
+    /// Restore or wipe a majority of the servers, then start the stale members again
     #[arg(long, conflicts_with_all = ["recipe", "voters", "clients"])]
     restore: bool,
-    /// Run no worlds but those with so many servers that vote, seven at most
+    /// Run only seeds with this number of voters (1 to 7)
     #[arg(long, value_name = "COUNT", value_parser = within(1..=7))]
     voters: Option<usize>,
-    /// Run no worlds but those with so many clients, eight at most
+    /// Run only seeds with this number of clients (1 to 8)
     #[arg(long, value_name = "COUNT", value_parser = within(1..=8))]
     clients: Option<usize>,
 }
@@ -46,7 +46,7 @@ fn within(range: RangeInclusive<u64>) -> RangedU64ValueParser<usize> {
 #[derive(Clone)]
 struct SelectedMutants(Vec<Mutant>);
 
-/// The bugs of that name.
+/// Parses a mutant's name, or `all`.
 fn mutants(name: &str) -> Result<SelectedMutants, String> {
     let is_selected = |mutant: &&Mutant| name == "all" || mutant.name() == name;
     let found: Vec<Mutant> = Mutant::ALL.iter().filter(is_selected).copied().collect();
@@ -118,7 +118,7 @@ fn run_seeds(make_plan: impl Fn(u64) -> Plan + Sync, seeds: &[u64]) -> ExitCode 
     if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// A line of a table for each bug: how many worlds it took to find it, and how it showed.
+/// Prints a table row per mutant: the number of runs needed to detect it, and the rule that did.
 fn find_mutants(mutants: &[Mutant], from: u64, count: u64) -> ExitCode {
     println!("| bug | what | worlds | seed | found by |");
     println!("|---|---|---|---|---|");

@@ -1,3 +1,5 @@
+//! Mutation testing: enables a deliberate bug and searches for a seed that detects it.
+
 use base::{Mutant, plant};
 
 use crate::checkers::Violation;
@@ -5,16 +7,16 @@ use crate::plan::Plan;
 use crate::programs::Recipe;
 use crate::simulation::run;
 
-/// A planted bug, found.
+/// The detection of a mutant.
 #[derive(Clone, Debug)]
 pub struct Detection {
-    /// The seed whose world shows it.
+    /// The seed whose run detects the mutant.
     pub seed: u64,
-    /// How it shows.
+    /// The violation that the mutant causes.
     pub violation: Violation,
 }
 
-/// Bugs of the client library, and what programs have to use to meet them.
+/// Mutants in the client library, each with a recipe that exercises it.
 const CLIENT_MUTANTS: &[(Mutant, Recipe)] = &[
     (Mutant::LostCreateMadeAgain, Recipe::Protected),
     (Mutant::DeletionTriedOnce, Recipe::Lock),
@@ -22,7 +24,7 @@ const CLIENT_MUTANTS: &[(Mutant, Recipe)] = &[
     (Mutant::GapUntold, Recipe::Cache),
 ];
 
-/// Does something with a bug planted, and takes it out again.
+/// Runs `work` with the mutant enabled, and then disables it.
 pub fn with_mutant<R>(mutant: Mutant, work: impl FnOnce() -> R) -> R {
     plant(Some(mutant));
     let done = work();
@@ -30,7 +32,7 @@ pub fn with_mutant<R>(mutant: Mutant, work: impl FnOnce() -> R) -> R {
     done
 }
 
-/// A world in which a bug can show.
+/// Returns the plan for `seed`, of a kind that can expose the mutant.
 #[must_use]
 pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
     match CLIENT_MUTANTS.iter().find(|(candidate, _)| *candidate == mutant) {
@@ -40,10 +42,10 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
     }
 }
 
-/// Looks for a bug in the worlds of these seeds.
+/// Returns the first of these seeds whose run detects the mutant.
 ///
 /// # Panics
-/// When a world goes wrong without the bug as well: then it has found another.
+/// Panics if that run also fails without the mutant, which indicates a real bug.
 #[must_use]
 pub fn find_seed(mutant: Mutant, mut seeds: impl Iterator<Item = u64>) -> Option<Detection> {
     let detection = seeds.find_map(|seed| {

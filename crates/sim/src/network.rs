@@ -1,36 +1,41 @@
+//! The simulated network between clients and servers: ordered connections with random latency.
+
 use std::collections::BTreeMap;
 
 use base::Prng;
 
-/// One connection between a client and a server.
+/// Identifies a connection between a client and a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LinkId(pub u64);
 
-/// A connection's ends.
+/// One end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum End {
     Client,
     Server,
 }
 
-/// Two streams of bytes, each in order.
+/// A connection: one ordered byte stream in each direction.
 #[derive(Debug)]
 struct Link {
     client: usize,
     server: usize,
-    /// When what was sent last comes, to the client and to the server: what is sent later comes later.
+    /// The arrival time of the last data sent to the client and to the server. Later data never
+    /// arrives earlier.
     last_us: [u64; 2],
 }
 
-/// All connections. What is on its way on one that breaks is lost; a client that ends one is heard to the end.
+/// All client connections. Data in flight is lost if a connection breaks, but is delivered if it is
+/// closed normally.
 #[derive(Debug, Default)]
 pub(crate) struct Network {
     links: BTreeMap<LinkId, Link>,
-    /// Where each led that there ever was.
+    /// The server of every link ever opened, in link id order.
     servers: Vec<usize>,
-    /// Delay of each client's messages beyond the usual, and until when, in microseconds.
+    /// Per client: the maximum extra delay and the time at which it ends, in microseconds.
     slow: BTreeMap<usize, (u64, u64)>,
-    /// Until when nothing reaches or leaves a client, in microseconds. Then comes what is still being sent.
+    /// Per client: the end of its partition, in microseconds. Data sent during the partition
+    /// arrives afterwards.
     isolated: BTreeMap<usize, u64>,
 }
 
@@ -46,17 +51,17 @@ impl Network {
         self.links.remove(&link).is_some()
     }
 
-    /// The server that the connection leads to.
+    /// The server of an open connection.
     pub(crate) fn server(&self, link: LinkId) -> Option<usize> {
         self.links.get(&link).map(|link| link.server)
     }
 
-    /// The same, though it may be broken: its server has yet to hear of that.
+    /// The server of a connection, even a broken one, so that the server can be notified.
     pub(crate) fn former_server(&self, link: LinkId) -> Option<usize> {
         self.servers.get(usize::try_from(link.0 - 1).ok()?).copied()
     }
 
-    /// Everything of a server that is gone.
+    /// Breaks all connections of a server, and returns each with its client.
     pub(crate) fn cut_all(&mut self, server: usize) -> Vec<(LinkId, usize)> {
         let gone = self.links.extract_if(.., |_, link| link.server == server);
         gone.map(|(id, link)| (id, link.client)).collect()
@@ -71,12 +76,12 @@ impl Network {
         *known_us = until_us.max(*known_us);
     }
 
-    /// When what a client sends now, or is sent to it, leaves.
+    /// The earliest time at which data to or from the client can be transmitted.
     pub(crate) fn send_time_us(&self, client: usize, now_us: u64) -> u64 {
         self.isolated.get(&client).map_or(now_us, |until_us| now_us.max(*until_us))
     }
 
-    /// When something comes that is sent now; none if it never does.
+    /// The arrival time of data sent now, or `None` if the connection is broken.
     pub(crate) fn arrival_us(
         &mut self,
         link: LinkId,

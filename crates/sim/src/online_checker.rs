@@ -1,5 +1,5 @@
-//! What can be judged while a server runs: its starts, its snapshots, the ends of sessions. And the log, for the judgement
-//! of the whole.
+//! Checks that run during the simulation: durability across restarts, agreement, snapshots and
+//! session expiry. Also records the log for the history checkers.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -16,18 +16,19 @@ use crate::plan::CLOCK_DRIFT_MAX;
 use crate::process::REAP_INTERVAL_MS;
 use crate::protocol_checker::ProtocolChecker;
 
-/// The longest that anything may take in quiet times, in microseconds.
+/// The time within which anything must complete once faults have stopped, in microseconds.
 pub(crate) const LIVENESS_TIMEOUT_US: u64 = 3_000_000;
 
-/// A follower that its leader does not hear any more may go on hearing clients for so long, in microseconds.
+/// How long a follower that is cut off from its leader may keep serving clients, in microseconds.
 const PARTITION_GRACE_US: u64 = 4_000_000;
 
-/// When a session was heard, in microseconds, as far back as its timeout.
+/// The times at which servers received data from a session within the last timeout, in
+/// microseconds.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Contacts(VecDeque<u64>);
 
 impl Contacts {
-    /// Of what comes closer together the first and the last are enough, in microseconds.
+    /// Of the contacts within this many microseconds, only the first and the last are kept.
     const COALESCE_US: u64 = 50_000;
 
     pub(crate) fn record(&mut self, now_us: u64) {
@@ -44,32 +45,34 @@ impl Contacts {
         self.0.back().copied().unwrap_or(0)
     }
 
-    /// For how long it was heard within its timeout, from the first time to the last, in microseconds; 0 if it was not.
+    /// The time from the first contact within the timeout to the last, in microseconds. 0 if there
+    /// was none.
     fn span_us(&self, now_us: u64) -> u64 {
         let first = self.0.iter().find(|at_us| !has_timed_out(**at_us, now_us));
         first.map_or(0, |first_us| 1 + self.last_us() - first_us)
     }
 }
 
-/// Whether a session that was heard then has had its time, by the fastest of clocks.
+/// True if a session last seen at `contact_us` has timed out by the fastest clock.
 fn has_timed_out(contact_us: u64, now_us: u64) -> bool {
     let timeout_ms = i64::from(TIMEOUT_MS);
     ms(now_us - contact_us) >= timeout_ms - timeout_ms * CLOCK_DRIFT_MAX / 1000
 }
 
-/// Sees what servers do.
+/// Observes the servers during a run, and records the first violation.
 pub(crate) struct OnlineChecker {
     is_standalone: bool,
     /// True if it has seen only what happened since a majority was restored.
     pub(crate) is_restored: bool,
-    /// The payload of each transaction that was logged anywhere; of one server, what it lost is replaced.
+    /// The payload of each transaction that any server logged. If a standalone server loses a
+    /// suffix in a crash, that suffix is removed.
     log: BTreeMap<Zxid, Vec<u8>>,
     pub(crate) deliveries: DeliveryChecker,
-    /// When servers have heard each session.
+    /// The recent contacts of each session.
     pub(crate) contacts: BTreeMap<SessionId, Contacts>,
-    /// When the present server started, or began to lead: it gives each session all of its time again.
+    /// When the current server started or began to lead, which resets all session timeouts.
     started_us: u64,
-    /// By how much what servers say was late, and until when it was said so.
+    /// Injected delays of peer messages: the maximum delay and the time at which it ended.
     pub(crate) delays: Vec<(u64, u64)>,
     pub(crate) protocol: ProtocolChecker,
     pub(crate) violation: Option<Violation>,
@@ -90,25 +93,26 @@ impl OnlineChecker {
         }
     }
 
-    /// For an ensemble that starts from restored files.
+    /// Creates a checker for an ensemble that starts from restored files.
     pub(crate) fn after_restore(servers: usize) -> OnlineChecker {
         let deliveries = DeliveryChecker::after_restore();
         OnlineChecker { is_restored: true, deliveries, ..OnlineChecker::new(servers) }
     }
 
-    /// What must not happen has happened.
+    /// Records a violation, unless there already is one.
     pub(crate) fn record_violation(&mut self, rule: &'static str, what: String) {
         self.violation.get_or_insert(Violation::new(rule, what));
     }
 
-    /// The same of a server's conduct, if that was not as it should be.
+    /// Records a failed check as a violation by `server`.
     pub(crate) fn record_result(&mut self, server: usize, result: Result<(), Violation>) {
         if let Err(Violation { rule, what }) = result {
             self.record_violation(rule, format!("server {server} {what}"));
         }
     }
 
-    /// A server starts at `last`: with all that anybody has `seen`.
+    /// Checks a standalone server that starts at `last`. It must have every zxid that a client has
+    /// `seen`.
     pub(crate) fn on_start(&mut self, last: Zxid, seen: Zxid, now_us: u64) {
         if !self.is_standalone {
             return;
@@ -121,14 +125,14 @@ impl OnlineChecker {
         self.log.split_off(&last.next());
     }
 
-    /// A server begins to lead an epoch, with everything up to `initial`.
+    /// Checks a server that starts leading `epoch` with history up to `initial`.
     pub(crate) fn on_leader(&mut self, server: usize, epoch: i64, initial: Zxid, now_us: u64) {
         self.started_us = now_us;
         let result = self.deliveries.on_leader(server, epoch, initial);
         self.record_result(server, result);
     }
 
-    /// A member has applied a transaction behind another.
+    /// Checks that a member applies `zxid` in order after `before`.
     pub(crate) fn on_delivery(&mut self, server: usize, before: Option<Zxid>, zxid: Zxid) {
         if !self.is_standalone {
             let result = self.deliveries.on_delivery(before, zxid);
@@ -136,7 +140,7 @@ impl OnlineChecker {
         }
     }
 
-    /// Takes down what is on its way to a server's log.
+    /// Records a batch that a server queues for its log, and checks that each zxid has one payload.
     pub(crate) fn on_append(&mut self, server: usize, append: &AppendBatch, now_us: u64) {
         self.deliveries.on_logged(server, append.position.zxid);
         for ((zxid, _), payload) in append.entries.iter().zip(append.payloads()) {
@@ -145,7 +149,7 @@ impl OnlineChecker {
                 Some(_) => {
                     self.record_violation("agreement", format!("there are two transactions {zxid}"))
                 }
-                // The first to log it is the one that made it.
+                // The first server to log a transaction is the one that prepared it.
                 None => {
                     self.log.insert(*zxid, payload.to_vec());
                     self.check_expiry(payload, now_us);
@@ -154,24 +158,26 @@ impl OnlineChecker {
         }
     }
 
-    /// No session is ended for its silence before its timeout. What its leader has not heard of, a follower heard that the leader does not hear.
+    /// Checks that no session expires before its timeout. The exception is a session seen only by a
+    /// follower that is cut off from the leader.
     fn check_expiry(&mut self, payload: &[u8], now_us: u64) {
         let Ok(header) = Reader::new(payload, Limits::default()).read::<TxnHeader>() else {
             return;
         };
-        // Clients number their requests from 1.
+        // An expiry has cxid 0, because clients number their requests from 1.
         if header.op != OpCode::CloseSession.code() || header.cxid != 0 {
             return;
         }
         let epoch = i64::from(header.zxid.epoch().0);
         if self.deliveries.newest_epoch() > Some(epoch) || self.deliveries.is_restored(header.zxid)
         {
-            // Nothing comes of what a leader does whom nobody follows any more.
+            // A deposed leader's transactions never commit.
             return;
         }
         let grace_us = if self.is_standalone { 0 } else { PARTITION_GRACE_US };
         let span_us = self.contacts.get(&header.session).map_or(0, |heard| heard.span_us(now_us));
-        // A follower tells whom it has heard when it is asked, and goes on while it is: late questions add at both ends.
+        // A follower reports sessions only when pinged, and keeps serving while pinged. A delay
+        // therefore counts at both ends.
         let lately = self
             .delays
             .iter()
@@ -186,10 +192,10 @@ impl OnlineChecker {
         }
     }
 
-    /// A snapshot is of one moment, whatever happened while it was written.
+    /// Checks that a snapshot is a consistent point-in-time image, despite concurrent writes.
     pub(crate) fn on_snapshot(&mut self, disk: &FakeDisk, written: &SnapshotFile) {
         let loaded = load_snapshot(disk, written, tree::Options::default(), &mut |_| {});
-        // What the disk did to it is found when a server needs it.
+        // Disk corruption is detected later, when a server loads the file.
         let Ok(SnapshotContent { tree, digest: Some((zxid, digest)), .. }) = loaded else { return };
         if tree.digest() != digest {
             let what = format!("{} is not what the tree was at {zxid}", written.path.display());
@@ -197,7 +203,7 @@ impl OnlineChecker {
         }
     }
 
-    /// Sessions that nobody has served for long are over.
+    /// Checks that every session without recent contact has expired.
     pub(crate) fn check_sessions_expired(&self, tree: &Tree, now_us: u64) -> Result<(), Violation> {
         let late_us = u64::try_from(TIMEOUT_MS).unwrap_or(0) * 1000 + LIVENESS_TIMEOUT_US;
         for (session, _) in tree.sessions() {
@@ -211,7 +217,7 @@ impl OnlineChecker {
         Ok(())
     }
 
-    /// The payloads of the history that ends with `last`.
+    /// The payloads of the history that ends at `last`.
     pub(crate) fn log_until(&mut self, mut last: Zxid) -> Vec<Vec<u8>> {
         let mut history = Vec::new();
         while last > Zxid::ZERO {
@@ -224,13 +230,13 @@ impl OnlineChecker {
         history
     }
 
-    /// When the session was heard last, or could have been.
+    /// The session's last contact, or the last reset of all timeouts if that is later.
     fn last_contact_us(&self, session: SessionId) -> u64 {
         self.contacts.get(&session).map_or(0, Contacts::last_us).max(self.started_us)
     }
 }
 
-/// TTL nodes that nobody has used for long are gone.
+/// Checks that the TTL nodes that expired several scans ago are deleted.
 pub(crate) fn check_reaped(tree: &Tree, now: Now) -> Result<(), Violation> {
     let lately_ms = now.wall_ms - 3 * REAP_INTERVAL_MS;
     let has_ttl = |path: &String| {

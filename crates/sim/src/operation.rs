@@ -1,4 +1,4 @@
-//! What clients ask for.
+//! The operations that simulated clients issue, their random generation and their encoding.
 
 use std::fmt;
 
@@ -11,26 +11,27 @@ use wire::{
     SetAclRequest, SetDataRequest, WatchRequest, WatchedKind, WriteRequest,
 };
 
-/// How long nodes with a time to live may be unused, in milliseconds.
+/// Time to live of TTL nodes, in milliseconds.
 pub(crate) const TTL_MS: i64 = 3000;
 
-/// What proves that a client is one of the friends.
+/// The `digest` credentials of the clients that authenticate.
 pub(crate) const USER_CREDENTIALS: &str = "friend:password";
 
-/// What may be done with a node.
+/// The permissions on a node: a simplified ACL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Permissions {
-    /// By anybody.
+    /// Permission bits of `world:anyone`.
     pub anyone: i32,
-    /// By friends, besides.
+    /// Additional permission bits of the authenticated user.
     pub user: i32,
 }
 
 impl Permissions {
-    /// Anybody may do everything.
+    /// All permissions for `world:anyone`.
     pub(crate) const ALL: Permissions = Permissions { anyone: Perms::ALL, user: 0 };
 
-    /// Mostly all of them; never without those that everybody needs to go on.
+    /// Usually all permissions. READ and ADMIN are always granted, so that clients can make
+    /// progress.
     fn random(prng: &mut Prng) -> Permissions {
         let lacking = [0, 0, 0, 0, 0, Perms::WRITE, Perms::CREATE, Perms::DELETE];
         let drawn = usize::try_from(prng.below(lacking.len() as u64)).unwrap_or(0);
@@ -38,7 +39,7 @@ impl Permissions {
         Permissions { anyone: Perms::ALL & !lacking[drawn], user: friends }
     }
 
-    /// As the list that a node has.
+    /// Converts to an ACL.
     pub(crate) fn acl(self) -> Vec<Acl<'static>> {
         let mut acl = vec![Acl::world(self.anyone)];
         if self.user != 0 {
@@ -48,13 +49,13 @@ impl Permissions {
         acl
     }
 
-    /// What such a list says.
+    /// Converts from an ACL that `acl` produced.
     pub(crate) fn from_acl(acl: Option<&[Acl<'_>]>) -> Permissions {
         let perms = |index: usize| acl.and_then(|list| Some(list.get(index)?.perms)).unwrap_or(0);
         Permissions { anyone: perms(0), user: perms(1) }
     }
 
-    /// Whether one of these may be done by a friend, or by anybody.
+    /// True if a client, authenticated or not, has at least one of `perms`.
     pub(crate) fn allows(self, perms: i32, is_authenticated: bool) -> bool {
         let friends = if is_authenticated { self.user } else { 0 };
         (self.anyone | friends) & perms != 0
@@ -68,104 +69,104 @@ impl fmt::Display for Permissions {
     }
 }
 
-/// A request, as the checkers understand it.
+/// A client request in the form that the checkers use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// create2, createContainer or createTTL.
     Create {
-        /// Without the number of a sequential one.
+        /// The path, without the suffix of a sequential node.
         path: String,
-        /// Like no other, so that it says whose it is.
+        /// A unique value, which identifies the write.
         data: String,
-        /// How.
+        /// The kind of node.
         mode: CreateMode,
-        /// What may be done with it; always to read it and to change this.
+        /// The node's permissions, which always include READ and ADMIN.
         permissions: Permissions,
     },
     /// delete.
     Delete {
-        /// Which node.
+        /// The node's path.
         path: String,
-        /// The version expected.
+        /// The expected version, or -1 for any.
         version: i32,
     },
     /// setData.
     SetData {
-        /// Which node.
+        /// The node's path.
         path: String,
-        /// Like no other.
+        /// A unique value, which identifies the write.
         data: String,
-        /// The version expected.
+        /// The expected version, or -1 for any.
         version: i32,
     },
     /// setACL.
     SetAcl {
-        /// Which node.
+        /// The node's path.
         path: String,
-        /// As of a create.
+        /// The new permissions, which always include READ and ADMIN.
         permissions: Permissions,
-        /// The version of the ACL expected.
+        /// The expected ACL version, or -1 for any.
         version: i32,
     },
     /// check, within a multi.
     Check {
-        /// Which node.
+        /// The node's path.
         path: String,
-        /// The version expected.
+        /// The expected version, or -1 for any.
         version: i32,
     },
-    /// Several of those above as one.
+    /// multi: several writes, applied atomically.
     Multi(Vec<Operation>),
     /// exists.
     Exists {
-        /// Which node.
+        /// The node's path.
         path: String,
-        /// Whether to watch it.
+        /// Whether to set a watch.
         watch: bool,
     },
     /// getData.
     GetData {
-        /// Which node.
+        /// The node's path.
         path: String,
-        /// Whether to watch it.
+        /// Whether to set a watch.
         watch: bool,
     },
     /// getChildren2.
     GetChildren {
-        /// Which node.
+        /// The node's path.
         path: String,
-        /// Whether to watch it.
+        /// Whether to set a watch.
         watch: bool,
     },
-    /// Several getData and getChildren as one.
+    /// multiRead: several getData and getChildren operations.
     MultiRead(Vec<Operation>),
     /// getACL.
     GetAcl {
-        /// Which node.
+        /// The node's path.
         path: String,
     },
-    /// getEphemerals: those of the session.
+    /// getEphemerals: lists the session's ephemeral nodes.
     GetEphemerals {
-        /// What their paths begin with.
+        /// The path prefix to match.
         prefix: String,
     },
-    /// getAllChildrenNumber: of all that is below a node.
+    /// getAllChildrenNumber: counts a node's descendants.
     CountDescendants {
-        /// Which node.
+        /// The node's path.
         path: String,
     },
     /// addWatch.
     AddWatch {
-        /// Which node.
+        /// The node's path.
         path: String,
-        /// Whether everything below it is watched too.
+        /// Whether the watch also covers all descendants.
         recursive: bool,
     },
     /// removeWatches.
     RemoveWatches {
-        /// Which of its watches.
+        /// The kind of watches to remove.
         kind: WatchedKind,
-        /// Which node's.
+        /// The node's path.
         path: String,
     },
     /// sync.
@@ -174,16 +175,16 @@ pub enum Operation {
 
 const PATHS: &[&str] = &["/a", "/b", "/c", "/a/x", "/a/y", "/b/x", "/a/x/z", "/a/x/w"];
 
-/// Mostly all: else hardly a node would be without a watch that stays.
+/// Weighted toward `Any`, because otherwise nearly every node would keep a persistent watch.
 const REMOVED_WATCH_KINDS: &[WatchedKind] = {
     use WatchedKind::{Any, Children, Data, Persistent, PersistentRecursive};
     &[Any, Any, Any, Any, Any, Any, Data, Children, Persistent, PersistentRecursive]
 };
 
-/// What the names of nodes begin with that stay for ever.
+/// Path prefix of the nodes that are never deleted.
 const PERMANENT_PREFIX: &str = "/kept-";
 
-/// Nodes that make the server count what is below `/a`: the limits say nothing that it could read as one.
+/// Quota nodes that make the server count the subtree `/a`. Their data never parses as a limit.
 const QUOTA_PATHS: &[&str] = &[
     "/zookeeper/quota/a",
     "/zookeeper/quota/a/zookeeper_limits",
@@ -191,7 +192,7 @@ const QUOTA_PATHS: &[&str] = &[
 ];
 
 impl Operation {
-    /// Anything; `name` is like no other.
+    /// Generates a random operation. `name` must be unique, and becomes the data of a write.
     pub(crate) fn random(prng: &mut Prng, name: &str) -> Operation {
         let (path, watch) = (random_path(prng), prng.one_in(2));
         match prng.below(42) {
@@ -200,7 +201,7 @@ impl Operation {
                 let parts = (0..1 + prng.below(3)).map(|n| {
                     let path = random_path(prng);
                     match Operation::random_write(prng, &format!("{name}.{n}")) {
-                        // Not within a multi.
+                        // A multi cannot contain setACL.
                         Operation::SetAcl { version, .. } => Operation::Check { path, version },
                         write => write,
                     }
@@ -244,7 +245,7 @@ impl Operation {
                     9 => CreateMode::PersistentSequential,
                     _ => CreateMode::Persistent,
                 };
-                // Nobody finds those to delete them: what they are in stays for ever.
+                // Clients never delete these nodes, so they would keep a parent from being deleted.
                 let path = if mode == CreateMode::PersistentSequential {
                     PERMANENT_PREFIX.into()
                 } else {
@@ -270,7 +271,7 @@ impl Operation {
         }
     }
 
-    /// An ephemeral that goes with its session at once, if the server does as it should.
+    /// Creates an ephemeral node as a session closes. A correct server does not leave it behind.
     pub(crate) fn final_ephemeral(name: &str) -> Operation {
         let mode = CreateMode::EphemeralSequential;
         Operation::Create {
@@ -281,7 +282,7 @@ impl Operation {
         }
     }
 
-    /// What it alone writes.
+    /// The unique data of a create or setData.
     pub(crate) fn data(&self) -> Option<&str> {
         match self {
             Operation::Create { data, .. } | Operation::SetData { data, .. } => Some(data),
@@ -289,7 +290,7 @@ impl Operation {
         }
     }
 
-    /// Whether it becomes a transaction.
+    /// True if the operation becomes a transaction.
     #[must_use]
     pub fn is_write(&self) -> bool {
         match self {
@@ -312,7 +313,7 @@ impl Operation {
         }
     }
 
-    /// As the session takes it.
+    /// Encodes the operation as a request for the session.
     pub(crate) fn request(&self) -> Request {
         let mut body = Vec::new();
         let mut watching = Watching::Unchanged;
@@ -337,7 +338,7 @@ impl Operation {
             }
             Operation::MultiRead(parts) => {
                 for part in parts {
-                    // Within another, getChildren is the one without a stat.
+                    // A multiRead uses getChildren, which returns no stat.
                     let (path, op) = match part {
                         Operation::GetData { path, .. } => (path, OpCode::GetData),
                         Operation::GetChildren { path, .. } => (path, OpCode::GetChildren),
@@ -432,7 +433,7 @@ impl Operation {
     }
 }
 
-/// A request that names a path and nothing else.
+/// Builds a request whose body is only a path.
 fn path_request(op: OpCode, path: &str) -> Request {
     let mut body = Vec::new();
     PathRequest { path: path.into() }.write(&mut body);

@@ -1,23 +1,26 @@
+//! The shapes of network partitions between servers.
+
 use std::fmt;
 
-/// How the network between servers comes apart, seen from the server that is struck.
+/// The links that a partition blocks, relative to the target server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionShape {
-    /// It neither hears others nor is heard by them.
+    /// The target can neither send nor receive.
     Isolated,
-    /// The others do not hear it, but it hears them.
+    /// The target can receive but not send.
     NoOutbound,
-    /// It does not hear the others, but they hear it.
+    /// The target can send but not receive.
     NoInbound,
-    /// It and the next do not hear each other; the rest hear both.
+    /// Only the link between the target and the next server is blocked, in both directions.
     Pair,
-    /// It and half of the others do not hear the rest, nor are they heard.
+    /// The servers are split into two halves.
     Split,
-    /// The same, but that one server hears both sides and is heard by them.
+    /// The servers are split into two halves, but one server reaches both.
     Bridge,
-    /// Nobody is heard by the next: everybody hears other servers than it is heard by.
+    /// No server can send to the next one, so all connectivity is asymmetric.
     OneWay,
-    /// Everybody hears its two neighbours only: of five, each sees another majority.
+    /// Each server reaches only its two neighbors. With five servers, each sees a different
+    /// majority.
     Ring,
 }
 
@@ -27,7 +30,8 @@ impl PartitionShape {
         [Isolated, NoOutbound, NoInbound, Pair, Split, Bridge, OneWay, Ring]
     };
 
-    /// Whether nothing gets from one to another of so many servers. They are counted from the one that is struck.
+    /// True if traffic from `from` to `to` is blocked. Indices are relative to the target, which is
+    /// 0.
     pub(crate) fn blocks(self, from: usize, to: usize, servers: usize) -> bool {
         let in_other_halves = |of: usize| from.max(to) < of && (from < of / 2) != (to < of / 2);
         let is_next = |one: usize, other: usize| (one + 1) % servers == other;

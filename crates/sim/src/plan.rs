@@ -1,3 +1,5 @@
+//! The plan of a run: its topology, workload and fault schedule, derived from a seed.
+
 use std::mem::{Discriminant, discriminant};
 
 use base::{Prng, ServerId};
@@ -8,40 +10,41 @@ use crate::process::Topology;
 use crate::programs::Recipe;
 use crate::simulation::{Action, RETURN_US_MAX};
 
-/// Seconds without faults at the end, for everything to come right again.
+/// Seconds without new faults at the end of a run, in which the system must recover.
 const QUIET_S: u64 = 20;
 
-/// How long after another a fault may come that meets it, in microseconds.
+/// The maximum delay of a fault that is meant to overlap the previous one, in microseconds.
 const OVERLAP_US: u64 = 500_000;
 
-/// Clocks are slow or fast by so many thousandths at most.
+/// The maximum clock drift in either direction, in parts per thousand.
 pub(crate) const CLOCK_DRIFT_MAX: i64 = 2;
 
-/// What a run depends on, and nothing else does.
+/// All inputs of a run. Equal plans give identical runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
-    /// All chance.
+    /// The source of all randomness.
     pub seed: u64,
-    /// Servers that vote; one is alone.
+    /// The number of voters. One voter without observers is a standalone server.
     pub voters: usize,
-    /// Servers that follow them.
+    /// The number of observers.
     pub observers: usize,
     /// Number of clients.
     pub clients: usize,
-    /// How long the world lives, in simulated seconds.
+    /// The duration of the run, in simulated seconds.
     pub seconds: u64,
-    /// How many requests each client makes a second, on average.
+    /// The average number of requests per client and second.
     pub rate: u64,
-    /// What the clients do together, on the client library; by themselves they ask for anything.
+    /// The recipe that the clients use, on the client library. If `None`, they issue random
+    /// operations.
     pub recipe: Option<Recipe>,
-    /// What goes wrong, and when, in microseconds.
+    /// The faults, with their times in microseconds.
     pub faults: Vec<(u64, Fault)>,
-    /// Whether lines are kept for a person to read.
+    /// Whether to record a readable trace.
     pub is_traced: bool,
 }
 
 impl Plan {
-    /// A world as a seed draws it.
+    /// Generates the default plan for a seed.
     #[must_use]
     pub fn from_seed(seed: u64) -> Plan {
         let mut prng = Prng::new(seed ^ 0x706c_616e);
@@ -54,14 +57,14 @@ impl Plan {
             let client = usize::try_from(prng.below(clients as u64)).unwrap_or(0);
             let at_us = prng.below(upto_us);
             faults.push((at_us, kinds.sample(|| Fault::random(&mut prng, client))));
-            // Two that meet at one client find what neither finds alone.
+            // Overlapping faults on one client find bugs that neither finds alone.
             if prng.one_in(2) {
                 let later_us = at_us + prng.below(OVERLAP_US);
                 faults.push((later_us, kinds.sample(|| Fault::random(&mut prng, client))));
             }
         }
         let rate = (25 + prng.below(40)).div_ceil(clients as u64);
-        // Every other world has an ensemble.
+        // Even seeds have an ensemble.
         let (voters, observers) = match seed % 2 {
             0 => match [3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 7, 4, 6, 2, 1][prng.pick(16)] {
                 1 => (1, 1),
@@ -71,7 +74,7 @@ impl Plan {
         };
         let is_ensemble = voters + observers > 1;
         if is_ensemble && voters <= 2 {
-            // They cannot do without any voter, and who has lost what it knew has no say.
+            // Such an ensemble needs every voter, and a voter that has lost data cannot vote.
             let damages =
                 |fault: &&mut Fault| matches!(fault, Fault::BitRot | Fault::SilentDiskFault(_));
             let all = faults.iter_mut().map(|(_, fault)| fault);
@@ -82,7 +85,7 @@ impl Plan {
                 let at_us = prng.below(upto_us - Fault::DURATION_US_MAX);
                 faults.push((at_us, kinds.sample(|| Fault::random_ensemble_fault(&mut prng))));
             }
-            // Each waits for what another fault brings about.
+            // Arm each trigger with another fault, which may cause a synchronization.
             for _ in 0..prng.below(8) {
                 let at_us = faults[prng.pick(faults.len())].0.min(upto_us - Fault::DURATION_US_MAX);
                 faults.push((at_us, Fault::Triggered(TriggeredFault::random(&mut prng))));
@@ -102,16 +105,16 @@ impl Plan {
         }
     }
 
-    /// A world in which the recipe is used whose turn it is.
+    /// Generates a plan for the recipe that the seed selects.
     #[must_use]
     pub fn for_any_recipe(seed: u64) -> Plan {
         let all = Recipe::value_variants();
-        // Whether there is an ensemble the lowest bit says: each recipe meets one, and none.
+        // The lowest bit selects standalone or ensemble, so each recipe runs on both.
         let turn = usize::try_from(seed / 2 % all.len() as u64).unwrap_or(0);
         Plan::for_recipe(seed, all[turn])
     }
 
-    /// A world in which a recipe is used.
+    /// Generates a plan in which the clients use `recipe`.
     #[must_use]
     pub fn for_recipe(seed: u64, recipe: Recipe) -> Plan {
         let mut plan = Plan::from_seed(seed);
@@ -122,7 +125,7 @@ impl Plan {
             plan.faults.push((at_us, Fault::random_isolation(&mut prng, plan.clients)));
         }
         plan.faults.sort_by_key(|(at_us, _)| *at_us);
-        // Everything has to come to its end: sessions that have died, and then what waited for them.
+        // Allow extra time for dead sessions to expire, and then for their waiters to finish.
         let seconds = plan.seconds + QUIET_S;
         Plan { seconds, recipe: Some(recipe), ..plan }
     }
@@ -172,12 +175,12 @@ impl Plan {
         self.faults.iter().any(|(_, fault)| *fault == Fault::Operator(Action::Restore))
     }
 
-    /// How many servers there are.
+    /// The number of servers.
     pub(crate) fn servers(&self) -> usize {
         self.voters + self.observers
     }
 
-    /// A server's place among the others, if there are any.
+    /// The ensemble as server `number` is configured with it, or `None` for a standalone server.
     pub(crate) fn topology(&self, number: usize) -> Option<Topology> {
         let signed = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
         (self.servers() > 1).then(|| Topology {
@@ -189,7 +192,8 @@ impl Plan {
         })
     }
 
-    /// In some ensembles not all votes are equal. Each can do without any one server.
+    /// The weights for the runs that use hierarchical quorums. Each tolerates the loss of any one
+    /// server.
     fn groups(&self) -> &'static [&'static [u32]] {
         match self.voters {
             _ if self.has_restore() => &[],
@@ -202,7 +206,7 @@ impl Plan {
         }
     }
 
-    /// Some ensembles run out of zxids again and again.
+    /// Transactions per epoch. Some runs use a low limit to force frequent zxid rollovers.
     fn epoch_txns_max(&self) -> u32 {
         let mut prng = Prng::new(self.seed ^ 0x6570_6f63);
         let few = 300 + prng.below(2000);
@@ -213,20 +217,20 @@ impl Plan {
         }
     }
 
-    /// By how many thousandths a server's clock is fast: more than any quartz.
+    /// A server's clock drift in parts per thousand, which is more than a real clock's.
     pub(crate) fn drift(&self, number: usize) -> i64 {
         let clock = self.seed ^ 0x6472_6966 ^ ((1 + number as u64) << 32);
         [-CLOCK_DRIFT_MAX, 0, CLOCK_DRIFT_MAX][Prng::new(clock).pick(3)]
     }
 
-    /// The server that something happens to which goes wrong then.
+    /// The server that a fault at this time targets.
     pub(crate) fn fault_target(&self, at_us: u64) -> usize {
         Prng::new(self.seed ^ at_us).pick(self.servers())
     }
 }
 
-/// The kinds of faults that a world has. In one of three they are few, and meet each other and themselves more often than among all
-/// (Groce et al., "Swarm Testing", ISSTA 2012).
+/// The kinds of faults enabled in a run. One run in three enables only a few, so that these
+/// interact more often (Groce et al., "Swarm Testing", ISSTA 2012).
 struct FaultKinds(Option<Vec<Discriminant<Fault>>>);
 
 impl FaultKinds {
@@ -238,7 +242,7 @@ impl FaultKinds {
         }))
     }
 
-    /// The first fault that is drawn and of these kinds.
+    /// Generates faults until one is of an enabled kind.
     fn sample(&self, mut draw: impl FnMut() -> Fault) -> Fault {
         loop {
             let fault = draw();

@@ -1,5 +1,7 @@
-//! A server's process: the shell that drives the brain, with every step by itself, so that anything
-//! may happen between two of them.
+//! A simulated server process: the shell that drives the real core and storage.
+//!
+//! Each step of the real server's threads is a separate method, so the simulator can interleave
+//! them and inject a fault between any two.
 
 mod member;
 
@@ -35,13 +37,13 @@ use crate::network::LinkId;
 /// Width of an expiry bucket, in milliseconds.
 pub(crate) const TICK_MS: i64 = 1000;
 
-/// How often containers and TTL nodes are looked through, in milliseconds.
+/// Interval between scans for expired containers and TTL nodes, in milliseconds.
 pub(crate) const REAP_INTERVAL_MS: i64 = 2000;
 
-/// Transactions between snapshots: few, so that there are many.
+/// Transactions between snapshots. Low, so that snapshots are frequent.
 const SNAP_COUNT: u64 = 400;
 
-/// How many log entries a server remembers for others when it starts: few, so that whole states are sent.
+/// Log entries that a server retains in memory for learners. Low, so that SNAP syncs happen.
 const RETAINED_ENTRIES: usize = 100;
 
 const LOG: LogOptions = LogOptions { preallocate_bytes: 64 << 10, force_sync: true };
@@ -59,30 +61,31 @@ pub(crate) struct Process {
     inbox: VecDeque<CoreInput>,
     log_queue: VecDeque<DiskOp>,
     pub(crate) member: MemberDisk,
-    /// What the world is to do for it.
+    /// Effects that the simulation has yet to execute.
     pub(crate) effects: VecDeque<HostEffect>,
-    /// What is on its way to the log, for the world to see.
+    /// Batches queued for the log, which the online checker has yet to see.
     pub(crate) logged: Vec<AppendBatch>,
-    /// Written and not synced yet.
+    /// The position that is written but not fsynced yet.
     syncing: Option<LogPosition>,
-    /// The last transaction that is written.
+    /// The last transaction written.
     written: Zxid,
-    /// The last that this server still has after a power cut.
+    /// The last transaction that survives a power cut.
     pub(crate) durable: Zxid,
-    /// The state that is being written as a snapshot, while the tree goes on.
+    /// The view of the tree for the snapshot in progress.
     snapshot: Option<View>,
 }
 
-/// What the world does for a member of an ensemble, in its order.
+/// An effect of an ensemble member. The simulation executes these in order.
 pub(crate) enum HostEffect {
     Core(MemberEffect),
-    /// The brain takes in a learner's first word now: what it says to it from now on is for the connection on which that came.
+    /// The core is about to process this learner's FOLLOWERINFO or OBSERVERINFO. Later messages to
+    /// the learner use the connection on which that arrived.
     Admit(ServerId),
-    /// An epoch is durable.
+    /// An epoch file is durable.
     EpochSaved(EpochFile, i64),
 }
 
-/// What the brain is told.
+/// An input that is queued for the core.
 enum CoreInput {
     Client(Input),
     Peer(PeerInput),
@@ -113,10 +116,10 @@ pub(crate) fn open_directory(disk: &FakeDisk) -> Result<DataDirectory, Error> {
 }
 
 impl Process {
-    /// Recovers what the disk holds.
+    /// Starts a server by recovering from the disk.
     ///
     /// # Errors
-    /// When the disk fails, or what it holds is in doubt.
+    /// Returns an error if the disk fails or recovery refuses the files.
     pub(crate) fn start(
         disk: &FakeDisk,
         now: Now,
@@ -141,7 +144,7 @@ impl Process {
             }
             recovered => recovered?,
         };
-        // What Java's files may have, ours may not.
+        // These findings are tolerated in files written by Java, but are bugs in ours.
         let is_wrong = |case| match case {
             Case::LogDigest | Case::SnapshotDigest | Case::AclLost | Case::TtlOff => true,
             Case::EpochUnreadable => topology.is_some(),
@@ -186,7 +189,7 @@ impl Process {
         self.replica.tree.last_zxid()
     }
 
-    /// All nodes.
+    /// Returns the data and stat of every node, by path.
     pub(crate) fn tree(&self) -> BTreeMap<String, (Vec<u8>, Stat)> {
         let mut found = BTreeMap::new();
         let mut paths = vec![String::from("/")];
@@ -205,7 +208,8 @@ impl Process {
         self.connections.open(conn, link, now.mono_ms);
     }
 
-    /// A connection has ended. It is kept until the brain knows, who asks when it was heard last.
+    /// Closes a connection. Its entry remains until the core has handled the disconnect, because
+    /// the core reads `last_seen_ms`.
     pub(crate) fn close(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get(conn)
             && connection.stage != Stage::Closed
@@ -215,8 +219,8 @@ impl Process {
         }
     }
 
-    /// Bytes have come, from a session if it is known by now. Reads whose turn it is are answered at
-    /// once.
+    /// Handles received bytes, and returns the connection's session if it has one. Reads are
+    /// answered at once if the read gate is open.
     pub(crate) fn receive(&mut self, conn: ConnId, bytes: &[u8], now: Now) -> Option<SessionId> {
         let connection = self.connections.get(conn)?;
         connection.last_seen_ms = now.mono_ms;
@@ -226,7 +230,7 @@ impl Process {
         (session != SessionId::NONE).then_some(session)
     }
 
-    /// Takes the frames that have come, as far as the connection's stage lets it.
+    /// Processes the buffered frames, as far as the connection's stage allows.
     pub(crate) fn serve(&mut self, conn: ConnId, now: Now) {
         loop {
             let Some(connection) = self.connections.get(conn) else { return };
@@ -308,7 +312,7 @@ impl Process {
             read(&self.replica, &context, xid, op, &body, &mut connection.outbox);
     }
 
-    /// Adds to what a connection has proved to be.
+    /// Handles an auth packet, which adds an identity to the connection.
     fn authenticate(&mut self, conn: ConnId, xid: i32, input: &mut Reader<'_>) {
         let Some(connection) = self.connections.get(conn) else { return };
         let schemes = settings().rules.schemes;
@@ -320,7 +324,7 @@ impl Process {
         });
         let answer = |err| ReplyHeader { xid, zxid: Zxid::ZERO, err };
         if !is_authenticated {
-            // Clients here are who they say they are; whoever throws bytes at this is none.
+            // Simulated clients have valid credentials. Only the fuzzer gets here.
             return write_reply(
                 &mut connection.outbox,
                 answer(ErrorCode::AuthFailed.code()),
@@ -334,19 +338,19 @@ impl Process {
         write_reply(&mut connection.outbox, answer(0), |_| {});
     }
 
-    // --- the brain's turns
+    // --- the core
 
-    /// What this server is among others.
+    /// The server's current mode.
     pub(crate) fn mode(&self) -> ServerMode {
         self.core.mode()
     }
 
-    /// Whether the brain is to be told anything.
+    /// True if the core has queued input or committed transactions to apply.
     pub(crate) fn has_input(&self) -> bool {
         !self.inbox.is_empty() || self.core.has_committed()
     }
 
-    /// The brain takes in what has come, and the log gets what it has prepared.
+    /// Passes the queued input to the core, and queues the prepared transactions for the log.
     pub(crate) fn step_core(&mut self, now: Now) {
         while let Some(queued) = self.inbox.pop_front() {
             let input = match queued {
@@ -381,7 +385,7 @@ impl Process {
         self.core.handle_peer_input(&self.replica, now, peer_input, &mut self.connections);
     }
 
-    /// Whether a learner has connected once more, or gone, since it said what is being taken in.
+    /// True if a later reconnect or disconnect of this learner is already in the inbox.
     fn has_reconnected(&self, learner: ServerId) -> bool {
         self.inbox.iter().any(|queued| match queued {
             CoreInput::Peer(PeerInput::Message(
@@ -398,21 +402,21 @@ impl Process {
         self.log_queue.push_back(DiskOp::Append(append));
     }
 
-    /// What is committed is applied and answered.
+    /// Applies the committed transactions and sends their replies.
     pub(crate) fn apply(&mut self, now: Now) {
         while self.core.has_committed() {
             let (seed, last) = (self.replica.tree.options().hash_seed, self.last_zxid());
             let first = self.connections.applied.len();
             self.core.apply_committed(&mut self.replica, now, &mut self.connections);
             if let Some((before, _)) = self.connections.applied.get_mut(first) {
-                // Another tree may have taken its place.
+                // The tree may have been replaced, which changes its hash seed.
                 *before = (seed == self.replica.tree.options().hash_seed).then_some(last);
             }
             self.drain_effects(now);
         }
     }
 
-    /// Whether anything was due.
+    /// Runs the core's timers. Returns true if one was due.
     pub(crate) fn tick(&mut self, now: Now) -> bool {
         let is_due = self.core.poll_timeout().is_some_and(|due_ms| due_ms <= now.mono_ms);
         if is_due {
@@ -422,19 +426,19 @@ impl Process {
         is_due
     }
 
-    // --- the log's thread
+    // --- the log thread
 
-    /// Whether the log's thread has something to do and does nothing.
+    /// True if the log thread is idle and has queued work.
     pub(crate) fn can_write(&self) -> bool {
         self.syncing.is_none() && !self.log_queue.is_empty()
     }
 
-    /// Whether anything is left to be done about what has come.
+    /// True if input, a write or an fsync is pending.
     pub(crate) fn is_busy(&self) -> bool {
         self.has_input() || self.syncing.is_some() || !self.log_queue.is_empty()
     }
 
-    /// Whether the next thing to write is that it takes part in an epoch.
+    /// True if the next disk operation saves `currentEpoch`.
     pub(crate) fn is_saving_epoch_next(&self) -> bool {
         matches!(
             self.log_queue.front(),
@@ -442,10 +446,10 @@ impl Process {
         )
     }
 
-    /// Writes all groups that wait, or does what is to be done before them.
+    /// Runs the next disk operation. Consecutive appends are written together (group commit).
     ///
     /// # Errors
-    /// When the disk fails; the process ends then.
+    /// Returns an error if the disk fails. The process then exits.
     pub(crate) fn write(&mut self, now: Now, prng: &mut Prng) -> Result<(), Error> {
         let is_append = |disk_op: &mut DiskOp| matches!(disk_op, DiskOp::Append(_));
         if let Some(disk_op) = self.log_queue.pop_front_if(|disk_op| !is_append(disk_op)) {
@@ -470,10 +474,10 @@ impl Process {
         }
     }
 
-    /// Makes them durable.
+    /// Fsyncs the written batches, and starts a snapshot if one is due.
     ///
     /// # Errors
-    /// As [`Process::write`].
+    /// See [`Process::write`].
     pub(crate) fn fsync(&mut self, now: Now, prng: &mut Prng) -> Result<(), Error> {
         let Some(position) = self.syncing else { return Ok(()) };
         match &mut self.member.staged {
@@ -501,10 +505,10 @@ impl Process {
         Ok(())
     }
 
-    /// Makes durable how much is durable.
+    /// Fsyncs the durability watermark.
     ///
     /// # Errors
-    /// As [`Process::write`].
+    /// See [`Process::write`].
     pub(crate) fn sync_watermark(&mut self) -> Result<(), Error> {
         self.log.sync_watermark()
     }
@@ -513,10 +517,10 @@ impl Process {
         self.snapshot.is_some()
     }
 
-    /// Writes the snapshot that was begun, and removes old files. Returns what it wrote.
+    /// Writes the snapshot in progress, purges old files, and returns the new file.
     ///
     /// # Errors
-    /// When the disk fails; the log keeps everything, and the process goes on.
+    /// Returns an error if the disk fails. The log is still complete, so the process continues.
     pub(crate) fn write_snapshot(&mut self) -> Result<Option<SnapshotFile>, Error> {
         let Some(view) = self.snapshot.take() else { return Ok(None) };
         if !view.is_of(&self.replica.tree) {

@@ -1,6 +1,8 @@
-//! What members say to each other and write down, held against what the protocol allows them then (Zab's I-8 and I-11 to I-14).
+//! Checks each quorum packet and each saved epoch against the protocol (Zab's invariants I-8 and
+//! I-11 to I-14).
 //!
-//! A breach that would take three more faults to lose a write is seen here when it happens. Nothing of `zab` is asked.
+//! This finds a violation when it happens, even if it would take several more faults to lose a
+//! write. The checker uses none of `zab`'s logic.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +12,7 @@ use storage::EpochFile;
 
 use crate::checkers::Violation;
 
-/// The words by which a learner comes to serve, in their order. Each is said once on a link.
+/// The packets of discovery and synchronization, in protocol order. Each is sent once per link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SyncStep {
     /// FOLLOWERINFO or OBSERVERINFO.
@@ -23,7 +25,7 @@ pub enum SyncStep {
     History,
     /// NEWLEADER.
     EndOfHistory,
-    /// The ACK of that.
+    /// The ACK of NEWLEADER.
     Adoption,
     /// UPTODATE.
     Service,
@@ -40,7 +42,7 @@ impl SyncStep {
         SyncStep::Service,
     ];
 
-    /// The one that a packet is, or else the one that it may come behind.
+    /// Returns `Ok` with the step that the packet is, or `Err` with the step that must precede it.
     pub(crate) fn of<P>(packet: &Packet<P>) -> Result<SyncStep, SyncStep> {
         match packet {
             Packet::LearnerInfo { .. } => Ok(SyncStep::Greeting),
@@ -58,19 +60,19 @@ impl SyncStep {
     }
 }
 
-/// What members have said and written down so far.
+/// The protocol state that the packets and saved epochs so far imply.
 #[derive(Debug, Default)]
 pub(crate) struct ProtocolChecker {
-    /// How many milestones each link has behind it.
+    /// The number of steps that each link has completed.
     links: BTreeMap<u64, usize>,
-    /// The newest epoch that each server has promised to keep to.
+    /// The newest epoch that each server has accepted.
     accepted_epoch: BTreeMap<usize, i64>,
-    /// The end of the history with which each epoch began.
+    /// The last zxid of each epoch's initial history.
     histories: BTreeMap<i64, Zxid>,
 }
 
 impl ProtocolChecker {
-    /// A server says something on a link, while its disk holds everything up to `durable`.
+    /// Checks a packet sent on `link` by a server whose log is durable up to `durable`.
     pub(crate) fn on_packet<P>(
         &mut self,
         link: u64,
@@ -80,7 +82,7 @@ impl ProtocolChecker {
         let passed = self.links.entry(link).or_default();
         let violation = |what| Err(Violation::new("conduct", what));
         match SyncStep::of(packet) {
-            // Two may turn to each other at once.
+            // Two servers may connect to each other at the same time.
             Ok(SyncStep::Greeting) => *passed = 1,
             Ok(next) if next as usize == *passed => *passed += 1,
             Ok(next) => return violation(format!("says {next:?} behind {passed} such words")),
@@ -97,7 +99,7 @@ impl ProtocolChecker {
         }
     }
 
-    /// A voter has written an epoch down, while its disk holds everything up to `durable`.
+    /// Checks an epoch saved by a voter whose log is durable up to `durable`.
     pub(crate) fn on_epoch_saved(
         &mut self,
         server: usize,
@@ -115,7 +117,7 @@ impl ProtocolChecker {
         if file == EpochFile::Accepted {
             return Ok(());
         }
-        // The first to take part in an epoch is its leader.
+        // The leader is the first to save an epoch as its current one.
         let history = *self.histories.entry(epoch).or_insert(durable);
         if durable < history {
             return violation(format!("takes part in epoch {epoch} with {durable} of {history}"));

@@ -1,8 +1,9 @@
+//! Shrinks a failing plan to a minimal set of faults.
+
 use crate::plan::Plan;
 use crate::simulation::run;
 
-/// The same failure with as few faults as do: each is left out in turn, as long as the run still
-/// fails in the same way.
+/// Removes faults one at a time, for as long as the run still violates the same rule.
 #[must_use]
 pub fn shrink(plan: &Plan) -> Plan {
     let kind = |plan: &Plan| run(plan).violation.map(|violation| violation.rule);

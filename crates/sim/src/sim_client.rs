@@ -1,74 +1,79 @@
+//! The interface between the simulation and its clients.
+
 use base::Zxid;
 
 use crate::history::SessionHistory;
 use crate::network::LinkId;
 
-/// Somebody who uses the servers. It is told what happens, and asked what it wants; times are in microseconds.
+/// A sans-IO client. The simulation passes it events and polls it for actions. Times are in
+/// microseconds.
 pub trait SimClient {
-    /// What it wants of the network next.
+    /// Returns the next network action, if any.
     fn poll_action(&mut self, now_us: u64) -> Option<ClientAction>;
 
-    /// The connection that it has asked for last.
+    /// Gives the client the link for its last connect action.
     fn on_link_assigned(&mut self, link: LinkId);
 
-    /// The connections that it has, open or not.
+    /// The client's links, including those that are still connecting.
     fn links(&self) -> Vec<LinkId>;
 
-    /// Whether a connection is one of them.
+    /// True if `link` is one of the client's links.
     fn has_link(&self, link: LinkId) -> bool;
 
-    /// What has happened.
+    /// Handles an event.
     fn handle(&mut self, now_us: u64, input: ClientEvent<'_>);
 
-    /// When it looks at its clock next.
+    /// The deadline of the client's next timer.
     fn due_us(&self) -> Option<u64>;
 
-    /// The newest state that it has seen.
+    /// The newest zxid that the client has seen.
     fn zxid(&self) -> Zxid;
 
-    /// Asks for something, if it does that by itself.
+    /// Issues a request, unless the client generates its own workload.
     fn issue_request(&mut self, now_us: u64);
 
-    /// Ends its session, if it does that when it is told to.
+    /// Closes the session, if the client supports that fault.
     fn close_session(&mut self, now_us: u64);
 
-    /// It does nothing until then.
+    /// Reports that the client is paused until `until_us`.
     fn on_pause(&mut self, until_us: u64);
 
-    /// Others may take it for dead from now on.
+    /// Reports that the client is paused or partitioned, so that its session may expire.
     fn on_unresponsive(&mut self);
 
-    /// What is not as it should be after a time without faults: that has begun at `quiet_us`, and nothing should take longer than since `patience_us`.
+    /// Returns the rule and description of a violation at the end of a run. The client must have
+    /// stayed connected since `quiet_us`, and requests issued before `issued_before_us` must have
+    /// completed.
     fn final_violation(
         &self,
         quiet_us: u64,
         issued_before_us: u64,
     ) -> Option<(&'static str, String)>;
 
-    /// What it has seen.
+    /// Takes the histories of the client's sessions.
     fn take_histories(&mut self) -> Vec<SessionHistory>;
 }
 
-/// What a user wants of the network.
+/// A network action that a client requests.
 #[derive(Debug)]
 pub enum ClientAction {
-    /// A connection to the server of this number.
+    /// Connect to the server with this index.
     Connect(usize),
-    /// Its end.
+    /// Close the connection.
     Disconnect(LinkId),
-    /// Bytes on it.
+    /// Send bytes on the connection.
     Send(LinkId, Vec<u8>),
 }
 
-/// What happens to a user.
+/// An input to a client.
 #[derive(Clone, Copy, Debug)]
 pub enum ClientEvent<'a> {
-    /// A connection is open.
+    /// A connection was established.
     Connected(LinkId),
-    /// Bytes have come on it.
+    /// Bytes arrived on a connection.
     Received(LinkId, &'a [u8]),
-    /// It has ended, or never came about.
+    /// A connection was closed or refused.
     Disconnected(LinkId),
-    /// It looks at its clock.
+    /// A timer may be due.
     TimePassed,
 }

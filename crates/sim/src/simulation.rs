@@ -1,4 +1,9 @@
-//! What happens when.
+//! The discrete-event loop: schedules server steps, network deliveries and faults, and runs the
+//! final checks.
+//!
+//! # Invariants
+//! - All randomness derives from the plan's seed, and time advances only through the event queue.
+//! - A server step runs only in the process generation that scheduled it.
 
 mod faults;
 mod host;
@@ -32,74 +37,76 @@ pub use operator::Action;
 pub(crate) use operator::RETURN_US_MAX;
 use peers::{PeerEvent, Peers};
 
-/// 2023-11-14, so that stamps look like stamps.
+/// 2023-11-14, so that timestamps are realistic.
 pub(crate) const WALL_START_MS: i64 = 1_700_000_000_000;
 
-/// So long before the end nobody may lose its server, in microseconds.
+/// No client may lose its connection within this time before the end, in microseconds.
 const QUIET_US: u64 = 5_000_000;
 
-/// So long before the end a new epoch brings no power cut: they begin in quiet times too, when zxids run out.
+/// Within this many microseconds before the end, a new epoch triggers no power cut. A zxid rollover
+/// can start an epoch even after faults have stopped.
 const STOP_FAULTS_US: u64 = 15_000_000;
 
-/// So long it may take until all are served in the next, if an epoch had no zxids left, in microseconds.
+/// The time allowed for service to resume after a zxid rollover, in microseconds.
 const NEW_EPOCH_US: u64 = 3_000_000;
 
-/// How often it is made durable how much is durable, in microseconds.
+/// Interval between fsyncs of the durability watermark, in microseconds.
 const WATERMARK_INTERVAL_US: u64 = 300_000;
 
-/// What became of a run.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Report {
-    /// What must not have happened and did.
+    /// The first violation, if any.
     pub violation: Option<Violation>,
-    /// Requests that had an answer which was looked at.
+    /// The number of replies checked.
     pub checked: usize,
-    /// How often a server started.
+    /// The number of server starts.
     pub starts: usize,
-    /// What happened.
+    /// The trace of the run.
     pub trace: Trace,
 }
 
 enum Event {
-    /// A client's user does something.
+    /// A client issues a request.
     Request(usize),
-    /// A client looks at its clock.
+    /// A client's timer fires.
     Timer(usize),
-    /// A connection is open.
+    /// A client connection is established.
     Open {
         client: usize,
         link: LinkId,
     },
-    /// Bytes come.
+    /// Bytes arrive at one end of a connection.
     Arrive {
         link: LinkId,
         client: usize,
         to: End,
         bytes: Vec<u8>,
     },
-    /// An end is told that its connection is no more.
+    /// One end is notified that its connection is closed.
     Broken {
         link: LinkId,
         client: usize,
         to: End,
     },
-    /// A thread of a server's process, by the process's number, takes a step.
+    /// A server thread takes a step. The fields are the server, its process generation and the
+    /// step.
     Server(usize, u64, Step),
     Start(usize),
-    /// A server is told something by another.
+    /// A server receives an event from a peer.
     Peer(usize, Box<PeerEvent>),
-    /// Something goes wrong, with this server if it is a server's.
+    /// A fault is injected. The server index is ignored for client faults.
     Fault(usize, Fault),
-    /// A client has slept long enough.
+    /// A client's pause ends.
     ResumeClient(usize),
-    /// A server's process goes on.
+    /// A server's pause ends.
     ResumeServer(usize),
-    /// No fault waits for an epoch any more.
+    /// Disarms the power cuts that wait for a new epoch.
     StopFaults,
     End,
 }
 
-/// Steps of a server's threads.
+/// The steps of a server's threads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Core,
@@ -108,7 +115,7 @@ enum Step {
     Fsync,
     SyncWatermark,
     Snapshot,
-    /// The process ends, now that its ensemble does without it.
+    /// The process exits after it has left the ensemble.
     Exit,
     Tick,
 }
@@ -117,12 +124,12 @@ impl Step {
     const COUNT: usize = Step::Tick as usize + 1;
 }
 
-/// A user's place in the world.
+/// A client and its scheduling state.
 struct ClientSlot {
     user: Box<dyn SimClient>,
-    /// When it looks at its clock next, in microseconds.
+    /// The time of the next scheduled timer event, in microseconds.
     next_timer_us: Option<u64>,
-    /// When it wakes up, in microseconds, and what it has slept through.
+    /// The end of the client's pause, in microseconds. Events until then go to `deferred`.
     paused_until_us: u64,
     deferred: VecDeque<Event>,
 }
@@ -133,21 +140,21 @@ struct Simulation {
     prng: Prng,
     network: Network,
     clients: Vec<ClientSlot>,
-    /// What they do together, if they do.
+    /// Present if the clients run a recipe.
     oracle: Option<Arc<Oracle>>,
     rate: u64,
     hosts: Vec<Host>,
-    /// What servers say to each other.
+    /// The network between the servers.
     peers: Peers,
-    /// Faults that wait for their moment, and until when.
+    /// The armed triggers, each with its expiry time.
     triggered_faults: Vec<(TriggeredFault, u64)>,
-    /// When a leader last had no zxids left.
+    /// The time of the last zxid rollover.
     rollover_us: u64,
     checker: OnlineChecker,
     trace: Trace,
 }
 
-/// Lives through a plan and judges what happened. Code that panics breaks a promise too.
+/// Runs a plan and checks the result. A panic counts as a violation.
 #[must_use]
 pub fn run(plan: &Plan) -> Report {
     let mut simulation = Simulation::new(plan);
@@ -159,7 +166,7 @@ pub fn run(plan: &Plan) -> Report {
     simulation.finish()
 }
 
-/// What a run leaves behind.
+/// Runs a plan and returns its unchecked history.
 #[cfg(test)]
 pub(crate) fn history(plan: &Plan) -> History {
     let mut simulation = Simulation::new(plan);
@@ -188,7 +195,7 @@ impl Simulation {
         queue
             .schedule((plan.seconds * 1_000_000).saturating_sub(STOP_FAULTS_US), Event::StopFaults);
         for (at_us, fault) in &plan.faults {
-            // Chance of its own: a world of one server is the same whatever else there is.
+            // The target has its own generator, so it does not depend on the other faults.
             let server = plan.fault_target(*at_us);
             queue.schedule(*at_us, Event::Fault(server, *fault));
         }
@@ -233,7 +240,7 @@ impl Simulation {
         }
     }
 
-    /// The next event; whether there are more.
+    /// Processes the next event. Returns false at the end of the run.
     fn step(&mut self) -> bool {
         let Some((at_us, event)) = self.queue.pop() else { return false };
         self.now_us = at_us;
@@ -248,7 +255,7 @@ impl Simulation {
         true
     }
 
-    /// The server that the event is for, if it stands still.
+    /// The event's server, if that server is paused.
     fn paused_server(&self, event: &Event) -> Option<usize> {
         let server = match event {
             Event::Server(server, ..) | Event::Peer(server, _) => *server,
@@ -260,7 +267,8 @@ impl Simulation {
         (self.hosts[server].paused_until_us > self.now_us).then_some(server)
     }
 
-    /// A server goes on. It reads its sockets first, in any order, and looks at its clock and its disk after that.
+    /// Resumes a paused server. It reads its client and peer sockets first, in either order, and
+    /// then runs its timers and disk steps.
     fn resume_server(&mut self, server: usize) {
         if self.hosts[server].paused_until_us > self.now_us {
             return;
@@ -272,7 +280,8 @@ impl Simulation {
             Event::Peer(..) => u8::from(clients_first),
             _ => u8::from(!clients_first),
         });
-        // What it reads so late the others cannot have heard of.
+        // The leader cannot have known of input that is read this late, so it does not count as
+        // contact.
         let contacts = self.checker.contacts.clone();
         for event in deferred_events {
             self.dispatch(event);
@@ -280,7 +289,7 @@ impl Simulation {
         self.checker.contacts = contacts;
     }
 
-    /// Whether there is more to come.
+    /// Executes an event. Returns false at the end of the run.
     fn dispatch(&mut self, event: Event) -> bool {
         let at_us = self.now_us;
         match event {
@@ -307,12 +316,12 @@ impl Simulation {
             Event::StopFaults => {
                 self.hosts.iter_mut().for_each(|host| host.power_cut_before_epoch = false)
             }
-            // Between two epochs nobody can tell what is decided.
+            // Without a leader the committed history is unknown, so wait for the new epoch.
             Event::End if self.primary().is_none() && at_us < self.rollover_us + NEW_EPOCH_US => {
                 self.queue.schedule(self.rollover_us + NEW_EPOCH_US, Event::End);
             }
             Event::End => {
-                // Others may have applied what their leader has only committed.
+                // Learners may have applied transactions that the leader has only committed.
                 for server in 0..self.hosts.len() {
                     let now = self.now(server);
                     self.hosts[server].process.iter_mut().for_each(|process| process.apply(now));
@@ -323,7 +332,7 @@ impl Simulation {
         true
     }
 
-    /// The client whom the event is for, if it sleeps.
+    /// The event's client, if that client is paused.
     fn paused_client(&self, event: &Event) -> Option<usize> {
         let client = match event {
             Event::Request(client)
@@ -334,11 +343,11 @@ impl Simulation {
             _ => return None,
         };
         let slot = &self.clients[client];
-        // At the very moment of waking, what was slept through comes first.
+        // At the instant of resuming, the deferred events come first.
         (slot.paused_until_us > self.now_us || !slot.deferred.is_empty()).then_some(client)
     }
 
-    /// Whoever slept finds everything in its order.
+    /// Resumes a paused client, and delivers its deferred events in order.
     fn resume_client(&mut self, client: usize) {
         if self.clients[client].paused_until_us > self.now_us {
             return;
@@ -375,7 +384,7 @@ impl Simulation {
         }
     }
 
-    /// The newest state that any client has seen.
+    /// The newest zxid that any client has seen.
     fn newest_seen_zxid(&self) -> Zxid {
         let seen = self.clients.iter().map(|client| client.user.zxid());
         seen.max().unwrap_or(Zxid::ZERO)
@@ -385,12 +394,12 @@ impl Simulation {
         self.trace.line(self.now_us, || format!("server {server} does not start: {error}"));
         let disk = &self.hosts[server].disk;
         match error {
-            // The disk fails while it starts: it is started again.
+            // The disk failed during startup, so retry.
             Error::Io { .. } => {
                 disk.kill();
                 self.queue.schedule(self.now_us + 500_000, Event::Start(server));
             }
-            // Somebody brings what should be there from a copy.
+            // Simulate an operator who repairs the damaged files from a copy.
             Error::Refused(_) if disk.is_damaged() => {
                 disk.repair();
                 self.queue.schedule(self.now_us + 500_000, Event::Start(server));
@@ -399,7 +408,7 @@ impl Simulation {
         }
     }
 
-    /// The process is gone, and with it all its connections.
+    /// Removes the process, breaks its connections, and schedules a restart.
     fn stop(&mut self, server: usize) {
         let host = &mut self.hosts[server];
         host.process = None;
@@ -442,7 +451,7 @@ impl Simulation {
             Step::Write => {
                 done = process.write(now, &mut self.prng);
                 if std::mem::take(&mut process.member.is_repaired) {
-                    // What is damaged now is of no use to anybody.
+                    // The damaged files were replaced, so the disk counts as intact again.
                     host.disk.repair();
                 }
             }
@@ -485,7 +494,8 @@ impl Simulation {
         self.flush_server(server);
     }
 
-    /// Sends what the server has written, ends what it has ended, and sees that its threads go on.
+    /// Executes the server's effects, sends its output, closes finished connections, and schedules
+    /// its next steps.
     fn flush_server(&mut self, server: usize) {
         self.run_effects(server);
         let now = self.now(server);
@@ -532,14 +542,14 @@ impl Simulation {
         }
     }
 
-    // --- in the end
+    // --- final checks
 
     fn take_histories(&mut self) -> Vec<SessionHistory> {
         self.clients.iter_mut().flat_map(|client| client.user.take_histories()).collect()
     }
 
     fn finish(mut self) -> Report {
-        // Each start and each end begins a generation.
+        // Each start and each stop increments the generation.
         let starts: u64 = self.hosts.iter().map(|host| host.generation.div_ceil(2)).sum();
         let starts = usize::try_from(starts).unwrap_or(0);
         let found = self.checker.violation.take().map_or_else(|| self.check_final_state(), Err);
@@ -549,7 +559,7 @@ impl Simulation {
             // These checkers replay the log from its start, and a restore has cut that off.
             None if self.checker.is_restored => Ok(0),
             None => checkers::check(&self.history(sessions)),
-            // Programs do not write each value once, which is what the checkers go by.
+            // The checkers rely on unique values, which recipe programs do not write.
             Some(_) => Ok(0),
         });
         let checked = *result.as_ref().unwrap_or(&0);
@@ -560,9 +570,10 @@ impl Simulation {
         Report { violation, checked, starts, trace: self.trace }
     }
 
-    /// After a time without faults everybody is served, and nobody was told nonsense.
+    /// Checks the state after the fault-free period: liveness, agreement, session expiry and
+    /// reaping.
     fn check_final_state(&self) -> Result<(), Violation> {
-        // A new epoch takes its time.
+        // Allow time for the election after a zxid rollover.
         let quiet_us = self.now_us.saturating_sub(QUIET_US).max(self.rollover_us + NEW_EPOCH_US);
         if quiet_us > self.now_us {
             return Ok(());
@@ -583,7 +594,7 @@ impl Simulation {
         online_checker::check_reaped(&process.replica.tree, self.now(server))
     }
 
-    /// The server that makes the transactions.
+    /// The leader or the standalone server.
     fn primary(&self) -> Option<(usize, &Process)> {
         let processes = self.hosts.iter().enumerate();
         let mut processes =

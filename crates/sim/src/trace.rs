@@ -1,17 +1,20 @@
+//! The readable trace of a run, and a hash for checking determinism.
+
 use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::history::{SessionEvent, SessionHistory};
 
-/// So much of what clients heard is worth reading: what went wrong is mostly near the end.
+/// The number of replies and notifications to print. The cause of a failure is usually near the
+/// end.
 const CLIENT_LINES_MAX: usize = 60;
 
-/// What happened, for a person to read, and a hash of all of it for runs to be compared.
+/// A readable log of a run, and a hash of its events for comparing runs.
 #[derive(Clone, Debug)]
 pub struct Trace {
     hash: u64,
     keeps_lines: bool,
-    /// With their times in microseconds.
+    /// The lines, with their times in microseconds.
     lines: Vec<(u64, String)>,
 }
 
@@ -20,9 +23,9 @@ impl Trace {
         Trace { hash: 0xcbf2_9ce4_8422_2325, keeps_lines, lines: Vec::new() }
     }
 
-    /// Adds to the hash.
+    /// Adds bytes to the hash.
     pub(crate) fn mix(&mut self, bytes: &[u8]) {
-        // FNV-1a, eight bytes at a time: it tells runs apart, no more.
+        // FNV-1a over eight bytes at a time. It only needs to distinguish runs.
         for chunk in bytes.chunks(8) {
             let mut word = [0; 8];
             word[..chunk.len()].copy_from_slice(chunk);
@@ -31,14 +34,14 @@ impl Trace {
         }
     }
 
-    /// Adds a line, if lines are kept.
+    /// Adds a line, if tracing is enabled.
     pub(crate) fn line(&mut self, at_us: u64, line: impl FnOnce() -> String) {
         if self.keeps_lines {
             self.lines.push((at_us, line()));
         }
     }
 
-    /// Adds what became of sessions, and the last things that clients heard, at their times.
+    /// Merges in all session state changes, and the last replies and notifications.
     pub(crate) fn add_client_events(&mut self, histories: &[SessionHistory]) {
         if !self.keeps_lines {
             return;
@@ -71,14 +74,14 @@ impl Trace {
         self.lines.sort_by_key(|(at_us, _)| *at_us);
     }
 
-    /// Equal for equal runs.
+    /// The hash, which is equal for identical runs.
     #[must_use]
     pub fn hash(&self) -> u64 {
         self.hash
     }
 }
 
-/// Microseconds as seconds.
+/// Converts microseconds to seconds.
 fn seconds(us: u64) -> f64 {
     std::time::Duration::from_micros(us).as_secs_f64()
 }

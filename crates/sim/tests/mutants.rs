@@ -149,7 +149,7 @@ fn a_failure_can_be_read() {
     });
     assert!(plan.faults.len() < Plan::from_seed(9).faults.len(), "the others are needless");
     let text = report.trace.to_string();
-    // A client is told of a write, the power is cut, and the server starts without it.
+    // A write is acknowledged, the power is cut, and the server restarts without the write.
     let positions = ["is answered at", "power is cut", "VIOLATION durability"]
         .map(|words| text.find(words).unwrap_or_else(|| panic!("nothing says {words:?}:\n{text}")));
     assert!(positions.is_sorted(), "{text}");

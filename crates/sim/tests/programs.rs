@@ -1,4 +1,4 @@
-//! Programs that use recipes together, in worlds where things go wrong.
+//! Simulates programs that use the recipes, with fault injection.
 
 use sim::{Plan, Summary, run, run_many};
 
@@ -7,7 +7,7 @@ fn run_count() -> u64 {
     std::env::var("ROOKEEPER_WORLDS").map_or(15, |text| text.parse().expect("a number"))
 }
 
-/// Worlds in which something was wrong once.
+/// Seeds that once failed.
 const REGRESSION_SEEDS: [u64; 4] = [
     13_210_675_768_583_313_001,
     5_982_792_989_070_070_958,
@@ -19,7 +19,7 @@ fn first_seed() -> u64 {
     std::env::var("ROOKEEPER_SEED").map_or(1, |text| text.parse().expect("a number"))
 }
 
-/// Seeds from now on, round and round.
+/// Consecutive seeds from the first one, wrapping on overflow.
 fn seeds(count: u64) -> impl Iterator<Item = u64> {
     let first = first_seed();
     (0..count).map(move |number| first.wrapping_add(number))
@@ -36,7 +36,7 @@ fn recipes_keep_their_guarantees_under_faults() {
 
 #[test]
 fn equal_plans_give_equal_runs() {
-    // A campaign has many slices.
+    // Capped, because a soak run repeats this test in every slice.
     for seed in seeds((run_count() / 10).min(50)) {
         let plan = Plan::for_any_recipe(seed);
         assert_eq!(run(&plan).trace.hash(), run(&plan).trace.hash(), "seed {seed}");

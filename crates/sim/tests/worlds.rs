@@ -1,4 +1,5 @@
-//! Worlds from the seed of the tree's content, so that what was green stays green.
+//! Simulates servers and ensembles with fault injection. CI derives the first seed from the git
+//! tree, so a commit's result is reproducible.
 
 use sim::{Plan, Summary, run, run_many};
 
@@ -11,13 +12,14 @@ fn first_seed() -> u64 {
     std::env::var("ROOKEEPER_SEED").map_or(1, |text| text.parse().expect("a number"))
 }
 
-/// Seeds from now on, round and round.
+/// Consecutive seeds from the first one, wrapping on overflow.
 fn seeds(count: u64) -> impl Iterator<Item = u64> {
     let first = first_seed();
     (0..count).map(move |number| first.wrapping_add(number))
 }
 
-/// What has failed once. A change of the simulator makes other worlds of them: each bug has a script, too (docs/design/simulator.md).
+/// Seeds that once failed. A change to the simulator changes their runs, so each bug also has a
+/// scripted test (docs/design/simulator.md).
 const REGRESSION_SEEDS: &[u64] = &[
     8_837_833_445_885_771_330,
     1656,
@@ -37,7 +39,8 @@ fn run_seeds(seeds: Vec<u64>) -> Summary {
     summary
 }
 
-/// Of an odd seed comes a single server, of an even one an ensemble.
+/// Runs seeds with this lowest bit: 1 for a standalone server, 0 for an ensemble. Asserts that the
+/// runs have enough load and faults.
 fn run_under_load(lowest_bit: u64) {
     let seeds: Vec<u64> = seeds(run_count()).map(|seed| seed << 1 | lowest_bit).collect();
     let plans: Vec<Plan> = seeds.iter().copied().map(Plan::from_seed).collect();

@@ -1,4 +1,4 @@
-//! The two small files by which a member of an ensemble knows its place in history.
+//! The `acceptedEpoch` and `currentEpoch` files of an ensemble member.
 
 use std::io;
 use std::path::Path;
@@ -7,12 +7,12 @@ use crate::directory::Layout;
 use crate::disk::{Access, Disk};
 use crate::error::Error;
 
-/// One of them. Its content is the number as text.
+/// An epoch file. It holds the epoch as decimal text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EpochFile {
-    /// The newest epoch that this server promised to follow.
+    /// `acceptedEpoch`: the newest epoch that this server has accepted from a leader.
     Accepted,
-    /// The epoch in which it last synchronised.
+    /// `currentEpoch`: the epoch of the last leader that this server synchronized with.
     Current,
 }
 
@@ -24,7 +24,8 @@ impl EpochFile {
         }
     }
 
-    /// Java writes by way of a file of this name, too, and takes its content for current when it finds one.
+    /// The temporary name, which is also Java's. Java takes the content of a leftover temporary
+    /// file as current.
     const fn tmp_name(self) -> &'static str {
         match self {
             EpochFile::Accepted => "acceptedEpoch.tmp",
@@ -32,7 +33,8 @@ impl EpochFile {
         }
     }
 
-    /// What the file says; `None` if there is none, an error of the kind [`io::ErrorKind::InvalidData`] if it holds no number.
+    /// Reads the epoch. Returns `None` if the file does not exist, and an
+    /// [`io::ErrorKind::InvalidData`] error if it holds no number.
     pub(crate) fn read(self, disk: &dyn Disk, layout: &Layout) -> io::Result<Option<i64>> {
         let file = match disk.open(&layout.snap_dir.join(self.name()), Access::Read) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -45,17 +47,18 @@ impl EpochFile {
         number.map(Some).ok_or_else(|| io::ErrorKind::InvalidData.into())
     }
 
-    /// Has the file say `epoch`, durably.
+    /// Writes `epoch` atomically and durably.
     ///
     /// # Errors
-    /// When the disk refuses. The file says then what it said, or the new number.
+    /// Returns an error if the disk fails. The file then holds either the old or the new epoch.
     pub(crate) fn write(self, disk: &dyn Disk, layout: &Layout, epoch: i64) -> Result<(), Error> {
         let path = layout.snap_dir.join(self.name());
         write_atomically(disk, &layout.snap_dir.join(self.tmp_name()), &path, &epoch.to_string())
     }
 }
 
-/// Puts a file with this text in its place, durably, and never a part of it.
+/// Replaces the file at `path` with `text`, atomically and durably: writes the temporary file
+/// `unfinished`, fsyncs it and renames it.
 pub(crate) fn write_atomically(
     disk: &dyn Disk,
     unfinished: &Path,

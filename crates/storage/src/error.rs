@@ -1,70 +1,72 @@
+//! The error type of this crate.
+
 use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::recovery::Finding;
 
-/// Why storage cannot go on. Every one is final for the running server: a failed write or sync is
-/// not tried again, because after it nobody knows what the disk holds.
+/// A storage failure. A failed write or fsync is fatal and never retried, because the content of
+/// the disk is unknown afterwards.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// A call of the operating system failed.
+    /// A system call failed.
     #[error("cannot {action} {}: {source}; {}", path.display(), remedy(source))]
     Io {
-        /// What was tried, as a verb.
+        /// The attempted operation, as a verb.
         action: &'static str,
-        /// On which file or directory.
+        /// The file or directory.
         path: PathBuf,
-        /// What the system answered.
+        /// The underlying error.
         source: io::Error,
     },
-    /// An earlier write or sync of this log failed; nothing more is written to it.
+    /// An earlier write or fsync of this log failed, so it accepts no more writes.
     #[error("{} failed before and takes no more writes; restart the server", path.display())]
     LogFailed {
         /// The log file.
         path: PathBuf,
     },
-    /// The files do not allow a start without doubt about what was committed.
+    /// Recovery refuses to start, because committed transactions may be lost.
     #[error("{0}")]
     Refused(Box<Finding>),
-    /// A snapshot that cannot be read as a whole.
+    /// A snapshot is corrupt or truncated.
     #[error("{} is damaged at offset {offset}: {what}", path.display())]
     DamagedSnapshot {
         /// The file.
         path: PathBuf,
-        /// Where in its uncompressed content, in bytes.
+        /// The offset in the uncompressed content, in bytes.
         offset: u64,
         /// What was found there.
         what: String,
     },
-    /// The data directory cannot be used as it is.
+    /// The data directory is unusable.
     #[error("{}: {what}; {remedy}", path.display())]
     Directory {
         /// The directory or the file in it.
         path: PathBuf,
         /// What is wrong.
         what: String,
-        /// What would make it right.
+        /// How to fix it.
         remedy: &'static str,
     },
-    /// Another live server holds the directory.
+    /// Another running server uses the directory.
     #[error("{} is in use by {holder}; stop it or name another dataDir", path.display())]
     InUse {
         /// The directory.
         path: PathBuf,
-        /// Who holds it, as far as can be told.
+        /// A description of that server, as far as it is known.
         holder: String,
     },
 }
 
 impl Error {
-    /// Wraps the answer of a system call, for `map_err`.
+    /// Returns a function for `map_err` that wraps an I/O error.
     pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Error {
         let path = path.to_owned();
         move |source| Error::Io { action, path, source }
     }
 
-    /// The same of a server that has not begun yet: its directory is not usable.
+    /// Turns an I/O error during startup into an unusable-directory error.
     pub(crate) fn into_directory_error(self) -> Error {
         match self {
             Error::Io { action, path, source } => {

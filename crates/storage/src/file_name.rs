@@ -1,11 +1,13 @@
+//! Parsing and formatting of log and snapshot file names.
+
 use std::fmt;
 
 use base::Zxid;
 
-/// How a snapshot's content is packed; its name's suffix says so.
+/// The compression of a snapshot, as given by the suffix of its name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Compression {
-    /// Not at all.
+    /// Uncompressed.
     #[default]
     None,
     /// One gzip stream (`.gz`).
@@ -26,10 +28,10 @@ impl Compression {
     }
 }
 
-/// The exact name of a log or snapshot: zxid in lower-case hex without padding.
+/// The exact name of a log or snapshot, with the zxid in lowercase hex without padding.
 ///
-/// Only exact names count (C-014). Java takes `log.5.bak` for `log.5`, so that a copy left by an operator
-/// is replayed; here such a file is somebody else's and is left alone.
+/// Only exact names count (C-014). Java treats `log.5.bak` as `log.5` and so replays an operator's
+/// copy. Rookeeper ignores such a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum FileName {
     /// `log.<zxid of the first entry>`
@@ -38,12 +40,12 @@ pub enum FileName {
     Snapshot(Zxid, Compression),
 }
 
-/// What a file being written is called until it is whole. Java takes whatever starts with
-/// `snapshot.` for a snapshot, so this one does not.
+/// The name prefix of a snapshot while it is being written. It is a prefix because Java treats
+/// every name that starts with `snapshot.` as a snapshot.
 pub(crate) const UNFINISHED_PREFIX: &str = "unfinished.";
 
 impl FileName {
-    /// Reads a name; `None` when it is not exactly one that a server writes.
+    /// Parses a name. Returns `None` unless it is exactly one that a server writes.
     #[must_use]
     pub fn parse(name: &str) -> Option<FileName> {
         let parsed = Self::parse_lenient(name)?;
@@ -63,7 +65,7 @@ impl FileName {
         Some(FileName::Snapshot(hex(digits)?, compression))
     }
 
-    /// The zxid in it.
+    /// The zxid in the name.
     #[must_use]
     pub fn zxid(self) -> Zxid {
         match self {

@@ -1,16 +1,16 @@
-//! Transaction log, snapshots, recovery and purge, in ZooKeeper's own formats: an Apache ZooKeeper
-//! 3.8 or 3.9 and this crate read each other's directories.
+//! Transaction log, snapshots, recovery and purge, in ZooKeeper's own formats: Apache ZooKeeper 3.8
+//! or 3.9 and this crate read each other's directories.
 //!
-//! All IO is blocking and goes through [`Disk`], so that tests can make any call fail, tear or be
-//! forgotten. What a file may look like after a crash, and what is concluded from it, is one table:
-//! [`Case`].
+//! All I/O is blocking and goes through [`Disk`], so that tests can make any call fail, tear or be
+//! lost. [`Case`] is the decision table of recovery: every state that the files can be in after a
+//! crash, and its verdict.
 //!
 //! # Invariants
 //! - Nothing is acknowledged before [`LogWriter::sync`] has returned.
-//! - A failed write or sync is never tried again: the writer refuses all further work.
+//! - A failed write or fsync is never retried: the writer refuses all further work.
 //! - `snapshot.0` is durable before the first log exists (Java refuses a log without a snapshot).
-//! - A snapshot appears under its name only when it is whole and durable.
-//! - What is doubtful stops the start; nothing committed is dropped in silence.
+//! - A snapshot gets its final name only when it is complete and durable.
+//! - Recovery refuses to start when in doubt. It never silently drops a committed transaction.
 
 mod directory;
 mod disk;

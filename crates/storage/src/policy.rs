@@ -1,22 +1,26 @@
+//! Decides when to take a snapshot.
+
 use base::Prng;
 
-/// Transactions between snapshots where `snapCount` is not set.
+/// The default of `snapCount`.
 const SNAP_COUNT: u64 = 100_000;
 
-/// In a lull a snapshot is worth it for one part in so many of its length in log.
+/// When the log is idle, a snapshot is due once the log reaches the last snapshot's size divided by
+/// this.
 const IDLE_DIVISOR: u64 = 8;
 
-/// When to take a snapshot: after `snapCount` transactions or `snapSizeLimitInKb` of log. Half of
-/// each is drawn anew every time, so that the members of an ensemble do not all pause at once.
+/// Decides when to take a snapshot: after `snapCount` transactions or `snapSizeLimitInKb` of log.
+/// Each threshold is randomized between half and all of its limit, so that ensemble members do not
+/// all take snapshots at once.
 ///
-/// Where `snapCount` is not set, a snapshot waits until as much was logged as the last one is long:
-/// then a busy disk writes no more for snapshots than for the log, however large the tree, and a start
-/// reads no more log than snapshot (C-028). A byte of log takes several times as long to replay as one of a
-/// snapshot, so [in a lull](SnapshotPolicy::is_due_in_lull) it does not wait as long.
+/// If `snapCount` is not set, a snapshot also waits until the log has grown by the size of the last
+/// snapshot. Snapshots then write no more than the log does, however large the tree, and recovery
+/// reads no more log than snapshot (C-028). A byte of log takes several times as long to replay as
+/// a byte of snapshot, so the wait is shorter [when idle](SnapshotPolicy::is_due_when_idle).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotPolicy {
     snap_count: Option<u64>,
-    /// Length of the last snapshot; 0 if there was none yet.
+    /// The size of the last snapshot, or 0 if there was none.
     last_bytes: u64,
     size_limit_bytes: Option<u64>,
     txns_threshold: u64,
@@ -24,7 +28,7 @@ pub struct SnapshotPolicy {
 }
 
 impl SnapshotPolicy {
-    /// A policy for `snapCount` (at least 2) and the size limit, where they are set.
+    /// Creates a policy from `snapCount` (at least 2) and the size limit, if they are set.
     #[must_use]
     pub fn new(
         snap_count: Option<u64>,
@@ -42,7 +46,7 @@ impl SnapshotPolicy {
         policy
     }
 
-    /// Whether a snapshot is due, given what was appended since the last one.
+    /// True if a snapshot is due, given the transactions and bytes logged since the last one.
     #[must_use]
     pub fn is_due(&self, txns: u64, bytes: u64) -> bool {
         let has_enough_log = self.snap_count.is_some() || bytes >= self.last_bytes;
@@ -50,19 +54,19 @@ impl SnapshotPolicy {
             || (self.size_limit_bytes.is_some() && bytes > self.bytes_threshold)
     }
 
-    /// The same while the disk has little else to do.
+    /// Like `is_due`, with the lower size threshold that applies while the disk is mostly idle.
     #[must_use]
     pub fn is_due_when_idle(&self, txns: u64, bytes: u64) -> bool {
         self.is_due(txns, bytes)
             || txns > self.txns_threshold && bytes >= self.last_bytes / IDLE_DIVISOR
     }
 
-    /// A snapshot of so many bytes was written.
+    /// Records the size of the snapshot that was just written.
     pub fn record_snapshot(&mut self, bytes: u64) {
         self.last_bytes = bytes;
     }
 
-    /// Draws the halves anew: to be called for each snapshot begun.
+    /// Draws new random thresholds. Call this whenever a snapshot starts.
     pub fn randomize_thresholds(&mut self, prng: &mut Prng) {
         let mut randomize = |limit: u64| limit / 2 + prng.below(limit / 2);
         self.txns_threshold = randomize(self.snap_count.unwrap_or(SNAP_COUNT).max(2));

@@ -1,3 +1,5 @@
+//! Removal of old snapshots and logs (`autopurge`).
+
 use std::path::{Path, PathBuf};
 
 use base::Zxid;
@@ -10,17 +12,19 @@ use crate::log::list_logs;
 use crate::snapshot::{SnapshotFile, candidates, valid_snapshots, verify_snapshot};
 use crate::staging::remove_if_exists;
 
-/// Removes what is not needed to restore any of the `retain` newest valid snapshots: older files
-/// of both kinds, but of the logs that which the oldest kept snapshot lies in stays. Returns what
-/// was removed, logs first. A snapshot counts as valid by the quick look that Java takes.
+/// Removes the files that are not needed to recover from any of the `retain` newest valid
+/// snapshots: older snapshots, and the logs before the one that covers the oldest retained
+/// snapshot. Returns the removed files, logs first. A snapshot counts as valid if it passes Java's
+/// quick check.
 ///
-/// `tell` hears of each before it goes.
+/// `on_remove` is called for each file before it is removed.
 ///
-/// Before anything goes, one of the kept snapshots is read to its end: were none of them whole,
-/// the older ones would be the only way back (ZOOKEEPER-2325), and nothing is removed.
+/// Nothing is removed until one retained snapshot has been verified in full. If all of them were
+/// corrupt, the older files would be the only way to recover (ZOOKEEPER-2325).
 ///
 /// # Errors
-/// When a directory or file cannot be read or removed, or no kept snapshot is whole.
+/// Returns an error if a directory or file cannot be read or removed, or if no retained snapshot is
+/// intact.
 pub fn purge(
     disk: &dyn Disk,
     layout: &Layout,
@@ -38,7 +42,7 @@ pub fn purge(
     verify_one(disk, &retained)?;
     for path in &purgeable {
         on_remove(path);
-        // Somebody else may tidy up, too.
+        // Another process may be purging too.
         remove_if_exists(disk, path)?;
     }
     Ok(purgeable)
@@ -46,7 +50,7 @@ pub fn purge(
 
 fn purgeable(disk: &dyn Disk, layout: &Layout, oldest: Zxid) -> Result<Vec<PathBuf>, Error> {
     let logs = list_logs(disk, &layout.log_dir)?;
-    // The newest log that begins no later than the snapshot ends may run beyond it.
+    // The newest log that starts at or before the snapshot may extend past it.
     let needed = logs.partition_point(|first| *first <= oldest).saturating_sub(1);
     let name = |zxid: &Zxid| layout.log_dir.join(FileName::Log(*zxid).to_string());
     let mut purgeable: Vec<PathBuf> = logs[..needed].iter().map(name).collect();

@@ -1,4 +1,5 @@
-//! Reading ahead: one thread reads and checks a file while another makes a tree of what it holds.
+//! Read-ahead: one thread reads and verifies a file while the calling thread builds the tree from
+//! it.
 
 use std::panic::resume_unwind;
 use std::path::Path;
@@ -7,30 +8,30 @@ use std::thread;
 
 use crate::error::Error;
 
-/// How many parts are read ahead of what is taken.
+/// The maximum number of parts that wait for the consumer.
 const READ_AHEAD_MAX: usize = 4;
 
-/// Where a reading thread passes on what it read.
+/// The reader thread's end of the read-ahead channel.
 ///
-/// Parts are not used twice, on purpose: the tree grows into the memory of those that were taken, so it is the reading thread, which has
-/// the time, that waits for the system to find new pages.
+/// Parts are deliberately not reused. The tree grows into the memory of consumed parts, so page
+/// faults fall on the reader thread, which has time to spare.
 pub(crate) struct ReadAhead<P> {
     parts: SyncSender<P>,
 }
 
-/// Nobody takes parts any more.
+/// The consumer has stopped receiving.
 #[derive(Debug)]
 pub(crate) struct ReceiverGone;
 
 impl<P> ReadAhead<P> {
-    /// Waits while too much is ahead already.
+    /// Sends a part to the consumer. Blocks while the channel is full.
     pub(crate) fn send(&self, part: P) -> Result<(), ReceiverGone> {
         self.parts.send(part).map_err(|_| ReceiverGone)
     }
 }
 
-/// Runs `read`, which reads the file at `path`, in a thread of its own, and gives `take` what it passes on, in order.
-/// Returns what `read` does, or the first error of `take`.
+/// Runs `read`, which reads the file at `path`, on its own thread, and passes the parts that it
+/// sends to `consume`, in order. Returns the result of `read`, or the first error of `consume`.
 pub(crate) fn read_ahead<P: Send, R: Send>(
     path: &Path,
     read: impl FnOnce(&ReadAhead<P>) -> R + Send,

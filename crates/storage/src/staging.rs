@@ -1,17 +1,20 @@
-//! A whole state that a leader sends lies beside the files that are there, until the server takes part in the leader's epoch. Then
-//! it takes their place in one moment: before, the server has its old history and its old epoch, afterwards the new ones, and no
-//! crash leaves the history of one with the number of the other.
+//! Staging and atomic installation of a snapshot received from a leader (SNAP).
+//!
+//! The snapshot is staged next to the server's own files until the server joins the leader's epoch.
+//! A journal file then installs it atomically: a crash leaves either the old history with the old
+//! epoch, or the new history with the new epoch.
 //!
 //! ```text
-//! taken.N.snapshot.X, taken.N.log.Y     the state, and what was logged behind it; N tells it from others
-//! taken.epoch                           "EPOCH N X Y WORD L S", with - for a file that there is not: from now on it counts
+//! taken.N.snapshot.X, taken.N.log.Y   staged snapshot number N, and the log that follows it
+//! taken.epoch                         the journal: "EPOCH N X Y WORD L S"; - for no file
 //! ```
-//! The word says whether the files that were there are removed, or kept as `replaced.*`. L and S are the newest log and the newest
-//! snapshot of those. If there are newer ones when it is read, a server of Java's has run on them meanwhile, which knows nothing of all
-//! this and has told others what it holds: then its files count, and nothing else does.
+//! Writing the journal is the commit point. WORD says whether the old files are removed, or kept as
+//! `replaced.*`. L and S are the newest old log and snapshot. If recovery finds newer ones, a Java
+//! server has run on the old files since and has reported their content to its peers. The old files
+//! then win, and the staged ones are dropped.
 //!
-//! While `taken.epoch` is there, putting the files in place can be done again and again, and is done before anything else is read.
-//! Java's servers look at none of these names.
+//! While `taken.epoch` exists, installation is idempotent, and recovery completes it before it
+//! reads anything else. Java ignores all of these names.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -30,17 +33,17 @@ use crate::snapshot::{
     SnapshotFile, SnapshotOptions, SnapshotSource, Unthrottled, write_snapshot_with_prefix,
 };
 
-/// What the names of files begin with that lie aside.
+/// The name prefix of staged files.
 pub(crate) const STAGED_PREFIX: &str = "taken.";
 
-/// Whether it is a file of a state that lies aside.
+/// True if the file belongs to a staged snapshot.
 pub(crate) fn is_staged(path: &Path) -> bool {
     path.file_name()
         .and_then(|name| name.to_str())
         .is_some_and(|name| name.starts_with(STAGED_PREFIX))
 }
 
-/// The same, of one state.
+/// The name prefix of the files of staged snapshot `number`.
 fn staged_prefix(number: u64) -> String {
     format!("{STAGED_PREFIX}{number}.")
 }
@@ -48,21 +51,23 @@ fn staged_prefix(number: u64) -> String {
 const JOURNAL: &str = "taken.epoch";
 const JOURNAL_TMP: &str = "taken.epoch.tmp";
 
-/// What the names of files begin with that are kept although a leader's state has taken their place.
+/// The name prefix of old files that are kept after a leader's snapshot has replaced them.
 pub(crate) const REPLACED_PREFIX: &str = "replaced.";
 
-/// What becomes of the files whose place a state takes.
+/// What happens to the files that an installed snapshot replaces.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OldFiles {
     /// They are removed.
     #[default]
     Removed,
-    /// They are damaged, or hold what nobody else has, and are kept for somebody to look at.
+    /// They are kept for inspection, because they are corrupt or hold transactions that no other
+    /// server has.
     Kept,
 }
 
-/// Whether a server that has come up to `own` would lose the only copy of something with the state `taken`: it has come further, or has
-/// run alone, where no epoch ever begins.
+/// True if a server whose last zxid is `own` may lose the only copy of a transaction by installing
+/// a snapshot at `received`: it is ahead of the snapshot, or its history comes from standalone mode
+/// (epoch 0).
 #[must_use]
 pub fn has_unique_txns(own: Zxid, received: Zxid) -> bool {
     own > received || own.epoch().0 == 0 && own > Zxid::ZERO
@@ -80,7 +85,7 @@ impl OldFiles {
         [OldFiles::Removed, OldFiles::Kept].into_iter().find(|old| old.as_str() == word)
     }
 
-    /// `names` are all that the directory has.
+    /// Removes the file `name`, or renames it to `replaced.*`. `names` lists all files in `dir`.
     pub(crate) fn dispose(
         self,
         disk: &dyn Disk,
@@ -93,7 +98,7 @@ impl OldFiles {
             return remove_if_exists(disk, &path);
         }
         let (mut kept, mut number) = (format!("{REPLACED_PREFIX}{name}"), 1);
-        // What was kept before stays.
+        // Never overwrite a file that was kept earlier.
         while names.contains(&kept) {
             number += 1;
             kept = format!("{REPLACED_PREFIX}{number}.{name}");
@@ -105,7 +110,7 @@ impl OldFiles {
     }
 }
 
-/// A state that lies aside, and the log that continues it.
+/// A snapshot that is received but not yet installed, and the log that follows it.
 #[derive(Debug)]
 pub struct StagedSnapshot {
     disk: Arc<dyn Disk>,
@@ -115,7 +120,7 @@ pub struct StagedSnapshot {
     log: Option<StagedLog>,
 }
 
-/// States that were taken, by what tells their order, until the log continues one of them.
+/// Staged snapshots, ordered by key, until the log continues one of them.
 #[derive(Debug)]
 pub struct StagingArea<K>(BTreeMap<K, StagedSnapshot>);
 
@@ -126,15 +131,16 @@ impl<K> Default for StagingArea<K> {
 }
 
 impl<K: Ord> StagingArea<K> {
-    /// A state was taken.
+    /// Adds a staged snapshot.
     pub fn add(&mut self, key: K, staged: StagedSnapshot) {
         self.0.insert(key, staged);
     }
 
-    /// The log continues this one. Nobody will want an older one; a newer one may be there already, if the disk was slow.
+    /// Takes out the snapshot that the log continues, and discards all older ones. Newer ones stay:
+    /// with a slow disk, the next may already have arrived.
     ///
     /// # Errors
-    /// When the disk refuses to remove what is not wanted.
+    /// Returns an error if an older snapshot cannot be removed.
     pub fn select(&mut self, key: &K) -> Result<Option<StagedSnapshot>, Error> {
         let chosen = self.0.remove(key);
         let mut older = self.0.extract_if(..key, |_, _| true);
@@ -142,10 +148,10 @@ impl<K: Ord> StagingArea<K> {
         Ok(chosen)
     }
 
-    /// Nobody wants this one any more.
+    /// Discards the staged snapshot with this key, if there is one.
     ///
     /// # Errors
-    /// When the disk refuses.
+    /// Returns an error if the disk fails.
     pub fn discard(&mut self, key: &K) -> Result<(), Error> {
         self.0.remove(key).map_or(Ok(()), StagedSnapshot::discard)
     }
@@ -160,10 +166,10 @@ struct StagedLog {
 }
 
 impl StagedSnapshot {
-    /// Writes the state beside the files that are there, durably. No other has its number.
+    /// Writes the snapshot durably next to the existing files. `number` must be unique.
     ///
     /// # Errors
-    /// When the disk refuses. The other files are untouched.
+    /// Returns an error if the disk fails. The existing files are untouched.
     pub(crate) fn write(
         disk: Arc<dyn Disk>,
         layout: &Layout,
@@ -183,10 +189,10 @@ impl StagedSnapshot {
         Ok(StagedSnapshot { disk, layout: layout.clone(), number, snapshot, log: None })
     }
 
-    /// Adds framed entries to its log, of which the first is `first`.
+    /// Appends framed entries to the staged log. `first` is the zxid of the first of them.
     ///
     /// # Errors
-    /// When the disk refuses.
+    /// Returns an error if the disk fails.
     pub fn append(&mut self, first: Zxid, frames: &[u8]) -> Result<(), Error> {
         let log = match &mut self.log {
             Some(log) => log,
@@ -195,34 +201,36 @@ impl StagedSnapshot {
         log.write(frames)
     }
 
-    /// Makes what was appended durable.
+    /// Makes the appended entries durable.
     ///
     /// # Errors
-    /// When the disk refuses.
+    /// Returns an error if the disk fails.
     pub fn sync(&mut self) -> Result<(), Error> {
         let Some(log) = &self.log else { return Ok(()) };
         log.file.sync_data().map_err(Error::io("sync", &log.path))
     }
 
-    /// Removes it: nobody wants it any more.
+    /// Removes the staged files.
     ///
     /// # Errors
-    /// When the disk refuses.
+    /// Returns an error if the disk fails.
     pub fn discard(self) -> Result<(), Error> {
         let layout = self.layout;
         let snapshot =
             layout.snap_dir.join(format!("{}{}", staged_prefix(self.number), self.snapshot));
         for path in std::iter::once(snapshot).chain(self.log.map(|log| log.path)) {
-            // A recovery meanwhile has tidied up, perhaps.
+            // A recovery may have removed the file already.
             remove_if_exists(&*self.disk, &path)?;
         }
         Ok(())
     }
 
-    /// Puts it in the place of all snapshots and logs, in one moment with `currentEpoch`. There must be no writer of the log.
+    /// Replaces all snapshots and logs with the staged files and sets `currentEpoch`, atomically.
+    /// No log writer may be open.
     ///
     /// # Errors
-    /// When the disk refuses. The next start finds the old files and the old epoch, or the new ones.
+    /// Returns an error if the disk fails. The next start finds either the old files and epoch, or
+    /// the new ones.
     pub fn install(mut self, epoch: i64, old: OldFiles) -> Result<(), Error> {
         self.sync()?;
         for dir in self.layout.dirs() {
@@ -268,18 +276,18 @@ impl StagedLog {
     }
 }
 
-/// Which files the journal puts in place.
+/// The content of `taken.epoch`: which staged files to install.
 struct Journal {
     epoch: i64,
     number: u64,
     snapshot: FileName,
     log: Option<FileName>,
     old: OldFiles,
-    /// The newest log and the newest snapshot of those whose place it takes.
+    /// The newest log and the newest snapshot among the files to replace.
     newest_replaced: Option<[Option<FileName>; 2]>,
 }
 
-/// The newest log and the newest snapshot that are there.
+/// Returns the newest log and the newest snapshot in the directories.
 fn newest_files(disk: &dyn Disk, layout: &Layout) -> Result<[Option<FileName>; 2], Error> {
     let newest_in = |dir: &Path, is_log: bool| -> Result<Option<FileName>, Error> {
         let found = names(disk, dir)?.into_iter().filter_map(|name| FileName::parse(&name));
@@ -319,13 +327,13 @@ impl Journal {
         let old = OldFiles::parse(words.next()?)?;
         let before = match words.next() {
             Some(log) => Some([name(log)?, name(words.next()?)?]),
-            // Written before they were.
+            // Older versions did not write these two fields.
             None => None,
         };
         Some(Journal { epoch, number, snapshot, log, old, newest_replaced: before })
     }
 
-    /// Whether somebody who knows nothing of it has written since.
+    /// True if a server that ignores the journal (Java) has written a newer log or snapshot since.
     fn is_superseded(&self, disk: &dyn Disk, layout: &Layout) -> Result<bool, Error> {
         let Some(before) = self.newest_replaced else { return Ok(false) };
         let places = [(&layout.log_dir, self.log), (&layout.snap_dir, Some(self.snapshot))];
@@ -340,19 +348,19 @@ impl Journal {
         Ok(false)
     }
 
-    /// Whether one of its files is not in its place yet.
+    /// True if the file `own` still has its staged name.
     fn is_staged(&self, disk: &dyn Disk, dir: &Path, own: FileName) -> bool {
         let staged = format!("{}{own}", staged_prefix(self.number));
         disk.open(&dir.join(staged), Access::Read).is_ok()
     }
 
-    /// Whether its log is in place and its snapshot is not.
+    /// True if the staged log is installed and the staged snapshot is not.
     fn is_half_done(&self, disk: &dyn Disk, layout: &Layout) -> bool {
         self.log.is_some_and(|log| !self.is_staged(disk, &layout.log_dir, log))
             && self.is_staged(disk, &layout.snap_dir, self.snapshot)
     }
 
-    /// Puts the new file in the place of all of its kind.
+    /// Replaces all files of one kind, logs or snapshots, with the staged file.
     fn replace(
         &self,
         disk: &dyn Disk,
@@ -364,12 +372,13 @@ impl Journal {
         let staged = new.map(|new| format!("{}{new}", staged_prefix(self.number)));
         let staged = staged.filter(|staged| names.contains(staged));
         if let (None, Some(new)) = (&staged, new) {
-            // It is in its place already, or nothing may be put away.
+            // The new file is not staged, so it must be installed already. Verify that before
+            // removing old files.
             let place = dir.join(new.to_string());
             disk.open(&place, Access::Read).map_err(Error::io("open", &place))?;
         }
         for name in &names {
-            // One that is there under its name is the new one, unless that still lies aside.
+            // A file with the new name is the new file, unless the new file is still staged.
             let is_old = |found| is_kind(found) && (staged.is_some() || Some(found) != new);
             if FileName::parse(name).is_some_and(is_old) {
                 self.old.dispose(disk, dir, name, &names)?;
@@ -384,7 +393,7 @@ impl Journal {
     }
 }
 
-/// Puts a state in place that counts already, if there is one.
+/// Completes the installation that the journal describes, if there is a journal.
 pub(crate) fn finish_install(disk: &dyn Disk, layout: &Layout) -> Result<(), Error> {
     let path = layout.snap_dir.join(JOURNAL);
     let Some(journal) = Journal::read(disk, &path)? else { return Ok(()) };
@@ -400,7 +409,8 @@ pub(crate) fn finish_install(disk: &dyn Disk, layout: &Layout) -> Result<(), Err
         disk.remove(&path).map_err(Error::io("remove", &path))?;
         return disk.sync_dir(&layout.snap_dir).map_err(Error::io("sync", &layout.snap_dir));
     }
-    // Whoever wrote it may have been killed before its name was durable, and nothing may go that it does not replace.
+    // The journal's writer may have been killed before it fsynced the directory. No old file may be
+    // removed until the journal is durable.
     disk.sync_dir(&layout.snap_dir).map_err(Error::io("sync", &layout.snap_dir))?;
     layout.remove_watermarks(disk)?;
     let is_log = |name: FileName| matches!(name, FileName::Log(_));
@@ -412,7 +422,7 @@ pub(crate) fn finish_install(disk: &dyn Disk, layout: &Layout) -> Result<(), Err
     disk.sync_dir(&layout.snap_dir).map_err(Error::io("sync", &layout.snap_dir))
 }
 
-/// Removes a file that somebody who tidies up may have removed meanwhile.
+/// Removes a file, and succeeds if it is already gone.
 pub(crate) fn remove_if_exists(disk: &dyn Disk, path: &Path) -> Result<(), Error> {
     match disk.remove(path) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),

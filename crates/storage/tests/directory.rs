@@ -1,4 +1,4 @@
-//! Directories that a server must not or cannot use, and the message for each.
+//! Directories that a server must not or cannot use, and the error message for each.
 
 use std::fs;
 use std::path::Path;

@@ -56,7 +56,7 @@ fn synced_txns_survive_a_restart() {
     assert_eq!(again.warnings().count(), 0, "{:?}", again.findings);
 }
 
-/// Whoever has lost the snapshots, and trusts the log for once, need not do so again.
+/// After one start with `snapshot.trust.empty`, later starts do not need it.
 #[test]
 fn trust_empty_is_needed_only_once() {
     let dir = tempfile::tempdir().unwrap();
@@ -77,7 +77,7 @@ fn trust_empty_is_needed_only_once() {
     assert_eq!(start(false).unwrap().1, Zxid(1));
 }
 
-/// The disk on which an operator has put it is not there.
+/// The operator moved the log to a disk that is not mounted.
 #[test]
 fn dangling_log_symlink_is_reported() {
     let dir = tempfile::tempdir().unwrap();

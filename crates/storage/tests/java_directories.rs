@@ -1,6 +1,6 @@
-//! Directories that Apache ZooKeeper 3.8.6 and 3.9.5 wrote under load; two of them ended by kill -9,
-//! all with snapshots that were written while transactions went on. Logs are cut behind their last
-//! entry, but for some of the padding.
+//! Recovery of directories that Apache ZooKeeper 3.8.6 and 3.9.5 wrote under load. All have fuzzy
+//! snapshots, and two were ended by `kill -9`. Most of the padding after the last log entry is
+//! trimmed.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use storage::{
 };
 use tempfile::TempDir;
 
-/// Directory, and what the server that wrote it says after its next start: last zxid and digest.
+/// Each directory, with the last zxid and digest that its Java server reports after a restart.
 const WRITTEN_BY_JAVA: [(&str, i64, u64); 4] = [
     ("java-3.8", 0x5c, 65_252_354_824),
     ("java-3.9", 0x7c, 99_944_842_772),
@@ -23,7 +23,7 @@ fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(name)
 }
 
-/// A start writes, so it gets a copy.
+/// Copies a fixture, because recovery writes to the directory.
 fn copy_of(name: &str) -> TempDir {
     let copy = tempfile::tempdir().expect("a directory");
     let version_2 = copy.path().join("version-2");
@@ -50,7 +50,7 @@ fn recovery_matches_java() {
     }
 }
 
-/// From an older snapshot more is replayed, and more of it twice: the tree is the same.
+/// An older snapshot needs a longer replay, and must lead to the same tree.
 #[test]
 fn every_snapshot_leads_to_the_same_tree() {
     for (name, zxid, digest) in WRITTEN_BY_JAVA {

@@ -1,5 +1,5 @@
-//! Directories that another process uses. Locks are taken here only where nothing is started
-//! meanwhile: a process being started holds a copy of every lock for a moment.
+//! Directories that another process uses. These tests do not rely on lock release, because a child
+//! process briefly inherits every lock while it starts.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -21,7 +21,7 @@ fn refused(dir: &Path) -> String {
     open(dir).expect_err("the directory must be refused")
 }
 
-/// A process that waits until it is dropped.
+/// A child process that runs until this value is dropped.
 struct IdleProcess(Child);
 
 impl IdleProcess {
@@ -75,7 +75,7 @@ fn idle_java_server_is_detected_by_command_line_or_pid_file() {
     let other = dir.path().join("other");
     fs::create_dir_all(other.join("version-2")).unwrap();
     fs::write(other.join("zookeeper_server.pid"), format!("{}", java.0.id())).unwrap();
-    // A pid file outlives its process, and the number is another's by now.
+    // A stale pid file, whose process id now belongs to a server with another directory.
     open(&other).unwrap();
     let unknown = IdleProcess::start("true", &[main]);
     fs::write(other.join("zookeeper_server.pid"), format!("{}", unknown.0.id())).unwrap();

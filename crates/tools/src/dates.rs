@@ -1,21 +1,21 @@
-//! Moments as Java prints them, in the time zone of this machine.
+//! Formats timestamps as Java does, in the local time zone.
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-/// As `Date.toString`: `Fri Dec 18 17:15:31 UTC 2026`.
+/// Formats like `Date.toString`: `Fri Dec 18 17:15:31 UTC 2026`.
 #[must_use]
 pub fn plain(ms: i64) -> String {
     format(ms, "%a %b %d %H:%M:%S %Z %Y")
 }
 
-/// As a short date with a long time: `12/18/26, 5:15:31 PM UTC`.
+/// Formats with Java's short date and long time styles: `12/18/26, 5:15:31 PM UTC`.
 #[must_use]
 pub fn short(ms: i64) -> String {
     format(ms, "%-m/%-d/%y, %-I:%M:%S %p %Z")
 }
 
-/// As a date and a time of medium length: `Dec 18, 2026, 5:15:31 PM`.
+/// Formats with Java's medium date and time styles: `Dec 18, 2026, 5:15:31 PM`.
 #[must_use]
 pub fn medium(ms: i64) -> String {
     format(ms, "%b %-d, %Y, %-I:%M:%S %p")

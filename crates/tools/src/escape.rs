@@ -23,7 +23,8 @@ pub fn escape_on_terminal(text: &str) -> Cow<'_, str> {
     if is_stdout_terminal() { escape_lines(text) } else { Cow::Borrowed(text) }
 }
 
-/// Applies [`escape_field`] if stdout is a terminal. A pipe gets the text as Apache's tools print it.
+/// Applies [`escape_field`] if stdout is a terminal. A pipe gets the text as Apache's tools print
+/// it.
 pub(crate) fn escape_field_on_terminal(text: &str) -> Cow<'_, str> {
     if is_stdout_terminal() { escape_field(text) } else { Cow::Borrowed(text) }
 }

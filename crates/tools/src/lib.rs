@@ -1,5 +1,5 @@
-//! Tools for a server's files, ours or Apache's: they tell what is in a log or a snapshot, mend and cut logs, and remove what is not needed any
-//! more. Arguments, output and exit codes are those of ZooKeeper's toolkits.
+//! Tools for the data files of Rookeeper and Apache ZooKeeper: print logs and snapshots, repair and
+//! truncate logs, and purge old files. Arguments, output and exit codes match ZooKeeper's toolkits.
 
 pub mod dates;
 mod encoding;

@@ -1,32 +1,33 @@
-//! Options of a command, read as Apache Commons CLI does for ZooKeeper's shell and toolkits: they may stand anywhere, be bundled (`-sR`), and end at `--`.
+//! Option parsing compatible with Apache Commons CLI, which ZooKeeper's shell and toolkits use.
+//! Options may appear anywhere, may be bundled (`-sR`), and end at `--`.
 
-/// An option that a command has.
+/// The definition of an option.
 #[derive(Clone, Copy, Debug)]
 pub struct OptionSpec {
-    /// A letter, or a word behind one dash.
+    /// The name after one dash: a letter or a word.
     pub name: &'static str,
-    /// A word behind two dashes; empty if it has none.
+    /// The name after two dashes; empty if there is none.
     pub long: &'static str,
-    /// Whether a value stands behind it.
+    /// True if the option takes a value.
     pub takes_value: bool,
-    /// What it is for.
+    /// The help text.
     pub description: &'static str,
 }
 
-/// One without a value.
+/// Defines an option without a value.
 #[must_use]
 pub const fn flag(name: &'static str, description: &'static str) -> OptionSpec {
     OptionSpec { name, long: "", takes_value: false, description }
 }
 
-/// One with a value.
+/// Defines an option with a value.
 #[must_use]
 pub const fn value(name: &'static str, description: &'static str) -> OptionSpec {
     OptionSpec { name, long: "", takes_value: true, description }
 }
 
 impl OptionSpec {
-    /// It has a long name as well.
+    /// Adds a long name.
     #[must_use]
     pub const fn with_long(mut self, long: &'static str) -> OptionSpec {
         self.long = long;
@@ -37,54 +38,54 @@ impl OptionSpec {
 /// The options of a command.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// They.
+    /// The accepted options.
     pub all: &'static [OptionSpec],
-    /// Whether only one of them may be given.
+    /// True if the options are mutually exclusive.
     pub only_one: bool,
-    /// Whether one has to be.
+    /// True if at least one option must be given.
     pub is_required: bool,
 }
 
 impl Options {
-    /// There are none.
+    /// Accepts no options.
     pub const NONE: Options = Options::any(&[]);
 
-    /// Any of these.
+    /// Accepts any combination of the options.
     #[must_use]
     pub const fn any(all: &'static [OptionSpec]) -> Options {
         Options { all, only_one: false, is_required: false }
     }
 
-    /// One of these at most.
+    /// Accepts at most one of the options.
     #[must_use]
     pub const fn one(all: &'static [OptionSpec]) -> Options {
         Options { all, only_one: true, is_required: false }
     }
 }
 
-/// What was given: the words, the command first, and the options apart.
+/// A parsed command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ParsedArgs {
-    /// The words.
+    /// The positional arguments. In the shell, the first is the command name.
     pub words: Vec<String>,
     options: Vec<(&'static str, String)>,
 }
 
 impl ParsedArgs {
-    /// Whether an option was given.
+    /// True if the option was given.
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
         self.value(name).is_some()
     }
 
-    /// What was given with an option.
+    /// Returns the value of an option, or `None` if it was not given. A flag has an empty value.
     #[must_use]
     pub fn value(&self, name: &str) -> Option<&str> {
         let mut args = self.options.iter();
         args.find_map(|(option, value)| (*option == name).then_some(value.as_str()))
     }
 
-    /// A word behind the command's name; usages say how many there have to be.
+    /// Returns the positional argument at `index`, or an empty string if there is none.
     #[must_use]
     pub fn word(&self, index: usize) -> &str {
         self.words.get(index).map_or("", String::as_str)
@@ -92,10 +93,10 @@ impl ParsedArgs {
 }
 
 impl Options {
-    /// Sorts words and options.
+    /// Separates options from positional arguments.
     ///
     /// # Errors
-    /// What Commons CLI says, its class included: people have seen it for years.
+    /// Returns the message of Commons CLI, including the exception class, as ZooKeeper prints it.
     pub fn parse(self, words: &[String]) -> Result<ParsedArgs, String> {
         let mut args = ParsedArgs::default();
         let mut rest = words.iter();

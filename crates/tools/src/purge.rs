@@ -1,4 +1,4 @@
-//! `zkCleanup.sh`: removes the logs and snapshots that the newest ones do without.
+//! `zkCleanup.sh`: removes old snapshots, and the logs that the remaining snapshots do not need.
 
 use std::path::Path;
 use std::time::UNIX_EPOCH;
@@ -14,13 +14,13 @@ PurgeTxnLog dataLogDir [snapDir] -n count
 \tsnapDir -- path to the snapshot directory
 \tcount -- the number of old snaps/logs you want to keep, value should be greater than or equal to 3";
 
-/// As few as may be kept.
+/// The minimum number of snapshots to keep.
 const COUNT_MIN: usize = 3;
 
-/// Removes what the arguments say.
+/// Purges old files. The arguments are `dataLogDir [snapDir] -n count`.
 ///
 /// # Errors
-/// What is to be complained of.
+/// Returns an error if the arguments are invalid or the purge fails.
 pub fn purge(arguments: &[String]) -> Result<(), Failure> {
     let (log_dir, snap_dir, option, count) = match arguments {
         [dir, option, count] => (dir, dir, option, count),

@@ -1,4 +1,4 @@
-//! Transactions as text, as ZooKeeper's toolkit writes them.
+//! Formats transactions as ZooKeeper's `TxnLogToolkit` does.
 
 use std::fmt::Write as _;
 
@@ -7,9 +7,10 @@ use wire::{Acl, Buffer, Limits, LogEntry, OpCode, SubTxn, Text, Txn};
 use crate::dates;
 use crate::escape::escape_field_on_terminal;
 
-/// A whole entry. Some end with a line feed of their own, in the middle too: what Java prints of a record has one.
+/// Formats a log entry. The text may contain or end with newlines, because Java prints one after
+/// each record.
 pub(crate) fn entry(payload: &[u8]) -> Result<String, wire::DecodeError> {
-    // The entry is there as a whole: no field is longer.
+    // The payload is already in memory and bounds every field, so no size limit is needed.
     let limits = Limits::new(u32::MAX, 0);
     let entry = LogEntry::decode(payload, limits)?;
     let header = entry.header;
@@ -24,7 +25,7 @@ pub(crate) fn entry(payload: &[u8]) -> Result<String, wire::DecodeError> {
     ))
 }
 
-/// What an operation is called.
+/// Returns Java's name for an opcode.
 fn name(op: i32) -> String {
     let name = match OpCode::from_code(op) {
         Some(OpCode::Create) => "create",
@@ -98,7 +99,7 @@ fn data(data: Buffer<'_>) -> String {
     escape_field_on_terminal(&String::from_utf8_lossy(data.unwrap_or_default())).into_owned()
 }
 
-/// A list as Java prints it, each entry a record of its own.
+/// Formats an ACL as Java prints a list of records.
 fn list(acl: Option<&[Acl<'_>]>) -> String {
     let Some(acl) = acl else { return "null".to_owned() };
     let entries: Vec<String> = acl.iter().map(|entry| acl_entry(entry) + "\n").collect();
@@ -110,7 +111,7 @@ fn acl_entry(acl: &Acl<'_>) -> String {
     format!("{},s{{{},{}}}", acl.perms, part(&acl.id.scheme), part(&acl.id.id))
 }
 
-/// A string in jute's text form.
+/// Formats a string in jute's text format.
 fn quoted(text: &Text<'_>) -> String {
     let mut quoted = String::from("'");
     for letter in text.chars() {

@@ -23,7 +23,7 @@ const USAGE: &str = "USAGE: SnapshotFormatter [-d|-json] snapshot_file
        -d dump the data for each znode
        -json dump znode info in json format";
 
-/// What a snapshot holds, and the zxid that its name has.
+/// Loads a snapshot. Returns the tree and the zxid in the file name, or -1 if the name has none.
 fn load(path: &str) -> Result<(Tree, Zxid), Failure> {
     let file = Path::new(path);
     if !file.exists() {
@@ -33,7 +33,7 @@ fn load(path: &str) -> Result<(Tree, Zxid), Failure> {
         return Err(Failure::new(2, format!("'{path}' is a directory. it must be a file.")));
     }
     let name = file.file_name().unwrap_or_default().to_string_lossy();
-    // A copy may have any name; what it is packed with stands at the end.
+    // A copy may have any name. Its extension still identifies the compression.
     let (zxid, compression) = match FileName::parse(&name) {
         Some(FileName::Snapshot(zxid, compression)) => (zxid, compression),
         _ if name.ends_with(".gz") => (Zxid(-1), Compression::Gzip),
@@ -50,7 +50,7 @@ fn load(path: &str) -> Result<(Tree, Zxid), Failure> {
     Ok((loaded.tree, zxid))
 }
 
-/// All znodes, parents before their children, in the order of their names.
+/// Visits a subtree in preorder, with children sorted by name.
 fn walk(tree: &Tree, path: &str, visit: &mut impl FnMut(&str)) {
     visit(path);
     for child in children(tree, path) {
@@ -70,10 +70,10 @@ fn data_len(tree: &Tree, path: &str) -> usize {
     tree.node(path).and_then(|node| node.data()).map_or(0, <[u8]>::len)
 }
 
-/// Shows all that is in a snapshot.
+/// Prints the znodes and sessions in a snapshot.
 ///
 /// # Errors
-/// What is to be complained of.
+/// Returns an error if the arguments are invalid or the snapshot cannot be loaded.
 pub fn show(arguments: &[String]) -> Result<(), Failure> {
     let is_given = |option: &str| arguments.iter().any(|argument| argument == option);
     let mut files =
@@ -131,7 +131,7 @@ fn hex(number: i64) -> String {
     format!("0x{number:014x}")
 }
 
-/// In the form that `ncdu` reads.
+/// Formats the tree in the JSON format of `ncdu`.
 fn as_json(tree: &Tree) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     let mut text = format!(
@@ -166,10 +166,11 @@ snapshot_file:    path to the zookeeper snapshot
 starting_node:    the path in the zookeeper tree where the traversal should begin
 max_depth:        how deep what is below is shown; 0 is everything, and all of it is counted in any case";
 
-/// Shows how much is below each znode that has children.
+/// Prints the descendant count and data size of each znode that has children.
 ///
 /// # Errors
-/// What is to be complained of.
+/// Returns an error if the arguments are invalid, the snapshot cannot be loaded, or the starting
+/// znode does not exist.
 pub fn summarize(arguments: &[String]) -> Result<(), Failure> {
     let [file, start, depth] = arguments else { return Err(Failure::new(2, SUMMARY_USAGE)) };
     let depth: usize = depth.parse().map_err(|_| Failure::new(2, SUMMARY_USAGE))?;
@@ -183,7 +184,8 @@ pub fn summarize(arguments: &[String]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// How many znodes there are, this one included, and how long their data is.
+/// Appends the summary of a subtree to `text`. Returns its znode count and data bytes, including
+/// its root.
 fn sum(tree: &Tree, path: &str, level: usize, depth: usize, text: &mut String) -> (usize, usize) {
     let (mut count, mut bytes) = (1, data_len(tree, path));
     let mut below = String::new();
@@ -217,19 +219,19 @@ const COMPARE: &[OptionSpec] = &[
     flag("i", "Enter interactive mode.").with_long("interactive"),
 ];
 
-/// What somebody may type, in ZooKeeper's words.
+/// The menu of interactive mode, as ZooKeeper prints it.
 const MENU: &str = "- Press enter to move to print current depth layer;
 - Type a number to jump to and print all nodes at a given depth;
 - Enter an ABSOLUTE path to print the immediate subtree of a node. Path must start with '/'.";
 
-/// How much is at and below a znode.
+/// The data bytes of a subtree, including its root, and the root's number of descendants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct SubtreeSize {
     bytes: i64,
     descendants: i64,
 }
 
-/// The znodes of a snapshot by their depth.
+/// The znodes of a snapshot, grouped by depth.
 struct Layers(Vec<BTreeMap<String, SubtreeSize>>);
 
 impl Layers {
@@ -262,18 +264,18 @@ impl Layers {
         if self.0.len() <= depth {
             self.0.resize(depth + 1, BTreeMap::new());
         }
-        // There the root has no name.
+        // Apache's comparer names the root with an empty string.
         let name = if path == "/" { "" } else { path };
         self.0[depth].insert(name.to_owned(), size);
         size
     }
 
-    /// Those at a depth.
+    /// Returns the znodes at a depth.
     fn layer(&self, depth: usize) -> impl Iterator<Item = (&String, &SubtreeSize)> {
         self.0.get(depth).into_iter().flatten()
     }
 
-    /// The children of a znode; none if there is no such znode.
+    /// Returns the children of a znode, or `None` if it does not exist.
     fn children_of(&self, path: &str) -> Option<impl Iterator<Item = (&String, &SubtreeSize)>> {
         let (depth, parent) = (path.matches('/').count(), format!("{path}/"));
         self.0.get(depth)?.get(path)?;
@@ -292,10 +294,11 @@ impl Layers {
     }
 }
 
-/// Says where two snapshots differ by more than some bytes or znodes.
+/// Prints the subtrees in which two snapshots differ by more than a threshold of bytes or znodes.
 ///
 /// # Errors
-/// What is to be complained of.
+/// Returns an error if the arguments are invalid, a snapshot cannot be loaded, or interactive input
+/// ends early.
 pub fn compare(arguments: &[String]) -> Result<(), Failure> {
     let args = Options::any(COMPARE).parse(arguments).map_err(|text| Failure::new(2, text))?;
     let missing: Vec<&str> =
@@ -335,12 +338,12 @@ pub fn compare(arguments: &[String]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// How two snapshots are compared.
+/// The options of a snapshot comparison.
 struct Comparison {
-    /// What differs by no more is left out.
+    /// Differences up to this threshold are filtered out.
     limit: SubtreeSize,
     is_debug: bool,
-    /// Unless that is said, too.
+    /// True if filtered znodes are listed too.
     shows_equal: bool,
 }
 
@@ -357,7 +360,7 @@ impl Comparison {
         self.print_differences(left.layer(depth), right.layer(depth));
     }
 
-    /// Says what it is asked for, until it has come to the last depth or nobody asks any more.
+    /// Prints the depths and paths that the user selects, until the last depth or the end of input.
     fn run_interactive(&self, left: &Layers, right: &Layers, depths: usize) -> Result<(), Failure> {
         let (mut depth, last) = (0, depths.saturating_sub(1));
         let mut lines = io::stdin().lines();
@@ -403,7 +406,7 @@ impl Comparison {
         Ok(())
     }
 
-    /// Goes through both in the order of their paths.
+    /// Merges two sequences that are sorted by path, and prints their differences.
     fn print_differences<'w>(
         &self,
         left: impl Iterator<Item = (&'w String, &'w SubtreeSize)>,

@@ -1,7 +1,7 @@
 //! Output of all commands: results on stdout, errors and notices on stderr.
 //!
-//! [`say`] and [`complain`] escape control characters on a terminal, so stored text cannot control
-//! it. Colored text therefore goes through [`complain_in`] or [`write_output`].
+//! [`print_line`] and [`eprint_line`] escape control characters on a terminal, so stored text
+//! cannot control it. Colored text therefore goes through [`eprint_colored`] or [`write_output`].
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind, IsTerminal, Write};
@@ -68,7 +68,7 @@ pub fn print_line(text: &str) {
     write_output(format!("{}\n", escape_on_terminal(text)).as_bytes());
 }
 
-/// Like `println!`, but through [`say`], which does not panic on a closed pipe.
+/// Like `println!`, but through [`print_line`], which does not panic on a closed pipe.
 #[macro_export]
 macro_rules! outln {
     ($($text:tt)*) => { $crate::print_line(&format!($($text)*)) };

@@ -1,4 +1,5 @@
-//! `zkTxnLogToolkit.sh`: what is in a log, entries whose checksum is wrong, and a log up to a transaction.
+//! `zkTxnLogToolkit.sh`: prints a transaction log, repairs its checksums, or copies it up to a
+//! zxid.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal, Read, Write};
@@ -24,16 +25,17 @@ const OPTIONS: &[OptionSpec] = &[
 
 const MAGIC: &[u8] = b"ZKLG";
 
-/// Magic number, version, and the database's id.
+/// The length of the file header: magic number, version and database id.
 const HEADER_LEN: usize = 16;
 
-/// Closes each entry.
+/// The marker at the end of each entry.
 const END: u8 = b'B';
 
-/// Does what the arguments say, as Apache's toolkit does.
+/// Runs the toolkit with the arguments of `zkTxnLogToolkit.sh`.
 ///
 /// # Errors
-/// What is to be complained of.
+/// Returns an error if the arguments are invalid, a file cannot be read or written, the log is
+/// damaged, or the user aborts a repair.
 pub fn run(arguments: &[String]) -> Result<(), Failure> {
     let args = Options::any(OPTIONS).parse(arguments);
     let args =
@@ -61,7 +63,7 @@ pub fn run(arguments: &[String]) -> Result<(), Failure> {
     }
 }
 
-/// Names the arguments that Apache's toolkit ignores silently.
+/// Warns about arguments that Apache's toolkit ignores silently.
 fn warn_of_unused(args: &ParsedArgs) {
     for (option, needed) in [("c", "z"), ("z", "c"), ("y", "r")] {
         if args.has(option) && !args.has(needed) {
@@ -85,21 +87,21 @@ fn usage() -> String {
     usage + "\n\nExample: rookeeper txnlog data/version-2/log.1"
 }
 
-/// The text without the class that said it.
+/// Removes the Java exception class from the start of a message.
 fn strip_exception_class(text: &str) -> String {
     text.split_once(": ").map_or(text, |(_, text)| text).to_owned()
 }
 
-/// A log that is read from its front, whatever is wrong with it.
+/// Reads a log sequentially, including entries that are damaged.
 struct LogReader {
     input: BufReader<File>,
     bytes: u64,
     read: u64,
-    /// None where the entries themselves are seen to pass.
+    /// `None` if stdout is a terminal, where the printed entries show the progress.
     progress: Option<Progress>,
 }
 
-/// An entry as it lies in the file.
+/// A log entry as stored, not yet verified.
 struct Entry {
     stored_checksum: [u8; 8],
     payload: Vec<u8>,
@@ -126,7 +128,7 @@ impl LogReader {
         Ok(taken)
     }
 
-    /// The next entry; none where the log ends, or what is preallocated begins.
+    /// Reads the next entry. Returns `None` at the end of the file or at the preallocated zeros.
     fn next(&mut self) -> io::Result<Option<Entry>> {
         let Ok(stored_checksum) = self.take() else { return Ok(None) };
         let Ok(length) = self.take() else { return Ok(None) };
@@ -135,7 +137,7 @@ impl LogReader {
             return Ok(None);
         }
         let at = self.read - 12;
-        // What is longer than the file was cut short.
+        // An entry that extends past the end of the file is incomplete.
         let fits_in_file = length <= self.bytes.saturating_sub(self.read);
         let mut payload = Vec::new();
         self.read += (&mut self.input).take(length).read_to_end(&mut payload)? as u64;
@@ -154,7 +156,7 @@ impl LogReader {
         Ok(Some(Entry { stored_checksum, payload, has_end_marker }))
     }
 
-    /// Whether nothing but zeros follows.
+    /// True if only zeros remain. Consumes them.
     fn has_ended(&mut self) -> io::Result<bool> {
         loop {
             let chunk = self.input.fill_buf()?;
@@ -168,7 +170,7 @@ impl LogReader {
 }
 
 impl Entry {
-    /// As it has to be in a file.
+    /// Encodes the entry with its correct checksum, its length and the end marker.
     fn framed(&self) -> Vec<u8> {
         let mut framed = Vec::new();
         frame_entry(&self.payload, &mut framed);
@@ -212,7 +214,7 @@ fn dump(path: &Path, args: &ParsedArgs) -> Result<(), Failure> {
     }
     let mut count = 0;
     while let Some(entry) = log.next().map_err(|error| failed(&error))? {
-        // It was being written when its server or the power went.
+        // A torn write: the server crashed or lost power while writing this entry.
         if recovers && !entry.has_end_marker && log.has_ended().map_err(|error| failed(&error))? {
             print_line("The last transaction was cut short, and is left out.");
             break;
@@ -245,7 +247,7 @@ fn dump(path: &Path, args: &ParsedArgs) -> Result<(), Failure> {
     repaired.map_or(Ok(()), RepairedLog::finish)
 }
 
-/// The log that is written beside one that is to be mended.
+/// The `.fixed` file that recovery mode writes next to the damaged log.
 struct RepairedLog {
     path: PathBuf,
     output: BufWriter<File>,
@@ -256,7 +258,7 @@ struct RepairedLog {
 impl Drop for RepairedLog {
     fn drop(&mut self) {
         if !self.is_complete {
-            // It would be in the way of the next attempt.
+            // An incomplete file would block the next attempt.
             let _ = fs::remove_file(&self.path);
         }
     }
@@ -276,7 +278,8 @@ impl RepairedLog {
         self.output.write_all(bytes).map_err(|error| failed(&error))
     }
 
-    /// Whether an entry is to get the checksum that it should have.
+    /// Returns true if the entry's checksum is to be repaired. Asks the user unless `assume_yes` is
+    /// set.
     fn confirm_repair(&mut self, entry: &Entry, assume_yes: bool) -> Result<bool, Failure> {
         if assume_yes {
             entry.print("CRC FIXED - ")?;
@@ -294,7 +297,7 @@ impl RepairedLog {
                     return Ok(true);
                 }
                 Some('N') => return Ok(false),
-                // Nobody is there to answer.
+                // End of input.
                 None if read == 0 => return Err(Failure::new(0, "Recovery aborted.")),
                 Some('A') => return Err(Failure::new(0, "Recovery aborted.")),
                 _ => {}
@@ -316,11 +319,11 @@ impl RepairedLog {
 
 fn print_question(text: &str) {
     let mut output = io::stdout().lock();
-    // Whoever cannot read it will not answer either.
+    // A failure to print the prompt is ignored.
     let _ = output.write_all(text.as_bytes()).and_then(|()| output.flush());
 }
 
-/// Writes a log with everything up to a transaction, that included, beside the one that there is.
+/// Writes a copy of the log, up to and including the given zxid, next to the original.
 fn chop(path: &Path, wanted: &str) -> Result<(), Failure> {
     let zxid = match wanted.strip_prefix("0x") {
         Some(digits) => i64::from_str_radix(digits, 16),
@@ -330,7 +333,7 @@ fn chop(path: &Path, wanted: &str) -> Result<(), Failure> {
     let target = PathBuf::from(format!("{}.chopped{zxid}", path.display()));
     let count = write_chopped(path, &target, zxid);
     if !matches!(count, Ok(Some(_))) {
-        // What is not what was asked for is of no use.
+        // Remove the copy if it does not end at the requested zxid.
         let _ = fs::remove_file(&target);
     }
     match count.map_err(|error| failed(&error))? {
@@ -343,7 +346,7 @@ fn chop(path: &Path, wanted: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Whether there is a whole entry anywhere.
+/// True if a complete entry with a valid checksum starts at any offset.
 fn has_entry(bytes: &[u8]) -> bool {
     let entry = |at: usize| {
         let (stored_checksum, rest) = bytes[at..].split_first_chunk()?;
@@ -356,7 +359,8 @@ fn has_entry(bytes: &[u8]) -> bool {
     (0..bytes.len()).filter_map(entry).any(|entry| entry.has_valid_checksum())
 }
 
-/// How many entries are left; none if the transaction is not there.
+/// Copies entries up to `zxid` to `target`. Returns their number, or `None` if the log lacks
+/// `zxid`.
 fn write_chopped(path: &Path, target: &Path, zxid: i64) -> io::Result<Option<usize>> {
     let mut log = LogReader::open(path)?;
     let header: [u8; HEADER_LEN] = log.take()?;
@@ -377,7 +381,7 @@ fn write_chopped(path: &Path, target: &Path, zxid: i64) -> io::Result<Option<usi
         }
         output.write_all(&entry.framed())?;
         count += 1;
-        // Session, cxid, and then the zxid.
+        // The zxid follows the session id (8 bytes) and the cxid (4 bytes).
         let found = entry.payload.get(12..20).and_then(|bytes| bytes.try_into().ok());
         if found.map(i64::from_be_bytes) == Some(zxid) {
             output.flush()?;

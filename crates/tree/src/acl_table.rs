@@ -1,3 +1,6 @@
+//! Interns ACLs: each distinct list is stored once, with a reference count, and nodes refer to it
+//! by id.
+
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -9,15 +12,15 @@ use wire::{Acl, Record};
 /// A node's access control list, shared by all nodes that have the same one.
 pub type AclList = Arc<[Acl<'static>]>;
 
-/// Names a list in an [`AclTable`].
+/// Identifies a list in an [`AclTable`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AclId(pub(crate) u32);
 
 impl AclId {
-    /// No list was ever stored (-1 in snapshots): the node is open to all.
+    /// No stored list (-1 in snapshots): the node is open to all.
     pub(crate) const OPEN: AclId = AclId(u32::MAX);
 
-    /// The number in a snapshot.
+    /// The id as a snapshot stores it.
     pub(crate) fn number(self) -> i64 {
         if self == AclId::OPEN { -1 } else { i64::from(self.0) }
     }
@@ -29,7 +32,7 @@ struct Entry {
     ref_count: u32,
 }
 
-/// Lists in use, each once. Ids start at 1, as Java's do.
+/// The distinct lists in use. Ids start at 1, as in Java.
 pub(crate) struct AclTable {
     entries: Vec<Option<Entry>>,
     free: Vec<u32>,
@@ -49,7 +52,7 @@ impl AclTable {
         }
     }
 
-    /// Takes a use of the list, which is stored if it is new.
+    /// Adds a reference to the list, and stores the list if it is new.
     pub(crate) fn acquire(&mut self, list: Option<&[Acl<'_>]>) -> AclId {
         let Some(list) = list else { return AclId::OPEN };
         self.scratch.clear();
@@ -64,7 +67,7 @@ impl AclTable {
         AclId(id)
     }
 
-    /// Takes one more use of a list that is in use.
+    /// Adds a reference to a list that is already in use.
     pub(crate) fn add_ref(&mut self, id: AclId) -> AclId {
         if let Some(Some(entry)) = self.entries.get_mut(id.0 as usize) {
             entry.ref_count += 1;
@@ -88,7 +91,7 @@ impl AclTable {
         id
     }
 
-    /// Gives a use back; the last one removes the list.
+    /// Drops a reference, and removes the list with the last one.
     pub(crate) fn release(&mut self, id: AclId) {
         if id == AclId::OPEN {
             return;
@@ -110,7 +113,7 @@ impl AclTable {
         }
     }
 
-    /// All lists with the numbers under which a snapshot names them.
+    /// All lists with their snapshot ids.
     pub(crate) fn all(&self) -> impl Iterator<Item = (i64, AclList)> + '_ {
         let numbered = (0i64..).zip(&self.entries);
         numbered.filter_map(|(id, entry)| Some((id, entry.as_ref()?.list.clone())))

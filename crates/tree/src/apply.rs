@@ -1,3 +1,8 @@
+//! Applies transactions to the tree (Java: `DataTree.processTxn`).
+//!
+//! Applying is deterministic: transactions were validated when they were prepared, and every server
+//! gets the same result. It also tolerates transactions that a fuzzy snapshot already contains.
+
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
@@ -24,28 +29,28 @@ pub enum ChangeKind {
     DataChanged,
 }
 
-/// A change that watches may fire for, with the ACLs that decide who may be told.
+/// A change that may trigger watches, with the ACLs that decide which watchers are notified.
 #[derive(Clone, Copy)]
 pub struct Change<'a> {
     /// What happened.
     pub kind: ChangeKind,
-    /// The node.
+    /// The node's path.
     pub path: &'a str,
-    /// Its ACL; of a deleted node the one that it had.
+    /// The node's ACL; for a deleted node, its last one.
     pub acl: &'a [Acl<'static>],
     /// Its parent's ACL.
     pub parent_acl: &'a [Acl<'static>],
-    /// Length in bytes of the data that was written; 0 of a deleted node.
+    /// The length of the written data in bytes; 0 for a deleted node.
     pub data_bytes: usize,
-    /// Its place; of a deleted node the one that it had.
+    /// The node's id; for a deleted node, its last one.
     pub(crate) node: NodeId,
-    /// Its parent's place; the root's is its own.
+    /// The parent's id. The root is its own parent.
     pub(crate) parent: NodeId,
-    /// Where the places are.
+    /// The store that the ids refer to.
     pub(crate) store: &'a Store,
 }
 
-/// A node to be made, whichever of the four creates asks for it.
+/// The common fields of the four create transactions.
 struct Creation<'t, 'a> {
     path: &'t Text<'a>,
     data: Buffer<'a>,
@@ -90,7 +95,7 @@ impl<'t, 'a> Creation<'t, 'a> {
     }
 }
 
-/// What a transaction did, for the reply to whoever asked for it.
+/// The result of a transaction, from which the reply is built.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome<'a> {
     /// A node was created, with its full path and its stat.
@@ -106,15 +111,16 @@ pub enum Outcome<'a> {
     Deleted,
     /// Data or ACL was set; the node's stat afterwards.
     Set(Stat),
-    /// The ensemble was configured: what is known of it now, and the stat of its node.
+    /// A reconfig was applied: the new configuration, and the stat of the config node.
     Configured(Option<&'a [u8]>, Stat),
-    /// A version was as expected.
+    /// A version check passed.
     Checked,
-    /// A session began or ended.
+    /// A session was created or closed.
     Session,
-    /// Nothing changed; an error code, 0 for a part of a multi undone by a later one.
+    /// Nothing changed. Holds the error code, or 0 for an operation of a multi that a later one
+    /// rolled back.
     Failed(i32),
-    /// The parts of a multi.
+    /// The results of a multi's operations.
     Multi(Vec<Outcome<'a>>),
 }
 
@@ -124,22 +130,22 @@ impl Outcome<'_> {
     }
 }
 
-/// What replaying an entry of the log showed.
+/// The result of replaying a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Replayed {
-    /// Nothing of note.
+    /// The entry was applied, and its digest, if any, matches.
     Applied,
-    /// The tree's digest is not the one that the entry carries.
+    /// The tree's digest differs from the entry's.
     DigestMismatch {
-        /// What the entry carries.
+        /// The entry's digest.
         expected: u64,
-        /// What the tree has.
+        /// The tree's digest.
         actual: u64,
     },
 }
 
 impl Tree {
-    /// Applies a transaction. `fired` is told of every change, in order.
+    /// Applies a transaction, and calls `on_change` for every change, in order.
     pub fn apply<'a>(
         &mut self,
         header: &TxnHeader,
@@ -152,9 +158,9 @@ impl Tree {
         outcome
     }
 
-    /// Applies an entry of the log. Entries that a fuzzy snapshot already holds do no harm. As long as the log has
-    /// not caught up with such a snapshot, digests are of no state that ever was: only those that an entry vouches for
-    /// are logged.
+    /// Applies a log entry. Entries that a fuzzy snapshot already contains are harmless. Until the
+    /// replay has caught up with such a snapshot, the tree's digest matches no real state, so only
+    /// digests that an entry confirms enter the digest log.
     pub fn replay(&mut self, entry: &LogEntry<'_>) -> Replayed {
         let zxid = entry.header.zxid;
         self.apply_one(&entry.header, &entry.txn, &mut |_| {});
@@ -223,8 +229,8 @@ impl Tree {
         on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'a> {
         let path = creation.path;
-        // Java logs a create with a ttl out of range and then stops at it, at every start (C-004).
-        // Nothing can be done with such a node: it is not created.
+        // Java logs a create with an out-of-range TTL and then fails on it at every start (C-004).
+        // Such a node is unusable, so it is not created.
         if matches!(creation.owner, Owner::Ttl(ttl_ms) if !(1..=TTL_MS_MAX).contains(&ttl_ms)) {
             return Outcome::error(ErrorCode::BadArguments);
         }
@@ -234,8 +240,8 @@ impl Tree {
         let Some(parent_id) = self.store.find_parent(parent) else {
             return Outcome::error(ErrorCode::NoNode);
         };
-        // Only what a fuzzy snapshot already holds can be there: the ACL is made whole, and for
-        // type 1, as in Java, the parent's stat.
+        // The node can exist only if a fuzzy snapshot contained it. Restore its ACL and, as in
+        // Java, for a plain create (type 1) the parent's stat.
         let lookup = self.store.lookup(path);
         if let Some(id) = lookup.node {
             self.replace_acl(id, creation.acl);
@@ -263,7 +269,7 @@ impl Tree {
         let (data, digest) = (creation.data, self.digest_of(path, creation.data, &stat));
         let new_node = NewNode { path, name, data, acl, stat, digest };
         let id = self.insert_node(parent_id, lookup, &new_node);
-        // As it was created: a node that counts for a quota is written to at once.
+        // Read the stat first: the quota update overwrites a new stats node at once.
         let stat = self.node_ref(id).stat();
         self.quota_after_create(parent, name, path, creation.data);
         on_change(Change {
@@ -323,8 +329,9 @@ impl Tree {
         Outcome::Deleted
     }
 
-    /// What is prepared has none. Only a fuzzy snapshot can hold children of a node that is yet to
-    /// be deleted: they belong to its successor, and the log makes both again.
+    /// A prepared delete has no descendants. Only a fuzzy snapshot can hold children of a node that
+    /// is yet to be deleted. They belong to a later node at the same path, and the log recreates
+    /// both.
     fn delete_descendants(&mut self, top: NodeId) {
         let mut descendants = Vec::new();
         let mut at = top;
@@ -369,8 +376,8 @@ impl Tree {
         Outcome::Set(self.node_ref(id).stat())
     }
 
-    /// Writes down for clients who the members of the ensemble are (`/zookeeper/config`). No transaction does: each server knows it
-    /// by itself, and its digest does not depend on it.
+    /// Publishes the ensemble's members in `/zookeeper/config`. Each server does this locally,
+    /// without a transaction, and the node is not part of the digest.
     pub fn set_config_node(&mut self, list: &str, wall_ms: i64) {
         let header = TxnHeader {
             session: SessionId::NONE,
@@ -380,7 +387,7 @@ impl Tree {
             op: OpCode::Reconfig.code(),
         };
         let set = SetDataTxn { path: CONFIG.into(), data: Some(list.as_bytes()), version: -1 };
-        // Where an old server's files have no such node, there is none.
+        // Data from an old server may lack the node, which then stays absent.
         let _ = self.set_data(&header, &set, &mut |_| {});
     }
 
@@ -410,7 +417,8 @@ impl Tree {
         for path in listed {
             self.delete(zxid, path, on_change);
         }
-        // What the transaction does not list: all of it, when logs carry no paths.
+        // Delete the ephemerals that the transaction does not list. That is all of them if it
+        // carries no paths.
         let mut rest: Vec<String> = self.ephemerals(session).collect();
         rest.sort_unstable();
         for path in rest {
@@ -426,8 +434,8 @@ impl Tree {
     ) -> Outcome<'a> {
         let limits = self.options.limits;
         let error = OpCode::Error.code();
-        // In a failed multi only the errors are looked at: the records of the other parts were
-        // never carried out and need not even be readable.
+        // In a failed multi only the error records are decoded. The other operations never ran, and
+        // their records may be undecodable.
         if parts.iter().any(|part| part.op == error) {
             return Outcome::Multi(failed_parts(parts, limits));
         }
@@ -468,7 +476,7 @@ impl Tree {
         self.count_usage(path, -signed(data_len), -1);
     }
 
-    /// Adds to what the deepest limited path above counts.
+    /// Adds to the usage of the deepest quota that covers `path`.
     fn count_usage(&mut self, path: &str, bytes: i64, count: i64) {
         let Some(top) = self.limited.covering(path) else {
             return;

@@ -1,4 +1,4 @@
-//! How a client's credentials become identities: the schemes that every server offers.
+//! Authentication: the built-in `digest` and `ip` schemes, which turn credentials into identities.
 
 use alloc::borrow::ToOwned;
 use alloc::format;
@@ -28,7 +28,7 @@ pub enum DigestAlgorithm {
 }
 
 impl DigestAlgorithm {
-    /// The algorithm that Java knows by `name`, in any case; `None` for those we do not offer.
+    /// Looks up an algorithm by its Java name, ignoring case. Returns `None` if it is unsupported.
     #[must_use]
     pub fn from_name(name: &str) -> Option<DigestAlgorithm> {
         Some(match name.to_ascii_uppercase().as_str() {
@@ -65,7 +65,7 @@ impl DigestAlgorithm {
 pub struct DigestScheme {
     /// How passwords are hashed.
     pub algorithm: DigestAlgorithm,
-    /// The identity whose owner may do anything (`…superDigest`).
+    /// The identity of the super user (`…superDigest`).
     pub super_digest: Option<String>,
 }
 
@@ -78,24 +78,24 @@ impl DigestScheme {
     }
 }
 
-/// The credentials were refused; the connection ends.
+/// Authentication failed, and the connection is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("credentials refused, or a scheme that this server does not offer")]
 pub struct AuthError;
 
-/// The schemes that this server offers.
+/// The authentication schemes that this server supports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Authenticator {
-    /// The digest scheme, unless it is switched off.
+    /// The digest scheme, unless it is disabled.
     pub digest: Option<DigestScheme>,
 }
 
 impl Authenticator {
-    /// Adds the identities that the credentials prove to `identities`, each once. `peer` is the
-    /// client's address.
+    /// Authenticates the credentials and adds the resulting identities to `identities`, without
+    /// duplicates. `peer` is the client's address.
     ///
     /// # Errors
-    /// [`AuthError`] when they prove nothing.
+    /// Returns [`AuthError`] if the scheme is unsupported or the credentials are missing.
     pub fn authenticate(
         &self,
         scheme: &str,
@@ -125,12 +125,12 @@ impl Authenticator {
         scheme == "world" || self.supports(scheme)
     }
 
-    /// Whether the scheme is one that looks at names.
+    /// True if the scheme has an enabled provider.
     pub(crate) fn supports(&self, scheme: &str) -> bool {
         scheme == "ip" || (scheme == "digest" && self.digest.is_some())
     }
 
-    /// Whether `id` may stand in an ACL under `scheme`.
+    /// True if `id` is well-formed for an ACL entry of `scheme`.
     pub(crate) fn is_valid_id(&self, scheme: &str, id: &str) -> bool {
         match scheme {
             "ip" => IpRange::parse(id).is_some(),
@@ -139,12 +139,12 @@ impl Authenticator {
         }
     }
 
-    /// Whether an identity of `scheme` takes the place of an `auth` entry.
+    /// True if identities of `scheme` replace an `auth` entry of an ACL.
     pub(crate) fn is_authenticated(&self, scheme: &str) -> bool {
         scheme == "digest" && self.digest.is_some()
     }
 
-    /// Whether the identity named `id` is meant by the ACL's `pattern`, both of `scheme`.
+    /// True if the identity `id` matches the ACL entry `pattern` under `scheme`.
     pub(crate) fn matches(&self, scheme: &str, id: &str, pattern: &str) -> bool {
         match scheme {
             "ip" => IpRange::parse(pattern).is_some_and(|range| range.contains(id)),
@@ -153,7 +153,7 @@ impl Authenticator {
         }
     }
 
-    /// What of an identity may be shown: a user's name without the password's hash.
+    /// The part of an identity that is safe to show: the user name without the password hash.
     #[must_use]
     pub fn user_name(&self, id: &Id<'_>) -> String {
         match id.scheme() {
@@ -170,13 +170,13 @@ fn add(identities: &mut Vec<Id<'static>>, id: Id<'static>) {
     }
 }
 
-/// Compares without telling by its time where the difference is.
+/// Compares in constant time for equal lengths, to prevent timing attacks.
 fn constant_time_eq(a: &str, b: &str) -> bool {
     let differ = |acc: u8, (x, y): (u8, u8)| acc | (x ^ y);
     a.len() == b.len() && a.bytes().zip(b.bytes()).fold(0, differ) == 0
 }
 
-/// Number of parts that Java's `split(":")` makes: empty ones at the end do not count.
+/// The number of parts from Java's `split(":")`, which drops trailing empty parts.
 fn java_split_len(id: &str) -> usize {
     id.trim_end_matches(':').split(':').count()
 }
@@ -218,7 +218,8 @@ fn octets(text: &str) -> Option<Vec<u8>> {
     let v4: Option<Vec<u8>> = text.split('.').map(|part| part.parse().ok()).collect();
     match v4 {
         Some(octets) if octets.len() == 4 => Some(octets),
-        // Java takes neither a scope nor IPv4 within IPv6: nobody who connects would have either.
+        // Java accepts neither a scope id nor IPv4 embedded in IPv6. No client address has either
+        // form.
         Some(_) | None if text.contains(['%', '.']) => None,
         Some(_) | None => {
             let v6: core::net::Ipv6Addr = text.parse().ok()?;

@@ -1,11 +1,11 @@
-//! The lists of children that were asked for lately, as they go over the wire.
+//! A cache of recently requested child lists, in wire format.
 //!
-//! A large directory is mostly read by many after each change. The first of them walks from child to
-//! child, and waits for memory at each; the others copy what it has found.
+//! Many clients typically list a large parent after each change. The first request walks the
+//! children, with a cache miss for each, and the others copy its result.
 //!
 //! # Invariants
-//! - What is kept is true: readers add lists beside each other, and only the writer, who has the tree
-//!   to itself, changes children; it takes the list of the directory away with it.
+//! - A cached list is never stale. Readers insert concurrently, but only the writer changes
+//!   children, with exclusive access to the tree, and it invalidates the parent's list.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -17,10 +17,11 @@ use once_cell::race::OnceBox;
 
 use crate::store::NodeId;
 
-/// How many lists are kept at most.
+/// The maximum number of cached lists.
 const ENTRIES_MAX: usize = 8;
 
-/// How long they are, in bytes: shorter ones are soon written, and longer ones few clients take.
+/// The sizes that are cached, in bytes. Shorter lists are cheap to encode, and few clients accept
+/// longer ones.
 const CACHED_BYTES: RangeInclusive<usize> = 16 << 10..=4 << 20;
 
 struct ChildList {
@@ -28,22 +29,21 @@ struct ChildList {
     encoded: Vec<u8>,
 }
 
-/// The lists that are kept.
 #[derive(Default)]
 pub(crate) struct ChildListCache {
     slots: [OnceBox<ChildList>; ENTRIES_MAX],
-    /// Whether one was left out because all places are taken.
+    /// True if an insertion failed because all slots were occupied.
     is_full: AtomicBool,
 }
 
 impl ChildListCache {
-    /// The list of a directory's children, if it is kept.
+    /// The cached list of a node's children, if there is one.
     pub(crate) fn find(&self, parent: NodeId) -> Option<&[u8]> {
         let mut cached = self.slots.iter().filter_map(OnceBox::get);
         cached.find(|list| list.parent == parent).map(|list| &list.encoded[..])
     }
 
-    /// Keeps a list, if it is worth it and there is room.
+    /// Caches a list if its size qualifies and a slot is free.
     pub(crate) fn insert(&self, parent: NodeId, encoded: &[u8]) {
         if !CACHED_BYTES.contains(&encoded.len()) || self.is_full.load(Ordering::Relaxed) {
             return;
@@ -58,10 +58,10 @@ impl ChildListCache {
         self.is_full.store(true, Ordering::Relaxed);
     }
 
-    /// The directory gets or loses a child, or is gone.
+    /// Drops the cached list of a node whose children change.
     pub(crate) fn invalidate(&mut self, parent: NodeId) {
         if core::mem::take(self.is_full.get_mut()) {
-            // Which of them are still asked for shows soon.
+            // Evict everything. The lists still in demand will be cached again soon.
             *self = ChildListCache::default();
         }
         for slot in &mut self.slots {

@@ -1,8 +1,8 @@
-//! A few nodes that lie together in memory.
+//! A chunk: the packed records of a few nodes in one allocation.
 //!
 //! # Invariants
-//! - The heap holds the records of the slots that are taken, one behind the other, without gaps.
-//! - A record's index names an entry of `large` that no other record names.
+//! - The heap holds the records of the occupied slots contiguously, without gaps.
+//! - Each entry of `large` belongs to exactly one record.
 
 use alloc::borrow::ToOwned;
 use alloc::boxed::Box;
@@ -15,11 +15,11 @@ use wire::StatPersisted;
 use crate::acl_table::AclId;
 use crate::record::{self, Header, Links, OverflowRef, Record};
 
-/// Nodes per chunk: what is moved about when one of them grows, and as many as have their places in
+/// Nodes per chunk. This bounds the bytes moved when a record grows, and lets all offsets fit in
 /// one cache line.
 pub(crate) const CHUNK: usize = 16;
 
-/// What a node is made of beside its place.
+/// The fields of a node other than its links.
 #[derive(Clone, Copy)]
 pub(crate) struct Content<'a> {
     pub(crate) name: &'a str,
@@ -29,11 +29,11 @@ pub(crate) struct Content<'a> {
     pub(crate) digest_prefix: u32,
 }
 
-/// What a full chunk keeps at least, for the first change of four nodes. Without it a few writes here and there would move every heap,
-/// and leave holes where they were.
+/// The minimum spare capacity of a full chunk: enough for the first update of four nodes. Without
+/// it, scattered writes would reallocate every heap and fragment memory.
 const SPARE_BYTES: usize = 4 * 28;
 
-/// From this size on an allocation has pages of its own, so moving it frees nothing.
+/// An allocation of at least this size has its own pages, so moving it frees nothing.
 const OWN_PAGES_BYTES: usize = 16 << 10;
 
 /// Allocations that a step of compaction has replaced.
@@ -45,33 +45,33 @@ pub(crate) struct Retired {
     pub(crate) bytes: usize,
 }
 
-/// The place of a record that is not there.
+/// The offset of a free slot.
 const FREE: u16 = u16::MAX;
 
 #[repr(C, align(64))]
 pub(crate) struct Chunk {
     /// The records, in no order.
     heap: Vec<u8>,
-    /// Where the record of each slot is in the heap.
+    /// The offset of each slot's record in the heap.
     offsets: [u16; CHUNK],
-    /// None as long as no node was large.
+    /// `None` until the chunk holds a large node.
     large: Option<Box<Large>>,
 }
 
-/// Bytes that the processor fetches at once.
+/// The size of a cache line, in bytes.
 pub(crate) const CACHE_LINE: usize = 64;
 
 const _: () = assert!(size_of::<Chunk>() == CACHE_LINE);
 
-/// Names and data of large nodes, one behind the other, shared with views.
+/// The concatenated name and data of each large node, shared with views.
 #[derive(Default)]
 struct Large(Vec<Option<Arc<[u8]>>>);
 
-/// A node, as it lies there.
+/// A borrowed node in its packed form.
 #[derive(Clone, Copy)]
 pub(crate) struct Node<'a> {
     record: Record<'a>,
-    /// Name and data, if they are kept elsewhere.
+    /// Name and data, if they are stored outside the record.
     large: Option<&'a [u8]>,
 }
 
@@ -97,7 +97,7 @@ impl<'a> Node<'a> {
     }
 
     pub(crate) fn name(self) -> &'a str {
-        // Made from a str, so this never falls back.
+        // The name came from a `str`, so the default is never used.
         self.name_bytes().to_str().unwrap_or_default()
     }
 
@@ -131,50 +131,51 @@ impl Chunk {
         Chunk { heap: Vec::new(), offsets: [FREE; CHUNK], large: None }
     }
 
-    /// The chunk that is filled next. It has room for whatever comes, and gives the rest back when it is full.
+    /// Creates the chunk that is filled next. It has room for any records, and shrinks once it is
+    /// full.
     pub(crate) fn with_max_capacity() -> Chunk {
         Chunk { heap: Vec::with_capacity(CHUNK * record::RECORD_MAX), ..Chunk::new() }
     }
 
     /// # Panics
-    /// If the slot is free.
+    /// Panics if the slot is free.
     #[inline(always)]
     pub(crate) fn node(&self, slot: usize) -> Node<'_> {
         let record = Record(self.record(slot).expect("links name live nodes"));
         Node { record, large: record.overflow().map(|overflow| &self.large(overflow)[..]) }
     }
 
-    /// The record in a slot, if it is taken.
+    /// The record in a slot, or `None` if the slot is free.
     pub(crate) fn record(&self, slot: usize) -> Option<&[u8]> {
         let offset = Some(self.offsets[slot]).filter(|offset| *offset != FREE)?;
         Some(record::record_at(&self.heap[usize::from(offset)..]))
     }
 
-    /// What the node in a slot keeps outside the heap.
+    /// The name and data of a large node, which are stored outside the heap.
     pub(crate) fn large_of(&self, slot: usize) -> Option<&Arc<[u8]>> {
         Record(self.record(slot)?).overflow().map(|overflow| self.large(overflow))
     }
 
-    /// The heap from a slot's record on, found without a look into it; nothing if the slot is free.
+    /// The heap from a slot's record onward, found without reading the heap. Empty if the slot is
+    /// free.
     pub(crate) fn heap_from(&self, slot: usize) -> &[u8] {
         self.heap.get(usize::from(self.offsets[slot])..).unwrap_or_default()
     }
 
-    /// Changes the node's links.
     pub(crate) fn relink(&mut self, slot: usize, f: impl FnOnce(&mut Links)) {
         let mut links = self.node(slot).links();
         f(&mut links);
         record::overwrite_links(self.record_mut(slot), &links);
     }
 
-    /// Gives the node another ACL; returns the one that it had.
+    /// Replaces the node's ACL and returns the old one.
     pub(crate) fn set_acl(&mut self, slot: usize, acl: AclId) -> AclId {
         let old = self.node(slot).acl();
         record::overwrite_acl(self.record_mut(slot), acl);
         old
     }
 
-    /// Takes a free slot.
+    /// Stores a node in a free slot.
     pub(crate) fn insert(&mut self, slot: usize, content: &Content<'_>, links: Links) {
         debug_assert_eq!(self.offsets[slot], FREE, "the slot is free");
         let bytes = record::len(content.name.as_bytes(), content.data, &content.stat);
@@ -197,7 +198,7 @@ impl Chunk {
     }
 
     /// Moves the records and large values to new, tight allocations. The old ones go to `retired`,
-    /// so that the allocator cannot hand them out again for the next chunk.
+    /// so that the allocator cannot reuse them for the next chunk.
     pub(crate) fn relocate(&mut self, retired: &mut Retired) {
         retired.bytes += CACHE_LINE + self.heap.capacity();
         if !self.heap.is_empty() {
@@ -214,7 +215,6 @@ impl Chunk {
         }
     }
 
-    /// Replaces the stat.
     pub(crate) fn set_stat(&mut self, slot: usize, stat: &StatPersisted) {
         if record::overwrite_stat(self.record_mut(slot), stat) {
             return;
@@ -255,7 +255,7 @@ impl Chunk {
         stored.expect("records name what is there")
     }
 
-    /// Lets go of what the slot keeps outside the heap.
+    /// Frees the slot's name and data if they are stored outside the heap.
     fn free_large(&mut self, slot: usize) {
         if let (Some(overflow), Some(large)) = (self.node(slot).record.overflow(), &mut self.large)
         {
@@ -269,7 +269,7 @@ impl Chunk {
         &mut self.heap[offset..offset + len]
     }
 
-    /// Puts a record where the slot's last one was; those behind it move.
+    /// Replaces the slot's record, and shifts the records after it.
     fn put(&mut self, slot: usize, record: &[u8]) {
         let old = self.record(slot).map_or(0, <[u8]>::len);
         let offset = usize::from(self.offsets[slot]);
@@ -290,7 +290,7 @@ impl Chunk {
         }
     }
 
-    /// Sees that the heap takes so much more without growing.
+    /// Reserves capacity for `bytes` more bytes, rounded up to a size class.
     fn reserve(&mut self, bytes: usize) {
         let len = self.heap.len();
         if len + bytes > self.heap.capacity() {
@@ -310,7 +310,7 @@ impl Large {
     }
 }
 
-/// Appends a node's record to `out`; what is too long for one goes to `large`.
+/// Appends a node's record to `out`. A name or data too long for a record goes to `large`.
 fn pack(content: &Content<'_>, links: Links, large: &mut Option<Box<Large>>, out: &mut Vec<u8>) {
     let Content { name, data, stat, acl, digest_prefix } = content;
     let (name, head) =
@@ -328,13 +328,14 @@ fn pack(content: &Content<'_>, links: Links, large: &mut Option<Box<Large>>, out
     record::put_large(&head, overflow, stat, out);
 }
 
-/// What the allocator sets aside for so many bytes anyway: it has four sizes from one power of two to the next (decision 0005). A heap
-/// that asks for all of that takes the first changes of its nodes without being moved.
+/// Rounds up to the allocator's size class, of which there are four per power of two (decision
+/// 0005). A heap that requests the whole class absorbs the first updates of its nodes without
+/// reallocation.
 fn size_class(bytes: usize) -> usize {
     bytes.next_multiple_of(bytes.next_power_of_two().div_ceil(8))
 }
 
-/// A place in a heap: all records together take less than 64 KiB.
+/// Converts a heap offset. All records of a chunk total less than 64 KiB.
 fn to_offset(offset: usize) -> u16 {
     u16::try_from(offset).expect("a heap of at most 64 KiB")
 }
@@ -357,7 +358,7 @@ mod tests {
         (node.name().into(), node.data().map(<[u8]>::to_vec), node.stat())
     }
 
-    /// Short ones mostly, and some that do not lie in the heap.
+    /// Mostly short lengths, and some that are too long for a record.
     fn length(random: &mut Prng) -> usize {
         let max = if random.one_in(8) { 2000 } else { 200 };
         usize::try_from(random.below(max)).unwrap()
@@ -393,7 +394,7 @@ mod tests {
         assert_eq!(stored, model.iter().flatten().filter(large).count());
     }
 
-    /// Random changes against a list of what was written.
+    /// Compares random changes against a list model.
     #[test]
     fn chunk_matches_a_list_model() {
         let mut random = Prng::new(3);
@@ -450,7 +451,7 @@ mod tests {
         assert!(chunk.heap.capacity() < before / 3, "{} of {before}", chunk.heap.capacity());
     }
 
-    /// What a change needs least: the same size again.
+    /// A write of the same size is done in place.
     #[test]
     fn repeated_writes_do_not_grow_the_heap() {
         let mut chunk = Chunk::with_max_capacity();

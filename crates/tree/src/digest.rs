@@ -1,33 +1,33 @@
-//! The tree digest: a sum over all nodes, so that servers can tell whether their trees are equal.
+//! The tree digest: a sum over all nodes, with which servers detect divergence.
 //!
-//! A node adds the CRC-32 of its path, its data and its stat. The part before the stat is kept
-//! with the node: most changes touch the stat alone, and a parent's data need not be read again
-//! for each child. (Java: `DigestCalculator`, version 2.)
+//! Each node adds the CRC-32 of its path, data and stat. The CRC of path and data is cached in the
+//! node: most changes touch only the stat, and a parent's data need not be rehashed for each child.
+//! (Java: `DigestCalculator`, version 2.)
 
 use wire::StatPersisted;
 
 /// Version of the digest, in transactions and snapshots.
 pub(crate) const VERSION: i32 = 2;
 
-/// Length of a digest behind a transaction, in bytes.
+/// The length of the digest after a transaction in the log, in bytes.
 pub(crate) const LOGGED_LEN: usize = 12;
 
-/// Nodes below `/zookeeper` differ between servers and do not count.
+/// Nodes below `/zookeeper` differ between servers and are excluded.
 pub(crate) fn is_included(path: &str) -> bool {
     !path.starts_with("/zookeeper/")
 }
 
-/// What a node adds to the digest. It takes nothing but the node, so another thread can work it out before the node's
-/// turn comes.
+/// A node's contribution to the digest. It depends only on the node, so another thread can compute
+/// it in advance.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeDigest {
-    /// The part before the stat.
+    /// The CRC-32 of path and data.
     pub(crate) prefix: u32,
     pub(crate) contribution: u64,
 }
 
 impl NodeDigest {
-    /// Of the node at `path`.
+    /// Computes the contribution of the node at `path`.
     #[must_use]
     pub fn of(path: &str, data: Option<&[u8]>, stat: &StatPersisted) -> NodeDigest {
         if !is_included(path) {
@@ -46,7 +46,7 @@ pub(crate) fn prefix(path: &str, data: Option<&[u8]>) -> u32 {
     crc.finalize()
 }
 
-/// What the node adds to the sum.
+/// The node's term of the sum.
 pub(crate) fn contribution(prefix: u32, stat: &StatPersisted) -> u64 {
     let mut bytes = [0; 60];
     let longs = [stat.czxid.0, stat.mzxid.0, stat.pzxid.0, stat.ctime, stat.mtime];

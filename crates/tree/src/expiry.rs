@@ -1,3 +1,7 @@
+//! Session expiry with deadlines in buckets of one tick (Java: `SessionTrackerImpl`).
+//!
+//! A session never expires before its timeout, and a closing session never expires.
+
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
@@ -5,10 +9,10 @@ use base::SessionId;
 use foldhash::quality::FixedState;
 use hashbrown::HashMap;
 
-/// Deadlines in buckets of one tick: touching is cheap, and a tick's worth expires at once.
+/// Deadlines in buckets of one tick, so that a touch is cheap and a whole bucket expires at once.
 ///
-/// A deadline is `(now + timeout) / tick + 1` ticks, so something expires between its timeout and
-/// one tick later (`ExpiryQueue`).
+/// A deadline is `(now + timeout) / tick + 1` ticks, so a session expires between its timeout and
+/// one tick later (Java: `ExpiryQueue`).
 #[derive(Clone, Debug)]
 pub struct ExpiryQueue {
     tick_ms: i64,
@@ -34,20 +38,21 @@ impl ExpiryQueue {
     }
 }
 
-/// What a server knows of a session beyond the replicated table.
+/// The local state of a session, in addition to the replicated session table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TrackedSession {
     /// The negotiated timeout in milliseconds.
     pub timeout_ms: i32,
-    /// Whether its end is under way: nothing is accepted from it any more.
+    /// True if the session's close is pending. Its requests are no longer accepted.
     pub closing: bool,
     deadline: i64,
 }
 
-/// Who is alive, and until when.
+/// Tracks the live sessions and their deadlines.
 ///
-/// Touches are lazy: a connection notes when it last heard its client, and only when a session's
-/// bucket is due is that note looked at, so that requests touch nothing shared.
+/// Touches are lazy, so that requests write to no shared state. Each connection records when it
+/// last received from its client, and the tracker reads that time only when the session's bucket is
+/// due.
 #[derive(Clone, Debug)]
 pub struct SessionTracker {
     sessions: HashMap<SessionId, TrackedSession, FixedState>,
@@ -55,14 +60,14 @@ pub struct SessionTracker {
 }
 
 impl SessionTracker {
-    /// Tracks nobody. `tick_ms` is the width of a bucket.
+    /// Creates an empty tracker. `tick_ms` is the width of a bucket.
     #[must_use]
     pub fn new(tick_ms: i64, hash_seed: u64) -> SessionTracker {
         let hasher = FixedState::with_seed(hash_seed);
         SessionTracker { sessions: HashMap::with_hasher(hasher), queue: ExpiryQueue::new(tick_ms) }
     }
 
-    /// The session, if it is known here.
+    /// The session, if it is tracked.
     #[must_use]
     pub fn session(&self, session: SessionId) -> Option<&TrackedSession> {
         self.sessions.get(&session)
@@ -74,13 +79,14 @@ impl SessionTracker {
         self.sessions.len()
     }
 
-    /// Whether there is none.
+    /// True if no session is tracked.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.sessions.is_empty()
     }
 
-    /// Tracks a session, or gives a known one a new timeout; either way it was heard just now.
+    /// Starts tracking a session, or updates its timeout. Either way it counts as active at
+    /// `now_ms`.
     pub fn track(&mut self, session: SessionId, timeout_ms: i32, now_ms: i64) {
         let deadline = self.queue.deadline(now_ms, timeout_ms);
         let closing = self.sessions.get(&session).is_some_and(|known| known.closing);
@@ -91,7 +97,8 @@ impl SessionTracker {
         self.queue.buckets.entry(deadline).or_default().insert(session);
     }
 
-    /// Notes when the session was heard, which its connection knew until it ended.
+    /// Extends the session's deadline for activity at `last_seen_ms`, for example when its
+    /// connection closes. Never shortens the deadline.
     pub fn touch(&mut self, session: SessionId, last_seen_ms: i64) {
         let Some(tracked) = self.sessions.get(&session).filter(|tracked| !tracked.closing) else {
             return;
@@ -101,7 +108,7 @@ impl SessionTracker {
         }
     }
 
-    /// Notes that the session's end is under way. It will not expire as well.
+    /// Marks the session as closing, so that it does not also expire.
     pub fn set_closing(&mut self, session: SessionId) {
         if let Some(tracked) = self.sessions.get_mut(&session) {
             tracked.closing = true;
@@ -109,7 +116,7 @@ impl SessionTracker {
         }
     }
 
-    /// Forgets a session that has ended.
+    /// Stops tracking a session.
     pub fn remove(&mut self, session: SessionId) {
         if let Some(tracked) = self.sessions.remove(&session) {
             self.queue.remove(session, tracked.deadline);
@@ -122,8 +129,8 @@ impl SessionTracker {
         self.queue.buckets.keys().next().copied()
     }
 
-    /// The sessions whose time is over. `heard_ms` tells when a session was last heard of through a
-    /// connection, if it has one; those heard of in time move to a later bucket.
+    /// Returns the expired sessions. `last_seen_ms` gives the time of the last activity on a
+    /// session's connection, if it has one. Sessions with recent activity move to a later bucket.
     pub fn expire(
         &mut self,
         now_ms: i64,
@@ -149,7 +156,7 @@ impl SessionTracker {
         expired
     }
 
-    /// Buckets with their sessions, the earliest first: for `dump`.
+    /// The buckets with their sessions, earliest first, for `dump`.
     pub fn buckets(&self) -> impl Iterator<Item = (i64, &BTreeSet<SessionId>)> {
         self.queue.buckets.iter().map(|(deadline, sessions)| (*deadline, sessions))
     }

@@ -1,27 +1,28 @@
-//! Finds nodes by the hashes of their paths.
+//! The index from path hashes to nodes: a sharded hash table with ordered linear probing.
 //!
-//! Whoever looks up a node in a large tree waits for memory, so an entry is eight bytes with its hash among them: what a
-//! lookup reads lies in one cache line, mostly. Entries are sorted by their hashes, so that the search for one that is
-//! not there ends early, and a table grows by reading and writing in order.
+//! A lookup in a large tree is bound by memory latency. An entry is therefore eight bytes including
+//! its hash, and a lookup usually reads one cache line. Entries are sorted by hash, so a miss ends
+//! early and a shard grows with sequential reads and writes.
 //!
 //! # Invariants, for each shard
-//! - No hash is greater than one behind it.
-//! - An entry stands at the [place](Shard::home) that its hash names or behind it, with no free place between.
+//! - Entries are sorted by hash.
+//! - An entry is in the [home slot](Shard::home) of its hash or after it, with no free slot
+//!   between.
 
 use alloc::vec::Vec;
 
 use crate::store::NodeId;
 
-/// Parts of the index, so that growing one never moves all entries at once.
+/// The number of shards. Growing one shard moves only a fraction of the entries.
 const SHARDS: usize = 256;
 
-/// Most searches end within so many entries.
+/// Most probes end within this many entries.
 const USUAL_RUN: usize = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Entry {
     hash: u32,
-    /// [`NodeId::NONE`] if the place is free.
+    /// [`NodeId::NONE`] if the slot is free.
     id: NodeId,
 }
 
@@ -33,10 +34,11 @@ impl Entry {
     }
 }
 
-/// Where nodes are. Hashes may be equal, and nodes with equal ones are told apart by the caller.
+/// Maps hashes to nodes. Hashes may collide, and the caller tells such nodes apart.
 pub(crate) struct Index(Vec<Shard>);
 
-/// Nodes that an index is to be made of. Many are sorted faster shard by shard, each in the processor's cache, than put in one by one.
+/// Collects nodes to build an index in bulk. Sorting each shard within the CPU cache is faster than
+/// inserting one by one.
 pub(crate) struct IndexBuilder(Vec<Vec<Entry>>);
 
 impl IndexBuilder {
@@ -48,7 +50,8 @@ impl IndexBuilder {
         self.0[shard(hash)].push(Entry { hash, id });
     }
 
-    /// The index of all of them, or a node that `is_twin` of another with the same hash.
+    /// Builds the index. Fails with a node for which `is_duplicate` holds with another node of the
+    /// same hash.
     pub(crate) fn build(
         self,
         is_duplicate: impl Fn(NodeId, NodeId) -> bool,
@@ -74,14 +77,15 @@ impl Index {
         Index((0..SHARDS).map(|_| Shard::default()).collect())
     }
 
-    /// The first node with this hash that `is` the right one.
+    /// Returns the first node with this hash for which `is_match` holds.
     pub(crate) fn find(&self, hash: u32, is_match: impl FnMut(NodeId) -> bool) -> Option<NodeId> {
         let shard = &self.0[shard(hash)];
         let found = shard.position(hash, is_match)?;
         Some(shard.entries[found].id)
     }
 
-    /// Something of the two cache lines in which a search for this hash begins, without a decision that depends on it.
+    /// Reads from the two cache lines where a probe for this hash starts, without branching on
+    /// their content.
     pub(crate) fn prefetch(&self, hash: u32) -> u32 {
         let shard = &self.0[shard(hash)];
         let home = shard.home(hash);
@@ -93,7 +97,7 @@ impl Index {
         self.0[shard(hash)].insert(Entry { hash, id });
     }
 
-    /// Takes a node out that was inserted with this hash.
+    /// Removes a node that was inserted with this hash.
     pub(crate) fn remove(&mut self, hash: u32, id: NodeId) {
         self.0[shard(hash)].remove(hash, id);
     }
@@ -105,15 +109,16 @@ fn shard(hash: u32) -> usize {
 
 #[derive(Default)]
 struct Shard {
-    /// One for each place that hashes name, and some for entries that found none before the end.
+    /// One slot per bucket, plus overflow slots at the end.
     entries: Vec<Entry>,
-    /// How many places hashes name.
+    /// The number of home slots.
     buckets: usize,
     len: usize,
 }
 
 impl Shard {
-    /// The place that a hash names: what follows the shard's number in it, spread over all places in order.
+    /// The home slot of a hash: its low 24 bits, scaled to the number of buckets so that order is
+    /// preserved.
     fn home(&self, hash: u32) -> usize {
         ((hash & 0x00ff_ffff) as usize * self.buckets) >> 24
     }
@@ -127,7 +132,7 @@ impl Shard {
     }
 
     fn insert(&mut self, entry: Entry) {
-        // At most four fifths are taken: beyond that, searches become long.
+        // Keep the load factor at most 4/5. Beyond that, probes get long.
         if (self.len + 1) * 5 > self.buckets * 4 {
             let taken = self.entries.iter().filter(|entry| !entry.is_free());
             *self = Shard::from_sorted((self.buckets + self.buckets / 2).max(4), taken);
@@ -147,7 +152,7 @@ impl Shard {
 
     fn from_sorted<'e>(places: usize, entries: impl Iterator<Item = &'e Entry>) -> Shard {
         let mut shard = Shard { entries: Vec::new(), buckets: places, len: 0 };
-        // Some that hashes do not name: a run of entries rarely ends later.
+        // Reserve overflow slots. A run of entries rarely extends past them.
         shard.entries.reserve_exact(places + places / 32 + places.min(4));
         shard.entries.resize(places, Entry::FREE);
         let mut next = 0;
@@ -165,7 +170,7 @@ impl Shard {
 
     fn remove(&mut self, hash: u32, id: NodeId) {
         let slot = self.position(hash, |at| at == id).expect("every live node is in the index");
-        // Those behind it move up to it, as far as they are not where they belong.
+        // Backward-shift deletion: move up the following entries that are not in their home slot.
         let rest = self.entries[slot + 1..].iter().zip(slot + 1..);
         let moved = rest.take_while(|(at, slot)| !at.is_free() && self.home(at.hash) < *slot);
         let end = slot + 1 + moved.count();
@@ -175,7 +180,7 @@ impl Shard {
     }
 }
 
-/// How many entries there are before the first that `is` the one.
+/// The number of entries before the first match.
 fn steps(entries: &[Entry], is_match: impl Fn(&Entry) -> bool) -> usize {
     entries.iter().position(is_match).unwrap_or(entries.len())
 }
@@ -201,7 +206,7 @@ mod tests {
         }
     }
 
-    /// Random changes against a list; few enough hashes that many are equal, and all in two shards.
+    /// Compares random changes against a list model, with many colliding hashes in two shards.
     #[test]
     fn finds_what_was_inserted_and_nothing_else() {
         let mut random = Prng::new(7);

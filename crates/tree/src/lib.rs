@@ -1,11 +1,11 @@
-//! The znode tree and what belongs to it: sessions and ephemerals, ACLs, quotas, watches, digest.
+//! The znode tree with its sessions, ephemerals, ACLs, quotas, watches and digest.
 //!
-//! Two verbs carry everything. [`Overlay::prepare`] turns a request into a transaction against the
-//! state that pending transactions will leave, and writes to nothing but that overlay.
-//! [`Tree::apply`] turns a transaction into changed nodes; it is the only way to change the tree,
-//! the same for live requests, replay and (later) a leader's proposals.
+//! A write has two steps. [`Overlay::prepare`] turns a request into a transaction, based on the
+//! state that the pending transactions will leave, and changes only the overlay. [`Tree::apply`]
+//! applies a transaction to the nodes. Live requests, log replay and a leader's proposals all
+//! change the tree through that code.
 //!
-//! Pure: no clock, no socket, no file, no ambient randomness.
+//! The crate is pure: it uses no clock, socket, file or ambient randomness.
 #![no_std]
 #![deny(clippy::wildcard_enum_match_arm)]
 

@@ -1,3 +1,8 @@
+//! Builds a tree from the sessions, ACLs and nodes of a snapshot.
+//!
+//! Parents must come before their children. Depth-first order is the fast path: it needs no
+//! lookups, so the index is built in bulk at the end.
+
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -14,40 +19,41 @@ use crate::quota;
 use crate::store::NodeId;
 use crate::tree::{NewNode, Tree};
 
-/// What makes loaded nodes no tree.
+/// Why the loaded nodes do not form a tree.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum LoadError {
     /// A node without a parent.
     #[error("node {path} comes before its parent")]
     NoParent {
-        /// The node.
+        /// The node's path.
         path: String,
     },
-    /// A node that is there twice.
+    /// Two nodes have the same path.
     #[error("node {path} is there twice")]
     Duplicate {
-        /// The node.
+        /// The path.
         path: String,
     },
 }
 
-/// The ACL of a node that nobody may touch but the super user.
+/// An ACL that denies access to everyone but the super user.
 #[must_use]
 pub fn deny_all_acl() -> [Acl<'static>; 1] {
     [Acl::world(0)]
 }
 
-/// The last node that was loaded, and those above it. Snapshots are written depth first, so the next one's parent is among them.
+/// The last loaded node and its ancestors. Snapshots are written depth first, so the next node's
+/// parent is among them.
 #[derive(Default)]
 struct AncestorStack {
     path: String,
-    /// From the top down, each with the length of its path.
+    /// The nodes from the top down, each with the length of its path.
     nodes: Vec<(usize, NodeId)>,
 }
 
 impl AncestorStack {
-    /// Goes up to the node at `path`, or forgets all if that is none of them.
+    /// Pops up to the node at `path` and returns it. Clears the stack if that node is not on it.
     fn climb_to(&mut self, path: &str) -> Option<NodeId> {
         while self.nodes.pop_if(|(len, _)| *len > path.len()).is_some() {}
         let top = self.nodes.last().filter(|(len, _)| self.path.get(..*len) == Some(path));
@@ -58,7 +64,7 @@ impl AncestorStack {
         found
     }
 
-    /// Goes down to a child of the node that was climbed to.
+    /// Pushes a child of the node on top.
     fn descend_to(&mut self, path: &str, id: NodeId) {
         self.path.clear();
         self.path.push_str(path);
@@ -70,15 +76,15 @@ impl AncestorStack {
 pub struct Loader {
     tree: Tree,
     ancestors: AncestorStack,
-    /// All nodes so far, as long as none had to be found by its path.
+    /// Collects all nodes for bulk indexing, until a parent has to be looked up by path.
     index_builder: Option<IndexBuilder>,
-    /// Lists by the snapshot's number: each is used once by this.
+    /// The lists by snapshot id. The loader holds one reference to each.
     acls: HashMap<i64, AclId, FixedState>,
     missing_acls: Vec<String>,
 }
 
 impl Loader {
-    /// Begins with a tree that has only a root.
+    /// Starts with a tree that has only a root.
     #[must_use]
     pub fn new(options: Options) -> Loader {
         let hasher = FixedState::with_seed(options.hash_seed);
@@ -96,7 +102,7 @@ impl Loader {
         self.tree.sessions.insert(session, timeout_ms);
     }
 
-    /// Adds an ACL under its number.
+    /// Adds an ACL under its snapshot id.
     pub fn acl(&mut self, id: i64, list: &[Acl<'static>]) {
         let list = self.tree.acls.acquire(Some(list));
         if let Some(before) = self.acls.insert(id, list) {
@@ -104,15 +110,15 @@ impl Loader {
         }
     }
 
-    /// Adds a node, whose digest is [`NodeDigest::of`] it. The root has the empty path; every other comes after its
-    /// parent.
+    /// Adds a node. `digest` must be its [`NodeDigest::of`]. The root has the empty path, and every
+    /// other node must come after its parent.
     ///
-    /// A number without an ACL closes the node to all, by [`closed_acl`]. Java lists ACLs before
-    /// it writes nodes, while transactions go on: what it does not list, the log behind has
-    /// (ZOOKEEPER-4846, C-024).
+    /// A node with an unknown ACL id gets [`deny_all_acl`]. Java writes the ACLs before the nodes
+    /// while transactions continue, so a missing ACL is in the log that follows (ZOOKEEPER-4846,
+    /// C-024).
     ///
     /// # Errors
-    /// When the node cannot stand where its path says.
+    /// Returns an error if the parent is missing, or if a duplicate path is detected.
     pub fn node(
         &mut self,
         path: &str,
@@ -163,7 +169,7 @@ impl Loader {
         self.tree.store.build_index(index_builder).map_err(|path| LoadError::Duplicate { path })
     }
 
-    /// Takes a use of the list with a snapshot's number.
+    /// Adds a reference to the list with the snapshot id `number`.
     fn acl_of(&mut self, path: &str, number: i64) -> AclId {
         let acls = &mut self.tree.acls;
         match (number, self.acls.get(&number)) {
@@ -177,16 +183,16 @@ impl Loader {
         }
     }
 
-    /// Nodes so far whose number has no ACL.
+    /// The paths of the nodes so far whose ACL id is unknown.
     #[must_use]
     pub fn missing_acls(&self) -> &[String] {
         &self.missing_acls
     }
 
-    /// The tree, as of the transaction `last_zxid`; quotas are counted anew.
+    /// Returns the tree as of the transaction `last_zxid`, with quota usage recounted.
     ///
     /// # Errors
-    /// When a node is there twice.
+    /// Returns an error if two nodes have the same path.
     pub fn finish(mut self, last_zxid: Zxid) -> Result<Tree, LoadError> {
         self.index()?;
         self.tree.last_zxid = last_zxid;
@@ -200,7 +206,7 @@ impl Loader {
         Ok(self.tree)
     }
 
-    /// Paths that have limits or stats, with which of the two.
+    /// The paths that have a limits or stats node, each with the name of that node.
     fn quota_nodes(&self) -> Vec<(String, &'static str)> {
         let store = &self.tree.store;
         let Some(top) = store.find(quota::ROOT) else {

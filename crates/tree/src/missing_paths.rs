@@ -1,3 +1,6 @@
+//! Interns the watched paths that have no node, so that the watch tables can refer to them by
+//! number.
+
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -13,16 +16,16 @@ use crate::watch_table::WatchTarget;
 pub(crate) struct MissingPaths {
     paths: Vec<Option<Box<str>>>,
     free: Vec<u32>,
-    /// Places in `paths`.
+    /// Indexes into `paths`.
     by_path: HashTable<u32>,
     hasher: FixedState,
     bytes: usize,
 }
 
-/// Subjects from here on are missing paths.
+/// The bit that marks a watch target as a missing path.
 const MISSING: u32 = 1 << 31;
 
-/// What a watched path takes beside its text, here and in the tables.
+/// The overhead of a watched path in addition to its text, here and in the watch tables.
 const ENTRY_BYTES: usize = 64;
 
 impl MissingPaths {
@@ -36,12 +39,12 @@ impl MissingPaths {
         }
     }
 
-    /// What all of them take.
+    /// The memory used by all paths, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// What those take that are among these subjects.
+    /// The memory used by the missing paths among `targets`, in bytes.
     pub(crate) fn bytes_of(&self, targets: &RoaringBitmap) -> usize {
         let numbers = targets.range(MISSING..).map(|target| (target & !MISSING) as usize);
         let paths = numbers.filter_map(|number| self.paths[number].as_deref());
@@ -88,7 +91,6 @@ impl MissingPaths {
         path.unwrap_or_default().into()
     }
 
-    /// All of them.
     #[cfg(test)]
     pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
         self.paths.iter().flatten().map(|path| &**path)

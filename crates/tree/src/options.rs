@@ -1,16 +1,19 @@
+//! The options of a tree.
+
 use wire::Limits;
 
 use crate::owner::ExtendedTypes;
 
-/// What a tree is told at its birth.
+/// Options that are fixed when a tree is created.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options {
-    /// Seeds the hash of paths. Random in a server, so that nobody can choose colliding names.
+    /// The seed of the path hash. A server picks it at random, so that clients cannot choose
+    /// colliding names.
     pub hash_seed: u64,
-    /// Whether the tree digest is left out (`zookeeper.digest.enabled=false`).
+    /// Whether the tree digest is disabled (`zookeeper.digest.enabled=false`).
     pub digest_disabled: bool,
-    /// Which owners mark TTL nodes.
+    /// Which `ephemeralOwner` values denote TTL nodes.
     pub types: ExtendedTypes,
-    /// How long fields of replayed transactions may be.
+    /// The length limits for fields of replayed transactions.
     pub limits: Limits,
 }

@@ -1,3 +1,10 @@
+//! The effects of prepared transactions that are not yet applied (Java: `outstandingChanges`).
+//!
+//! # Invariants
+//! - The tree plus the overlay equals the tree after all pending transactions.
+//! - An entry stays until the last transaction that changes it is applied.
+//! - A failed request leaves the overlay unchanged: an undo log rolls its changes back.
+
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -18,14 +25,15 @@ use crate::tree::{NodeRef, Tree, length};
 pub(crate) struct PendingNode {
     /// The last transaction that changes it.
     pub(crate) zxid: Zxid,
-    /// Whether it will be there.
+    /// False if the node will be deleted.
     pub(crate) exists: bool,
     pub(crate) stat: StatPersisted,
     pub(crate) children: i32,
     pub(crate) acl: AclList,
     pub(crate) digest_prefix: u32,
     pub(crate) data_len: i64,
-    /// What it adds to the digest as of the last change that was noted; 0 if it does not count.
+    /// The node's contribution to the digest as of the last recorded change, or 0 if it is
+    /// excluded.
     pub(crate) digest_contribution: u64,
 }
 
@@ -47,25 +55,26 @@ impl PendingNode {
 
 type Path = Arc<str>;
 
-/// What pending transactions will have changed: prepared against, never applied from.
+/// The changes of pending transactions. Requests are prepared against the overlay, but nothing is
+/// applied from it.
 ///
-/// It can be dropped whole and begun anew from the tree, which is what a change of leader does.
+/// It can be dropped and recreated from the tree, as happens when the leader changes.
 pub struct Overlay {
     nodes: HashMap<Path, PendingNode, FixedState>,
-    /// Every change in order, so that entries can go once the tree has caught up with them.
+    /// Every change in zxid order, so that entries can be pruned once they are applied.
     changes: VecDeque<(Zxid, Path)>,
-    /// The ephemeral ones among `nodes` that will exist.
+    /// The ephemerals in `nodes` that will exist, by session.
     created: HashMap<SessionId, BTreeSet<Path>, FixedState>,
     /// The tree's digest after the last pending transaction.
     digest: u64,
-    /// What the request under way has replaced.
+    /// The undo log of the request that is being prepared.
     undo: Undo,
     open_acl: AclList,
-    /// The last path that was refused because of its hard quota.
+    /// The last path rejected by a hard quota.
     pub(crate) exceeded_quota: Option<Path>,
 }
 
-/// How to take back what one request has changed.
+/// The undo log of one request.
 #[derive(Default)]
 struct Undo {
     /// Newest last.
@@ -75,7 +84,7 @@ struct Undo {
 }
 
 impl Overlay {
-    /// An overlay without pending changes over `tree`.
+    /// Creates an empty overlay over `tree`.
     #[must_use]
     pub fn new(tree: &Tree) -> Overlay {
         let hasher = || FixedState::with_seed(tree.options.hash_seed);
@@ -90,18 +99,18 @@ impl Overlay {
         }
     }
 
-    /// The digest that the tree will have once all that is pending is applied.
+    /// The digest that the tree will have once all pending transactions are applied.
     #[must_use]
     pub fn digest(&self) -> u64 {
         self.digest
     }
 
-    /// The path that was refused because of its hard quota since this was last asked.
+    /// Takes the last path that a hard quota has rejected since the previous call.
     pub fn take_exceeded_quota(&mut self) -> Option<Arc<str>> {
         self.exceeded_quota.take()
     }
 
-    /// Number of changes of nodes that the tree has not caught up with.
+    /// The number of node changes that are not yet applied.
     #[must_use]
     pub fn pending_changes(&self) -> usize {
         self.changes.len()
@@ -113,7 +122,7 @@ impl Overlay {
         self.nodes.contains_key(path)
     }
 
-    /// Forgets what the tree now holds: all changes up to `applied`.
+    /// Drops the changes up to `applied`, which the tree now holds.
     pub fn prune_applied(&mut self, applied: Zxid) {
         while self.changes.front().is_some_and(|(zxid, _)| *zxid <= applied) {
             let Some((zxid, path)) = self.changes.pop_front() else {
@@ -127,7 +136,7 @@ impl Overlay {
         }
     }
 
-    /// A node that is forgotten or replaced belongs to nobody as far as `created` knows.
+    /// Removes a pruned or replaced node from `created`.
     fn untrack_ephemeral(&mut self, path: &Path, node: &PendingNode) {
         if node.stat.ephemeral_owner == 0 {
             return;
@@ -148,7 +157,7 @@ impl Overlay {
         }
     }
 
-    /// The node at `path` as it will be.
+    /// The node at `path` after all pending transactions.
     pub(crate) fn node(&self, tree: &Tree, path: &str) -> Result<PendingNode, ErrorCode> {
         let path = if path == "/" { "" } else { path };
         match self.nodes.get(path) {
@@ -161,7 +170,8 @@ impl Overlay {
         }
     }
 
-    /// Notes that the transaction `zxid` leaves the node at `path` so. The digest follows.
+    /// Records the state in which the transaction `zxid` leaves the node at `path`, and updates the
+    /// digest.
     pub(crate) fn change(&mut self, tree: &Tree, path: &str, zxid: Zxid, node: PendingNode) {
         let path = if path == "/" { "" } else { path };
         let in_digest = node.exists && tree.is_in_digest(path);
@@ -186,19 +196,19 @@ impl Overlay {
         self.undo.replaced.push((path, replaced));
     }
 
-    /// A request begins: from here on its changes can be taken back.
+    /// Starts a request, whose changes can then be rolled back.
     pub(crate) fn begin(&mut self) {
         self.undo.replaced.clear();
         self.undo.changes_before = self.changes.len();
         self.undo.digest = self.digest;
     }
 
-    /// The request ends: what it has changed stays.
+    /// Ends the request and keeps its changes.
     pub(crate) fn clear_undo(&mut self) {
         self.undo.replaced.clear();
     }
 
-    /// Takes back what was changed since [`Overlay::begin`].
+    /// Rolls back the changes since [`Overlay::begin`].
     pub(crate) fn rollback(&mut self, tree: &Tree) {
         while let Some((path, replaced)) = self.undo.replaced.pop() {
             if let Some(node) = self.nodes.remove(&path) {
@@ -213,16 +223,17 @@ impl Overlay {
         self.digest = self.undo.digest;
     }
 
-    /// The ephemeral nodes that `session` will own, in the order in which they are to go.
+    /// The ephemerals that `session` will own, in the order of their deletion.
     pub(crate) fn ephemerals(&self, tree: &Tree, session: SessionId) -> BTreeSet<Path> {
         let created = self.created.get(&session).into_iter().flatten().cloned();
-        // Of what is pending, `created` knows: a name may be another's by then.
+        // For paths with pending changes only `created` counts, because the path may get another
+        // owner.
         let applied_state = tree.ephemerals(session).map(Path::from);
         let created = created.filter(|_| !is_planted(Mutant::FreshEphemeralsStay));
         applied_state.filter(|path| !self.nodes.contains_key(path)).chain(created).collect()
     }
 
-    /// A list to keep: the open one, which nearly every node has, is shared.
+    /// Converts a list to an owned one. The open ACL, which nearly every node has, is shared.
     pub(crate) fn to_acl_list(&self, acl: &[Acl<'_>]) -> AclList {
         if *acl == *self.open_acl {
             return self.open_acl.clone();

@@ -1,36 +1,41 @@
+//! The encoding of `ephemeralOwner`, which also marks container and TTL nodes (Java:
+//! `EphemeralType`).
+
 use base::SessionId;
 
 /// The longest time to live, in milliseconds: 40 bits.
 pub const TTL_MS_MAX: i64 = 0xFF_FFFF_FFFF;
 
 const CONTAINER: i64 = i64::MIN;
-/// High 16 bits of a TTL node's owner: 0xFF marks an extended type, 0x0000 below it the TTL.
+/// A high byte of 0xFF marks an extended type. The next 16 bits give the type, which is 0 for TTL.
 const EXTENDED_MASK: i64 = 0xFF << 56;
 const TYPE_MASK: i64 = 0xFFFF << 40;
 
-/// How owners are read (`zookeeper.extendedTypesEnabled`, `zookeeper.emulate353TTLNodes`).
+/// How `ephemeralOwner` is decoded (`zookeeper.extendedTypesEnabled`,
+/// `zookeeper.emulate353TTLNodes`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ExtendedTypes {
-    /// Whether TTL nodes exist at all.
+    /// Whether TTL nodes are enabled.
     pub enabled: bool,
-    /// Whether every negative owner but a container's counts as a TTL, as 3.5.3 wrote them.
+    /// Whether every negative owner except a container's is a TTL, as in ZooKeeper 3.5.3.
     pub emulate_353: bool,
 }
 
-/// Who keeps a node alive, as its stored `ephemeralOwner` says.
+/// The decoded `ephemeralOwner`, which determines a node's lifetime.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Owner {
-    /// Nobody: it stays until deleted.
+    /// A persistent node, which stays until it is deleted.
     Persistent,
-    /// A session.
+    /// An ephemeral node of this session.
     Session(SessionId),
-    /// Its children: a container.
+    /// A container node, which is reaped after its last child is deleted.
     Container,
-    /// Changes within its time to live, in milliseconds.
+    /// A TTL node, with its time to live in milliseconds.
     Ttl(i64),
 }
 
-/// Whether what a server takes for a session is the time to live of a znode, because it was not told that there is such a thing.
+/// True if `owner` encodes a TTL. A server without extended types takes such an owner for a
+/// session.
 #[must_use]
 pub fn is_ttl_owner(owner: SessionId) -> bool {
     let types = ExtendedTypes { enabled: true, emulate_353: false };
@@ -38,8 +43,8 @@ pub fn is_ttl_owner(owner: SessionId) -> bool {
 }
 
 impl Owner {
-    /// Reads a stored owner. An extended type that nobody knows counts as nobody: Java stops at
-    /// such a node, and a node that cannot be reaped is better than a server that cannot start (C-006).
+    /// Decodes a stored owner. An unknown extended type counts as persistent. Java fails on such a
+    /// node, but a node that is never reaped is better than a server that cannot start (C-006).
     #[must_use]
     pub fn read(raw: i64, types: ExtendedTypes) -> Owner {
         match raw {

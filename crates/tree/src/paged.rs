@@ -1,11 +1,13 @@
+//! A vector that is stored in fixed-size pages.
+
 use alloc::vec::Vec;
 use core::ops::{Index, IndexMut};
 
 /// Items in a page.
 const PAGE: usize = 4096;
 
-/// A list that grows without moving more than a page of what it holds: clients wait meanwhile, and the chunks of twenty million nodes
-/// are 80 MB.
+/// A vector that moves at most one page when it grows. Clients wait during a reallocation, and the
+/// chunks of twenty million nodes take 80 MB.
 pub(crate) struct PagedVec<T>(Vec<Vec<T>>);
 
 impl<T> PagedVec<T> {

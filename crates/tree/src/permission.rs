@@ -1,3 +1,5 @@
+//! ACL checks, and the validation of ACLs in requests.
+
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
@@ -8,21 +10,23 @@ use wire::{Acl, ErrorCode, Id};
 use crate::acl_table::AclList;
 use crate::auth::Authenticator;
 
-/// Longer lists are refused (C-037): each entry is looked at whenever somebody wants something of the node.
+/// Longer lists are rejected, because every access to the node scans the list (C-037).
 const ENTRIES_MAX: usize = 1000;
 
-/// The names of a list may have so many bytes, of which most could come from a few `auth` entries: no request is longer, usually.
+/// The maximum total length of the ids that `auth` entries expand to. This is about the usual limit
+/// on a request.
 const NAMES_BYTES_MAX: usize = 1 << 20;
 
-/// What a request has found out about long lists, so that one with thousands of parts compares them once.
+/// Caches the results of checks against long ACLs for one request, so that a multi with thousands
+/// of operations evaluates each ACL once.
 #[derive(Debug, Default)]
 pub struct AclCache(RefCell<BTreeMap<(usize, i32), (AclList, bool)>>);
 
 impl AclCache {
-    /// Comparisons that are repeated rather than remembered.
+    /// Checks with at most this many comparisons are not cached.
     const UNCACHED_MAX: usize = 256;
 
-    /// As [`permits`], for the same schemes and identities each time.
+    /// Like [`permits`], but cached. Every call must pass the same `schemes` and `identities`.
     #[must_use]
     pub fn permits(
         &self,
@@ -34,7 +38,7 @@ impl AclCache {
         if acl.len() * identities.len() <= AclCache::UNCACHED_MAX {
             return permits(schemes, acl, required, identities);
         }
-        // The list is kept with the verdict: no other can have its address meanwhile.
+        // The cache holds a reference to the list, so no other list can get the same address.
         let key = (AclList::as_ptr(acl).addr(), required);
         let mut known = self.0.borrow_mut();
         let evaluate = || (acl.clone(), permits(schemes, acl, required, identities));
@@ -42,8 +46,8 @@ impl AclCache {
     }
 }
 
-/// Whether the holder of `identities` has any bit of `wanted` by the list. An empty list is open
-/// to all; the super user needs no entry.
+/// True if `acl` grants any permission bit of `required` to one of `identities`. An empty list is
+/// open to all, and the super user needs no entry.
 #[must_use]
 pub fn permits(
     schemes: &Authenticator,
@@ -58,16 +62,17 @@ pub fn permits(
         entry.perms & required != 0
             && ((scheme == "world" && name == "anyone") || identities.iter().any(matches_id))
     };
-    // Most are open to all: then the identities need not be looked at, which for thousands of watchers
-    // at once means waiting for memory each time.
+    // Check for the super user last. Most ACLs are open, so the identities are never read, which
+    // saves a cache miss for each of thousands of watchers.
     acl.is_empty() || acl.iter().any(grants) || identities.iter().any(|id| id.scheme() == "super")
 }
 
-/// The list with which a node is created, from the one asked for: each entry once, `auth` replaced
-/// by the identities of the asker (`PrepRequestProcessor.fixupACL`).
+/// Returns the ACL to store for a requested one: duplicates are removed, and `auth` is replaced by
+/// the client's identities (`PrepRequestProcessor.fixupACL`).
 ///
 /// # Errors
-/// [`ErrorCode::InvalidAcl`] when the list is empty or too long, or an entry names nobody.
+/// Returns [`ErrorCode::InvalidAcl`] if the list is empty or too long, or if an entry has no valid
+/// id.
 pub(crate) fn effective_acl<'a>(
     schemes: &Authenticator,
     requested: Option<&[Acl<'a>]>,
@@ -99,8 +104,8 @@ pub(crate) fn effective_acl<'a>(
     if effective.is_empty() { Err(ErrorCode::InvalidAcl) } else { Ok(effective) }
 }
 
-/// Whether an entry may name this identity. Java trips over a missing name where a scheme looks at
-/// it, and calls the request undecodable.
+/// Checks the id of an ACL entry. As in Java, a null id is a marshalling error for the schemes that
+/// read it.
 fn validate_id(schemes: &Authenticator, id: &Id<'_>) -> Result<(), ErrorCode> {
     let scheme = id.scheme();
     match id.id.as_deref() {
@@ -111,7 +116,7 @@ fn validate_id(schemes: &Authenticator, id: &Id<'_>) -> Result<(), ErrorCode> {
     }
 }
 
-/// The list as shown to those who may not administer it: without the hashes of passwords.
+/// Hides the password hashes in an ACL, for clients without the ADMIN permission.
 #[must_use]
 pub fn mask_digests(acl: &[Acl<'static>]) -> Vec<Acl<'static>> {
     let masked = |entry: &Acl<'static>| {

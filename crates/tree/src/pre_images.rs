@@ -1,10 +1,11 @@
-//! What views still need of nodes that have changed since.
+//! Copy-on-write pre-images: the old records of nodes that changed after a view was taken.
 //!
 //! # Invariants
-//! - A node that was there when the view was taken is in one of three states: as it was, in the
-//!   tree; kept as it was, here; or passed, because the view has shown it.
-//! - It leaves the first state before its record changes, whatever changes it.
-//! - A slot that was free counts as passed from its first change on: no link leads there.
+//! - A node that existed when the view was taken is in one of three states: unchanged in the tree,
+//!   saved here, or visited by the view.
+//! - A node leaves the first state before anything changes its record.
+//! - A slot that was free counts as visited from its first change on, because no link of the view
+//!   leads to it.
 
 use alloc::sync::Arc;
 use alloc::vec;
@@ -18,22 +19,22 @@ use crate::chunk::{Chunk, Node};
 use crate::record::{self, Record};
 use crate::store::NodeId;
 
-/// Bytes in a slab of kept records.
+/// The size of a slab of saved records, in bytes.
 const SLAB: usize = 256 << 10;
-/// Records begin at multiples of this, so that a slab's number and a place in it take 32 bits.
+/// The alignment of records, which lets a slab number and an offset fit in 32 bits.
 const ALIGN: usize = 4;
 
-/// Names a view.
+/// Identifies a view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ViewId(pub(crate) u64);
 
-/// The records that one view still needs and the tree has no more.
+/// The old records that one view still needs.
 pub(crate) struct PreImages {
     pub(crate) view: ViewId,
-    /// A bit for each slot that there was: set by whoever shows the view, beside other readers,
-    /// and looked at by the writer. The lock around the tree orders the two.
+    /// One bit per slot that existed when the view was taken. The view's thread sets bits under the
+    /// tree's read lock, and the writer reads them under the write lock, which orders the two.
     visited: Vec<AtomicU64>,
-    /// Where the record is kept, by slot; 0 if it is not.
+    /// The location of each slot's saved record, or 0 if there is none.
     offsets: Vec<u32>,
     slabs: Vec<Vec<u8>>,
     /// Names and data of large nodes.
@@ -51,7 +52,7 @@ impl PreImages {
         }
     }
 
-    /// Notes that the view has shown the node.
+    /// Records that the view has visited the node.
     pub(crate) fn mark_visited(&self, id: NodeId) {
         if let Some(word) = self.visited.get(id.0 as usize / 64) {
             word.fetch_or(1 << (id.0 % 64), Ordering::Relaxed);
@@ -63,7 +64,7 @@ impl PreImages {
         word.is_none_or(|word| word.load(Ordering::Relaxed) & 1 << (id.0 % 64) != 0)
     }
 
-    /// Keeps the node as it is, if the view still needs it and has it not yet.
+    /// Saves the node's current record, unless the view has visited it or it is saved already.
     pub(crate) fn save(&mut self, id: NodeId, chunk: &Chunk, slot: usize) {
         let is_needed = self.offsets.get(id.0 as usize) == Some(&0) && !self.is_visited(id);
         if !is_needed {
@@ -77,7 +78,7 @@ impl PreImages {
         }
     }
 
-    /// The node as it was, if it has changed since.
+    /// The node's pre-image, if it has changed.
     pub(crate) fn node(&self, id: NodeId) -> Option<Node<'_>> {
         let location = *self.offsets.get(id.0 as usize)?;
         let location = location.checked_sub(1)? as usize;
@@ -86,7 +87,7 @@ impl PreImages {
         Some(Node::new(record, self.large.get(&id).map(|large| &large[..])))
     }
 
-    /// Copies a record; its place, from 1.
+    /// Copies a record into a slab and returns its location, counted from 1.
     fn put(&mut self, record: &[u8]) -> u32 {
         if self.slabs.last().is_none_or(|slab| slab.len() + record.len() > SLAB) {
             self.slabs.push(Vec::with_capacity(SLAB));

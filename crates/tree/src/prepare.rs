@@ -1,3 +1,10 @@
+//! Validates write requests and turns them into transactions (Java: `PrepRequestProcessor`).
+//!
+//! # Invariants
+//! - Preparing reads the tree and changes only the overlay.
+//! - Every request yields exactly one log entry. A rejected request yields an error transaction.
+//! - Checks run in ZooKeeper's order, so clients get the same error codes.
+
 use alloc::format;
 use alloc::vec::Vec;
 
@@ -19,37 +26,37 @@ use crate::quota;
 use crate::store::PREFETCH_MAX;
 use crate::tree::{PROTECTED, Tree, length};
 
-/// What decides whether a request may become a transaction.
+/// The settings that decide whether a request is accepted.
 #[derive(Clone, Debug, Default)]
 pub struct Rules {
-    /// The schemes that prove identities.
+    /// The authentication schemes.
     pub schemes: Authenticator,
-    /// Whether permissions are not checked (`zookeeper.skipACL`).
+    /// Whether ACL checks are skipped (`zookeeper.skipACL`).
     pub skip_acl: bool,
     /// Whether hard quotas are enforced (`zookeeper.enforceQuota`).
     pub enforce_quota: bool,
-    /// Whether closeSession transactions do not list paths (`closeSessionTxn.enabled=false`).
+    /// Whether closeSession transactions omit the paths (`closeSessionTxn.enabled=false`).
     pub close_session_without_paths: bool,
-    /// Whether reconfig is allowed at all (`reconfigEnabled`).
+    /// Whether reconfig is enabled (`reconfigEnabled`).
     pub reconfig_enabled: bool,
-    /// The longest log entry that every reader of the log accepts, in bytes; 0 is no limit. A
-    /// request that would make a longer one is refused at the door: Java writes it, and then
-    /// neither starts again (ZOOKEEPER-4306) nor keeps its quorum (ZOOKEEPER-3496). (C-005)
+    /// The longest log entry that every reader of the log accepts, in bytes; 0 means no limit. A
+    /// request that would exceed it is rejected (C-005). Java writes such an entry, and then fails
+    /// to restart (ZOOKEEPER-4306) or loses its quorum (ZOOKEEPER-3496).
     pub entry_bytes_max: usize,
 }
 
-/// Who asks, and the place in the order that the answer takes.
+/// The sender of a request, and the zxid and time of its transaction.
 #[derive(Clone, Copy, Debug)]
 pub struct TxnContext<'r> {
     /// The session; 0 for the server itself.
     pub session: SessionId,
     /// The request's xid; 0 for the server itself.
     pub cxid: i32,
-    /// The transaction's place in the order.
+    /// The transaction's zxid.
     pub zxid: Zxid,
     /// The wall clock, in milliseconds.
     pub wall_ms: i64,
-    /// What the connection has proved to be.
+    /// The authenticated identities of the connection.
     pub identities: &'r [Id<'static>],
 }
 
@@ -65,10 +72,10 @@ impl TxnContext<'_> {
     }
 }
 
-/// A multi that has the tree counted more often is refused (C-039).
+/// A multi that triggers more quota recounts than this is rejected (C-039).
 const RECOUNTS_MAX: usize = 16;
 
-/// One preparation: everything that is only read meanwhile.
+/// The read-only inputs for preparing one request.
 struct Preparer<'p> {
     tree: &'p Tree,
     rules: &'p Rules,
@@ -77,10 +84,10 @@ struct Preparer<'p> {
 }
 
 impl Overlay {
-    /// Appends to `out` the log entry that `request` becomes. A request that fails becomes an
-    /// error transaction, which takes its place in the order like any other.
+    /// Appends the log entry for `request` to `out`. A request that fails becomes an error
+    /// transaction, which uses a zxid like any other.
     ///
-    /// The order of checks is ZooKeeper's (`PrepRequestProcessor`), first failure wins.
+    /// Checks run in ZooKeeper's order (`PrepRequestProcessor`), and the first failure wins.
     pub fn prepare(
         &mut self,
         tree: &Tree,
@@ -101,7 +108,8 @@ impl Overlay {
         let entry_bytes = out.len() - start + digest::LOGGED_LEN;
         let too_long = rules.entry_bytes_max > 0 && entry_bytes > rules.entry_bytes_max;
         match prepared {
-            // What a session leaves cannot be refused; unlisted, every reader finds it by itself.
+            // A closeSession cannot be rejected. Omit the paths: each server then finds the
+            // ephemerals itself.
             Ok(()) if too_long && matches!(request, WriteRequest::CloseSession) => {
                 out.truncate(start);
                 context.header(OpCode::CloseSession).write(out);
@@ -117,13 +125,13 @@ impl Overlay {
         self.clear_undo();
     }
 
-    /// Appends the entry of a request that has failed already.
+    /// Appends the error transaction for a request that has already failed.
     pub fn prepare_error(context: &TxnContext<'_>, code: ErrorCode, out: &mut Vec<u8>) {
         context.header(OpCode::Error).write(out);
         Txn::Error(code.code()).write(out);
     }
 
-    /// Appends the entry of a new session with the timeout in milliseconds.
+    /// Appends the log entry that creates a session with the given timeout in milliseconds.
     pub fn prepare_session(
         &mut self,
         tree: &Tree,
@@ -143,10 +151,11 @@ impl Overlay {
         }
     }
 
-    /// All or nothing: the first part that fails takes back those before it.
+    /// Prepares a multi atomically: the first operation that fails rolls back the earlier ones.
     ///
     /// # Errors
-    /// When a part turns out to be undecodable, and with it the whole.
+    /// Returns an error for the whole request if an operation is undecodable, or if the multi is
+    /// too long or triggers too many quota recounts.
     fn multi(
         &mut self,
         preparer: &Preparer<'_>,
@@ -158,7 +167,7 @@ impl Overlay {
             return Err(ErrorCode::BadArguments);
         }
         let (mut has_failed, begin) = (false, out.len());
-        // A count that does not fit cannot have been decoded from a frame.
+        // A multi decoded from a frame always has a count that fits.
         i32::try_from(parts.len()).unwrap_or(i32::MAX).write(out);
         for (index, part) in parts.iter().enumerate() {
             if index % PREFETCH_MAX == 0 {
@@ -190,7 +199,7 @@ impl Overlay {
 }
 
 impl Preparer<'_> {
-    /// A part of a multi; what stands behind the part that failed is not even looked at.
+    /// Prepares one operation of a multi. Operations after a failed one are not evaluated.
     fn single_unless_failed<'a>(
         &self,
         has_failed: bool,
@@ -280,8 +289,8 @@ impl Preparer<'_> {
         })
     }
 
-    /// The mode, if it fits the operation. Java lets createTTL without a TTL mode and with a
-    /// negative ttl pass, and no server can apply the result (C-004); here it is refused.
+    /// Returns the create mode if it is valid for the operation. Java accepts a createTTL with a
+    /// non-TTL mode and a negative TTL, which no server can apply (C-004). Rookeeper rejects it.
     fn create_mode(&self, create: &CreateRequest<'_>) -> Result<CreateMode, ErrorCode> {
         let mode = CreateMode::from_code(create.flags).ok_or(ErrorCode::BadArguments)?;
         if mode.has_ttl() && !self.tree.options().types.enabled {
@@ -296,7 +305,7 @@ impl Preparer<'_> {
         }
     }
 
-    /// The operation, not the mode, makes a container or TTL node.
+    /// The opcode, not the mode, makes a container or TTL node.
     fn owner_for(&self, create: &CreateRequest<'_>, mode: CreateMode) -> Owner {
         if create.op == OpCode::CreateContainer {
             Owner::Container
@@ -339,7 +348,8 @@ impl Preparer<'_> {
         Ok(Txn::Delete(DeleteTxn { path: delete.path.clone() }))
     }
 
-    /// Deletes a container or TTL node whose time has come, if it still is one and childless.
+    /// Prepares the deletion of an expired container or TTL node. Fails if the node now has
+    /// children or is ephemeral.
     fn reap<'a>(&self, overlay: &mut Overlay, path: &Text<'a>) -> Result<Txn<'a>, ErrorCode> {
         let parent_path = deletable_parent_of(path)?;
         let parent = overlay.node(self.tree, parent_path)?;
@@ -399,7 +409,7 @@ impl Preparer<'_> {
         self.check_permission(Perms::ADMIN, &node.acl)?;
         let version = next_version(node.stat.aversion, set.version)?;
         node.stat.aversion = version;
-        // What is prepared behind it is judged by the new list at once (C-027).
+        // Later requests are checked against the new ACL even before it is applied (C-027).
         node.acl = overlay.to_acl_list(&acl);
         overlay.change(self.tree, &set.path, self.context.zxid, node);
         Ok(Txn::SetAcl(SetAclTxn { path: set.path.clone(), acl: Some(acl), version }))
@@ -417,7 +427,7 @@ impl Preparer<'_> {
         Ok(Txn::Check(CheckTxn { path: check.path.clone(), version }))
     }
 
-    /// The parents lose their children here and now (C-019).
+    /// The parents' pending state is updated along with the deleted ephemerals (C-019).
     fn close_session(&self, overlay: &mut Overlay) -> Txn<'static> {
         let paths = overlay.ephemerals(self.tree, self.context.session);
         for path in &paths {
@@ -445,7 +455,8 @@ impl Preparer<'_> {
         permitted.then_some(()).ok_or(ErrorCode::NoAuth)
     }
 
-    /// Hard limits go by what has been applied, as in Java; soft ones are the operator's to watch.
+    /// Enforces hard limits against the applied usage, as in Java. Soft limits are only for
+    /// monitoring.
     fn check_quota(
         &self,
         overlay: &mut Overlay,
@@ -460,7 +471,7 @@ impl Preparer<'_> {
             return Ok(());
         };
         let read = |path: &str| Some(quota::Limits::parse(self.tree.node(path)?.data()?));
-        // Without a count of what is there nothing is limited.
+        // A quota without both a limits and a stats node is not enforced.
         let read = (read(&quota::limits_path(top)), read(&quota::stats_path(top)));
         let (Some(limits), Some(used)) = read else {
             return Ok(());
@@ -483,7 +494,7 @@ fn validate(path: &str) -> Result<(), ErrorCode> {
     wire::path::validate(path).map_err(|_| ErrorCode::BadArguments)
 }
 
-/// What stands before the last slash; empty for children of the root, and for the root itself.
+/// The part before the last slash. Empty for the root and its children.
 fn parent_of(path: &str) -> Result<&str, ErrorCode> {
     match path.rsplit_once('/') {
         Some((parent, _)) if !path.contains('\0') => Ok(parent),
@@ -498,7 +509,7 @@ fn deletable_parent_of(path: &str) -> Result<&str, ErrorCode> {
     }
 }
 
-/// The version after a change, if `expected` (-1 is any) is the one before.
+/// Returns the next version if `expected` is the current one, or -1 for any.
 fn next_version(current: i32, expected: i32) -> Result<i32, ErrorCode> {
     if expected != -1 && expected != current {
         return Err(ErrorCode::BadVersion);

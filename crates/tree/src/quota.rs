@@ -1,4 +1,4 @@
-//! Quotas: nodes under `/zookeeper/quota` that limit, and count, what lies below a path.
+//! Quotas: nodes under `/zookeeper/quota` that hold the limits and the usage of a subtree.
 
 use alloc::string::String;
 use core::fmt;
@@ -7,27 +7,27 @@ use foldhash::quality::FixedState;
 use hashbrown::HashSet;
 use wire::WriteRequest;
 
-/// Where quotas are kept.
+/// The root of the quota nodes.
 pub(crate) const ROOT: &str = "/zookeeper/quota";
 /// Name of the node that holds the limits of a path.
 pub(crate) const LIMITS: &str = "zookeeper_limits";
-/// Name of the node that holds what is counted below a path.
+/// Name of the node that holds the usage of a path.
 pub(crate) const STATS: &str = "zookeeper_stats";
 
-/// Number of nodes and bytes of data: as counted, or as limited (-1 is no limit).
+/// A node count and a data size, as either usage or limits. -1 means no limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Nodes, the top one included.
+    /// The number of nodes, including the root of the subtree.
     pub count: i64,
     /// Bytes of data.
     pub bytes: i64,
-    /// Nodes that may not be exceeded; only within limits.
+    /// The hard limit on nodes. Unused for usage.
     pub count_hard: i64,
-    /// Bytes that may not be exceeded; only within limits.
+    /// The hard limit on bytes. Unused for usage.
     pub bytes_hard: i64,
 }
 
-/// Whether a request has all below a path counted.
+/// True if the request creates a stats node, which triggers a recount of the subtree.
 pub(crate) fn triggers_recount(request: &WriteRequest<'_>) -> bool {
     let WriteRequest::Create(create) = request else { return false };
     create
@@ -37,21 +37,21 @@ pub(crate) fn triggers_recount(request: &WriteRequest<'_>) -> bool {
 }
 
 impl Limits {
-    /// A count of nodes and bytes.
+    /// A usage value, without hard limits.
     pub(crate) fn usage(count: i64, bytes: i64) -> Limits {
         Limits { count, bytes, count_hard: -1, bytes_hard: -1 }
     }
 
-    /// What is counted once this much has come. Clients may have written any number, so it wraps, as
-    /// in Java: it must neither stop a server nor keep it from replaying its log.
+    /// Adds to the usage. Clients can write any number to a stats node, so the sum wraps, as in
+    /// Java: an overflow must neither crash a server nor break log replay.
     pub(crate) fn plus(self, count: i64, bytes: i64) -> Limits {
         let (count, bytes) = (self.count.wrapping_add(count), self.bytes.wrapping_add(bytes));
         Limits { count, bytes, ..self }
     }
 
-    /// Reads the text of a limits or stats node; what is missing or odd is unlimited.
+    /// Parses the text of a limits or stats node. Missing or invalid values mean no limit.
     ///
-    /// A stray `=` stands before the hard limits: older servers write and expect it
+    /// An extra `=` precedes the hard limits, because older servers write and expect it
     /// (`StatsTrack`, C-018).
     pub(crate) fn parse(data: &[u8]) -> Limits {
         let mut limits = Limits::usage(-1, -1);
@@ -73,12 +73,12 @@ impl Limits {
         limits
     }
 
-    /// The limit of nodes in force, and whether it is hard. A hard one replaces the soft one.
+    /// The effective node limit, and whether it is hard. A hard limit overrides the soft one.
     pub(crate) fn count_limit(&self) -> Option<(i64, bool)> {
         effective_limit(self.count, self.count_hard)
     }
 
-    /// The limit of bytes in force, and whether it is hard.
+    /// The effective byte limit, and whether it is hard.
     pub(crate) fn bytes_limit(&self) -> Option<(i64, bool)> {
         effective_limit(self.bytes, self.bytes_hard)
     }
@@ -120,7 +120,7 @@ impl LimitedPaths {
         }
     }
 
-    /// Notes that limits were created for `path`. Limits of the root are ignored, as in Java.
+    /// Adds a path with limits. Limits on the root are ignored, as in Java.
     pub(crate) fn insert(&mut self, path: &str) {
         if path.len() > 1 && self.paths.insert(path.into()) {
             *self.lengths.entry(path.len()).or_default() += 1;
@@ -153,7 +153,7 @@ impl LimitedPaths {
     }
 }
 
-/// The path whose limits or stats a node under [`ROOT`] holds; `parent` is that node's parent.
+/// The path that a limits or stats node under [`ROOT`] applies to. `parent` is that node's parent.
 pub(crate) fn limited_path(parent: &str) -> Option<&str> {
     parent.strip_prefix(ROOT)
 }

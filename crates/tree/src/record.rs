@@ -1,14 +1,15 @@
-//! A node, packed into a few bytes.
+//! The packed in-memory format of a node.
 //!
 //! ```text
-//! record: u16 its length | links | u32 ACL | u32 prefix of the digest | flags | small or large
+//! record: u16 length | links | u32 ACL | u32 digest prefix | flags | small or large
 //! links:  u32 parent | u32 first child | u32 next | u32 previous | u32 number of children
-//! small:  u8 length of name | name | stat | data
-//! large:  u8 index of name and data, kept elsewhere | u32 length of name | stat
-//! stat:   czxid, ctime | mzxid, mtime if changed | pzxid if a parent | owner if owned | three counts if counted
+//! small:  u8 name length | name | stat | data
+//! large:  u8 index of the overflow entry with name and data | u32 name length | stat
+//! stat:   czxid, ctime | mzxid, mtime if CHANGED | pzxid if PARENT | owner if OWNED
+//!         | version, cversion, aversion if VERSIONED
 //! ```
-//! Most nodes are created and never changed: their stat takes 16 bytes of the 60. What a lookup
-//! compares, parent and name, is in the first cache line.
+//! Most nodes are never changed after their creation, so their stat takes 16 bytes instead of 60.
+//! The fields that a lookup compares, parent and name, are in the first cache line.
 
 use alloc::vec::Vec;
 
@@ -18,7 +19,7 @@ use wire::StatPersisted;
 use crate::acl_table::AclId;
 use crate::store::NodeId;
 
-/// A node's place in the tree.
+/// A node's links to its parent, siblings and first child.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Links {
     pub(crate) parent: NodeId,
@@ -48,12 +49,12 @@ impl Links {
     }
 }
 
-/// What stands in front of every record.
+/// The fixed fields at the start of every record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Header {
     pub(crate) links: Links,
     pub(crate) acl: AclId,
-    /// CRC-32 of path and data, what the digest keeps of them.
+    /// The CRC-32 of path and data, cached for the digest.
     pub(crate) digest_prefix: u32,
 }
 
@@ -62,43 +63,43 @@ const LINKS_AT: usize = 2;
 const ACL_AT: usize = LINKS_AT + LINKS_LEN;
 const PREFIX_AT: usize = ACL_AT + 4;
 const FLAGS_AT: usize = PREFIX_AT + 4;
-/// Length of a small node's name, or a large one's index.
+/// The offset of a small node's name length, or of a large node's overflow index.
 const BYTE_AT: usize = FLAGS_AT + 1;
 const SMALL_HEAD: usize = BYTE_AT + 1;
 const LARGE_HEAD: usize = SMALL_HEAD + 4;
 
-/// There is data, if only none of it.
+/// The data is not null, though it may be empty.
 const HAS_DATA: u8 = 1;
-/// Name and data are kept elsewhere.
+/// Name and data are stored outside the record.
 const LARGE: u8 = 1 << 1;
-/// `mzxid` and `mtime` are not those of the creation.
+/// `mzxid` or `mtime` differs from `czxid` or `ctime`.
 const CHANGED: u8 = 1 << 2;
-/// `pzxid` is not that of the creation.
+/// `pzxid` differs from `czxid`.
 const PARENT: u8 = 1 << 3;
-/// One of the three counts is not zero.
+/// One of the three versions is not zero.
 const VERSIONED: u8 = 1 << 4;
-/// Somebody owns it.
+/// `ephemeral_owner` is not zero.
 const OWNED: u8 = 1 << 5;
 const STAT: u8 = CHANGED | PARENT | VERSIONED | OWNED;
 
-/// The longest name and data that lie in a record, in bytes.
+/// The longest name and data that are stored inline, in bytes.
 pub(crate) const NAME_MAX: usize = 255;
 pub(crate) const DATA_MAX: usize = 256;
 /// The longest record, in bytes.
 pub(crate) const RECORD_MAX: usize = SMALL_HEAD + NAME_MAX + 60 + DATA_MAX;
 
-/// Whether name and data lie in the record itself.
+/// True if name and data fit inline.
 pub(crate) fn is_small(name: &[u8], data: Option<&[u8]>) -> bool {
     name.len() <= NAME_MAX && data.map_or(0, <[u8]>::len) <= DATA_MAX
 }
 
-/// How long the record of such a node is, in bytes.
+/// The length of the node's record, in bytes.
 pub(crate) fn len(name: &[u8], data: Option<&[u8]>, stat: &StatPersisted) -> usize {
     let inline = SMALL_HEAD + name.len() + data.map_or(0, <[u8]>::len);
     stat_len(stat_flags(stat)) + if is_small(name, data) { inline } else { LARGE_HEAD }
 }
 
-/// Appends a record that holds name and data.
+/// Appends a record with inline name and data.
 pub(crate) fn put_small(
     header: &Header,
     name: &[u8],
@@ -114,7 +115,7 @@ pub(crate) fn put_small(
     out.extend_from_slice(data.unwrap_or_default());
 }
 
-/// Where a large node's name and data are.
+/// Refers to the name and data of a large node, which are stored outside its record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OverflowRef {
     pub(crate) index: u8,
@@ -122,7 +123,7 @@ pub(crate) struct OverflowRef {
     pub(crate) has_data: bool,
 }
 
-/// Appends a record whose name and data are kept elsewhere.
+/// Appends a record whose name and data are stored outside it.
 pub(crate) fn put_large(
     header: &Header,
     overflow: OverflowRef,
@@ -148,22 +149,19 @@ pub(crate) fn record_at(bytes: &[u8]) -> &[u8] {
     &bytes[..usize::from(u16::from_le_bytes(array(bytes)))]
 }
 
-/// Replaces the links of a record.
 pub(crate) fn overwrite_links(record: &mut [u8], links: &Links) {
     record[LINKS_AT..ACL_AT].copy_from_slice(&links.pack());
 }
 
-/// Replaces the ACL of a record.
 pub(crate) fn overwrite_acl(record: &mut [u8], acl: AclId) {
     record[ACL_AT..PREFIX_AT].copy_from_slice(&acl.0.to_le_bytes());
 }
 
-/// Replaces the prefix of the digest of a record.
 pub(crate) fn overwrite_digest_prefix(record: &mut [u8], digest_prefix: u32) {
     record[PREFIX_AT..FLAGS_AT].copy_from_slice(&digest_prefix.to_le_bytes());
 }
 
-/// Overwrites the stat of a record, if the new one takes the same room.
+/// Overwrites the stat in place if the new one has the same layout. Returns whether it did.
 #[must_use]
 pub(crate) fn overwrite_stat(record: &mut [u8], stat: &StatPersisted) -> bool {
     let same = record[FLAGS_AT] & STAT == stat_flags(stat);
@@ -177,7 +175,7 @@ pub(crate) fn overwrite_stat(record: &mut [u8], stat: &StatPersisted) -> bool {
     same
 }
 
-/// Overwrites stat and data of a record that holds its data, if the new ones take the same room.
+/// Overwrites stat and inline data in place if both keep their size. Returns whether it did.
 #[must_use]
 pub(crate) fn overwrite(record: &mut [u8], data: Option<&[u8]>, stat: &StatPersisted) -> bool {
     let new = data.unwrap_or_default();
@@ -192,7 +190,7 @@ pub(crate) fn overwrite(record: &mut [u8], data: Option<&[u8]>, stat: &StatPersi
     true
 }
 
-/// A record that was written by this module.
+/// A record that this module has encoded.
 #[derive(Clone, Copy)]
 pub(crate) struct Record<'a>(pub(crate) &'a [u8]);
 
@@ -202,7 +200,7 @@ impl<'a> Record<'a> {
     }
 
     pub(crate) fn links(self) -> Links {
-        // Taken as a whole: its length is checked once, not for each field.
+        // Copy all links at once, for one bounds check instead of one per field.
         let packed: [u8; LINKS_LEN] = array(&self.0[LINKS_AT..]);
         let int = |at: usize| u32::from_le_bytes(array(&packed[at..]));
         Links {
@@ -226,7 +224,7 @@ impl<'a> Record<'a> {
         u32::from_le_bytes(array(&self.0[at..]))
     }
 
-    /// Where name and data are; none if they are here.
+    /// The reference to name and data, or `None` if they are inline.
     pub(crate) fn overflow(self) -> Option<OverflowRef> {
         (self.flags() & LARGE != 0).then(|| OverflowRef {
             index: self.0[BYTE_AT],
@@ -293,7 +291,7 @@ fn has_data(has: bool) -> u8 {
     if has { HAS_DATA } else { 0 }
 }
 
-/// Which parts of the stat cannot be told from the others.
+/// The flags of the stat fields that differ from their defaults and must be stored.
 fn stat_flags(stat: &StatPersisted) -> u8 {
     let parts = [
         (CHANGED, stat.mzxid != stat.czxid || stat.mtime != stat.ctime),
@@ -304,7 +302,7 @@ fn stat_flags(stat: &StatPersisted) -> u8 {
     parts.iter().fold(0, |flags, (flag, present)| if *present { flags | flag } else { flags })
 }
 
-/// Gives `put` the fields of the stat that a record holds, in order.
+/// Passes the stored fields of the stat to `put`, in order.
 fn pack(stat: &StatPersisted, mut put: impl FnMut(&[u8])) {
     let flags = stat_flags(stat);
     put(&stat.czxid.0.to_le_bytes());
@@ -378,7 +376,7 @@ mod tests {
         assert_eq!(record_at(&bytes).len(), bytes.len() - 4);
     }
 
-    /// Each field another value, or what it is if nothing happened.
+    /// A stat with distinct values in the fields that `parts` selects, and defaults in the others.
     fn stat(parts: u8) -> StatPersisted {
         let mut stat = StatPersisted {
             czxid: Zxid(7),

@@ -1,11 +1,13 @@
-//! Where nodes lie in memory, and how they are found.
+//! Node storage: an arena of chunks, the links between nodes, and the lookup by path.
 //!
 //! # Invariants
-//! - A node's slot never moves while it lives.
-//! - `parent`, `next`, `prev`, `first_child` always name live nodes or [`NodeId::NONE`].
-//! - Every live node but the root is in the index, or while a tree is loaded on a [`Pile`].
-//! - The parent that is remembered lives, at the path that is remembered with it.
-//! - Nothing of a node changes but by [`Store::chunk_mut`], which first keeps it for the views.
+//! - A node keeps its slot for its lifetime.
+//! - `parent`, `next`, `prev` and `first_child` always refer to live nodes or [`NodeId::NONE`].
+//! - Every live node but the root is in the index, or in an [`IndexBuilder`] while a tree is
+//!   loaded.
+//! - The cached parent is a live node at the cached path.
+//! - A node changes only through [`Store::chunk_mut`], which first saves its pre-image for the
+//!   views.
 
 use alloc::borrow::ToOwned;
 use alloc::string::String;
@@ -27,28 +29,27 @@ use crate::pre_images::{PreImages, ViewId};
 use crate::record::{Links, Record};
 use crate::watch_table::WatchTarget;
 
-/// See [`Tree::WARM_MAX`](crate::Tree::WARM_MAX).
+/// See [`Tree::PREFETCH_MAX`](crate::Tree::PREFETCH_MAX).
 pub(crate) const PREFETCH_MAX: usize = 32;
 
-/// Names a node's slot.
+/// Identifies a node's slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct NodeId(pub(crate) u32);
 
 impl NodeId {
-    /// The root, always there.
+    /// The root, which always exists.
     pub(crate) const ROOT: NodeId = NodeId(0);
     /// No node.
     pub(crate) const NONE: NodeId = NodeId(u32::MAX);
-    /// The last that a node may have.
+    /// The highest valid id.
     const MAX: u32 = (1 << 31) - 1;
 
-    /// The node as something to be watched.
     pub(crate) fn watch_target(self) -> WatchTarget {
         debug_assert!(self.0 <= Self::MAX, "fewer than 2^31 nodes");
         WatchTarget(self.0)
     }
 
-    /// The node that is watched; none if the subject is a path without one.
+    /// The watched node, or `None` if the target is a missing path.
     pub(crate) fn from_watch_target(watch_target: WatchTarget) -> Option<NodeId> {
         (watch_target.0 <= Self::MAX).then_some(NodeId(watch_target.0))
     }
@@ -62,31 +63,31 @@ impl NodeId {
     }
 }
 
-/// A path as the index knows it, and the node there, if there is one.
+/// The result of a lookup: the path's hash, and its node if there is one.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PathLookup {
     hash: u32,
     pub(crate) node: Option<NodeId>,
 }
 
-/// All nodes, found by path.
+/// All nodes, with lookup by path.
 pub(crate) struct Store {
     chunks: PagedVec<Chunk>,
     free: Vec<NodeId>,
     index: Index,
     hasher: FixedState,
     len: usize,
-    /// What [`Store::find_parent`] found last.
+    /// The last result of [`Store::find_parent`].
     parent: (String, NodeId),
-    /// What `children` tells of large directories.
+    /// The encoded child lists of large parents.
     pub(crate) child_lists: ChildListCache,
-    /// What views need of what has changed; mostly there are none.
+    /// The pre-images of each open view. Usually empty.
     pre_images: Vec<PreImages>,
     next_view: ViewId,
 }
 
 impl Store {
-    /// A store that holds nothing but `root`.
+    /// Creates a store that holds only `root`.
     pub(crate) fn new(hash_seed: u64, root: &Content<'_>) -> Store {
         let mut store = Store {
             chunks: PagedVec::new(),
@@ -113,12 +114,12 @@ impl Store {
         self.chunks[id.chunk()].node(id.slot())
     }
 
-    /// The chunk with this number, for changes that leave its nodes as they are.
+    /// The chunk with this number, for changes that do not alter its nodes.
     pub(crate) fn chunk_to_relocate(&mut self, number: usize) -> Option<&mut Chunk> {
         (number < self.chunks.len()).then(|| &mut self.chunks[number])
     }
 
-    /// From now on nodes are kept as they are for a view.
+    /// Opens a view: from now on, pre-images of changed nodes are saved for it.
     pub(crate) fn begin_view(&mut self) -> ViewId {
         let view = self.next_view;
         self.next_view = ViewId(view.0 + 1);
@@ -127,18 +128,18 @@ impl Store {
         view
     }
 
-    /// What is kept for a view that goes on; none once it has ended.
+    /// The pre-images of a view, or `None` if the view has ended.
     pub(crate) fn pre_images(&self, view: ViewId) -> Option<&PreImages> {
         self.pre_images.iter().find(|pre_images| pre_images.view == view)
     }
 
-    /// Nothing is kept for the view any more; what was is the caller's to drop.
+    /// Ends a view, and returns its pre-images for the caller to drop.
     pub(crate) fn end_view(&mut self, view: ViewId) -> Option<PreImages> {
         let place = self.pre_images.iter().position(|pre_images| pre_images.view == view)?;
         Some(self.pre_images.swap_remove(place))
     }
 
-    /// The node that follows in a walk below `top` that visits parents before children.
+    /// The next node in a preorder traversal of the subtree at `top`.
     pub(crate) fn next_preorder(&self, id: NodeId, top: NodeId) -> Option<NodeId> {
         let mut at = id;
         let child = self.node(at).links().first_child;
@@ -178,7 +179,7 @@ impl Store {
         self.chunk_mut(id).relink(id.slot(), f);
     }
 
-    /// The node's chunk, for that node to be changed in: views keep it as it is first.
+    /// Returns the node's chunk for changing that node, after saving its pre-image for each view.
     fn chunk_mut(&mut self, id: NodeId) -> &mut Chunk {
         let chunk = &mut self.chunks[id.chunk()];
         if !is_planted(Mutant::SnapshotShowsLater) {
@@ -187,12 +188,12 @@ impl Store {
         chunk
     }
 
-    /// Touches what lookups of these paths will touch. Each waits for memory some five times, one
-    /// after the other, and in a large tree that is most of what a read takes; here the processor
-    /// waits for all of them at once. At most [`WARM_MAX`] paths count.
+    /// Prefetches the memory that lookups of these paths will read. A lookup has about five
+    /// dependent cache misses, which dominate a read in a large tree; batching overlaps the misses
+    /// of all paths. Only the first [`PREFETCH_MAX`] paths count.
     ///
-    /// Each step is a short loop of its own in which nothing is decided by what is fetched: the processor runs ahead by a few hundred
-    /// instructions at most, and not past a wrong guess.
+    /// Each step is a short loop that does not branch on the fetched data, because the CPU runs
+    /// ahead by only a few hundred instructions, and not past a mispredicted branch.
     pub(crate) fn prefetch(&self, paths: &[&[u8]]) {
         let mut hashes = [0; PREFETCH_MAX];
         let hashes = fill_from(&mut hashes, paths.iter().map(|path| self.hash_bytes(path)));
@@ -200,7 +201,8 @@ impl Store {
         let (mut ids, mut records) = ([NodeId::ROOT; PREFETCH_MAX], [&[][..]; PREFETCH_MAX]);
         let found = hashes.iter().filter_map(|hash| self.index.find(*hash, |_| true));
         let mut level = fill_from(&mut ids, found);
-        // A path is compared name by name up to the root. Of those above only the first line or two count, and the highest are near.
+        // A lookup compares names up to the root. For ancestors the first two cache lines suffice,
+        // and the topmost ones are already cached.
         for lines in [4, 2, 2] {
             let places = level.iter().map(|id| self.chunks[id.chunk()].heap_from(id.slot()));
             let records = fill_from(&mut records, places);
@@ -230,7 +232,8 @@ impl Store {
         self.lookup(path).node
     }
 
-    /// The same for a node that gets or loses a child: mostly it is the one that did so last.
+    /// Like `find`, but caches the result: consecutive creates and deletes usually have the same
+    /// parent.
     pub(crate) fn find_parent(&mut self, path: &str) -> Option<NodeId> {
         if self.parent.0 != path {
             self.parent.1 = self.find(path)?;
@@ -239,7 +242,7 @@ impl Store {
         Some(self.parent.1)
     }
 
-    /// Where `path` is, or would be.
+    /// Looks up `path`, and keeps its hash for a later insertion.
     pub(crate) fn lookup(&self, path: &str) -> PathLookup {
         if matches!(path, "" | "/") {
             return PathLookup { hash: 0, node: Some(NodeId::ROOT) };
@@ -248,7 +251,7 @@ impl Store {
         PathLookup { hash, node: self.index.find(hash, |id| self.is_at(id, path)) }
     }
 
-    /// Whether the names from the node up to the root spell `path`.
+    /// True if the names from the root down to the node form `path`.
     fn is_at(&self, mut id: NodeId, path: &str) -> bool {
         let mut rest = path.as_bytes();
         while id != NodeId::ROOT {
@@ -262,7 +265,7 @@ impl Store {
         rest.is_empty()
     }
 
-    /// The path of a node, by climbing to the root.
+    /// Builds the path of a node by walking up to the root.
     pub(crate) fn path(&self, id: NodeId) -> String {
         let mut names = Vec::new();
         let mut at = id;
@@ -277,7 +280,8 @@ impl Store {
         names.iter().rev().fold(String::new(), |path, name| path + "/" + name)
     }
 
-    /// Places a node below `parent`. It has to be [indexed](Store::index) or [piled](Store::pile) next.
+    /// Inserts a node below `parent`. The caller must then [index](Store::index) it or [add it to a
+    /// builder](Store::add_to_builder).
     pub(crate) fn insert(&mut self, parent: NodeId, content: &Content<'_>) -> NodeId {
         self.child_lists.invalidate(parent);
         let sibling = self.node(parent).links().first_child;
@@ -292,18 +296,20 @@ impl Store {
         id
     }
 
-    /// The node is found at a spot that was free.
+    /// Adds the node to the index. `lookup` is the failed lookup of its path.
     pub(crate) fn index(&mut self, id: NodeId, lookup: PathLookup) {
         debug_assert_eq!(lookup.node, None, "the spot is free");
         self.index.insert(lookup.hash, id);
     }
 
-    /// The node will be found at `path` once the pile is [taken in](Store::index_pile).
+    /// Adds the node to a builder. It can be found by `path` once the [index is
+    /// built](Store::build_index).
     pub(crate) fn add_to_builder(&self, id: NodeId, path: &str, pile: &mut IndexBuilder) {
         pile.add(self.hash(path), id);
     }
 
-    /// Indexes a pile that has all nodes; the error is a path that two of them have.
+    /// Replaces the index with one from a builder that holds all nodes. Fails with a duplicate
+    /// path.
     pub(crate) fn build_index(&mut self, pile: IndexBuilder) -> Result<(), String> {
         let name = |id| (self.node(id).links().parent, self.node(id).name_bytes());
         let index = pile.build(|one, other| name(one) == name(other));
@@ -324,14 +330,14 @@ impl Store {
         id
     }
 
-    /// Takes the childless node at `path` out.
+    /// Removes the childless node at `path`.
     pub(crate) fn remove(&mut self, id: NodeId, path: &str) {
         self.index.remove(self.hash(path), id);
         if self.parent.1 == id {
             self.parent = (String::new(), NodeId::ROOT);
         }
         let links = self.node(id).links();
-        // The node itself had no children, and so no list.
+        // The node itself has no children, and so no cached list.
         self.child_lists.invalidate(links.parent);
         self.chunk_mut(id).remove(id.slot());
         if links.prev != NodeId::NONE {
@@ -350,7 +356,7 @@ impl Store {
         self.len -= 1;
     }
 
-    /// The children of a node, the latest first.
+    /// The children of a node, newest first.
     pub(crate) fn children(&self, id: NodeId) -> impl Iterator<Item = Node<'_>> {
         let mut at = self.node(id).links().first_child;
         core::iter::from_fn(move || {
@@ -361,7 +367,7 @@ impl Store {
     }
 }
 
-/// The front of `room`, with as many of the items as it takes.
+/// Fills `buffer` with as many items as fit, and returns the filled part.
 pub(crate) fn fill_from<T>(buffer: &mut [T], items: impl Iterator<Item = T>) -> &[T] {
     let len = buffer.iter_mut().zip(items).map(|(place, item)| *place = item).count();
     &buffer[..len]
@@ -393,7 +399,7 @@ mod tests {
         names
     }
 
-    /// Random creates and deletes against a map from path to children.
+    /// Compares random creates and deletes against a map from paths to children.
     #[test]
     fn behaves_as_a_map_of_paths() {
         let mut random = base::Prng::new(11);

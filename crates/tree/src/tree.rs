@@ -1,3 +1,11 @@
+//! The data tree: znodes and sessions, their read accessors, and the primitives that change them
+//! (Java: `DataTree`).
+//!
+//! # Invariants
+//! - The digest and the byte counts are updated with every change to a node.
+//! - `ephemerals` and `reapable` hold exactly the live ephemeral, container and TTL nodes.
+//! - Each node holds one reference to its ACL in the ACL table.
+
 use alloc::collections::VecDeque;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -15,24 +23,24 @@ use crate::owner::Owner;
 use crate::quota::{self, LimitedPaths};
 use crate::store::{NodeId, PREFETCH_MAX, PathLookup, Store, fill_from};
 
-/// The nodes that are always there and cannot be deleted.
+/// The system nodes, which cannot be deleted.
 pub(crate) const PROTECTED: [&str; 4] = ["/", "/zookeeper", quota::ROOT, CONFIG];
-/// Where the ensemble's configuration is kept.
+/// The node that holds the ensemble's configuration.
 pub(crate) const CONFIG: &str = "/zookeeper/config";
 
-/// How often the digest is noted, in transactions.
+/// The interval of the digest log, in transactions.
 const DIGEST_LOG_INTERVAL: i64 = 128;
-/// How many noted digests are kept.
+/// The maximum length of the digest log.
 const DIGEST_LOG_LEN: usize = 1024;
 
-/// A node to be placed.
+/// A node to insert.
 #[derive(Clone, Copy)]
 pub(crate) struct NewNode<'a> {
     pub(crate) path: &'a str,
-    /// The last part of it.
+    /// The last component of `path`.
     pub(crate) name: &'a str,
     pub(crate) data: Option<&'a [u8]>,
-    /// A use of it that was taken.
+    /// The caller has already acquired a reference to this ACL.
     pub(crate) acl: AclId,
     pub(crate) stat: StatPersisted,
     pub(crate) digest: NodeDigest,
@@ -42,14 +50,15 @@ pub(crate) type IdSet = HashSet<NodeId, FixedState>;
 
 /// The replicated state of a server: znodes and sessions.
 ///
-/// Reads take `&self`; nothing but [`Tree::apply`](crate::Tree::apply) changes it.
+/// Reads take `&self`. The state changes only through transactions: see
+/// [`Tree::apply`](crate::Tree::apply).
 pub struct Tree {
     pub(crate) options: Options,
     pub(crate) store: Store,
     pub(crate) acls: AclTable,
     pub(crate) sessions: HashMap<SessionId, i32, FixedState>,
     pub(crate) ephemerals: HashMap<SessionId, IdSet, FixedState>,
-    /// Containers and TTL nodes: what the reaper looks at.
+    /// Container and TTL nodes, which the reaper checks.
     pub(crate) reapable: IdSet,
     pub(crate) limited: LimitedPaths,
     pub(crate) digest: u64,
@@ -60,7 +69,7 @@ pub struct Tree {
 }
 
 impl Tree {
-    /// The tree of a server that has never run.
+    /// Creates the tree of a new database, with the system nodes.
     #[must_use]
     pub fn new(options: Options) -> Tree {
         let mut tree = Tree::root_only(options);
@@ -73,7 +82,7 @@ impl Tree {
         tree
     }
 
-    /// A tree with nothing but its root.
+    /// Creates a tree that has only a root.
     pub(crate) fn root_only(options: Options) -> Tree {
         let hasher = || FixedState::with_seed(options.hash_seed);
         let stat = StatPersisted::default();
@@ -96,13 +105,13 @@ impl Tree {
         }
     }
 
-    /// The transaction that the tree's state is the result of.
+    /// The zxid of the last applied transaction.
     #[must_use]
     pub fn last_zxid(&self) -> Zxid {
         self.last_zxid
     }
 
-    /// The options it was made with.
+    /// The options that the tree was created with.
     #[must_use]
     pub fn options(&self) -> &Options {
         &self.options
@@ -114,17 +123,17 @@ impl Tree {
         self.digest
     }
 
-    /// Digests at every 128th transaction, the latest 1024: for comparing servers.
+    /// The digests of every 128th transaction, the latest 1024 of them, for comparing servers.
     pub fn digest_log(&self) -> impl Iterator<Item = (Zxid, u64)> + '_ {
         self.digest_log.iter().copied()
     }
 
-    /// Notes that the tree is now the result of the transaction `zxid`.
+    /// Records that the transaction `zxid` was applied.
     pub(crate) fn advance_zxid(&mut self, zxid: Zxid) {
         self.last_zxid = self.last_zxid.max(zxid);
     }
 
-    /// Notes the digest, which is right as of `zxid`.
+    /// Adds the current digest to the digest log if `zxid` falls on the interval.
     pub(crate) fn log_digest(&mut self, zxid: Zxid) {
         if zxid.0 % DIGEST_LOG_INTERVAL == 0 && !self.options.digest_disabled {
             self.digest_log.push_back((zxid, self.digest));
@@ -134,7 +143,7 @@ impl Tree {
         }
     }
 
-    /// Number of nodes as Java counts them: the root twice.
+    /// The number of nodes as Java reports it, with the root counted twice.
     #[must_use]
     pub fn node_count(&self) -> usize {
         self.store.len() + 1
@@ -179,16 +188,16 @@ impl Tree {
         self.store.find(path).map(|id| self.node_ref(id))
     }
 
-    /// How many lookups are prepared together: more than the processor waits for at once, and few
-    /// enough for all that was fetched to be near still when its turn comes.
+    /// The size of a prefetch batch: more than the cache misses that a CPU can overlap, and few
+    /// enough that the fetched data is still cached when it is used.
     pub const PREFETCH_MAX: usize = PREFETCH_MAX;
 
-    /// Prepares the lookups of the first [`Tree::WARM_MAX`] of these paths, which are to come at once.
-    /// They need not be there, nor be paths.
+    /// Prefetches the nodes at the first [`Tree::PREFETCH_MAX`] of these paths, for lookups that
+    /// follow immediately. The paths need not exist or be valid.
     pub fn prefetch<'p>(&self, paths: impl Iterator<Item = &'p [u8]>) {
         let mut batch = [&[][..]; PREFETCH_MAX];
         let batch = fill_from(&mut batch, paths);
-        // One alone gains nothing.
+        // A single lookup gains nothing.
         if batch.len() > 1 {
             self.store.prefetch(batch);
         }
@@ -204,7 +213,7 @@ impl Tree {
         self.ephemerals.keys().copied()
     }
 
-    /// Paths with limits, with limits and usage: for the quota metrics.
+    /// Each path with a quota, with its limits and its usage, for the quota metrics.
     pub fn quotas(&self) -> impl Iterator<Item = (&str, quota::Limits, quota::Limits)> {
         let read = |path: &str| Some(quota::Limits::parse(self.node(path)?.data()?));
         self.limited.iter().filter_map(move |path| {
@@ -214,16 +223,17 @@ impl Tree {
         })
     }
 
-    /// Containers and TTL nodes that are due to go: childless, and long enough unused.
+    /// The container and TTL nodes that are due for deletion: childless, and unused for long
+    /// enough.
     ///
-    /// `never_used_ms` is how long a container that never had a child may stay; 0 is for ever.
+    /// `never_used_ms` is the lifetime of a container that never had a child; 0 means forever.
     #[must_use]
     pub fn reap_candidates(&self, wall_ms: i64, never_used_ms: i64) -> Vec<String> {
         let due = |id: &&NodeId| self.is_due(**id, wall_ms, never_used_ms);
         self.reapable.iter().filter(due).map(|id| self.store.path(*id)).collect()
     }
 
-    /// Whether the node at `path` would be among them.
+    /// True if `reap_candidates` would return `path`.
     #[must_use]
     pub fn is_reap_candidate(&self, path: &str, wall_ms: i64, never_used_ms: i64) -> bool {
         self.store.find(path).is_some_and(|id| self.is_due(id, wall_ms, never_used_ms))
@@ -271,7 +281,7 @@ impl Tree {
         id
     }
 
-    /// The same, and it is not found by its path yet.
+    /// Like `insert_node`, but does not add the node to the index.
     pub(crate) fn insert_unindexed(&mut self, parent: NodeId, new_node: &NewNode<'_>) -> NodeId {
         let NewNode { path, name, data, acl, stat, digest } = *new_node;
         self.digest = self.digest.wrapping_add(digest.contribution);
@@ -292,8 +302,8 @@ impl Tree {
         id
     }
 
-    /// Takes the childless node out, without touching its parent's stat. Returns the length of its
-    /// data in bytes.
+    /// Removes a childless node, without touching its parent's stat. Returns the length of its data
+    /// in bytes.
     pub(crate) fn remove_node(&mut self, id: NodeId, path: &str) -> usize {
         let node = self.store.node(id);
         let (stat, data_len, acl) = (node.stat(), node.data_len(), node.acl());
@@ -324,7 +334,7 @@ impl Tree {
         }
     }
 
-    /// Changes a node's stat, and the digest with it.
+    /// Changes a node's stat, and updates the digest.
     pub(crate) fn update_stat(
         &mut self,
         id: NodeId,
@@ -339,8 +349,8 @@ impl Tree {
         self.update_digest(path, (prefix, &before), (prefix, &after));
     }
 
-    /// Replaces a node's data and changes its stat, and the digest with them. Returns the length
-    /// that its data had, in bytes.
+    /// Replaces a node's data, changes its stat, and updates the digest. Returns the length of the
+    /// old data in bytes.
     pub(crate) fn update_data(
         &mut self,
         id: NodeId,
@@ -359,7 +369,7 @@ impl Tree {
         old_len
     }
 
-    /// Takes out of the digest what a node added to it, and adds what it adds now.
+    /// Replaces a node's old contribution to the digest with its new one.
     fn update_digest(
         &mut self,
         path: &str,
@@ -373,7 +383,7 @@ impl Tree {
         }
     }
 
-    /// What a new node adds to the digest.
+    /// A new node's contribution to the digest.
     pub(crate) fn digest_of(
         &self,
         path: &str,
@@ -386,12 +396,12 @@ impl Tree {
         }
     }
 
-    /// Whether the node at `path` counts in the digest.
+    /// True if the node at `path` is part of the digest.
     pub(crate) fn is_in_digest(&self, path: &str) -> bool {
         !self.options.digest_disabled && digest::is_included(path)
     }
 
-    /// Recounts what lies at and below `path` into its stats node, if there is one.
+    /// Recounts the usage of the subtree at `path` into its stats node, if there is one.
     pub(crate) fn recount_quota(&mut self, path: &str) {
         let Some(stats) = self.store.find(&quota::stats_path(path)) else {
             return;
@@ -401,7 +411,7 @@ impl Tree {
         self.update_data(stats, &quota::stats_path(path), Some(text.as_bytes()), |_| {});
     }
 
-    /// Number of nodes and bytes of data at and below a node.
+    /// The number of nodes and bytes of data in a subtree.
     fn usage(&self, top: NodeId) -> (i64, i64) {
         let (mut count, mut bytes) = (0, 0);
         let mut at = Some(top);
@@ -414,7 +424,7 @@ impl Tree {
     }
 }
 
-/// A length as the signed number that protocol and files use.
+/// A length as the signed integer that the protocol and the files use.
 pub(crate) fn length(bytes: &[u8]) -> i64 {
     signed(bytes.len())
 }
@@ -423,7 +433,7 @@ pub(crate) fn signed(length: usize) -> i64 {
     i64::try_from(length).unwrap_or(i64::MAX)
 }
 
-/// A node, as readers see it.
+/// A read-only reference to a node.
 #[derive(Clone, Copy)]
 pub struct NodeRef<'t> {
     tree: &'t Tree,
@@ -435,19 +445,19 @@ impl<'t> NodeRef<'t> {
         self.tree.store.node(self.id)
     }
 
-    /// Its data; `None` if none was ever given.
+    /// The node's data, or `None` if it is null.
     #[must_use]
     pub fn data(&self) -> Option<&'t [u8]> {
         self.node().data()
     }
 
-    /// Its ACL; open to all if none was ever stored.
+    /// The node's ACL. Open to all if none was stored.
     #[must_use]
     pub fn acl(&self) -> &'t AclList {
         self.tree.acls.list(self.node().acl())
     }
 
-    /// Its stat as clients see it.
+    /// The node's stat as clients see it.
     #[must_use]
     pub fn stat(&self) -> Stat {
         let node = self.node();
@@ -458,24 +468,25 @@ impl<'t> NodeRef<'t> {
         stat.shown(owner.client_visible(), length, children)
     }
 
-    /// Its stat as it is stored.
+    /// The node's stat as it is stored.
     #[must_use]
     pub fn stat_persisted(&self) -> StatPersisted {
         self.node().stat()
     }
 
-    /// Number of its children.
+    /// The number of children.
     #[must_use]
     pub fn child_count(&self) -> i32 {
         i32::try_from(self.node().links().children).unwrap_or(i32::MAX)
     }
 
-    /// Names of its children, in no order.
+    /// The names of the children, in no order.
     pub fn children(&self) -> impl Iterator<Item = &'t str> + use<'t> {
         self.tree.store.children(self.id).map(Node::name)
     }
 
-    /// Appends the names of its children as clients get them; returns their length in bytes.
+    /// Appends the names of the children in wire format. Returns the total length of the names in
+    /// bytes.
     pub fn write_children(&self, out: &mut Vec<u8>) -> usize {
         const LENGTH_BYTES: usize = size_of::<i32>();
         let (store, begin) = (&self.tree.store, out.len());
@@ -483,14 +494,14 @@ impl<'t> NodeRef<'t> {
             out.extend_from_slice(encoded);
         } else {
             self.child_count().write(out);
-            // There may be millions: a string is written as the buffer that it is.
+            // There may be millions of names, so write each as a buffer, without UTF-8 validation.
             store.children(self.id).for_each(|child| Some(child.name_bytes()).write(out));
             store.child_lists.insert(self.id, &out[begin..]);
         }
         out.len() - begin - LENGTH_BYTES * (1 + self.node().links().children as usize)
     }
 
-    /// Number of all its descendants.
+    /// The number of descendants.
     #[must_use]
     pub fn descendant_count(&self) -> usize {
         if self.id == NodeId::ROOT {
@@ -500,7 +511,7 @@ impl<'t> NodeRef<'t> {
         usize::try_from(count - 1).unwrap_or(usize::MAX)
     }
 
-    /// What the digest keeps of path and data.
+    /// The cached CRC-32 of path and data.
     pub(crate) fn digest_prefix(&self) -> u32 {
         self.node().digest_prefix()
     }

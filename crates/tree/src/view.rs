@@ -1,3 +1,9 @@
+//! Point-in-time views of the tree (copy-on-write), from which snapshots are written while
+//! transactions continue.
+//!
+//! A view visits each node that existed when it was taken exactly once, in its state at that time,
+//! parents first.
+
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -11,14 +17,14 @@ use crate::record::Links;
 use crate::store::NodeId;
 use crate::tree::Tree;
 
-/// A tree as it was at one transaction: what a snapshot is written from, while the tree goes on.
+/// The tree as of one transaction, for writing a snapshot while the tree keeps changing.
 ///
-/// Taking one copies no node. Until it has shown a node, a write to that node keeps the old record
-/// beside the tree, once. [`Tree::end_view`] ends it; nothing else does.
+/// Taking a view copies no node. The first write to a node that the view has not visited yet saves
+/// the old record. Only [`Tree::end_view`] ends a view; dropping it does not.
 #[derive(Debug)]
 pub struct View {
     id: ViewId,
-    /// What tells its tree from others.
+    /// Identifies the view's tree.
     hash_seed: u64,
     sessions: Vec<(SessionId, i32)>,
     acls: Vec<(i64, AclList)>,
@@ -28,45 +34,46 @@ pub struct View {
     walk: Walk,
 }
 
-/// A walk that visits parents before children, and needs no node again that it has visited.
+/// A preorder traversal that never reads a visited node again.
 #[derive(Debug)]
 struct Walk {
     /// The next node; [`NodeId::NONE`] at the end.
     at: NodeId,
-    /// What follows once everything below is done, from the root down.
+    /// Where to continue after each open subtree, from the root down.
     above: Vec<Level>,
-    /// The path of the node that `at` lies in.
+    /// The path of the parent of `at`.
     path: String,
 }
 
 #[derive(Debug)]
 struct Level {
     next: NodeId,
-    /// Length of the path that `next` lies in.
+    /// The length of the path of the parent of `next`.
     path_len: usize,
 }
 
 /// A node as it is stored.
 #[derive(Clone, Copy, Debug)]
 pub struct NodeView<'a> {
-    /// Its path; the root's is empty.
+    /// The path, which is empty for the root.
     pub path: &'a str,
-    /// Its data.
+    /// The data.
     pub data: Option<&'a [u8]>,
-    /// The number of its ACL among [`View::acls`]; -1 for none.
+    /// The id of the ACL in [`View::acls`], or -1 for none.
     pub acl_id: i64,
-    /// Its stat.
+    /// The stat.
     pub stat: StatPersisted,
 }
 
-/// What was kept for a view. Drop it where nobody waits: it may be as large as the tree.
+/// The pre-images of an ended view. They may be as large as the tree, so drop this value outside
+/// any lock.
 #[must_use]
 pub struct ReleasedView {
     _pre_images: Option<PreImages>,
 }
 
 impl Tree {
-    /// The tree as it is now, until [`Tree::end_view`].
+    /// Takes a view of the current state, which lasts until [`Tree::end_view`].
     #[must_use]
     pub fn view(&mut self) -> View {
         View {
@@ -81,20 +88,21 @@ impl Tree {
         }
     }
 
-    /// Ends a view: nothing is kept for it any more.
+    /// Ends a view, so that no more pre-images are saved for it.
     pub fn end_view(&mut self, view: &View) -> ReleasedView {
         ReleasedView { _pre_images: self.store.end_view(view.id) }
     }
 }
 
 impl View {
-    /// Whether it was taken of this tree, if each tree has a [hash seed](crate::Options::hash_seed) of its own.
+    /// True if the view was taken of `tree`. Requires that each tree has its own [hash
+    /// seed](crate::Options::hash_seed).
     #[must_use]
     pub fn is_of(&self, tree: &Tree) -> bool {
         self.hash_seed == tree.options.hash_seed
     }
 
-    /// The transaction that this state is the result of.
+    /// The zxid of the last transaction in the view.
     #[must_use]
     pub fn last_zxid(&self) -> Zxid {
         self.last_zxid
@@ -117,18 +125,18 @@ impl View {
         self.sessions.iter().copied()
     }
 
-    /// ACLs by number.
+    /// The ACLs with their ids.
     pub fn acls(&self) -> impl ExactSizeIterator<Item = (i64, &[Acl<'static>])> {
         self.acls.iter().map(|(id, list)| (*id, &list[..]))
     }
 
-    /// Shows the next nodes, parents before children, until `visit` says that it has enough; each
-    /// node once in all. Returns whether there are more.
+    /// Visits the next nodes, parents before children, until `visit` returns false. Each node is
+    /// visited once over all calls. Returns whether more nodes remain.
     ///
-    /// `tree` is the one that the view was taken of. It may change between calls.
+    /// `tree` must be the tree that the view was taken of. It may change between calls.
     ///
     /// # Panics
-    /// When the view has been ended.
+    /// Panics if the view has ended.
     pub fn visit(&mut self, tree: &Tree, mut visit: impl FnMut(NodeView<'_>) -> bool) -> bool {
         let pre_images = tree.store.pre_images(self.id).expect("a view is shown while it goes on");
         let walk = &mut self.walk;
@@ -153,7 +161,7 @@ impl View {
 }
 
 impl Walk {
-    /// Makes the path the node's own; returns the length that it had.
+    /// Appends the node's name to the path, and returns the previous length.
     fn enter(&mut self, id: NodeId, node: Node<'_>) -> usize {
         let path_len = self.path.len();
         if id != NodeId::ROOT {
@@ -163,8 +171,8 @@ impl Walk {
         path_len
     }
 
-    /// Goes to the first child, else to what follows; `path_len` is of the path that the node lies
-    /// in.
+    /// Moves to the first child, or else to the next node in preorder. `path_len` is the length of
+    /// the parent's path.
     fn leave(&mut self, links: Links, path_len: usize) {
         if links.first_child != NodeId::NONE {
             self.above.push(Level { next: links.next, path_len });

@@ -1,9 +1,9 @@
-//! Who watches which subject how, in a few bytes for each pair.
+//! A compact table from watch targets to their watchers, at a few bytes per pair.
 //!
 //! # Invariants
-//! - A subject with one watcher holds it in its entry; with more, in a group of its own.
-//! - No subject is without watchers, and no watcher without kinds.
-//! - `count` and `recursive` count the pairs, and those of them that include a recursive watch.
+//! - A target with one watcher stores it in its entry. A target with more has its own group.
+//! - Every target has a watcher, and every watcher has at least one watch kind.
+//! - `count` is the number of pairs, and `recursive` the number of pairs with a recursive watch.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -14,15 +14,15 @@ use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use roaring::RoaringBitmap;
 
-/// What is watched: a node, or a path without one.
+/// What a watch is set on: a node, or a path without a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct WatchTarget(pub(crate) u32);
 
-/// A connection that watches, by a small number that is used again when it has ended.
+/// A small number for a connection with watches. It is reused once the connection has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Watcher(pub(crate) u32);
 
-/// The ways in which one connection watches one subject, as a set.
+/// The set of watch kinds that one connection has on one target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct WatchKinds(u8);
 
@@ -51,7 +51,7 @@ impl WatchKinds {
 struct Pair(u32);
 
 const KIND_BITS: u32 = 3;
-/// In an entry: not a pair, but the number of a group.
+/// Marks an entry that holds a group number instead of a pair.
 const IS_GROUP: u32 = 1 << 31;
 
 impl Pair {
@@ -70,7 +70,7 @@ impl Pair {
     }
 }
 
-/// The watchers of one subject, if there are several.
+/// The watchers of a target that has several.
 enum Group {
     /// Sorted by watcher.
     Few(Vec<Pair>),
@@ -78,7 +78,7 @@ enum Group {
     Many(Box<[RoaringBitmap; KIND_BITS as usize]>),
 }
 
-/// A list longer than this becomes sets.
+/// A longer list is converted to bitmaps.
 const FEW_MAX: usize = 32;
 
 impl Group {
@@ -131,11 +131,11 @@ impl Group {
         pairs.binary_search_by_key(&watcher, |pair| pair.watcher())
     }
 
-    /// The pair, if there is but one.
+    /// Returns the pair if the group has exactly one.
     fn single_pair(&self) -> Option<Pair> {
         let is_long = match self {
             Group::Few(pairs) => pairs.len() > 1,
-            // One watcher has at most one place in each.
+            // A single watcher appears at most once in each set.
             Group::Many(sets) => sets.iter().map(|set| set.len()).sum::<u64>() > KIND_BITS.into(),
         };
         let pairs = if is_long { Vec::new() } else { self.pairs() };
@@ -162,18 +162,19 @@ struct Entry {
     watchers: u32,
 }
 
-/// Parts of a table.
+/// The number of shards of a table.
 const SHARDS: usize = 64;
 
 fn shard(hash: u64) -> usize {
-    // Neither the bits that choose the place in a shard nor those that are compared there.
+    // Avoid the low bits, which select the bucket, and the high bits, which `HashTable` uses as
+    // tags.
     (hash >> 32) as usize % SHARDS
 }
 
-/// One of the two tables: who watches which subject how.
+/// The data watches or the child watches, by target.
 pub(crate) struct Table {
-    /// By parts of the hash, so that growing never moves all entries at once, nor leaves a hole as
-    /// large as half of them.
+    /// Sharded by hash, so that growth neither moves all entries at once nor leaves one large freed
+    /// block.
     shards: Vec<HashTable<Entry>>,
     targets: usize,
     groups: Vec<Option<Group>>,
@@ -196,7 +197,7 @@ impl Table {
         }
     }
 
-    /// Number of watched subjects.
+    /// The number of watched targets.
     pub(crate) fn len(&self) -> usize {
         self.targets
     }
@@ -205,7 +206,7 @@ impl Table {
         self.targets == 0
     }
 
-    /// Number of pairs.
+    /// The number of pairs of target and watcher.
     pub(crate) fn count(&self) -> usize {
         self.count
     }
@@ -219,7 +220,6 @@ impl Table {
         self.shards.iter().flatten().map(|entry| entry.target)
     }
 
-    /// Whether anybody watches the subject.
     pub(crate) fn is_watched(&self, target: WatchTarget) -> bool {
         self.entry(target).is_some()
     }
@@ -238,7 +238,7 @@ impl Table {
         group.expect("entries name groups that are there")
     }
 
-    /// How the watcher watches the subject.
+    /// The kinds of watches that the watcher has on the target.
     pub(crate) fn kinds(&self, target: WatchTarget, watcher: Watcher) -> WatchKinds {
         match self.entry(target).map(|entry| entry.watchers) {
             None => WatchKinds::NONE,
@@ -248,7 +248,7 @@ impl Table {
         }
     }
 
-    /// Those who watch the subject, sorted, each with its kinds.
+    /// The watchers of the target with their kinds, sorted.
     pub(crate) fn watchers(&self, target: WatchTarget) -> Vec<(Watcher, WatchKinds)> {
         let pairs = match self.entry(target).map(|entry| entry.watchers) {
             None => return Vec::new(),
@@ -258,15 +258,15 @@ impl Table {
         pairs.iter().map(|pair| (pair.watcher(), pair.kinds())).collect()
     }
 
-    /// Adds kinds; whether the watcher watches the subject only now.
+    /// Adds watch kinds. Returns true if the watcher had no watch on the target before.
     pub(crate) fn add(&mut self, target: WatchTarget, watcher: Watcher, kinds: WatchKinds) -> bool {
         let held = self.kinds(target, watcher);
         self.set(target, watcher, held, held.with(kinds));
         held == WatchKinds::NONE
     }
 
-    /// Removes kinds; whether any of them was there, and whether the watcher watches the subject
-    /// no more.
+    /// Removes watch kinds. Returns whether any of them was set, and whether this removed the
+    /// watcher's last watch on the target.
     pub(crate) fn remove(
         &mut self,
         target: WatchTarget,
@@ -325,7 +325,7 @@ impl Table {
         }
     }
 
-    /// Gives a group a number, as entries hold it.
+    /// Stores a group, and returns its number in the form that entries hold.
     fn store_group(&mut self, group: Group) -> u32 {
         let number = self.free_groups.pop().unwrap_or_else(|| {
             self.groups.push(None);
@@ -335,7 +335,7 @@ impl Table {
         number | IS_GROUP
     }
 
-    /// Makes the entry hold a group, or a pair: one without kinds removes it.
+    /// Sets the target's entry to a group or a pair. A pair without kinds removes the entry.
     fn put(&mut self, target: WatchTarget, watchers: u32) {
         let hash = self.hash(target);
         let entries = &mut self.shards[shard(hash)];

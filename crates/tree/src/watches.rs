@@ -1,13 +1,13 @@
-//! Who is told of what.
+//! Watch registration and triggering (Java: `WatchManager`).
 //!
-//! A node is watched by its place in the store, which costs a few bytes where a path would cost
-//! its length; a path without a node by its place among the paths that are watched so. A watch
-//! that stays goes from the one to the other when its node is created or deleted.
+//! A watch on a node refers to the node's id, which is much smaller than its path. A watch on a
+//! path without a node refers to an interned path. Watches that remain when a node is created or
+//! deleted move between the two forms.
 //!
 //! # Invariants
-//! - No watch is on a node that is gone, and none on a missing path that has a node (the empty path
-//!   counts as missing).
-//! - A connection's sets hold the subjects that the tables name it for.
+//! - No watch refers to a deleted node, or to a missing path that has a node. The empty path counts
+//!   as missing.
+//! - A connection's sets hold exactly the targets for which the tables list that connection.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -24,22 +24,22 @@ use crate::store::{NodeId, Store};
 use crate::tree::Tree;
 use crate::watch_table::{Table, WatchKinds, WatchTarget, Watcher};
 
-/// Names a client's connection on this server. Never used twice while the server runs.
+/// Identifies a client connection on this server. Never reused while the server runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnId(pub u64);
 
-/// Numbers of `wchs`.
+/// The counts that `wchs` reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WatchSummary {
-    /// Connections that watch anything.
+    /// Connections with at least one watch.
     pub connections: usize,
     /// Paths that are watched.
     pub paths: usize,
-    /// Pairs of the two.
+    /// Pairs of connection and path.
     pub watches: usize,
 }
 
-/// A connection that watches, and what.
+/// The targets that one connection watches.
 struct ConnWatches {
     conn: ConnId,
     data: RoaringBitmap,
@@ -78,7 +78,7 @@ impl ConnWatches {
     }
 }
 
-/// One of the two tables.
+/// Selects the data table or the child table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TableKind {
     Data,
@@ -87,7 +87,7 @@ enum TableKind {
 
 const BOTH_TABLES: [TableKind; 2] = [TableKind::Data, TableKind::Child];
 
-/// Who is told of what: two tables, for data and for children.
+/// All watches of a server, in two tables: data watches and child watches.
 pub struct Watches {
     data: Table,
     child: Table,
@@ -98,7 +98,7 @@ pub struct Watches {
 }
 
 impl Watches {
-    /// Without watches.
+    /// Creates an empty set of watches.
     #[must_use]
     pub fn new(hash_seed: u64) -> Watches {
         Watches {
@@ -111,17 +111,17 @@ impl Watches {
         }
     }
 
-    /// A one-shot watch of data, or of a missing node's creation.
+    /// Adds a one-shot watch on a node's data, or on the creation of a missing node.
     pub fn watch_data(&mut self, tree: &Tree, conn: ConnId, path: &str) {
         self.add(tree, conn, path, &[(TableKind::Data, WatchKinds::STANDARD)]);
     }
 
-    /// A one-shot watch of children.
+    /// Adds a one-shot watch on a node's children.
     pub fn watch_children(&mut self, tree: &Tree, conn: ConnId, path: &str) {
         self.add(tree, conn, path, &[(TableKind::Child, WatchKinds::STANDARD)]);
     }
 
-    /// A persistent watch.
+    /// Adds a persistent watch, recursive or not.
     pub fn watch_persistent(&mut self, tree: &Tree, conn: ConnId, path: &str, mode: AddWatchMode) {
         let persistent = WatchKinds::PERSISTENT;
         match mode {
@@ -135,7 +135,7 @@ impl Watches {
         }
     }
 
-    /// Whether the connection has such a watch on `path`.
+    /// True if the connection has a watch of this kind on `path`.
     #[must_use]
     pub fn contains(&self, tree: &Tree, conn: ConnId, path: &str, kind: WatchedKind) -> bool {
         let watched = self.target(tree, path).zip(self.number(conn));
@@ -146,7 +146,7 @@ impl Watches {
         })
     }
 
-    /// Removes such watches; whether there were any.
+    /// Removes the connection's watches of this kind on `path`. Returns whether there were any.
     pub fn remove(&mut self, tree: &Tree, conn: ConnId, path: &str, kind: WatchedKind) -> bool {
         let Some((target, watcher)) = self.target(tree, path).zip(self.number(conn)) else {
             return false;
@@ -159,7 +159,7 @@ impl Watches {
         data || child
     }
 
-    /// Removes all watches of a connection that has ended.
+    /// Removes all watches of a closed connection.
     pub fn remove_conn(&mut self, conn: ConnId) {
         let Some(watcher) = self.number(conn) else { return };
         let Some(holder) = self.holders[watcher.0 as usize].take() else { return };
@@ -175,8 +175,8 @@ impl Watches {
         self.free_holders.push(watcher.0);
     }
 
-    /// Tells everybody who watches what `change` changes. `tell` is given the connections, the event
-    /// with its path, and the ACL that must permit a connection to read.
+    /// Triggers the watches that `change` affects. `notify` receives the connections, the event,
+    /// its path, and the ACL that must grant a connection READ.
     pub fn fire<'c>(
         &mut self,
         change: &Change<'c>,
@@ -192,7 +192,7 @@ impl Watches {
         };
         let mut notified = self.trigger(TableKind::Data, target, Some(change));
         if change.kind == ChangeKind::Deleted {
-            // Whoever watches both data and children is told of the deletion once.
+            // A connection with both a data and a child watch gets one deletion event.
             let mut rest = self.trigger(TableKind::Child, target, None);
             rest.retain(|conn| notified.binary_search(conn).is_err());
             notified.append(&mut rest);
@@ -213,7 +213,7 @@ impl Watches {
         }
     }
 
-    /// What is left on a node that is gone is on its path, and the other way round.
+    /// Moves the remaining watches from a deleted node to its path, or from a path to its new node.
     fn retarget(&mut self, change: &Change<'_>, target: Option<WatchTarget>) {
         let Some(old) = target.filter(|_| change.kind != ChangeKind::DataChanged) else { return };
         if self.data.is_watched(old) || self.child.is_watched(old) {
@@ -233,8 +233,9 @@ impl Watches {
         }
     }
 
-    /// Those to be told of a change of `subject`, each once, sorted. One-shot watches are used up.
-    /// For a change that recursive watches see, also those above.
+    /// Returns the connections to notify of a change to `target`, sorted and deduplicated, and
+    /// removes their one-shot watches. With `recursive_change`, includes the recursive watchers of
+    /// the ancestors.
     fn trigger(
         &mut self,
         table_kind: TableKind,
@@ -263,7 +264,7 @@ impl Watches {
         conns
     }
 
-    /// Whether nobody watches anything: then nothing need be looked up.
+    /// True if there are no watches, so that callers can skip triggering.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.data.is_empty() && self.child.is_empty()
@@ -275,8 +276,9 @@ impl Watches {
         self.data.count() + self.child.count()
     }
 
-    /// Who has to go, if watched paths without a node take more than `bytes_max`: those who watch most of them, until a quarter of that
-    /// is free. Such paths need no permission, and nothing else bounds them.
+    /// If the watched missing paths use more than `bytes_max`, returns the connections to close:
+    /// the largest users, until a quarter of the limit is free. Watching a missing path needs no
+    /// permission, and nothing else bounds this memory.
     #[must_use]
     pub fn largest_watchers(&self, bytes_max: usize) -> Vec<ConnId> {
         let mut left = self.missing.bytes();
@@ -295,7 +297,7 @@ impl Watches {
         hoarders
     }
 
-    /// Numbers of the data table, which is all that ZooKeeper's words show.
+    /// The counts of the data table, the only one that ZooKeeper's `wchs` reports.
     #[must_use]
     pub fn summary(&self) -> WatchSummary {
         let holders = self.holders.iter().flatten();
@@ -341,10 +343,10 @@ impl Watches {
         }
     }
 
-    /// What `path` names; none if it has no node and nobody watches it.
+    /// The target for `path`, or `None` if it has neither a node nor a watch.
     ///
-    /// The empty path finds the root as a node, but no change is ever told of it: a watch there waits
-    /// in vain, as in Java.
+    /// A lookup of the empty path finds the root, but no event has that path. As in Java, a watch
+    /// on it never fires.
     fn target(&self, tree: &Tree, path: &str) -> Option<WatchTarget> {
         let node = tree.store.find(path).filter(|_| !path.is_empty()).map(NodeId::watch_target);
         node.or_else(|| self.missing.find(path))
@@ -377,7 +379,7 @@ impl Watches {
         }
     }
 
-    /// Removes kinds; whether any of them was there.
+    /// Removes watch kinds. Returns whether any of them was set.
     fn remove_kinds(
         &mut self,
         table_kind: TableKind,
@@ -413,7 +415,7 @@ impl Watches {
         self.holders[watcher.0 as usize].as_ref().map(|holder| holder.conn)
     }
 
-    /// A connection that watches nothing any more has no number.
+    /// Frees the number of a connection that has no watches left.
     fn release_if_idle(&mut self, watcher: Watcher) {
         let holder = &mut self.holders[watcher.0 as usize];
         let idle = holder.take_if(|holder| holder.data.is_empty() && holder.child.is_empty());
@@ -423,7 +425,7 @@ impl Watches {
         }
     }
 
-    /// A missing path that nobody watches any more has no number.
+    /// Frees a missing path that has no watches left.
     fn release_if_unwatched(&mut self, target: WatchTarget) {
         if NodeId::from_watch_target(target).is_none()
             && !self.data.is_watched(target)
@@ -434,14 +436,14 @@ impl Watches {
     }
 }
 
-/// A node and those above it, up to the root.
+/// A node and its ancestors, up to the root.
 fn self_and_ancestors(store: &Store, node: NodeId) -> impl Iterator<Item = NodeId> + '_ {
     core::iter::successors(Some(node), |node| {
         Some(store.node(*node).links().parent).filter(|parent| *parent != NodeId::NONE)
     })
 }
 
-/// What `kind` means in the data table and in the child table.
+/// The watch kinds that `kind` selects in the data table and in the child table.
 fn kinds_by_table(kind: WatchedKind) -> (WatchKinds, WatchKinds) {
     let none = WatchKinds::NONE;
     match kind {

@@ -1,4 +1,4 @@
-//! What is prepared is what is applied: digests, stats and names agree, whatever is asked.
+//! Prepare and apply agree on digests, stats and names for any request.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use wire::{
     SetAclRequest, SetDataRequest, StatPersisted, Txn, WriteRequest,
 };
 
-/// A tree with what is pending over it, driven one request at a time.
+/// A tree with its overlay, driven one request at a time.
 struct Server {
     tree: Tree,
     overlay: Overlay,
@@ -51,7 +51,7 @@ impl Server {
         self.log.push(entry);
     }
 
-    /// Applies what is pending; the outcome of the last.
+    /// Applies the pending transactions, and returns the outcome of the last one.
     fn apply(&mut self) -> Outcome<'static> {
         let mut last = Outcome::Session;
         for bytes in std::mem::take(&mut self.log) {
@@ -128,7 +128,8 @@ fn new_tree_matches_java() {
     assert_eq!(tree.node("/zookeeper/config").unwrap().stat().aversion, -1);
 }
 
-/// Each server knows them by itself: no digest depends on what it has written down, or when.
+/// Each server writes the config node locally, so the digest must not depend on its content or
+/// time.
 #[test]
 fn config_node_is_not_in_the_digest() {
     let mut tree = Tree::new(Options::default());
@@ -158,7 +159,7 @@ fn a_failed_multi_changes_nothing() {
     let mut server = Server::new();
     let parts = vec![create("/a", 0), create("/a/b", 1), delete("/none"), create("/c", 0)];
     server.prepare(1, &WriteRequest::Multi(parts));
-    // What comes next, still unapplied, must not see /a either.
+    // The next request, prepared before the multi is applied, must not see /a either.
     server.prepare(1, &create("/a/x", 0));
     let Outcome::Failed(code) = server.apply() else { panic!("refused") };
     assert_eq!(code, ErrorCode::NoNode.code());
@@ -168,7 +169,7 @@ fn a_failed_multi_changes_nothing() {
     assert_eq!(server.run(1, &parts), Outcome::Multi(expected));
 }
 
-/// Behind a fuzzy snapshot the log has to catch up before digests mean anything.
+/// After a fuzzy snapshot, digests are meaningless until the replay has caught up.
 #[test]
 fn mismatched_digest_is_not_logged() {
     let mut server = Server::new();
@@ -238,7 +239,7 @@ fn check_order_matches_zookeeper() {
     assert_eq!(server.run(1, &WriteRequest::SetAcl(no_acl)), failed(ErrorCode::InvalidAcl));
 }
 
-/// One random request over few paths, so that requests meet.
+/// A random request on one of a few paths, so that requests conflict.
 fn random_request(random: &mut Prng, paths: &[String], depth: u32) -> WriteRequest<'static> {
     let drawn = usize::try_from(random.below(paths.len() as u64)).unwrap();
     let path: &'static str = Box::leak(paths[drawn].clone().into_boxed_str());
@@ -290,7 +291,7 @@ fn visited(node: NodeView<'_>) -> VisitedNode {
     (node.data.map(<[u8]>::to_vec), node.acl_id, node.stat)
 }
 
-/// All nodes of a tree as they are now, by path.
+/// All current nodes of a tree, by path.
 fn state(tree: &mut Tree) -> BTreeMap<String, VisitedNode> {
     let mut view = tree.view();
     let mut nodes = BTreeMap::new();
@@ -304,7 +305,7 @@ fn state(tree: &mut Tree) -> BTreeMap<String, VisitedNode> {
     nodes
 }
 
-/// A view that is shown a few nodes at a time, and what it must show.
+/// A view that is visited a few nodes at a time, with its expected content.
 struct ViewChecker {
     view: View,
     expected: BTreeMap<String, VisitedNode>,
@@ -316,7 +317,7 @@ impl ViewChecker {
         ViewChecker { view: tree.view(), expected: state(tree), visited: BTreeMap::new() }
     }
 
-    /// Shows up to `count` more; whether that was all.
+    /// Visits up to `count` more nodes. Returns true once the view is exhausted.
     fn visit(&mut self, tree: &Tree, count: u64) -> bool {
         let mut left = count;
         !self.view.visit(tree, |node| {
@@ -329,8 +330,8 @@ impl ViewChecker {
     }
 }
 
-/// Random requests while several views are shown bit by bit: each shows the state at its time,
-/// each node once, parents first.
+/// Runs random requests while several views are visited incrementally. Each view yields the state
+/// at its creation, each node once, parents first.
 #[test]
 fn view_is_isolated_from_later_writes() {
     let paths: Vec<String> = ["/a", "/b", "/c", "/d"]
@@ -367,7 +368,7 @@ fn view_is_isolated_from_later_writes() {
     }
 }
 
-/// A change to a node or its end, with data of any size.
+/// A random create, delete or setData, with data of varying size.
 fn random_change<'p>(random: &mut Prng, path: &'p str) -> WriteRequest<'p> {
     match random.below(4) {
         0 => delete(path),

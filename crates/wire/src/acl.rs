@@ -1,3 +1,5 @@
+//! Identities, permissions and access control lists.
+
 use crate::jute::Text;
 
 /// Permission bits of an ACL entry.
@@ -15,12 +17,12 @@ impl Perms {
     pub const DELETE: i32 = 8;
     /// Set the ACL.
     pub const ADMIN: i32 = 16;
-    /// All of them.
+    /// All permissions.
     pub const ALL: i32 = 31;
 }
 
 records! {
-    /// An identity: how it is proved, and its name under that scheme.
+    /// An identity: an authentication scheme, and a name within that scheme.
     pub struct Id<'a> {
         /// `world`, `auth`, `digest`, `ip`, …; null is never valid, but must be readable.
         pub scheme: Option<Text<'a>>,
@@ -30,15 +32,15 @@ records! {
 
     /// One entry of an access control list.
     pub struct Acl<'a> {
-        /// Permission bits ([`Perms`]); unknown bits are kept as they came.
+        /// Permission bits ([`Perms`]). Unknown bits are preserved.
         pub perms: i32,
-        /// Who is permitted.
+        /// The identity that is granted the permissions.
         pub id: Id<'a>,
     }
 }
 
 impl<'a> Id<'a> {
-    /// An identity of the given scheme and name.
+    /// Creates an identity from a scheme and a name.
     #[must_use]
     pub fn new(scheme: impl Into<Text<'a>>, id: impl Into<Text<'a>>) -> Id<'a> {
         Id { scheme: Some(scheme.into()), id: Some(id.into()) }
@@ -56,7 +58,7 @@ impl<'a> Id<'a> {
         self.id.as_deref().unwrap_or_default()
     }
 
-    /// The same identity, owning its strings.
+    /// Converts to an identity that owns its strings.
     #[must_use]
     pub fn into_owned(self) -> Id<'static> {
         let owned = |text: Option<Text<'a>>| text.map(|t| Text::Owned(t.into_owned()));
@@ -71,7 +73,7 @@ impl<'a> Acl<'a> {
         Acl { perms, id: Id::new("world", "anyone") }
     }
 
-    /// The same entry, owning its strings.
+    /// Converts to an entry that owns its strings.
     #[must_use]
     pub fn into_owned(self) -> Acl<'static> {
         Acl { perms: self.perms, id: self.id.into_owned() }

@@ -1,3 +1,5 @@
+//! The session handshake: the first frame in each direction.
+
 use alloc::vec::Vec;
 
 use base::{SessionId, Zxid};
@@ -7,28 +9,30 @@ use crate::jute::{Buffer, DecodeError, Limits, Reader, Record};
 /// Length of a session password, in bytes.
 pub const PASSWORD_LEN: usize = 16;
 
-/// The first frame of a client.
+/// The first frame from client to server. It creates a session or resumes one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConnectRequest<'a> {
     /// Always 0.
     pub protocol_version: i32,
-    /// The newest state the client has seen.
+    /// The newest zxid that the client has seen.
     pub last_zxid_seen: Zxid,
-    /// Session timeout asked for, in milliseconds.
+    /// The requested session timeout, in milliseconds.
     pub timeout_ms: i32,
-    /// The session to renew; 0 for a new one.
+    /// The session to resume, or 0 to create one.
     pub session: SessionId,
     /// The session's password.
     pub password: Buffer<'a>,
-    /// Whether a read-only server will do; `None` from clients before 3.4, which do not send it.
+    /// Whether the client accepts a read-only server. `None` for clients before 3.4, which do not
+    /// send it.
     pub read_only: Option<bool>,
 }
 
 impl<'a> ConnectRequest<'a> {
-    /// Reads the first frame's payload.
+    /// Decodes the payload of a client's first frame.
     ///
     /// # Errors
-    /// When it is no connect request: the connection is then closed without an answer.
+    /// Returns an error if the payload is malformed. The server then closes the connection without
+    /// a reply.
     pub fn decode(payload: &'a [u8], limits: Limits) -> Result<Self, DecodeError> {
         let mut input = Reader::new(payload, limits);
         Ok(ConnectRequest {
@@ -54,23 +58,24 @@ impl<'a> ConnectRequest<'a> {
     }
 }
 
-/// The answer to a [`ConnectRequest`].
+/// The server's reply to a [`ConnectRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConnectResponse {
     /// Always 0.
     pub protocol_version: i32,
-    /// The negotiated timeout in milliseconds; 0 says that the session is not valid.
+    /// The negotiated timeout in milliseconds, or 0 if the session is expired or invalid.
     pub timeout_ms: i32,
-    /// The session; 0 when not valid.
+    /// The session id, or 0 if the session is invalid.
     pub session: SessionId,
-    /// Its password; zeros when not valid.
+    /// The session's password, or zeros if the session is invalid.
     pub password: [u8; PASSWORD_LEN],
     /// Whether the server is read-only. Written only if the request carried the byte.
     pub read_only: Option<bool>,
 }
 
 impl ConnectResponse {
-    /// The answer that refuses a session. `read_only` is present if the request had the byte.
+    /// Creates the reply that rejects a session. `read_only` is present if the request had the
+    /// byte.
     #[must_use]
     pub fn invalid(read_only: Option<bool>) -> ConnectResponse {
         ConnectResponse {
@@ -82,10 +87,10 @@ impl ConnectResponse {
         }
     }
 
-    /// Reads the payload of a server's first frame.
+    /// Decodes the payload of a server's first frame.
     ///
     /// # Errors
-    /// When it is no connect response.
+    /// Returns an error if the payload is malformed.
     pub fn decode(payload: &[u8], limits: Limits) -> Result<Self, DecodeError> {
         let mut input = Reader::new(payload, limits);
         Ok(ConnectResponse {

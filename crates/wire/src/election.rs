@@ -1,4 +1,4 @@
-//! What servers say on their election ports (`QuorumCnxManager`, `FastLeaderElection`).
+//! Messages on the election port (`QuorumCnxManager`, `FastLeaderElection`).
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -7,27 +7,29 @@ use base::{ServerId, Zxid};
 
 use crate::jute::{DecodeError, Limits, Reader, Record, text};
 
-/// The greatest message between servers that look for a leader, in bytes.
+/// The maximum size of an election notification, in bytes.
 pub const NOTIFICATION_BYTES_MAX: u32 = 512 << 10;
 
-/// The longest list of addresses in a greeting, in bytes.
+/// The maximum length of the address list in a greeting, in bytes.
 const ADDRESSES_BYTES_MAX: usize = 2048;
 
 /// Protocol versions of a greeting: one address, or several.
 const ONE_ADDRESS: i64 = -65536;
 const ADDRESSES: i64 = -65535;
 
-/// The first words on an election connection: who calls, and where it listens for such calls.
+/// The first message on an election connection, from the server that opened it (Java's
+/// `InitialMessage`). It identifies the sender but does not authenticate it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ElectionGreeting {
-    /// Who calls.
+    /// The sender's id.
     pub server: ServerId,
-    /// Its election addresses, `host:port` each; none from very old servers.
+    /// The sender's election addresses, as `host:port`. Empty for very old servers.
     pub addresses: Vec<String>,
 }
 
 impl ElectionGreeting {
-    /// Appends the greeting to `out`. Send it in one piece: Java reads the addresses at once, or not at all.
+    /// Appends the greeting to `out`. Send it in one write, because Java reads the addresses with a
+    /// single call.
     pub fn write(&self, out: &mut Vec<u8>) {
         let version = if self.addresses.len() > 1 { ADDRESSES } else { ONE_ADDRESS };
         version.write(out);
@@ -35,10 +37,11 @@ impl ElectionGreeting {
         Some(self.addresses.join("|").as_bytes()).write(out);
     }
 
-    /// Reads a greeting from the front of `bytes`, with the number of bytes that it took; none if it is not whole yet.
+    /// Reads a greeting from the front of `bytes`, and returns it with its length. Returns `None`
+    /// if it is incomplete.
     ///
     /// # Errors
-    /// When no server greets so.
+    /// Returns an error if the protocol version or the length of the addresses is invalid.
     pub fn read(bytes: &[u8]) -> Result<Option<(ElectionGreeting, usize)>, DecodeError> {
         let mut input = Reader::new(bytes, Limits::default());
         match ElectionGreeting::read_whole(&mut input) {
@@ -51,7 +54,7 @@ impl ElectionGreeting {
     fn read_whole(input: &mut Reader<'_>) -> Result<ElectionGreeting, DecodeError> {
         let version: i64 = input.read()?;
         if version >= 0 {
-            // Before there were versions the server's id was all.
+            // The original format is only the server id.
             return Ok(ElectionGreeting { server: ServerId(version), addresses: Vec::new() });
         }
         if version != ONE_ADDRESS && version != ADDRESSES {
@@ -69,25 +72,26 @@ impl ElectionGreeting {
     }
 }
 
-/// How a server votes, or whom it follows.
+/// An election notification, from any server to a peer. From a LOOKING server it is a vote. From
+/// any other it names the leader that the sender has settled on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ElectionNotification {
-    /// What the sender does: 0 looks for a leader, 1 follows, 2 leads, 3 observes.
+    /// The sender's state: 0 LOOKING, 1 FOLLOWING, 2 LEADING, 3 OBSERVING.
     pub state: i32,
-    /// The server that it votes for, or that leads.
+    /// The proposed or current leader.
     pub leader: ServerId,
-    /// That server's last transaction.
+    /// That leader's last zxid.
     pub zxid: Zxid,
-    /// The election's number.
+    /// The election round (Java's `electionEpoch`).
     pub round: i64,
-    /// That server's epoch.
+    /// That leader's epoch.
     pub peer_epoch: i64,
-    /// The ensemble as the sender knows it, as text; none from old servers.
+    /// The sender's ensemble configuration, as text. `None` for old servers.
     pub config: Option<String>,
 }
 
 impl ElectionNotification {
-    /// The form that has a configuration.
+    /// The message version that includes the configuration.
     const VERSION: i32 = 2;
 
     /// Appends the notification to `out`, without its length.
@@ -101,10 +105,11 @@ impl ElectionNotification {
         Some(self.config.as_deref().unwrap_or_default().as_bytes()).write(out);
     }
 
-    /// Reads a notification of any age.
+    /// Reads a notification of any version.
     ///
     /// # Errors
-    /// When no server says so; the message is ignored then, and the connection stays.
+    /// Returns an error if the payload is malformed. The receiver ignores the message and keeps the
+    /// connection.
     pub fn read(payload: &[u8]) -> Result<ElectionNotification, DecodeError> {
         let mut input = Reader::new(payload, Limits::new(NOTIFICATION_BYTES_MAX, 0));
         let input = &mut input;

@@ -1,18 +1,20 @@
+//! Framing: each message is a 4-byte big-endian length followed by its payload.
+
 use alloc::vec::Vec;
 
 use crate::jute::Limits;
 
-/// A frame that cannot be accepted; the connection ends.
+/// A frame's length is negative or above the limit. The receiver closes the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("frame of {length} bytes: the limit is {limit} (jute.maxbuffer)")]
 pub struct FrameError {
     /// The length that the peer announced.
     pub length: i32,
-    /// The greatest length accepted.
+    /// The maximum length accepted.
     pub limit: u32,
 }
 
-/// Cuts a run of received bytes into frames, in place.
+/// Splits received bytes into frames, without copying.
 #[derive(Clone, Debug)]
 pub struct Frames<'a> {
     bytes: &'a [u8],
@@ -21,22 +23,22 @@ pub struct Frames<'a> {
 }
 
 impl<'a> Frames<'a> {
-    /// Frames at the front of `bytes`, none longer than the limits allow.
+    /// Creates a reader of the frames in `bytes` that enforces the frame size limit.
     #[must_use]
     pub fn new(bytes: &'a [u8], limits: Limits) -> Frames<'a> {
         Frames { bytes, consumed: 0, limit: limits.frame_bytes_max }
     }
 
-    /// How many bytes the frames returned so far took, lengths included.
+    /// The total size of the frames returned so far, including their length prefixes.
     #[must_use]
     pub fn consumed(&self) -> usize {
         self.consumed
     }
 
-    /// The next whole frame's payload; `None` when more bytes must arrive first.
+    /// Returns the next frame's payload, or `None` if the frame is incomplete.
     ///
     /// # Errors
-    /// When the announced length is negative or above the limit.
+    /// Returns an error if the announced length is negative or above the limit.
     pub fn next_frame(&mut self) -> Result<Option<&'a [u8]>, FrameError> {
         let Some((head, rest)) = self.bytes[self.consumed..].split_first_chunk::<4>() else {
             return Ok(None);
@@ -52,8 +54,8 @@ impl<'a> Frames<'a> {
         Ok(Some(payload))
     }
 
-    /// Bytes that the frame now incomplete still lacks to be whole; 0 when even its length is
-    /// unknown. Lets a receiver make room once for a large frame.
+    /// The number of bytes that the incomplete frame still needs, or 0 if its length is not known
+    /// yet. Lets a receiver reserve space once for a large frame.
     #[must_use]
     pub fn missing(&self) -> usize {
         let rest = &self.bytes[self.consumed..];
@@ -64,17 +66,18 @@ impl<'a> Frames<'a> {
     }
 }
 
-/// Starts a frame at the end of `out`; give the result to [`end_frame`] once the payload is there.
+/// Starts a frame at the end of `out`. After appending the payload, pass the result to
+/// [`end_frame`].
 pub fn begin_frame(out: &mut Vec<u8>) -> usize {
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
     start
 }
 
-/// Writes the length of the frame begun at `start`.
+/// Writes the length of the frame that begins at `start`.
 ///
 /// # Panics
-/// If the payload is larger than 2 GiB: nothing of that size may be built at all.
+/// Panics if the payload is 2 GiB or larger. Callers must not build such a message.
 pub fn end_frame(out: &mut [u8], start: usize) {
     let payload = out.len() - start - 4;
     let length = i32::try_from(payload).expect("a frame never exceeds 2 GiB");

@@ -5,21 +5,21 @@ use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A string field. Borrowed where the input is valid UTF-8, else owned with U+FFFD in place of
-/// what was not, as Java's decoder does.
+/// A string field. Borrowed if the input is valid UTF-8. Otherwise owned, with U+FFFD for invalid
+/// sequences, as in Java.
 pub type Text<'a> = Cow<'a, str>;
 
 /// A byte field; `None` is jute's null (length -1), which is not the same as empty.
 pub type Buffer<'a> = Option<&'a [u8]>;
 
-/// Why bytes could not be read as a record. The text names field kind and number, never content.
+/// An error in decoding a record. Messages contain field kinds and numbers, but never data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum DecodeError {
     /// The input ends inside a field.
     #[error("the record ends {missing} bytes too early")]
     Truncated {
-        /// How many bytes the field needed beyond the end.
+        /// The number of bytes missing from the field.
         missing: usize,
     },
     /// A string's or buffer's length is negative (other than -1) or above the limit.
@@ -28,20 +28,20 @@ pub enum DecodeError {
     /// Null where a value is required.
     #[error("a required field is null")]
     Null,
-    /// A create within a multi without an ACL. Java stumbles over it while it still decodes.
+    /// A create within a multi has a null ACL. Java fails on this during decoding.
     #[error("a create within a multi has no ACL")]
     NullAcl,
-    /// A number that names nothing (operation, mode, watch kind).
+    /// An unknown enum value, such as an opcode, create mode or watch kind.
     #[error("{what} has no meaning for the value {value}")]
     Unknown {
-        /// What the number should have named.
+        /// The kind of value expected.
         what: &'static str,
         /// The number read.
         value: i32,
     },
 }
 
-/// How long strings and buffers may be: `jute.maxbuffer` plus `zookeeper.jute.maxbuffer.extrasize`.
+/// Size limits, from `jute.maxbuffer` and `zookeeper.jute.maxbuffer.extrasize`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Longest frame accepted from a client, in bytes (`jute.maxbuffer`).
@@ -81,13 +81,13 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// A reader over `bytes` that refuses fields longer than the limits say.
+    /// Creates a reader over `bytes` that rejects fields above the size limit.
     #[must_use]
     pub fn new(bytes: &'a [u8], limits: Limits) -> Reader<'a> {
         Reader { rest: bytes, field_bytes_max: limits.field_bytes_max }
     }
 
-    /// What has not been read yet.
+    /// The unread bytes.
     #[must_use]
     pub fn rest(&self) -> &'a [u8] {
         self.rest
@@ -96,7 +96,7 @@ impl<'a> Reader<'a> {
     /// Reads one record.
     ///
     /// # Errors
-    /// [`DecodeError`] when the bytes are not such a record.
+    /// Returns a [`DecodeError`] if the record is malformed.
     pub fn read<R: Record<'a>>(&mut self) -> Result<R, DecodeError> {
         R::read(self)
     }
@@ -121,10 +121,10 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads a length-prefixed run of bytes; `None` is null.
+    /// Reads a length-prefixed buffer; `None` is null.
     ///
     /// # Errors
-    /// When the length is unreasonable or the input too short.
+    /// Returns an error if the length is invalid or the input is too short.
     pub fn buffer(&mut self) -> Result<Buffer<'a>, DecodeError> {
         let len: i32 = self.read()?;
         match u32::try_from(len) {
@@ -134,23 +134,23 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads a vector's count; `None` is null, and Java takes any other negative one for an empty
-    /// vector. The count is a claim: nothing may be allocated by it.
+    /// Reads a vector's element count; `None` is null. As in Java, any other negative count means
+    /// empty. The count is untrusted, and must not size an allocation.
     fn count(&mut self) -> Result<Option<u32>, DecodeError> {
         let count: i32 = self.read()?;
         Ok((count != -1).then(|| u32::try_from(count).unwrap_or(0)))
     }
 }
 
-/// Something with a jute form.
+/// A type with a jute encoding.
 pub trait Record<'a>: Sized {
     /// Reads the value from the front of `input`.
     ///
     /// # Errors
-    /// [`DecodeError`] when the bytes are no such value.
+    /// Returns a [`DecodeError`] if the value is malformed.
     fn read(input: &mut Reader<'a>) -> Result<Self, DecodeError>;
 
-    /// Appends the value's jute form to `out`.
+    /// Appends the value's jute encoding to `out`.
     fn write(&self, out: &mut Vec<u8>);
 }
 
@@ -196,7 +196,7 @@ impl<'a> Record<'a> for base::SessionId {
 }
 
 fn write_len(len: usize, out: &mut Vec<u8>) {
-    // A length beyond i32 cannot be framed at all; the frame writer refuses such a message.
+    // A length above `i32::MAX` cannot be framed, and `end_frame` panics on such a message.
     i32::try_from(len).unwrap_or(i32::MAX).write(out);
 }
 
@@ -228,7 +228,7 @@ impl<'a> Record<'a> for Option<Text<'a>> {
     }
 }
 
-/// A string that may not be null. Every path is one (C-022).
+/// A string that must not be null. All paths use this type (C-022).
 impl<'a> Record<'a> for Text<'a> {
     fn read(input: &mut Reader<'a>) -> Result<Self, DecodeError> {
         input.buffer()?.map(text).ok_or(DecodeError::Null)
@@ -254,7 +254,8 @@ impl<'a, R: Record<'a>> Record<'a> for Option<Vec<R>> {
         let Some(count) = input.count()? else {
             return Ok(None);
         };
-        // Grows as elements really arrive: each takes at least one byte of the input.
+        // The count is untrusted, so grow as elements are read. Each consumes at least one input
+        // byte.
         let mut items = Vec::with_capacity((count as usize).min(16));
         for _ in 0..count {
             items.push(R::read(input)?);
@@ -269,7 +270,8 @@ impl<'a, R: Record<'a>> Record<'a> for Option<Vec<R>> {
     }
 }
 
-/// Decodes as Java does: what is not UTF-8 becomes U+FFFD, one for a whole encoded surrogate.
+/// Decodes UTF-8 as Java does: each invalid sequence, including a whole encoded surrogate, becomes
+/// one U+FFFD.
 pub fn text(bytes: &[u8]) -> Text<'_> {
     match bstr::ByteSlice::to_str(bytes) {
         Ok(valid) => Cow::Borrowed(valid),
@@ -294,7 +296,7 @@ fn lossy(mut bytes: &[u8]) -> String {
     decoded
 }
 
-/// Declares records: structs whose jute form is their fields in order.
+/// Declares records: structs that are encoded as their fields in order.
 macro_rules! records {
     ($($(#[$meta:meta])* pub struct $name:ident $(<$lt:lifetime>)? {
         $($(#[$field_meta:meta])* pub $field:ident : $type:ty,)*
@@ -365,7 +367,7 @@ mod tests {
         assert_eq!(read::<i32>(&[1]), Err(DecodeError::Truncated { missing: 3 }));
     }
 
-    /// Java's writer makes two surrogates of such a character, and no reader knows them again (C-038).
+    /// Java encodes such a character as two surrogates, which no decoder restores (C-038).
     #[test]
     fn supplementary_characters_round_trip() {
         assert_eq!(read::<Text>(&bytes(&Text::from("a😀"))), Ok(Text::from("a😀")));

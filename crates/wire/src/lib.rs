@@ -1,8 +1,8 @@
-//! The bytes of ZooKeeper: the jute encoding, frames, requests, responses, transactions, ACLs,
-//! paths, error codes.
+//! ZooKeeper's wire formats: the jute encoding, frames, requests, responses, transactions, ACLs,
+//! paths and error codes.
 //!
-//! Decoding borrows from the input, never panics, and never allocates by a claimed length. Only
-//! this crate knows jute; it knows nothing of trees, sessions or sockets.
+//! Decoding borrows from the input, never panics, and never sizes an allocation by an untrusted
+//! length. Only this crate implements jute. It does not depend on trees, sessions or sockets.
 #![no_std]
 #![deny(clippy::host_endian_bytes, clippy::little_endian_bytes)]
 

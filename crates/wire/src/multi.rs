@@ -1,4 +1,5 @@
-//! multi and multiRead: a sequence of operations, each behind a header, closed by a last header.
+//! multi and multiRead: a sequence of operations, each preceded by a header, and a terminating
+//! header.
 
 use alloc::vec::Vec;
 
@@ -11,9 +12,9 @@ records! {
     /// Precedes each operation and each result.
     #[derive(Copy)]
     pub struct MultiHeader {
-        /// The operation's number; -1 for an error result and at the end.
+        /// The opcode, or -1 for an error result and in the terminating header.
         pub op: i32,
-        /// Whether this is the end.
+        /// True in the terminating header.
         pub done: bool,
         /// -1 in requests, 0 or the error code in results.
         pub err: i32,
@@ -21,16 +22,17 @@ records! {
 }
 
 impl MultiHeader {
-    /// Closes a sequence.
+    /// The terminating header.
     pub const END: MultiHeader = MultiHeader { op: -1, done: true, err: -1 };
 }
 
-/// An operation that may stand within a sequence.
+/// An operation that is allowed in a multi or multiRead.
 pub trait Within<'a>: Sized {
-    /// Reads the operation with the number `op`.
+    /// Reads the operation with opcode `op`.
     ///
     /// # Errors
-    /// When the bytes are no such operation or it may not stand here; the whole request fails then.
+    /// Returns an error if the operation is malformed or not allowed here. The whole request then
+    /// fails.
     fn read(op: i32, input: &mut Reader<'a>) -> Result<Self, DecodeError>;
 }
 
@@ -60,8 +62,8 @@ impl<'a> Within<'a> for WriteRequest<'a> {
 }
 
 impl CreateRequest<'_> {
-    /// Java builds typed operations while it decodes a multi, so the mode decides there and then
-    /// (`MultiOperationRecord.deserialize`, `Op.create`).
+    /// Derives the opcode from the create mode and validates both. Java does this while decoding a
+    /// multi (`MultiOperationRecord.deserialize`, `Op.create`).
     fn within_multi(self) -> Result<Self, DecodeError> {
         let bad_mode = DecodeError::Unknown { what: "create mode", value: self.flags };
         let mode = CreateMode::from_code(self.flags);
@@ -114,7 +116,7 @@ pub enum MultiResult<'a> {
     Children(Vec<Text<'a>>),
     /// getData.
     Data(Buffer<'a>, Stat),
-    /// An error code; 0 for an operation undone because a later one failed.
+    /// An error code. 0 means that the operation was rolled back because a later one failed.
     Error(i32),
 }
 
@@ -154,7 +156,7 @@ impl<'a> MultiResult<'a> {
         }
     }
 
-    /// Appends the header that closes a sequence of results.
+    /// Appends the header that terminates a sequence of results.
     pub fn write_end(out: &mut Vec<u8>) {
         MultiHeader::END.write(out);
     }
@@ -174,10 +176,10 @@ impl<'a> MultiResult<'a> {
     }
 }
 
-/// Reads the results of a multi or multiRead, as a client does.
+/// Reads the results in the reply to a multi or multiRead.
 ///
 /// # Errors
-/// When the bytes are no such results.
+/// Returns an error if the results are malformed.
 pub fn read_results<'a>(input: &mut Reader<'a>) -> Result<Vec<MultiResult<'a>>, DecodeError> {
     let mut results = Vec::new();
     loop {
@@ -195,7 +197,7 @@ mod tests {
     use crate::acl::{Acl, Perms};
     use alloc::vec;
 
-    /// What a multi makes of a create of its own.
+    /// The opcode that this create has after decoding within a multi.
     fn within(op: OpCode, flags: i32, acl: Option<Vec<Acl<'_>>>) -> Result<OpCode, DecodeError> {
         let path = Text::from("/a");
         CreateRequest { op, path, data: None, acl, flags, ttl_ms: 1 }

@@ -1,6 +1,8 @@
+//! Opcodes (`ZooDefs.OpCode`).
+
 macro_rules! ops {
     ($($(#[doc = $doc:literal])* $name:ident = $value:literal, $text:literal;)*) => {
-        /// An operation's number: the type of a request and of the transaction it becomes.
+        /// An opcode: the type of a request and of its transaction.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[repr(i32)]
         pub enum OpCode {
@@ -8,10 +10,10 @@ macro_rules! ops {
         }
 
         impl OpCode {
-            /// All operations, in the order of their numbers as declared.
+            /// All opcodes, in declaration order.
             pub const ALL: &[OpCode] = &[$(OpCode::$name,)*];
 
-            /// The operation that `code` stands for.
+            /// Returns the opcode with this number, if there is one.
             #[must_use]
             pub const fn from_code(code: i32) -> Option<OpCode> {
                 match code {
@@ -20,7 +22,7 @@ macro_rules! ops {
                 }
             }
 
-            /// The four letters by which `cons` names the operation.
+            /// The operation's abbreviation in the output of `cons`.
             #[must_use]
             pub const fn letters(self) -> &'static str {
                 match self {
@@ -34,37 +36,37 @@ macro_rules! ops {
 ops! {
     /// A failed write, as a transaction.
     Error = -1, "NA";
-    /// A session's end.
+    /// Close a session.
     CloseSession = -11, "CLOS";
-    /// A session's beginning; internal.
+    /// Create a session. Internal to servers.
     CreateSession = -10, "SESS";
-    /// Server push; no request.
+    /// A watch notification from the server. Not a request.
     Notification = 0, "NA";
     /// Create a node.
     Create = 1, "CREA";
     /// Delete a node.
     Delete = 2, "DELE";
-    /// Stat of a node, or that it is absent.
+    /// Get a node's stat, if it exists.
     Exists = 3, "EXIS";
-    /// Data and stat.
+    /// Get the data and stat.
     GetData = 4, "GETD";
     /// Replace the data.
     SetData = 5, "SETD";
-    /// ACL and stat.
+    /// Get the ACL and stat.
     GetAcl = 6, "GETA";
     /// Replace the ACL.
     SetAcl = 7, "SETA";
-    /// Names of the children.
+    /// List the children.
     GetChildren = 8, "GETC";
     /// Catch up with the leader.
     Sync = 9, "SYNC";
     /// Keep the session alive.
     Ping = 11, "PING";
-    /// Names of the children and stat.
+    /// List the children and get the stat.
     GetChildren2 = 12, "GETC";
     /// Compare a version; only within a multi.
     Check = 13, "CHEC";
-    /// Several writes as one.
+    /// Apply several writes atomically.
     Multi = 14, "MULT";
     /// Create a node and return its stat.
     Create2 = 15, "CREA";
@@ -74,29 +76,29 @@ ops! {
     CheckWatches = 17, "CHKW";
     /// Remove watches.
     RemoveWatches = 18, "REMW";
-    /// Create a node that vanishes once its last child is gone.
+    /// Create a node that is deleted after its last child.
     CreateContainer = 19, "CREA";
     /// Reap a container or TTL node.
     DeleteContainer = 20, "DELE";
     /// Create a node with a time to live.
     CreateTtl = 21, "CREA";
-    /// Several reads as one.
+    /// Run several reads in one request.
     MultiRead = 22, "MLTR";
     /// Add an identity to the connection.
     Auth = 100, "NA";
-    /// Watches again after a reconnect.
+    /// Restore watches after a reconnect.
     SetWatches = 101, "SETW";
     /// One step of a SASL exchange.
     Sasl = 102, "NA";
-    /// Ephemeral nodes of the session.
+    /// List the session's ephemeral nodes.
     GetEphemerals = 103, "GETE";
-    /// Number of all descendants.
+    /// Count a node's descendants.
     GetAllChildrenNumber = 104, "GETACN";
-    /// Watches again, persistent ones too.
+    /// Restore watches after a reconnect, including persistent ones.
     SetWatches2 = 105, "STW2";
     /// Set a persistent watch.
     AddWatch = 106, "ADDW";
-    /// Identities of the connection.
+    /// List the connection's identities.
     WhoAmI = 107, "HOMI";
 }
 
@@ -107,15 +109,15 @@ impl OpCode {
         self as i32
     }
 
-    /// Whether a client may send it as a request of its own. (`check` lives only within a multi,
-    /// `createSession` is the handshake's, C-010.)
+    /// True if a client may send this as a top-level request. `check` is valid only within a multi,
+    /// and `createSession` only through the handshake (C-010).
     #[must_use]
     pub const fn is_client_request(self) -> bool {
         use OpCode::{Check, CreateSession, Error, Notification};
         !matches!(self, Error | Notification | Check | CreateSession)
     }
 
-    /// Whether it becomes a transaction.
+    /// True if the operation becomes a transaction.
     #[must_use]
     pub const fn is_write(self) -> bool {
         use OpCode::{

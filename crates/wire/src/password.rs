@@ -1,10 +1,12 @@
+//! Session passwords, derived from the session id exactly as in Java.
+
 use base::SessionId;
 
 use crate::connect::PASSWORD_LEN;
 
-/// Mixed into every session id before its password is drawn (`ZooKeeperServer.superSecret`). It is
-/// public and the same everywhere, so that sessions can move between servers: the password guards
-/// against mistakes, not against attackers.
+/// XORed with the session id to seed its password (`ZooKeeperServer.superSecret`). The value is
+/// public and equal on all servers, so that sessions can move between them. The password therefore
+/// guards against mistakes, not against attackers.
 const SECRET: i64 = 0xB341_5C00;
 
 /// The password of a session: 16 bytes of `java.util.Random` seeded with the id.

@@ -1,10 +1,10 @@
-//! Paths of znodes: what is valid, and how they come apart.
+//! Validation and splitting of znode paths.
 
 use core::fmt;
 
 use bstr::ByteSlice;
 
-/// Why a path is not valid, in the words that ZooKeeper's users know (`PathUtils.validatePath`).
+/// The reason that a path is invalid. Messages match Java's `PathUtils.validatePath`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PathError {
     /// The empty string.
@@ -13,11 +13,11 @@ pub enum PathError {
     NotAbsolute,
     /// Ends with a slash and is not the root.
     TrailingSlash,
-    /// Something is wrong at a place within it.
+    /// The path has an invalid character or component.
     At {
-        /// What is wrong.
+        /// The error message.
         reason: &'static str,
-        /// Index of the UTF-16 unit, as Java counts.
+        /// The position in UTF-16 code units, as in Java.
         index: usize,
     },
 }
@@ -33,10 +33,10 @@ impl fmt::Display for PathError {
     }
 }
 
-/// Checks a whole path.
+/// Validates a path.
 ///
 /// # Errors
-/// The first thing that is wrong with it.
+/// Returns the first problem found.
 pub fn validate(path: &str) -> Result<(), PathError> {
     match path.as_bytes() {
         [] => return Err(PathError::Empty),
@@ -48,9 +48,9 @@ pub fn validate(path: &str) -> Result<(), PathError> {
     if is_plain(path.as_bytes()) { Ok(()) } else { validate_slowly(path) }
 }
 
-/// Printable ASCII without empty or dotted components: nearly every path there is.
+/// The fast path: true for printable ASCII in which no component is empty or starts with a dot.
 fn is_plain(bytes: &[u8]) -> bool {
-    // No byte decides alone, so that the processor looks at many at once.
+    // No short-circuiting, so that the loops vectorize.
     let is_odd = |odd: bool, byte: &u8| odd | !(0x20..0x7f).contains(byte);
     let is_bare = |(slash, next): (&u8, &u8)| (*slash == b'/') & matches!(next, b'/' | b'.');
     let bare = |bare: bool, pair| bare | is_bare(pair);
@@ -74,7 +74,7 @@ fn validate_slowly(path: &str) -> Result<(), PathError> {
             }
             index += character.len_utf16();
         }
-        // Java names the second slash, and the last dot.
+        // Java reports the position of the second slash, or of the last dot.
         let wrong = match name {
             "" => Some(("empty node name specified", index)),
             "." | ".." => Some(("relative paths not allowed", index - 1)),
@@ -88,7 +88,8 @@ fn validate_slowly(path: &str) -> Result<(), PathError> {
     Ok(())
 }
 
-/// The parent's path and the last name; `None` for the root and for what has no slash.
+/// Splits a path into its parent and its last component. Returns `None` for the root and for a
+/// string without a slash.
 #[must_use]
 pub fn split(path: &str) -> Option<(&str, &str)> {
     let slash = path.as_bytes().rfind_byte(b'/')?;
@@ -99,14 +100,14 @@ pub fn split(path: &str) -> Option<(&str, &str)> {
     }
 }
 
-/// The first component of a path, empty for the root: what namespaces of quotas and metrics go by.
+/// The first component of a path, or "" for the root. Quotas and metrics use it as the namespace.
 #[must_use]
 pub fn top_component(path: &str) -> &str {
     path.strip_prefix('/').unwrap_or(path).split('/').next().unwrap_or_default()
 }
 
-/// The path that the body of most requests and transactions begins with, unchecked: for counting
-/// and preparing only.
+/// The path at the start of most request and transaction bodies. It is not validated, so use it
+/// only for metrics and prefetching.
 #[must_use]
 pub fn leading(body: &[u8]) -> Option<&[u8]> {
     let (len, rest) = body.split_first_chunk::<4>()?;

@@ -1,4 +1,4 @@
-//! What a leader and its learners say to each other on the quorum port (`QuorumPacket`).
+//! Packets between a leader and its learners on the quorum port (`QuorumPacket`).
 
 use alloc::vec::Vec;
 
@@ -8,35 +8,35 @@ use crate::acl::Id;
 use crate::jute::{Buffer, DecodeError, Limits, Reader, Record};
 
 records! {
-    /// One packet. Nothing but its own fields tells where it ends.
+    /// A quorum packet. It has no length prefix, so its end is found only by decoding it.
     pub struct QuorumPacket<'a> {
-        /// What it is, as a [`PacketKind`].
+        /// The packet type, as a [`PacketKind`].
         pub kind: i32,
-        /// A transaction, or the begin of an epoch.
+        /// A transaction's zxid, or an epoch with counter 0.
         pub zxid: Zxid,
-        /// What else there is to say.
+        /// The payload, which depends on the type.
         pub data: Buffer<'a>,
-        /// What the client has proved to be on whose behalf it is sent.
+        /// The authenticated identities of the client whose request is forwarded.
         pub identities: Option<Vec<Id<'a>>>,
     }
 
-    /// What a learner says of itself (in FOLLOWERINFO and OBSERVERINFO).
+    /// The payload of FOLLOWERINFO and OBSERVERINFO, which identifies the learner.
     #[derive(Copy)]
     pub struct LearnerInfo {
-        /// Its id.
+        /// The learner's id.
         pub server: ServerId,
         /// [`LearnerInfo::PROTOCOL`], or older.
         pub protocol: i32,
-        /// The version of the configuration that it knows.
+        /// The version of the learner's configuration.
         pub config_version: i64,
     }
 
-    /// A session that a learner has heard of since it was last asked (in the answer to PING).
+    /// A session that was active on a learner since the previous PING. Sent in the reply to PING.
     #[derive(Copy)]
     pub struct SessionTouch {
-        /// The session.
+        /// The session id.
         pub session: SessionId,
-        /// Its timeout, in milliseconds.
+        /// The session timeout, in milliseconds.
         pub timeout_ms: i32,
     }
 }
@@ -53,7 +53,7 @@ impl Record<'_> for ServerId {
 
 macro_rules! kinds {
     ($($(#[doc = $doc:literal])* $name:ident = $value:literal;)*) => {
-        /// What a packet is.
+        /// The type of a quorum packet.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[repr(i32)]
         pub enum PacketKind {
@@ -61,7 +61,7 @@ macro_rules! kinds {
         }
 
         impl PacketKind {
-            /// The kind that `code` stands for.
+            /// Returns the type with this number, if there is one.
             #[must_use]
             pub const fn from_code(code: i32) -> Option<PacketKind> {
                 match code {
@@ -74,60 +74,70 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// A client's request, passed on to the leader.
+    /// REQUEST, learner to leader: a forwarded client request.
     Request = 1;
-    /// A transaction, to be logged and acknowledged.
+    /// PROPOSAL, leader to follower: a transaction to log and acknowledge. It may not be committed
+    /// yet.
     Proposal = 2;
-    /// The sender has logged everything up to there.
+    /// ACK, learner to leader: the sender's log is durable up to the zxid. With counter 0, it
+    /// acknowledges NEWLEADER.
     Ack = 3;
-    /// A transaction is decided.
+    /// COMMIT, leader to follower: the transaction is durable on a quorum and may be applied.
     Commit = 4;
-    /// Whether anybody is there, and the answer with the sessions that were heard.
+    /// PING: the leader's heartbeat. The learner replies with a PING that lists its active
+    /// sessions.
     Ping = 5;
-    /// Whether a session is alive, and the answer.
+    /// REVALIDATE: a learner asks whether a reconnecting session is valid. The leader replies with
+    /// the same type.
     Revalidate = 6;
-    /// All that was proposed before a client's sync is committed.
+    /// SYNC, leader to learner: everything proposed before a client's `sync` is committed.
     Sync = 7;
-    /// A transaction that is decided, for an observer.
+    /// INFORM, leader to observer: a committed transaction.
     Inform = 8;
-    /// A new configuration is decided, for a follower.
+    /// COMMITANDACTIVATE, leader to follower: a reconfiguration is committed.
     CommitAndActivate = 9;
-    /// This was the history that the epoch begins with.
+    /// NEWLEADER, leader to learner: the epoch's initial history is complete. The learner
+    /// acknowledges once it is durable.
     NewLeader = 10;
-    /// A follower introduces itself.
+    /// FOLLOWERINFO, follower to leader: the first packet, with the follower's id and
+    /// `acceptedEpoch`.
     FollowerInfo = 11;
-    /// A learner may serve.
+    /// UPTODATE, leader to learner: a quorum has acknowledged NEWLEADER, so the learner may serve
+    /// clients.
     UpToDate = 12;
-    /// What follows continues the learner's log.
+    /// DIFF, leader to learner: the following transactions continue the learner's log.
     Diff = 13;
-    /// The learner's log is to be cut first.
+    /// TRUNC, leader to learner: the learner must first truncate its log to the zxid.
     Trunc = 14;
-    /// The whole state follows.
+    /// SNAP, leader to learner: a snapshot follows, and replaces the learner's tree.
     Snap = 15;
-    /// An observer introduces itself.
+    /// OBSERVERINFO, observer to leader: the first packet, with the observer's id and
+    /// `acceptedEpoch`.
     ObserverInfo = 16;
-    /// The epoch that is to begin.
+    /// LEADERINFO, leader to learner: the proposed new epoch.
     LeaderInfo = 17;
-    /// The learner keeps to the new epoch.
+    /// ACKEPOCH, learner to leader: the learner has accepted the epoch and will reject older ones.
+    /// Carries its `currentEpoch` and last zxid.
     AckEpoch = 18;
-    /// A new configuration is decided, for an observer.
+    /// INFORMANDACTIVATE, leader to observer: a committed reconfiguration.
     InformAndActivate = 19;
-    /// Extension: the learner is ahead of the leader, and is not admitted.
+    /// Extension, leader to learner: the learner is ahead of the leader, and is not admitted.
     Rejected = 1001;
-    /// Extension: whether the learner's digest matches the leader's.
+    /// Extension, learner to leader: whether the learner's digest matches the leader's.
     DigestReport = 1002;
-    /// Extension: the leader asks for a digest report.
+    /// Extension, leader to learner: requests a digest report.
     DigestQuery = 1003;
-    /// Extension: the learner may replace its tree with a snapshot.
+    /// Extension, leader to learner: the learner may replace its tree with a snapshot.
     Resync = 1004;
 }
 
-/// Follows the data of FOLLOWERINFO, OBSERVERINFO and LEADERINFO if the sender knows the extension
-/// packets, which no other server is ever sent. Apache ZooKeeper ignores these bytes (C-046).
+/// Appended to the data of FOLLOWERINFO, OBSERVERINFO and LEADERINFO if the sender supports the
+/// extension packets. Those are sent only to such servers. Apache ZooKeeper ignores these bytes
+/// (C-046).
 pub const EXTENSIONS: &[u8] = b"RKPR\0\0\0\x01";
 
 impl QuorumPacket<'_> {
-    /// True if this is the first packet of a server that knows the extension packets.
+    /// True if this is the first packet of a server that supports the extension packets.
     #[must_use]
     pub fn announces_extensions(&self) -> bool {
         let standard_len = match PacketKind::from_code(self.kind) {
@@ -144,10 +154,10 @@ impl LearnerInfo {
     /// The protocol since ZooKeeper 3.4.
     pub const PROTOCOL: i32 = 0x10000;
 
-    /// Reads it in any of its three ages.
+    /// Reads any of the record's three versions.
     ///
     /// # Errors
-    /// When it is shorter than a server's id.
+    /// Returns an error if the data ends inside a field.
     pub fn read_any(data: &[u8]) -> Result<LearnerInfo, DecodeError> {
         let mut input = Reader::new(data, Limits::default());
         let server = input.read()?;
@@ -162,7 +172,7 @@ impl LearnerInfo {
     }
 }
 
-/// Cuts a run of received bytes into packets, in place.
+/// Splits received bytes into quorum packets, without copying.
 #[derive(Clone, Debug)]
 pub struct Packets<'a> {
     rest: Reader<'a>,
@@ -170,22 +180,22 @@ pub struct Packets<'a> {
 }
 
 impl<'a> Packets<'a> {
-    /// Packets at the front of `bytes`, with no field longer than the limits allow.
+    /// Creates a reader of the packets in `bytes` that enforces the field size limit.
     #[must_use]
     pub fn new(bytes: &'a [u8], limits: Limits) -> Packets<'a> {
         Packets { rest: Reader::new(bytes, limits), length: bytes.len() }
     }
 
-    /// How many bytes the packets returned so far took.
+    /// The total size of the packets returned so far.
     #[must_use]
     pub fn consumed(&self) -> usize {
         self.length - self.rest.rest().len()
     }
 
-    /// The next whole packet; none when more bytes must arrive first.
+    /// Returns the next packet, or `None` if it is incomplete.
     ///
     /// # Errors
-    /// When the bytes are no packet.
+    /// Returns an error if the packet is malformed.
     pub fn next_packet(&mut self) -> Result<Option<QuorumPacket<'a>>, DecodeError> {
         let mut input = self.rest.clone();
         match input.read() {

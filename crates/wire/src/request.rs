@@ -1,3 +1,5 @@
+//! Requests from client to server.
+
 use alloc::vec::Vec;
 
 use base::Zxid;
@@ -8,16 +10,16 @@ use crate::multi::{read_ops, write_ops};
 use crate::op::OpCode;
 
 records! {
-    /// Precedes every request but the first.
+    /// Precedes every request after the handshake.
     #[derive(Copy)]
     pub struct RequestHeader {
         /// Chosen by the client, echoed in the reply.
         pub xid: i32,
-        /// An [`OpCode`], if the client is in order.
+        /// An [`OpCode`], not yet validated.
         pub op: i32,
     }
 
-    /// A path alone.
+    /// A request whose body is only a path.
     pub struct PathRequest<'a> {
         /// The node.
         pub path: Text<'a>,
@@ -27,7 +29,7 @@ records! {
     pub struct WatchRequest<'a> {
         /// The node.
         pub path: Text<'a>,
-        /// Whether to leave a one-shot watch.
+        /// Whether to set a one-shot watch.
         pub watch: bool,
     }
 
@@ -35,7 +37,7 @@ records! {
     pub struct DeleteRequest<'a> {
         /// The node.
         pub path: Text<'a>,
-        /// The version it must have; -1 for any.
+        /// The expected version, or -1 for any.
         pub version: i32,
     }
 
@@ -43,9 +45,9 @@ records! {
     pub struct SetDataRequest<'a> {
         /// The node.
         pub path: Text<'a>,
-        /// Its new data.
+        /// The new data.
         pub data: Buffer<'a>,
-        /// The version it must have; -1 for any.
+        /// The expected version, or -1 for any.
         pub version: i32,
     }
 
@@ -53,9 +55,9 @@ records! {
     pub struct SetAclRequest<'a> {
         /// The node.
         pub path: Text<'a>,
-        /// Its new list.
+        /// The new ACL.
         pub acl: Option<Vec<Acl<'a>>>,
-        /// The ACL version it must have; -1 for any.
+        /// The expected ACL version, or -1 for any.
         pub version: i32,
     }
 
@@ -63,7 +65,7 @@ records! {
     pub struct CheckVersionRequest<'a> {
         /// The node.
         pub path: Text<'a>,
-        /// The version it must have; -1 for any.
+        /// The expected version, or -1 for any.
         pub version: i32,
     }
 
@@ -73,9 +75,9 @@ records! {
         pub joining_servers: Option<Text<'a>>,
         /// Server ids to remove, joined by commas.
         pub leaving_servers: Option<Text<'a>>,
-        /// A whole new membership instead.
+        /// The complete new membership, for a non-incremental reconfiguration.
         pub new_members: Option<Text<'a>>,
-        /// The configuration's version, or -1.
+        /// The expected configuration version, or -1 for any.
         pub config_id: i64,
     }
 
@@ -93,7 +95,7 @@ records! {
     pub struct AddWatchRequest<'a> {
         /// The node.
         pub path: Text<'a>,
-        /// How to watch.
+        /// The watch mode.
         pub mode: AddWatchMode,
     }
 
@@ -101,7 +103,7 @@ records! {
     pub struct CheckWatchesRequest<'a> {
         /// The node.
         pub path: Text<'a>,
-        /// Which watches.
+        /// The kind of watches.
         pub kind: WatchedKind,
     }
 }
@@ -116,7 +118,7 @@ macro_rules! numbered {
         }
 
         impl $name {
-            /// The value that a number on the wire stands for.
+            /// Returns the value with this number, if there is one.
             #[must_use]
             pub const fn from_code(code: i32) -> Option<$name> {
                 match code {
@@ -139,43 +141,43 @@ macro_rules! numbered {
 }
 
 numbered! {
-    /// How a persistent watch watches.
+    /// The mode of a persistent watch.
     AddWatchMode "watch mode" {
-        /// The node and its children's coming and going.
+        /// Watches the node and its list of children.
         Persistent = 0,
-        /// The node and everything below it.
+        /// Watches the node and all its descendants.
         PersistentRecursive = 1,
     }
 
-    /// Which watches of a path are meant.
+    /// The kind of watches to check or remove (Java's `WatcherType`).
     WatchedKind "watcher type" {
-        /// One-shot watches of children.
+        /// One-shot child watches.
         Children = 1,
-        /// One-shot watches of data.
+        /// One-shot data watches.
         Data = 2,
-        /// All.
+        /// Watches of any kind.
         Any = 3,
-        /// Persistent ones.
+        /// Persistent watches.
         Persistent = 4,
-        /// Persistent recursive ones.
+        /// Persistent recursive watches.
         PersistentRecursive = 5,
     }
 
-    /// What kind of node a create makes.
+    /// The kind of node to create.
     CreateMode "create mode" {
-        /// Stays.
+        /// Exists until it is deleted.
         Persistent = 0,
-        /// Goes with its session.
+        /// Deleted when its session ends.
         Ephemeral = 1,
-        /// Stays; its name ends with a number.
+        /// Persistent, with a sequence number appended to its name.
         PersistentSequential = 2,
-        /// Goes with its session; its name ends with a number.
+        /// Ephemeral, with a sequence number appended to its name.
         EphemeralSequential = 3,
-        /// Goes once its last child has gone.
+        /// Deleted by the server after its last child is deleted.
         Container = 4,
-        /// Goes when unchanged and childless for its time to live.
+        /// Deleted by the server if it has no children and is not modified within its TTL.
         PersistentWithTtl = 5,
-        /// The same; its name ends with a number.
+        /// A TTL node with a sequence number appended to its name.
         PersistentSequentialWithTtl = 6,
     }
 }
@@ -204,15 +206,15 @@ impl CreateMode {
 /// create, create2, createContainer and createTTL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateRequest<'a> {
-    /// Which of the four.
+    /// The opcode of one of the four create operations.
     pub op: OpCode,
     /// The node, without the sequence number.
     pub path: Text<'a>,
-    /// Its data.
+    /// The node's data.
     pub data: Buffer<'a>,
-    /// Its ACL.
+    /// The node's ACL.
     pub acl: Option<Vec<Acl<'a>>>,
-    /// A [`CreateMode`], if the client is in order.
+    /// A [`CreateMode`], not yet validated.
     pub flags: i32,
     /// Time to live in milliseconds; read and written for createTTL only.
     pub ttl_ms: i64,
@@ -222,7 +224,7 @@ impl<'a> CreateRequest<'a> {
     /// Reads the body of the create operation `op`.
     ///
     /// # Errors
-    /// When the bytes are no such body.
+    /// Returns an error if the body is malformed.
     pub fn read(op: OpCode, input: &mut Reader<'a>) -> Result<Self, DecodeError> {
         Ok(CreateRequest {
             op,
@@ -249,7 +251,7 @@ impl<'a> CreateRequest<'a> {
 /// setWatches and setWatches2.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SetWatchesRequest<'a> {
-    /// The newest state the client has seen.
+    /// The newest zxid that the client has seen.
     pub relative_zxid: Zxid,
     /// Nodes watched by getData, or by exists while they existed.
     pub data: Vec<Text<'a>>,
@@ -292,7 +294,7 @@ impl<'a> SetWatchesRequest<'a> {
     }
 }
 
-/// Java stumbles over a list that is null.
+/// Reads a list of paths. A null list is an error, as in Java.
 fn paths<'a>(input: &mut Reader<'a>) -> Result<Vec<Text<'a>>, DecodeError> {
     input.read::<Option<Vec<Text<'a>>>>()?.ok_or(DecodeError::Null)
 }
@@ -304,7 +306,7 @@ pub enum WriteRequest<'a> {
     Create(CreateRequest<'a>),
     /// delete.
     Delete(DeleteRequest<'a>),
-    /// deleteContainer: of the server's own reaper, but accepted from clients as Java does.
+    /// deleteContainer. Issued by the server's reaper, but also accepted from clients, as in Java.
     DeleteContainer(PathRequest<'a>),
     /// setData.
     SetData(SetDataRequest<'a>),
@@ -312,7 +314,7 @@ pub enum WriteRequest<'a> {
     SetAcl(SetAclRequest<'a>),
     /// check, within a multi only.
     Check(CheckVersionRequest<'a>),
-    /// Several of the above as one.
+    /// multi: several writes, applied atomically.
     Multi(Vec<WriteRequest<'a>>),
     /// reconfig.
     Reconfig(ReconfigRequest<'a>),
@@ -321,10 +323,10 @@ pub enum WriteRequest<'a> {
 }
 
 impl<'a> WriteRequest<'a> {
-    /// Reads the body of the write `op`. Bytes behind the body are ignored, as Java does.
+    /// Decodes the body of the write `op`. Trailing bytes are ignored, as in Java.
     ///
     /// # Errors
-    /// When the bytes are no such body, or `op` is no write of clients.
+    /// Returns an error if the body is malformed or `op` is not a client write.
     pub fn decode(op: OpCode, body: &'a [u8], limits: Limits) -> Result<Self, DecodeError> {
         let mut input = Reader::new(body, limits);
         match op {
@@ -337,7 +339,7 @@ impl<'a> WriteRequest<'a> {
         }
     }
 
-    /// Reads one of the operations that may also stand within a multi.
+    /// Reads one of the operations that are also allowed in a multi.
     pub(crate) fn read_simple(op: OpCode, input: &mut Reader<'a>) -> Result<Self, DecodeError> {
         match op {
             OpCode::Create | OpCode::Create2 | OpCode::CreateContainer | OpCode::CreateTtl => {
@@ -350,7 +352,7 @@ impl<'a> WriteRequest<'a> {
         }
     }
 
-    /// Whether it creates a node that belongs to the session.
+    /// True if the request creates an ephemeral node.
     #[must_use]
     pub fn makes_ephemeral(&self) -> bool {
         match self {
@@ -363,7 +365,7 @@ impl<'a> WriteRequest<'a> {
         }
     }
 
-    /// The operation.
+    /// The request's opcode.
     #[must_use]
     pub fn op(&self) -> OpCode {
         match self {
@@ -379,7 +381,7 @@ impl<'a> WriteRequest<'a> {
         }
     }
 
-    /// The path that it is about, if it is about one.
+    /// The request's path, if it has exactly one.
     #[must_use]
     pub fn path(&self) -> Option<&str> {
         match self {
@@ -418,7 +420,7 @@ pub enum MultiReadPart<'a> {
     GetData(WatchRequest<'a>),
 }
 
-/// A request that the serving server answers from its own state.
+/// A request that the client's server answers from its local state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReadRequest<'a> {
     /// ping.
@@ -437,7 +439,7 @@ pub enum ReadRequest<'a> {
     GetAllChildrenNumber(PathRequest<'a>),
     /// getEphemerals; the prefix may be null.
     GetEphemerals(Option<Text<'a>>),
-    /// sync. On a server that leads, or stands alone, a read like any other.
+    /// sync. A standalone server answers it like any other read.
     Sync(PathRequest<'a>),
     /// multiRead: getData and getChildren only.
     MultiRead(Vec<MultiReadPart<'a>>),
@@ -454,10 +456,10 @@ pub enum ReadRequest<'a> {
 }
 
 impl<'a> ReadRequest<'a> {
-    /// Reads the body of the read `op`. Bytes behind the body are ignored, as Java does.
+    /// Decodes the body of the read `op`. Trailing bytes are ignored, as in Java.
     ///
     /// # Errors
-    /// When the bytes are no such body, or `op` is no read.
+    /// Returns an error if the body is malformed or `op` is not a read.
     pub fn decode(op: OpCode, body: &'a [u8], limits: Limits) -> Result<Self, DecodeError> {
         let mut input = Reader::new(body, limits);
         let input = &mut input;

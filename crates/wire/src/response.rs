@@ -1,3 +1,5 @@
+//! Replies from server to client.
+
 use alloc::vec::Vec;
 
 use base::Zxid;
@@ -8,44 +10,44 @@ use crate::jute::{Buffer, Record, Text};
 use crate::stat::Stat;
 
 records! {
-    /// Precedes every message of the server but the first.
+    /// Precedes every server message after the handshake.
     #[derive(Copy)]
     pub struct ReplyHeader {
-        /// The request's xid, or one of the special ones.
+        /// The request's xid, or one of the reserved xids.
         pub xid: i32,
-        /// The state of the server as of this reply.
+        /// The server's last applied zxid at the time of the reply.
         pub zxid: Zxid,
         /// 0, or an error code; with an error there is no body.
         pub err: i32,
     }
 
-    /// Answer to getData.
+    /// The reply to getData.
     pub struct DataResponse<'a> {
-        /// The data; null if none was ever given.
+        /// The data, which is null if it was written as null.
         pub data: Buffer<'a>,
         /// The node's stat.
         pub stat: Stat,
     }
 
-    /// Answer to getACL.
+    /// The reply to getACL.
     pub struct AclResponse<'a> {
-        /// The list.
+        /// The node's ACL.
         pub acl: Vec<Acl<'a>>,
         /// The node's stat.
         pub stat: Stat,
     }
 
-    /// Names of a node's children, in no order.
+    /// The names of a node's children, in unspecified order.
     pub struct ChildrenResponse<'a> {
         /// The names.
         pub children: Vec<Text<'a>>,
     }
 
-    /// One identity of a connection.
+    /// One identity in the reply to whoAmI.
     pub struct ClientInfo<'a> {
-        /// Its scheme.
+        /// The authentication scheme.
         pub auth_scheme: Text<'a>,
-        /// What of its id may be shown.
+        /// The non-secret part of the id.
         pub user: Text<'a>,
     }
 }
@@ -53,7 +55,7 @@ records! {
 impl ReplyHeader {
     /// Xid of notifications.
     pub const NOTIFICATION_XID: i32 = -1;
-    /// Xid of every answer to a ping.
+    /// Xid of ping replies.
     pub const PING_XID: i32 = -2;
     /// Xid of auth packets.
     pub const AUTH_XID: i32 = -4;

@@ -1,3 +1,5 @@
+//! Znode metadata, as clients see it and as it is stored.
+
 use base::Zxid;
 
 records! {
@@ -45,7 +47,7 @@ records! {
         pub cversion: i32,
         /// Number of changes of the ACL.
         pub aversion: i32,
-        /// Owning session, or the mark of a container or TTL node.
+        /// The owning session, or a value that marks a container or TTL node.
         pub ephemeral_owner: i64,
         /// Transaction that last created or deleted a child.
         pub pzxid: Zxid,
@@ -53,7 +55,8 @@ records! {
 }
 
 impl StatPersisted {
-    /// What a client is shown. `owner_shown` is the owning session, 0 for anything but an ephemeral.
+    /// Converts to the stat that clients see. `owner_shown` is the owning session of an ephemeral
+    /// node, and otherwise 0.
     #[must_use]
     pub fn shown(&self, owner_shown: i64, data_length: i32, num_children: i32) -> Stat {
         Stat {
@@ -62,7 +65,7 @@ impl StatPersisted {
             ctime: self.ctime,
             mtime: self.mtime,
             version: self.version,
-            // Stored: creations. Shown: creations and deletions.
+            // The stored value counts creations. Clients see creations plus deletions.
             cversion: self.cversion.wrapping_mul(2).wrapping_sub(num_children),
             aversion: self.aversion,
             ephemeral_owner: owner_shown,

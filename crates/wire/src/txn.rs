@@ -1,3 +1,5 @@
+//! Transactions, as they are encoded in the log and in proposals.
+
 use alloc::vec::Vec;
 
 use base::{SessionId, Zxid};
@@ -8,27 +10,27 @@ use crate::op::OpCode;
 use crate::path;
 
 records! {
-    /// Precedes every transaction in log and proposals (32 bytes).
+    /// Precedes every transaction in the log and in proposals (32 bytes).
     #[derive(Copy)]
     pub struct TxnHeader {
-        /// The session that asked for it; 0 for the server's own.
+        /// The requesting session, or 0 for a transaction that the server generated.
         pub session: SessionId,
-        /// The request's xid; 0 for the server's own.
+        /// The request's xid, or 0 for a transaction that the server generated.
         pub cxid: i32,
-        /// Its place in the order of all transactions.
+        /// The transaction's position in the total order.
         pub zxid: Zxid,
-        /// When it was prepared, wall-clock milliseconds.
+        /// The time at which it was prepared, in wall-clock milliseconds.
         pub time_ms: i64,
         /// An [`OpCode`].
         pub op: i32,
     }
 
-    /// The tree's digest as it must be once the transaction is applied (12 bytes).
+    /// The expected digest of the tree after the transaction is applied (12 bytes).
     #[derive(Copy)]
     pub struct TxnDigest {
-        /// How it was computed: 2.
+        /// The digest algorithm's version, currently 2.
         pub version: i32,
-        /// The sum over all nodes.
+        /// The sum of the digests of all nodes.
         pub tree_digest: i64,
     }
 
@@ -36,13 +38,13 @@ records! {
     pub struct CreateTxn<'a> {
         /// The node, with its sequence number.
         pub path: Text<'a>,
-        /// Its data.
+        /// The node's data.
         pub data: Buffer<'a>,
-        /// Its ACL, `auth` entries expanded; null in logs of very old servers.
+        /// The node's ACL, with `auth` entries expanded. Null in logs of very old servers.
         pub acl: Option<Vec<Acl<'a>>>,
-        /// Whether the header's session owns it.
+        /// True if the node is ephemeral, and owned by the header's session.
         pub ephemeral: bool,
-        /// The parent's stored cversion after this; -1 in logs that do not carry it.
+        /// The parent's stored cversion after the transaction, or -1 in logs that lack it.
         pub parent_cversion: i32,
     }
 
@@ -50,11 +52,11 @@ records! {
     pub struct CreateContainerTxn<'a> {
         /// The node.
         pub path: Text<'a>,
-        /// Its data.
+        /// The node's data.
         pub data: Buffer<'a>,
-        /// Its ACL.
+        /// The node's ACL.
         pub acl: Option<Vec<Acl<'a>>>,
-        /// The parent's stored cversion after this.
+        /// The parent's stored cversion after the transaction.
         pub parent_cversion: i32,
     }
 
@@ -62,11 +64,11 @@ records! {
     pub struct CreateTtlTxn<'a> {
         /// The node.
         pub path: Text<'a>,
-        /// Its data.
+        /// The node's data.
         pub data: Buffer<'a>,
-        /// Its ACL.
+        /// The node's ACL.
         pub acl: Option<Vec<Acl<'a>>>,
-        /// The parent's stored cversion after this.
+        /// The parent's stored cversion after the transaction.
         pub parent_cversion: i32,
         /// Time to live in milliseconds.
         pub ttl_ms: i64,
@@ -82,9 +84,9 @@ records! {
     pub struct SetDataTxn<'a> {
         /// The node.
         pub path: Text<'a>,
-        /// Its new data.
+        /// The new data.
         pub data: Buffer<'a>,
-        /// Its version after this.
+        /// The node's version after the transaction.
         pub version: i32,
     }
 
@@ -92,9 +94,9 @@ records! {
     pub struct SetAclTxn<'a> {
         /// The node.
         pub path: Text<'a>,
-        /// Its new list.
+        /// The new ACL.
         pub acl: Option<Vec<Acl<'a>>>,
-        /// Its ACL version after this.
+        /// The node's ACL version after the transaction.
         pub version: i32,
     }
 
@@ -106,9 +108,9 @@ records! {
         pub version: i32,
     }
 
-    /// What a closing session leaves behind.
+    /// closeSession.
     pub struct CloseSessionTxn<'a> {
-        /// Its ephemeral nodes, in the order in which they are deleted.
+        /// The session's ephemeral nodes, in deletion order.
         pub paths: Vec<Text<'a>>,
     }
 
@@ -155,7 +157,7 @@ pub enum Txn<'a> {
 }
 
 impl<'a> Txn<'a> {
-    /// The operation that it carries out.
+    /// The transaction's opcode.
     #[must_use]
     pub fn op(&self) -> OpCode {
         match self {
@@ -179,7 +181,7 @@ impl<'a> Txn<'a> {
     /// Reads the record of a transaction of type `op`.
     ///
     /// # Errors
-    /// When the bytes are no such record or the type is none.
+    /// Returns an error if the record is malformed or `op` is not a transaction type.
     pub fn read(op: i32, input: &mut Reader<'a>) -> Result<Self, DecodeError> {
         let unknown = DecodeError::Unknown { what: "transaction type", value: op };
         Ok(match OpCode::from_code(op).ok_or(unknown)? {
@@ -223,7 +225,7 @@ impl<'a> Txn<'a> {
     }
 }
 
-/// A create of before 3.4 ends without the parent's cversion (`CreateTxnV0`).
+/// Reads a create. Before 3.4, the record ends without the parent's cversion (`CreateTxnV0`).
 fn read_create<'a>(input: &mut Reader<'a>) -> Result<CreateTxn<'a>, DecodeError> {
     Ok(CreateTxn {
         path: input.read()?,
@@ -234,13 +236,13 @@ fn read_create<'a>(input: &mut Reader<'a>) -> Result<CreateTxn<'a>, DecodeError>
     })
 }
 
-/// Length of a digest behind a transaction.
+/// Length of an encoded transaction header.
 const HEADER_LEN: usize = 32;
 const DIGEST_LEN: usize = 12;
 
-/// Whether the paths are there is known by nothing but what is left of the entry: with
-/// `closeSessionTxn.enabled=false` there are none. What does not read as paths, followed by a
-/// digest or the end, is therefore left alone.
+/// Reads the paths of a closeSession, if present. They are absent with
+/// `closeSessionTxn.enabled=false`, and no flag says so. The input is therefore consumed only if it
+/// decodes as paths followed by a digest or the end.
 fn read_close_session<'a>(input: &mut Reader<'a>) -> Option<CloseSessionTxn<'a>> {
     let mut attempt = input.clone();
     let paths: CloseSessionTxn<'a> = attempt.read().ok()?;
@@ -252,31 +254,31 @@ fn read_close_session<'a>(input: &mut Reader<'a>) -> Option<CloseSessionTxn<'a>>
 }
 
 impl<'a> SubTxn<'a> {
-    /// Reads the part's record.
+    /// Decodes the part's record.
     ///
     /// # Errors
-    /// When the bytes are no such record.
+    /// Returns an error if the record is malformed.
     pub fn txn(&self, limits: Limits) -> Result<Txn<'a>, DecodeError> {
         Txn::read(self.op, &mut Reader::new(self.data.unwrap_or_default(), limits))
     }
 }
 
-/// A whole entry of the log, which is also the data of a proposal.
+/// A log entry, which is also the payload of a proposal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogEntry<'a> {
-    /// Who, when, and where in the order.
+    /// The session, zxid, time and type.
     pub header: TxnHeader,
-    /// What.
+    /// The change to apply.
     pub txn: Txn<'a>,
-    /// The digest expected afterwards, if the preparing server keeps one.
+    /// The expected digest after the change, if the preparing server has digests enabled.
     pub digest: Option<TxnDigest>,
 }
 
 impl<'a> LogEntry<'a> {
-    /// Reads an entry's payload.
+    /// Decodes an entry's payload.
     ///
     /// # Errors
-    /// When the bytes are no such entry.
+    /// Returns an error if the entry is malformed.
     pub fn decode(payload: &'a [u8], limits: Limits) -> Result<Self, DecodeError> {
         let mut input = Reader::new(payload, limits);
         let header: TxnHeader = input.read()?;
@@ -285,7 +287,8 @@ impl<'a> LogEntry<'a> {
         Ok(LogEntry { header, txn, digest })
     }
 
-    /// The path that an entry's payload is about, unchecked: for preparing only.
+    /// The path at the start of an encoded entry's record. It is not validated, so use it only for
+    /// prefetching.
     #[must_use]
     pub fn leading_path(payload: &[u8]) -> Option<&[u8]> {
         path::leading(payload.get(HEADER_LEN..)?)

@@ -1,3 +1,5 @@
+//! Watch notifications from server to client.
+
 use alloc::vec::Vec;
 
 use base::Zxid;
@@ -8,22 +10,22 @@ use crate::response::{ReplyHeader, write_reply};
 /// The state in every event that a server sends.
 pub const KEEPER_STATE_SYNC_CONNECTED: i32 = 3;
 
-/// What happened to a watched node.
+/// The type of change to a watched node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(i32)]
 pub enum EventType {
-    /// It was created.
+    /// The node was created.
     NodeCreated = 1,
-    /// It was deleted.
+    /// The node was deleted.
     NodeDeleted = 2,
-    /// Its data was set.
+    /// The node's data was set.
     NodeDataChanged = 3,
     /// A child was created or deleted.
     NodeChildrenChanged = 4,
 }
 
 impl EventType {
-    /// The event that a number on the wire stands for.
+    /// Returns the event type with this number, if there is one.
     #[must_use]
     pub const fn from_code(code: i32) -> Option<EventType> {
         match code {
@@ -59,7 +61,8 @@ impl<'a> WatcherEvent<'a> {
         }
     }
 
-    /// Appends the whole notification to `out`; `zxid` is that of the transaction that fired it.
+    /// Appends the framed notification to `out`. `zxid` is that of the transaction that triggered
+    /// it.
     pub fn write_framed(&self, zxid: Zxid, out: &mut Vec<u8>) {
         let header = ReplyHeader { xid: ReplyHeader::NOTIFICATION_XID, zxid, err: 0 };
         write_reply(out, header, |out| self.write(out));

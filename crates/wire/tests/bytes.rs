@@ -1,4 +1,4 @@
-//! The bytes of ZooKeeper, as captured: every message form once, read and written back.
+//! Golden tests: decodes and re-encodes captured ZooKeeper messages, one of each form.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use base::{SessionId, Zxid};

@@ -5,8 +5,8 @@
 //! would serve different trees under equal zxids. So the running quorum wins, and the learner is
 //! rejected and quarantines itself.
 //!
-//! A stale leader also meets learners that are ahead. It cannot get a ping answered by a quorum,
-//! so a learner is rejected only after that has happened.
+//! A stale leader also meets learners that are ahead, but no quorum answers its pings. So a leader
+//! rejects a learner only after a quorum has answered a ping.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

@@ -1,12 +1,14 @@
-//! How servers agree on whom to follow.
+//! Fast leader election, compatible with Java's `FastLeaderElection` so that both kinds of server
+//! can take part in one election.
 //!
-//! Everybody votes for the best candidate that it has heard of, and tells all voters when it changes its mind. Once a
-//! quorum votes alike, it waits a little for somebody better, and then decides. Whoever comes later hears from the others
-//! whom they follow. As Java's servers do it (`FastLeaderElection`), so that both can take part in one election.
+//! Each server votes for the best candidate that it knows, and notifies all voters when its vote
+//! changes. Once a quorum agrees, the server waits briefly for a better candidate and then decides.
+//! A server that starts later learns the leader from the others' replies.
 //!
 //! # Invariants
-//! - A server's vote only ever gets better within a round, and a round's number never falls.
-//! - A server leads only if a quorum voted for it in one round, its own vote included.
+//! - Within a round a server's vote only improves, and the round number never decreases while it is
+//!   looking.
+//! - A server is elected only if a quorum, itself included, voted for it in one round.
 
 #[cfg(test)]
 mod tests;
@@ -18,14 +20,16 @@ use base::{Mutant, ServerId, Zxid, is_planted};
 use crate::config::QuorumConfig;
 use crate::vote::{Notification, State, Vote};
 
-/// How patient a search is, in milliseconds.
+/// The timeouts of an election, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ElectionTimeouts {
-    /// How long a quorum waits for a better candidate, unless all have voted who can.
+    /// How long to wait for a better candidate once a quorum agrees (Java's `finalizeWait`).
+    /// Skipped if all reachable voters agree.
     pub settle_ms: i64,
-    /// How long to wait for others before they are told again, at first: twice as long each time.
+    /// The initial interval for resending the vote. It doubles with each resend.
     pub resend_ms_min: i64,
-    /// The longest such wait, and so how long an observer may not know of a leader after an outage. Java's is a minute.
+    /// The maximum resend interval, which bounds how long an observer can miss a new leader after
+    /// an outage. Java uses one minute.
     pub resend_ms_max: i64,
 }
 
@@ -35,63 +39,65 @@ impl Default for ElectionTimeouts {
     }
 }
 
-/// What is to be done.
+/// An output of the election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Effect {
-    /// Tells a server; what it has not been told yet of earlier notifications it need not hear any more.
+    /// Sends a notification. It supersedes any unsent notification for the same server.
     Notify(ServerId, Notification),
-    /// The search is over: this is whom to follow, or to be.
+    /// The election has chosen this leader, which may be this server.
     Elected(ServerId),
-    /// Nothing will come of that: so many look for another leader that this one gets no quorum, or it does so itself.
+    /// The elected leader cannot establish an epoch: it is looking again, or too many voters are.
     Abandoned,
 }
 
-/// A server's part in elections. It begins with [`Election::look`], and goes on answering those who look when its own search is
-/// over.
+/// One server's election state. [`Election::start`] starts an election. After the decision, it
+/// keeps answering servers that are still looking.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Election {
     me: ServerId,
     ensemble: QuorumConfig,
     timeouts: ElectionTimeouts,
-    /// The number of the election, which all who vote in it share.
+    /// The election round (Java's `logicalclock`). Only votes of the same round are compared.
     round: i64,
     stage: Stage,
-    /// Servers that cannot be reached, or have no say: nobody waits for their votes.
+    /// Voters that are unreachable or abstain. The election does not wait for their votes.
     lost: BTreeSet<ServerId>,
     effects: VecDeque<Effect>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Stage {
-    /// It has not begun.
+    /// No election has started.
     Idle,
     Looking(Search),
     Found(Found),
 }
 
-/// A leader was found.
+/// The state after a leader was elected.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Found {
-    /// What others are told who look.
+    /// The reply to servers that are still looking.
     notification: Notification,
-    /// Voters who have begun another search since, as long as that leader does not lead yet: nobody else can tell them of it.
+    /// Voters that have since started another round; `None` once the epoch is established. Before
+    /// that, no other server can direct them to this leader.
     defectors: Option<BTreeSet<ServerId>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Search {
-    /// For this server itself.
+    /// This server's vote for itself.
     own: Vote,
-    /// For the best candidate of the round.
+    /// The vote for the best candidate of this round.
     vote: Vote,
-    /// What voters said last in this round.
+    /// Each voter's latest notification in this round (Java's `recvset`).
     received: BTreeMap<ServerId, Notification>,
-    /// What those said last who have a leader, whatever their round.
+    /// The latest notification of each server that has a leader, in any round (Java's
+    /// `outofelection`).
     out_of_election: BTreeMap<ServerId, Notification>,
-    /// When it is decided unless somebody better comes.
+    /// When the election is decided, unless a better candidate appears.
     decide_at_ms: Option<i64>,
     resend_at_ms: i64,
-    /// How long the next wait is.
+    /// The current resend interval.
     wait_ms: i64,
 }
 
@@ -110,23 +116,24 @@ impl Search {
 }
 
 impl Election {
-    /// Takes no part yet.
+    /// Creates the state, without starting an election.
     #[must_use]
     pub fn new(me: ServerId, ensemble: QuorumConfig, timeouts: ElectionTimeouts) -> Election {
         let (lost, effects) = (BTreeSet::new(), VecDeque::new());
         Election { me, ensemble, timeouts, round: 0, stage: Stage::Idle, lost, effects }
     }
 
-    /// Begins to look for a leader. `own` is the vote for this server itself; [`Vote::NONE`] if it has none.
+    /// Starts an election. `own` is this server's vote for itself, or [`Vote::NONE`] for an
+    /// observer.
     pub fn start(&mut self, now_ms: i64, own: Vote) {
-        // Somebody may have claimed the last one: whoever votes in it still agrees.
+        // A peer may have claimed the maximum round. Saturating still lets the voters agree in it.
         self.round = self.round.saturating_add(1);
         let mut search = Search::new(own, now_ms, &self.timeouts);
         self.propose(&mut search, own);
         self.try_decide(now_ms, search);
     }
 
-    /// A server has said something.
+    /// Handles a notification from another server.
     pub fn receive(&mut self, now_ms: i64, from: ServerId, notification: Notification) {
         match notification.state == State::Looking && has_no_database(notification.vote) {
             true => self.mark_lost(from),
@@ -136,7 +143,8 @@ impl Election {
             return self.receive_after_decision(from, notification);
         };
         let quorum = &self.ensemble.quorum;
-        // Two who have no vote, or one and a voter, could answer each other for ever.
+        // Only voters correct a stale vote: otherwise a non-voter and its peer could reply to each
+        // other forever.
         let is_behind = quorum.is_voter(self.me) && self.needs_our_vote(search.vote, notification);
         if notification.state == State::Looking && (is_behind || !quorum.is_voter(from)) {
             let mine = self.looking(search.vote);
@@ -145,7 +153,7 @@ impl Election {
         self.receive_while_looking(now_ms, search, from, notification);
     }
 
-    /// A server cannot be reached: nobody need wait for what it would say.
+    /// Records that a server is unreachable, so that the election does not wait for its vote.
     pub fn handle_unreachable(&mut self, now_ms: i64, server: ServerId) {
         self.mark_lost(server);
         match self.take_search() {
@@ -161,7 +169,7 @@ impl Election {
         }
     }
 
-    /// The leader that was found leads, in this epoch: that is what others are told from now on.
+    /// Records the epoch that the elected leader has established. Later replies carry it.
     pub fn handle_established(&mut self, epoch: i64) {
         if let Stage::Found(found) = &mut self.stage {
             found.notification.vote.epoch = epoch;
@@ -169,13 +177,13 @@ impl Election {
         }
     }
 
-    /// What is to be done next.
+    /// Returns the next effect.
     #[must_use]
     pub fn poll_effect(&mut self) -> Option<Effect> {
         self.effects.pop_front()
     }
 
-    /// When [`Election::tick`] has something to do next, in milliseconds of the monotonic clock.
+    /// When [`Election::tick`] is next due, on the monotonic clock, in milliseconds.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<i64> {
         match &self.stage {
@@ -186,7 +194,7 @@ impl Election {
         }
     }
 
-    /// Time has come for something.
+    /// Runs the timers: decides the election, or resends the vote.
     pub fn tick(&mut self, now_ms: i64) {
         let Stage::Looking(search) = &mut self.stage else { return };
         if search.decide_at_ms.is_some_and(|due_ms| due_ms <= now_ms) {
@@ -201,9 +209,9 @@ impl Election {
         }
     }
 
-    // --- the search
+    // --- vote counting
 
-    /// The search that is on, to be gone on with or ended.
+    /// Takes the running election's state, if any. The caller must put it back or decide.
     fn take_search(&mut self) -> Option<Search> {
         match core::mem::replace(&mut self.stage, Stage::Idle) {
             Stage::Looking(search) => Some(search),
@@ -214,8 +222,9 @@ impl Election {
         }
     }
 
-    /// Whether who says so has not heard of our vote. One of this round may have come while it still followed the last leader; Java's
-    /// servers leave it at that until they say theirs again, 200 ms later.
+    /// True if the sender has not seen this server's vote. A vote of the same round may have
+    /// reached it while it still followed the old leader. Java servers do not reply then, and wait
+    /// for their resend 200 ms later.
     fn needs_our_vote(&self, mine: Vote, notification: Notification) -> bool {
         let could_agree = !has_no_database(mine) && !has_no_database(notification.vote);
         notification.round < self.round
@@ -224,7 +233,7 @@ impl Election {
                 && self.is_better(mine, notification.vote)
     }
 
-    /// Takes in what a server says when the search is over here.
+    /// Handles a notification after this server has decided.
     fn receive_after_decision(&mut self, from: ServerId, notification: Notification) {
         let Stage::Found(found) = &mut self.stage else { return };
         let is_looking = notification.state == State::Looking;
@@ -240,14 +249,15 @@ impl Election {
         self.check_viability();
     }
 
-    /// A server follows this one, whatever it has said before.
+    /// Records that a server has connected as a learner, which overrides its earlier notifications.
     pub fn record_follower(&mut self, by: ServerId) {
         if let Stage::Found(Found { defectors: Some(defectors), .. }) = &mut self.stage {
             defectors.remove(&by);
         }
     }
 
-    /// Nobody need wait for a leader who looks for another, nor be one for whom no quorum has time.
+    /// Abandons the result if the elected leader is looking again, or if this server was elected
+    /// and can no longer get a quorum.
     fn check_viability(&mut self) {
         let Stage::Found(Found { notification, defectors: Some(defectors) }) = &self.stage else {
             return;
@@ -262,7 +272,7 @@ impl Election {
         }
     }
 
-    /// Takes in what a server says while a leader is looked for.
+    /// Handles a notification while this server is looking.
     fn receive_while_looking(
         &mut self,
         now_ms: i64,
@@ -272,7 +282,7 @@ impl Election {
     ) {
         let quorum = &self.ensemble.quorum;
         let counts = quorum.is_voter(from) && quorum.is_voter(notification.vote.leader);
-        // When all but decided, only somebody better opens another round.
+        // During the final wait, only a better candidate opens another round.
         let is_late = search.decide_at_ms.is_some()
             && notification.round != self.round
             && !self.is_better(notification.vote, search.vote);
@@ -290,7 +300,7 @@ impl Election {
         self.try_decide(now_ms, search);
     }
 
-    /// Somebody votes; ours changes if its candidate is better.
+    /// Handles the vote of a looking server, and adopts it if its candidate is better.
     fn handle_looking_vote(
         &mut self,
         search: &mut Search,
@@ -314,8 +324,9 @@ impl Election {
         search.received.insert(from, notification);
     }
 
-    /// Somebody has a leader. Whether that is ours: a quorum follows it, with us if it is of this round, and it says itself that it
-    /// leads.
+    /// Handles a notification from a server that has a leader. Returns true if a quorum follows
+    /// that leader and the leader itself reports LEADING. This server counts toward the quorum only
+    /// in the same round.
     fn should_join(&self, search: &mut Search, from: ServerId, notification: Notification) -> bool {
         let Notification { vote, round, .. } = notification;
         let leads = |votes: &BTreeMap<ServerId, Notification>| match vote.leader == self.me {
@@ -366,7 +377,7 @@ impl Election {
         Notification { state: State::Looking, vote, round: self.round }
     }
 
-    /// Votes, and tells everybody.
+    /// Changes this server's vote, and broadcasts it.
     fn propose(&mut self, search: &mut Search, vote: Vote) {
         search.vote = vote;
         search.decide_at_ms = None;
@@ -382,7 +393,8 @@ impl Election {
         self.effects.extend(others.map(|voter| Effect::Notify(voter, mine)));
     }
 
-    /// Decides if a quorum votes as we do, and nobody is left who could bring a better candidate; else goes on.
+    /// Decides if a quorum agrees with this server's vote and no reachable voter could still bring
+    /// a better candidate. Otherwise keeps looking, and starts the final wait if a quorum agrees.
     fn try_decide(&mut self, now_ms: i64, mut search: Search) {
         let mine = (search.vote, self.round);
         let agrees = |notification: &Notification| (notification.vote, notification.round) == mine;
@@ -400,7 +412,8 @@ impl Election {
         self.stage = Stage::Looking(search);
     }
 
-    /// Ends the search. Whoever votes otherwise may not have been listened to: it is told, and need not ask again.
+    /// Ends the election. Voters not known to agree are notified of the result, because their votes
+    /// may have been ignored and they would otherwise have to resend.
     fn decide(&mut self, search: &Search, vote: Vote, round: i64) {
         let state = match vote.leader {
             leader if leader == self.me => State::Leading,
@@ -420,7 +433,8 @@ impl Election {
     }
 }
 
-/// Such a server waits for a leader to give it one, and has no say in who that is. One that is about to end says the same of itself.
+/// True if the vote abstains. Its server has no database and waits for a snapshot, or is shutting
+/// down, quarantined or stalled.
 fn has_no_database(vote: Vote) -> bool {
     vote.zxid == Zxid::NONE
 }

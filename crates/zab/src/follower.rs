@@ -1,7 +1,7 @@
-//! A voter that holds the history of an established epoch: quorums are made of its acknowledgements.
+//! The broadcast phase of a follower: it logs and acknowledges proposals, and applies commits.
 //!
 //! # Invariants
-//! - It acknowledges each proposal once, in order, and only when that is durable.
+//! - A follower acknowledges each proposal once, in order, and only when the proposal is durable.
 
 use base::{Mutant, Zxid, is_planted};
 
@@ -17,7 +17,8 @@ pub(crate) struct Follower {
 }
 
 impl Follower {
-    /// It begins with acknowledging what was proposed while it joined.
+    /// Starts following, and acknowledges the durable proposals that arrived during
+    /// synchronization.
     pub(crate) fn new<P: Clone>(
         link: LeaderLink,
         pending_acks: PendingAcks,
@@ -42,7 +43,8 @@ impl Follower {
                 log_proposal(zxid, txn, history, ctx)
             }
             Packet::Commit(zxid) => commit_upto(zxid, history, ctx),
-            // The leader's list of members has it as an observer, while the lists are changed one by one.
+            // During a rolling membership change, the leader may still list this server as an
+            // observer.
             Packet::Inform(zxid, txn) => {
                 log_proposal(zxid, txn, history, ctx)?;
                 commit_upto(zxid, history, ctx)
@@ -72,7 +74,7 @@ impl Follower {
         }
     }
 
-    /// More of the log is durable.
+    /// Acknowledges the proposals that have become durable.
     pub(crate) fn handle_persisted<P: Clone>(
         &mut self,
         history: &History<P>,

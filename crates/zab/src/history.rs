@@ -1,65 +1,69 @@
-//! The transactions that a server has logged, as far as they are kept for others.
+//! The in-memory tail of the transaction log, and the choice among DIFF, TRUNC and SNAP for a
+//! learner.
 
 use alloc::collections::VecDeque;
 
 use base::{Mutant, Zxid, is_planted};
 
-/// The end of a log, and what of it is decided.
+/// The tail of a server's log, with its durable, committed and applied positions.
 ///
 /// # Invariants
-/// - Zxids rise without a gap within an epoch, and a new epoch begins with 1.
-/// - What is committed is logged, and is never cut off again.
+/// - Zxids increase without gaps within an epoch, and a new epoch starts at counter 1.
+/// - A committed transaction is in the log, and is never truncated.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct History<P> {
-    /// The transaction before the first one that is kept.
+    /// The zxid before the first retained entry.
     base: Zxid,
-    /// The first base that it had. What is behind that has passed through here, and so the log on disk was given all of it.
+    /// The value of `base` at creation. Every later entry has passed through this history, so the
+    /// log on disk has no gap after it.
     initial_base: Zxid,
     entries: VecDeque<(Zxid, P)>,
     committed: Zxid,
-    /// What the state was made of: all that is committed, and after a start all that was logged.
+    /// The last zxid in the tree: the commit point, or after a restart the end of the log.
     applied: Zxid,
-    /// What of the log is durable.
+    /// The last durable zxid.
     persisted: Zxid,
     generation: u64,
     retention: Retention,
-    /// Bytes of what is kept, up to the last transaction that was weighed.
+    /// The size of the retained entries up to `sized_upto`, in bytes.
     bytes: usize,
     sized_upto: Zxid,
 }
 
-/// How much of a log is kept for others. What the state does not hold yet is kept in any case.
+/// How much of the log is kept in memory for learners. Unapplied transactions are always kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Retention {
-    /// So many transactions at most.
+    /// The maximum number of transactions.
     pub count: usize,
-    /// So many bytes of them.
+    /// Their maximum total size in bytes.
     pub bytes: usize,
 }
 
-/// How a learner's log becomes the leader's.
+/// How the leader synchronizes a learner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum SyncMode {
-    /// It is the begin of the leader's: what follows this is missing.
+    /// DIFF: the learner's log is a prefix of the leader's, and lacks the entries after this zxid.
     Diff(Zxid),
-    /// It went another way behind this, or nobody knows yet whether it did: that is cut off first.
+    /// TRUNC: the learner's entries after this zxid diverge or are uncommitted, and are removed
+    /// first.
     Trunc(Zxid),
-    /// It needs everything.
+    /// SNAP: the learner needs a snapshot.
     Snap,
 }
 
-/// Names a point of the log: everything up to `zxid`, as long as the log is of this generation.
+/// A position in the log. It is valid only for its generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogPosition {
-    /// Differs for each log that a server has had: it gets another when its log is cut or replaced.
+    /// Identifies one version of a server's log. It changes when the log is truncated or replaced.
     pub generation: u64,
-    /// The last transaction.
+    /// The last transaction up to this position.
     pub zxid: Zxid,
 }
 
 impl<P: Clone> History<P> {
-    /// A log that was recovered, and from which the whole state was made: `kept` are its last transactions, behind `base`.
-    /// What of it is committed nobody knows but for `committed`.
+    /// Creates the history of a recovered log, all of which is applied to the tree. `kept` holds
+    /// its last transactions, which follow `base`. Only those up to `committed` are known to be
+    /// committed.
     #[must_use]
     pub fn recovered(
         base: Zxid,
@@ -83,20 +87,21 @@ impl<P: Clone> History<P> {
         }
     }
 
-    /// Of a server that has no database, or has lost it: until a leader has given it one it has no say.
+    /// Creates the history of a server without a database. Such a server does not vote until a
+    /// leader has sent it a snapshot.
     #[must_use]
     pub fn lost(retention: Retention) -> History<P> {
         let last = if is_planted(Mutant::DamagedServerVotes) { Zxid::ZERO } else { Zxid::NONE };
         History::recovered(last, [], Zxid::ZERO, retention)
     }
 
-    /// Whether there is no database.
+    /// True if the server has no database.
     #[must_use]
     pub fn is_lost(&self) -> bool {
         self.last() == Zxid::NONE
     }
 
-    /// The log behind a state that has come from a leader, which takes the place of this one.
+    /// Returns the empty history that follows a snapshot from the leader, to replace this one.
     #[must_use]
     pub fn after_snapshot(&self, snapshot: LogPosition) -> History<P> {
         let LogPosition { generation, zxid } = snapshot;
@@ -104,7 +109,7 @@ impl<P: Clone> History<P> {
             base: zxid,
             initial_base: zxid,
             entries: VecDeque::new(),
-            // The leader may have had to decide on the last of it still.
+            // The snapshot may end with transactions that the leader has not committed yet.
             committed: self.committed.min(zxid),
             applied: zxid,
             persisted: zxid,
@@ -115,20 +120,20 @@ impl<P: Clone> History<P> {
         }
     }
 
-    /// Names a point of this log.
+    /// The position of `zxid` in the current generation.
     #[must_use]
     pub fn position(&self, zxid: Zxid) -> LogPosition {
         LogPosition { generation: self.generation, zxid }
     }
 
-    /// What of the log is durable.
+    /// The last durable zxid.
     #[must_use]
     pub fn persisted(&self) -> Zxid {
         self.persisted
     }
 
-    /// Everything up to the ticket is durable. What is reported of another log says nothing of this one
-    /// (ZOOKEEPER-4712); whether it was of this one.
+    /// Records that the log is durable up to `position`. Returns false, and ignores it, if it is of
+    /// another generation (ZOOKEEPER-4712).
     pub fn persist(&mut self, position: LogPosition) -> bool {
         let is_mine = position.generation == self.generation;
         if is_mine {
@@ -137,51 +142,52 @@ impl<P: Clone> History<P> {
         is_mine
     }
 
-    /// What the state was made of.
+    /// The last zxid in the tree.
     #[must_use]
     pub fn applied(&self) -> Zxid {
         self.applied
     }
 
-    /// The state is discarded. If it is needed again, it is rebuilt from the whole log.
+    /// Records that the tree was discarded. If it is needed again, it is rebuilt from the whole
+    /// log.
     pub(crate) fn discard_tree(&mut self) {
         self.applied = self.last();
     }
 
-    /// The last transaction.
+    /// The last zxid in the log.
     #[must_use]
     pub fn last(&self) -> Zxid {
         self.entries.back().map_or(self.base, |(zxid, _)| *zxid)
     }
 
-    /// The transaction before the first that is kept: the log cannot be cut before it.
+    /// The zxid before the first retained entry. The log cannot be truncated to an earlier zxid.
     #[must_use]
     pub fn base(&self) -> Zxid {
         self.base
     }
 
-    /// The last that is decided.
+    /// The last committed zxid.
     #[must_use]
     pub fn committed(&self) -> Zxid {
         self.committed
     }
 
-    /// Whether `zxid` may be logged next.
+    /// True if `zxid` may be appended next.
     #[must_use]
     pub fn continues_with(&self, zxid: Zxid) -> bool {
         zxid.follows(self.last())
     }
 
-    /// Adds a transaction.
+    /// Appends a transaction.
     ///
     /// # Panics
-    /// When it does not continue the history.
+    /// Panics if `zxid` does not directly follow the last entry.
     pub fn push(&mut self, zxid: Zxid, txn: P) {
         assert!(self.continues_with(zxid), "{zxid} cannot follow {}", self.last());
         self.entries.push_back((zxid, txn));
     }
 
-    /// The state holds everything up to `zxid`: of that, no more is kept than others may need.
+    /// Drops entries up to `zxid`, which the tree has applied, until the retention limits are met.
     pub fn compact(&mut self, zxid: Zxid, size: impl Fn(&P) -> usize) {
         let fresh = self.after(self.sized_upto).take_while(|(kept, _)| *kept <= zxid);
         self.bytes += fresh.map(|(_, txn)| size(txn)).sum::<usize>();
@@ -194,25 +200,26 @@ impl<P: Clone> History<P> {
         }
     }
 
-    /// Everything up to `zxid` is decided.
+    /// Commits all transactions up to `zxid`.
     ///
     /// # Panics
-    /// When it is not there.
+    /// Panics if `zxid` is after the end of the log.
     pub fn commit(&mut self, zxid: Zxid) {
         assert!(zxid <= self.last(), "{zxid} is committed, and {} is the last", self.last());
         self.committed = self.committed.max(zxid);
         self.applied = self.applied.max(zxid);
     }
 
-    /// Whether the transaction is there.
+    /// True if the history contains the transaction. Every zxid up to the base counts as contained.
     #[must_use]
     pub fn contains(&self, zxid: Zxid) -> bool {
         zxid <= self.base || self.last_common(zxid) == Some(zxid)
     }
 
-    /// How many of those that are kept are not behind `zxid`.
+    /// The number of retained entries up to and including `zxid`.
     fn count_upto(&self, zxid: Zxid) -> usize {
-        // It is asked for each transaction, and mostly of the last epoch, whose zxids count places.
+        // This runs for every transaction, mostly in the last epoch, where the zxid gives the index
+        // directly.
         let offset = usize::try_from(self.last().0.saturating_sub(zxid.0)).unwrap_or(0);
         let guess = self.entries.len().saturating_sub(offset);
         if zxid >= self.last() || guess > 0 && self.entries[guess - 1].0 == zxid {
@@ -221,15 +228,15 @@ impl<P: Clone> History<P> {
         self.entries.partition_point(|(kept, _)| *kept <= zxid)
     }
 
-    /// What is kept behind `zxid`.
+    /// The retained entries after `zxid`.
     pub fn after(&self, zxid: Zxid) -> impl Iterator<Item = &(Zxid, P)> {
         self.entries.range(self.count_upto(zxid)..)
     }
 
-    /// The log is cut behind `zxid`, and another from then on.
+    /// Removes the entries after `zxid`, and starts a new generation.
     ///
     /// # Panics
-    /// When that takes away what is decided.
+    /// Panics if that would remove a committed transaction.
     pub fn truncate(&mut self, zxid: Zxid, generation: u64) {
         self.generation = generation;
         assert!(zxid >= self.committed, "{zxid} is before {}, which is committed", self.committed);
@@ -237,16 +244,19 @@ impl<P: Clone> History<P> {
         self.base = self.base.min(zxid);
         self.applied = self.applied.min(zxid);
         self.persisted = self.persisted.min(zxid);
-        // It is weighed anew as soon as it is applied.
+        // The next `compact` recomputes the size.
         (self.bytes, self.sized_upto) = (0, self.base);
     }
 
-    /// How a log that ends with `last` becomes this one, of which everything up to `decided` is or will be committed: that is never before
-    /// what is [kept](History::let_go). Two logs that hold the same transaction are equal up to it.
+    /// Chooses how to synchronize a learner whose log ends at `last`. Transactions up to
+    /// `commit_point` are or will be committed, and that point is never before the
+    /// [retained](History::compact) entries.
+    ///
+    /// Relies on log matching: two logs that contain the same zxid are equal up to it.
     #[must_use]
     pub fn sync_mode(&self, last: Zxid, commit_point: Zxid) -> SyncMode {
         if last.counter() == 0 && last >= self.base {
-            // An epoch that began, and of which nothing came.
+            // `last` is the start of an epoch that had no transactions.
             return SyncMode::Diff(last);
         }
         let common = match self.last_common(last) {
@@ -254,26 +264,30 @@ impl<P: Clone> History<P> {
             None if !is_planted(Mutant::DifferenceFromAfar) => return SyncMode::Snap,
             Some(_) | None => last,
         };
-        // What is not decided yet is proposed again, to be acknowledged.
+        // Uncommitted transactions are proposed again, so that the learner acknowledges them.
         match common.min(commit_point) {
             same if same == last => SyncMode::Diff(last),
-            // Java's learners cut behind a transaction that they have, and not across the begin of an epoch.
+            // Java learners can truncate only to a transaction that they have, and not across an
+            // epoch boundary.
             to if to.counter() > 0 && to.epoch() == last.epoch() => SyncMode::Trunc(to),
             _ => SyncMode::Snap,
         }
     }
 
-    /// Whether the log on disk is to be asked for what follows `last`, which is not kept any more, and so is decided if it is there.
+    /// True if the log on disk may serve a DIFF after `last`, which is older than the retained
+    /// entries and so is committed if it is there.
     ///
-    /// Within an epoch a hole shows. At the end of one it does not, and Java's learners leave one there when they take a whole state: only
-    /// those ends count that this server has seen. Before the first epoch each server has counted for itself.
+    /// A gap is detectable within an epoch but not at an epoch boundary, and Java learners leave
+    /// one there when they receive a snapshot. So only boundaries that this server has seen are
+    /// trusted. Epoch 0 is excluded, because its zxids come from standalone runs.
     #[must_use]
     pub fn may_have_logged(&self, last: Zxid) -> bool {
         let hides_no_hole = last >= self.initial_base || last.epoch() == self.applied.epoch();
         last < self.base && last.epoch().0 > 0 && hides_no_hole
     }
 
-    /// The last transaction that a log which ends with `last` has in common with this one, as far as this is known.
+    /// The last zxid that this log shares with one that ends at `last`; `None` if that is before
+    /// the retained entries.
     fn last_common(&self, last: Zxid) -> Option<Zxid> {
         if last < self.base {
             return None;
@@ -289,23 +303,23 @@ mod tests {
 
     use super::*;
 
-    /// What can happen to the log of those who agree.
+    /// An event in the life of an ensemble's log.
     #[derive(Clone, Copy)]
     enum Step {
         Propose,
-        /// And commit everything.
+        /// Proposes a transaction, and commits everything.
         Commit,
-        /// Another leads, who lacks so many of the last that are not committed.
+        /// Elects a leader that lacks up to this many uncommitted transactions.
         Lead(usize),
     }
 
     const STEPS: [Step; 5] =
         [Step::Propose, Step::Commit, Step::Lead(0), Step::Lead(1), Step::Lead(usize::MAX)];
 
-    /// As long as every case comes in several ways.
+    /// Long enough to reach every case in several ways.
     const LENGTH: u32 = 7;
 
-    /// The log after each of these steps, and how much of the last is committed.
+    /// Returns the log after each step, and the final commit point.
     fn logs(steps: impl Iterator<Item = Step>) -> (Vec<Vec<Zxid>>, Zxid) {
         let (mut log, mut epoch, mut committed) = (Vec::new(), 1, 0);
         let mut logs = Vec::from([Vec::new()]);
@@ -338,7 +352,8 @@ mod tests {
         assert!(history.may_have_logged(at(2, 5)) && !history.may_have_logged(at(2, 4)));
     }
 
-    /// Whatever has happened, and whenever a learner has seen the last of it: the plan makes its log the leader's.
+    /// For every history, and a learner that stopped at any point of it, the chosen mode reproduces
+    /// the leader's log.
     #[test]
     fn sync_makes_every_learner_log_equal_to_the_leaders() {
         let mut modes = [0; 3];
@@ -352,7 +367,7 @@ mod tests {
             for zxid in leader {
                 history.push(*zxid, *zxid);
             }
-            // What is not decided no state holds yet.
+            // Only committed transactions are applied, and so can be compacted.
             history.compact(committed, |_| 1);
             for (learner, commit_point) in
                 logs.iter().flat_map(|log| [(log, history.last()), (log, committed)])

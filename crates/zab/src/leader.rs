@@ -1,16 +1,19 @@
-//! A server that was elected, on its way to lead, and as it leads.
+//! The leader's side of ZAB, from its election until it steps down.
 //!
-//! 1. *Gathering*: a quorum wants to learn from it. The new epoch is greater than any that one of them has promised.
-//! 2. *Promising*: a quorum promises to follow no older epoch, and none of it holds more than this server.
-//! 3. *Synchronising*: a quorum holds the history with which the epoch begins. Then that is committed, all of it.
-//! 4. *Leading*: what a quorum has logged is committed, in order.
-//! 5. *Handing over*, when its end is planned: it proposes nothing more, and goes once all that it has proposed is decided. So its successor
-//!    has all of its log, and whoever had a write under way has the answer.
+//! 1. *Discovery*: once a quorum has connected, the leader picks an epoch higher than any that they
+//!    have accepted.
+//! 2. *Epoch acknowledgment*: a quorum accepts the new epoch, and none of its members has a newer
+//!    history than the leader.
+//! 3. *Synchronization*: a quorum makes the leader's history durable, which commits all of it.
+//! 4. *Broadcast*: a proposal is committed, in order, once a quorum has logged it.
+//! 5. *Hand-over*, before a planned step-down: the leader stops proposing, and steps down once its
+//!    proposals are committed. So the successor has its whole log, and pending writes get their
+//!    replies.
 //!
 //! # Invariants
-//! - Nobody is told of an epoch before the promise to keep to it is durable here.
-//! - Whoever was sent NEWLEADER is sent every proposal behind it, in order.
-//! - This server counts for a quorum like any other: by what it has made durable.
+//! - The leader announces an epoch only after its own `acceptedEpoch` is durable.
+//! - A voter that was sent NEWLEADER is sent every later proposal, in order.
+//! - The leader counts toward a quorum like any other voter: only for what it has made durable.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -22,88 +25,91 @@ use crate::packet::{Packet, PingSeq};
 use crate::peer::{Context, Effect, ElectionCause, Epochs, PeerFault, Timing};
 use crate::vote::Vote;
 
-/// Epochs are the upper half of a signed number.
+/// An epoch is the upper half of a signed 64-bit zxid.
 const EPOCH_MAX: i64 = i32::MAX as i64;
 
-/// Nobody can be so far ahead: each epoch that somebody promises to keep to has had a quorum. Whoever says so could use up all there
-/// are.
+/// A learner cannot plausibly be further ahead, because each accepted epoch needed a quorum.
+/// Trusting such a claim could exhaust the epochs.
 const EPOCHS_AHEAD_MAX: i64 = 1 << 16;
 
-/// The longest that a hand-over keeps new writes waiting, in milliseconds, or a tick. A quorum that takes longer is in trouble.
+/// The longest that a hand-over blocks new writes, in milliseconds, unless a tick is shorter. A
+/// healthy quorum needs less.
 const HAND_OVER_MS: i64 = 50;
 
-/// How far it has come.
+/// The leader's progress through the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Phase {
-    /// Waits for a quorum that wants to learn.
+    /// Waiting for FOLLOWERINFO from a quorum.
     AwaitingLearners,
-    /// Makes its own promise durable.
+    /// Making its own `acceptedEpoch` durable.
     SavingAcceptedEpoch,
-    /// Waits for the promises of a quorum.
+    /// Waiting for ACKEPOCH from a quorum.
     AwaitingEpochAcks,
-    /// Makes durable that it takes part in the epoch.
+    /// Making its own `currentEpoch` durable.
     SavingCurrentEpoch,
-    /// Waits until a quorum holds its history.
+    /// Waiting for a quorum to acknowledge NEWLEADER.
     Synchronizing,
     Leading,
 }
 
-/// What a leader knows of one who learns from it.
+/// The leader's record of one learner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct LearnerProgress {
-    /// The epoch that it had promised to keep to.
+    /// The learner's `acceptedEpoch` when it connected.
     accepted: i64,
-    /// What it held when it promised to keep to the new one.
+    /// The last zxid from the learner's ACKEPOCH; `None` before that.
     last: Option<Zxid>,
-    /// Whether it has counted for itself what it holds, as a server does that runs alone.
+    /// True if the learner's zxids come from its own standalone run.
     was_standalone: bool,
-    /// The decided history that it was sent up to there; it is sent what follows.
+    /// The commit point up to which the learner was synchronized. Once set, the learner is sent all
+    /// later transactions.
     sent_upto: Option<Zxid>,
-    /// What it holds durably, if it holds the history.
+    /// The highest zxid that the learner has acknowledged; `None` until it acknowledges NEWLEADER.
     acked: Option<Zxid>,
-    /// What it holds of what it was sent behind that, as it says before it says so of the history (Java's before 3.9.3).
+    /// The highest proposal acknowledged before NEWLEADER, as Java servers before 3.9.3 do.
     early_ack: Zxid,
-    /// What it has not acknowledged yet, and since when this is so.
+    /// The acknowledgment that the leader has waited for longest.
     oldest_unacked: Unacked,
-    /// The last question that it answered.
+    /// The last ping that the learner has answered.
     acked_ping: PingSeq,
     last_seen_ms: i64,
 }
 
-/// A leader, as it comes to be.
+/// The state of an elected leader.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Leader {
     me: ServerId,
     phase: Phase,
-    /// The epoch to lead; until it is known the one promised last.
+    /// The epoch to lead. Until that is chosen, this server's `acceptedEpoch`.
     epoch: i64,
     learners: BTreeMap<ServerId, LearnerProgress>,
     ahead: AheadLearners,
-    /// Who has promised to keep to the epoch. A link that is lost takes no promise back.
+    /// The voters that have accepted the epoch. An entry stays even if the link is lost.
     epoch_acks: BTreeSet<ServerId>,
-    /// Who has this server's history of the time before the first epoch, if there is any.
+    /// The servers known to share this leader's epoch-0 history, if it has one.
     joined: BTreeSet<ServerId>,
-    /// The epoch in which this server took part before.
+    /// This server's `currentEpoch` when it was elected.
     previous_epoch: i64,
-    /// The end of the history with which the epoch begins.
+    /// The last zxid of the history with which the epoch starts.
     initial: Zxid,
-    /// The last question that all were asked, and the last that a quorum answered.
+    /// The last ping sent. `confirmed` is the last that a quorum has answered.
     last_ping: PingSeq,
     confirmed: PingSeq,
-    /// What its own log owes.
+    /// The write to its own log that the leader has waited for longest.
     oldest_unacked: Unacked,
-    /// Why it hands over, if it does.
+    /// The cause of the hand-over, if one is in progress.
     handing_over: Option<ElectionCause>,
-    /// When the present phase has taken too long; while it leads, the hand-over.
+    /// The deadline of the current phase or, while leading, of the hand-over.
     phase_deadline_ms: i64,
-    /// When it has something to do next.
+    /// When the next tick is due.
     due_ms: i64,
 }
 
-/// A transaction that a server should have made durable, and since when, in milliseconds.
+/// A zxid that a server has yet to make durable, and when the wait began, in milliseconds.
 type Unacked = Option<(Zxid, i64)>;
 
-/// What a server owes that holds this much of the log, and owed that before.
+/// Updates the wait for a server whose log is durable up to `held`. The timer restarts whenever the
+/// server reaches the awaited zxid.
 fn first_unacked(before: Unacked, held: Zxid, last: Zxid, now_ms: i64) -> Unacked {
     match before {
         _ if held >= last => None,
@@ -116,21 +122,22 @@ fn is_overdue<P>(unacked: Unacked, ctx: &Context<'_, P>) -> bool {
     unacked.is_some_and(|(_, since_ms)| ctx.now_ms - since_ms > ctx.timing.sync_ms)
 }
 
-/// Why a server does not lead, or not any more.
+/// Why a leader steps down, or fails to establish its epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum StepDownReason {
-    /// No quorum came in time, or one is not heard of any more.
+    /// No quorum joined in time, or the quorum stopped responding.
     QuorumLost,
-    /// Somebody holds more than this server does.
+    /// This voter has a newer history than the leader.
     LogBehind(ServerId),
     /// A voter has accepted a newer epoch without taking part in it. It can follow no older one,
     /// so a new epoch is needed. (Java's leaders stay, and leave that voter out.)
     HigherEpoch(ServerId),
-    /// The epoch has no zxids left.
+    /// The epoch has run out of zxids.
     ZxidRollover,
-    /// It has no database.
+    /// The elected server has no database.
     NoDatabase,
-    /// Its disk does nothing, and the others can do without it, or have not begun to follow.
+    /// The leader's disk has stalled, either during discovery or while the others form a quorum
+    /// without it.
     DiskStalled,
 }
 
@@ -163,7 +170,7 @@ impl Leader {
         self.epoch
     }
 
-    /// Who learns from it, and whether each holds the history.
+    /// The connected learners, each with whether it has acknowledged NEWLEADER.
     pub(crate) fn learners(&self) -> impl Iterator<Item = (ServerId, bool)> {
         self.learners.iter().map(|(server, learner)| (*server, learner.acked.is_some()))
     }
@@ -172,7 +179,7 @@ impl Leader {
         self.handing_over.map_or(self.due_ms, |_| self.due_ms.min(self.phase_deadline_ms))
     }
 
-    /// The begin of the epoch: what acknowledges the history.
+    /// The start zxid of the epoch. An ACK of this zxid acknowledges NEWLEADER.
     fn epoch_start(&self) -> Zxid {
         Zxid(self.epoch << 32)
     }
@@ -183,12 +190,12 @@ impl Leader {
         self.due_ms = self.phase_deadline_ms;
     }
 
-    /// Looks around every half tick from now on.
+    /// Schedules the next tick, half a `tickTime` from now.
     fn schedule_tick(&mut self, ctx: &Context<'_, impl Sized>) {
         self.due_ms = ctx.now_ms + ctx.timing.tick_ms / 2;
     }
 
-    // --- what learners say
+    // --- packets from learners
 
     pub(crate) fn receive<P: Clone>(
         &mut self,
@@ -207,7 +214,7 @@ impl Leader {
             }
             Packet::Ack(zxid) => self.handle_ack(from, zxid, history, ctx),
             Packet::Pong(ping_seq) => self.handle_pong(from, ping_seq, ctx),
-            // Only a leader says so.
+            // Only a leader sends these.
             Packet::LeaderInfo(_)
             | Packet::Diff(_)
             | Packet::Trunc(_)
@@ -223,14 +230,15 @@ impl Leader {
         Ok(())
     }
 
-    /// The learner is there.
+    /// Records that the learner is alive.
     pub(crate) fn record_activity(&mut self, server: ServerId, now_ms: i64) {
         if let Some(learner) = self.learners.get_mut(&server) {
             learner.last_seen_ms = now_ms;
         }
     }
 
-    /// The learner takes more of the state that it was sent. An epoch has more time for that, if it can come about then.
+    /// Records that a learner's synchronization has advanced. Extends the phase deadline if a
+    /// quorum is synchronized or still making progress.
     pub(crate) fn handle_sync_progress<P>(&mut self, server: ServerId, ctx: &mut Context<'_, P>) {
         self.record_activity(server, ctx.now_ms);
         let seen_since_ms = ctx.now_ms - ctx.timing.init_ms;
@@ -332,7 +340,7 @@ impl Leader {
         self.confirm_leadership(ctx);
     }
 
-    /// Greater than any that somebody has promised to keep to, once a quorum is there.
+    /// Once a quorum has connected, picks an epoch higher than any that its members have accepted.
     pub(crate) fn choose_epoch<P>(&mut self, ctx: &mut Context<'_, P>) {
         let is_present = |server| server == self.me || self.learners.contains_key(&server);
         if self.phase == Phase::AwaitingLearners && ctx.ensemble.quorum.is_met(is_present) {
@@ -347,7 +355,7 @@ impl Leader {
         }
     }
 
-    /// Its own promise is durable: others may be asked for theirs.
+    /// Sends LEADERINFO, now that the leader's own `acceptedEpoch` is durable.
     pub(crate) fn handle_accepted_epoch_saved<P>(&mut self, epoch: i64, ctx: &mut Context<'_, P>) {
         if self.phase == Phase::SavingAcceptedEpoch && epoch == self.epoch {
             self.enter(Phase::AwaitingEpochAcks, ctx);
@@ -374,7 +382,8 @@ impl Leader {
         let Some(learner) = self.learners.get_mut(&from) else { return Ok(()) };
         learner.last = Some(last);
         if last.epoch().0 == 0 && last > Zxid::ZERO {
-            // Another epoch may have had another history: whoever led it saves its number before anybody follows.
+            // Only the same `currentEpoch` proves a shared history: a leader saves its epoch before
+            // any learner joins, and another epoch may have had another history.
             if current.is_some_and(|epoch| epoch > 0 && epoch == self.previous_epoch) {
                 self.joined.insert(from);
             }
@@ -384,14 +393,16 @@ impl Leader {
         if self.phase <= Phase::AwaitingEpochAcks && quorum.is_voter(from) {
             let mine = (ctx.epochs.current, self.initial);
             match current {
-                // Whoever has no database has lost what it knew.
+                // A voter without a database may have lost committed transactions, so it does not
+                // count.
                 _ if last == Zxid::NONE => {}
-                // It could lead, and would do it better.
+                // The voter is eligible and has a newer history.
                 Some(epoch) if (epoch, last) > mine && quorum.may_lead(from) => {
                     return Err(StepDownReason::LogBehind(from));
                 }
                 Some(_) => drop(self.epoch_acks.insert(from)),
-                // It has promised the same to somebody else, perhaps: only another epoch helps.
+                // The voter may have accepted this epoch from another leader, so a new epoch is
+                // needed.
                 None if !self.epoch_acks.contains(&from) => {
                     return Err(StepDownReason::HigherEpoch(from));
                 }
@@ -416,7 +427,7 @@ impl Leader {
         }
     }
 
-    /// It takes part in the epoch, durably: its history is what others get.
+    /// Starts synchronizing learners, now that the leader's `currentEpoch` is durable.
     pub(crate) fn handle_current_epoch_saved<P: Clone>(
         &mut self,
         epoch: i64,
@@ -432,7 +443,8 @@ impl Leader {
         }
     }
 
-    /// Sends what the learner lacks; from then on it gets all that follows.
+    /// Sends DIFF, TRUNC or SNAP, the missing transactions and NEWLEADER. The learner then gets all
+    /// later transactions.
     fn sync_learner<P: Clone>(
         &mut self,
         server: ServerId,
@@ -441,11 +453,11 @@ impl Leader {
     ) {
         let Some(learner) = self.learners.get_mut(&server) else { return };
         let Some(last) = learner.last.filter(|_| learner.sent_upto.is_none()) else { return };
-        // Before the epoch is established its whole history is to be committed with it.
+        // Before the epoch is established, its whole initial history is sent as committed.
         let to_commit =
             if self.phase == Phase::Leading { history.committed() } else { self.initial };
         learner.sent_upto = Some(to_commit);
-        // Equal numbers say nothing where both have counted for themselves.
+        // Epoch-0 zxids come from standalone runs, so equal zxids do not imply equal history.
         let mode = if learner.was_standalone {
             SyncMode::Snap
         } else {
@@ -507,7 +519,7 @@ impl Leader {
         if self.initial.epoch().0 == 0 && self.initial > Zxid::ZERO {
             self.joined.insert(from);
         }
-        // The first is for all that it was sent as decided: that is acknowledged by nothing else.
+        // The ACK of NEWLEADER covers everything sent as committed, which gets no ACK of its own.
         learner.acked = learner.acked.max(Some(zxid.max(learner.early_ack))).max(learner.sent_upto);
         if is_first && (is_leading || is_planted(Mutant::EpochNotAwaited)) {
             ctx.send(from, Packet::UpToDate);
@@ -516,8 +528,8 @@ impl Leader {
         self.advance_commit(history, ctx);
     }
 
-    /// Java's followers before 3.9.3 end themselves when they hear of a commit between NEWLEADER and UPTODATE (ZOOKEEPER-4394): until then
-    /// it is kept from them.
+    /// Sends the commits that were withheld during synchronization. Java followers before 3.9.3
+    /// crash on a COMMIT between NEWLEADER and UPTODATE (ZOOKEEPER-4394).
     fn catch_up_on_commits<P>(&self, voter: ServerId, committed: Zxid, ctx: &mut Context<'_, P>) {
         let sent_upto = self.learners.get(&voter).and_then(|learner| learner.sent_upto);
         let Some(sent_upto) = sent_upto.filter(|_| ctx.ensemble.quorum.is_voter(voter)) else {
@@ -530,9 +542,9 @@ impl Leader {
         }
     }
 
-    // --- what is decided
+    // --- commits
 
-    /// More of the log is durable somewhere: more may be decided.
+    /// Checks for a new quorum after the leader or a learner has made more of the log durable.
     pub(crate) fn advance_commit<P: Clone>(
         &mut self,
         history: &mut History<P>,
@@ -548,7 +560,7 @@ impl Leader {
         }
     }
 
-    /// The epoch is established once a quorum holds its history: all of that is committed.
+    /// Establishes the epoch once a quorum has the initial history, which commits all of it.
     fn try_establish<P: Clone>(&mut self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
         let holds = |server| match self.learners.get(&server) {
             Some(learner) => learner.acked.is_some(),
@@ -564,14 +576,15 @@ impl Leader {
         ctx.effects.push_back(Effect::Established(self.epoch));
         for (server, learner) in &mut self.learners {
             if learner.acked.is_some() {
-                // Nobody was asked whether it is there while others came as far.
+                // Restart the timeout: the learner may have been idle while it waited for the
+                // quorum.
                 learner.last_seen_ms = ctx.now_ms;
                 ctx.send(*server, Packet::UpToDate);
             }
         }
     }
 
-    /// Commits what a quorum holds, one by one: each tells of itself alone.
+    /// Commits the proposals that a quorum has logged. Each gets its own COMMIT or INFORM.
     fn commit_acked<P: Clone>(&mut self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
         let holds = |server, zxid| match self.learners.get(&server) {
             Some(learner) => {
@@ -606,7 +619,7 @@ impl Leader {
         }
     }
 
-    /// Proposes a transaction, unless it hands over; its zxid.
+    /// Proposes a transaction, and returns its zxid. Returns `None` during a hand-over.
     pub(crate) fn propose<P: Clone>(
         &mut self,
         txn: P,
@@ -638,7 +651,7 @@ impl Leader {
         Some(zxid)
     }
 
-    /// Begins to hand over, unless it does so already.
+    /// Starts a hand-over, unless one is in progress.
     pub(crate) fn hand_over(&mut self, reason: ElectionCause, now_ms: i64, timing: &Timing) {
         if self.handing_over.is_none() {
             self.handing_over = Some(reason);
@@ -646,7 +659,8 @@ impl Leader {
         }
     }
 
-    /// Why it goes, once nothing is undecided any more, or that has taken too long.
+    /// Returns the cause of the hand-over once all proposals are committed or its deadline has
+    /// passed.
     pub(crate) fn finished_hand_over<P: Clone>(
         &self,
         history: &History<P>,
@@ -656,13 +670,13 @@ impl Leader {
             .filter(|_| history.committed() >= history.last() || now_ms >= self.phase_deadline_ms)
     }
 
-    // --- whether it still leads
+    // --- confirmation of leadership
 
-    /// Asks all who follow whether they still do; the question's number.
+    /// Starts a ping round (as in Raft's ReadIndex), and returns its sequence number.
     pub(crate) fn confirm_leadership<P>(&mut self, ctx: &mut Context<'_, P>) -> PingSeq {
         self.last_ping += 1;
         self.send_pings(ctx);
-        // Alone it is a quorum already, perhaps.
+        // The leader alone may be a quorum.
         self.check_ping_quorum(ctx);
         self.last_ping
     }
@@ -675,13 +689,14 @@ impl Leader {
 
     fn handle_pong<P>(&mut self, from: ServerId, ping_seq: PingSeq, ctx: &mut Context<'_, P>) {
         if let Some(learner) = self.learners.get_mut(&from) {
-            // Nobody answers what was not asked.
+            // A reply cannot confirm a ping that has not been sent.
             learner.acked_ping = learner.acked_ping.max(ping_seq.min(self.last_ping));
             self.check_ping_quorum(ctx);
         }
     }
 
-    /// Who followed when it answered a question did so when that was asked.
+    /// Confirms the highest ping that a quorum has answered. A learner that answers a ping still
+    /// followed this leader when the ping was sent.
     fn check_ping_quorum<P>(&mut self, ctx: &mut Context<'_, P>) {
         let answered = |server| match self.learners.get(&server) {
             Some(learner) => learner.acked_ping,
@@ -708,7 +723,7 @@ impl Leader {
         }
     }
 
-    // --- time and loss
+    // --- timeouts and disconnects
 
     pub(crate) fn remove_learner(&mut self, server: ServerId) {
         self.learners.remove(&server);
@@ -720,7 +735,8 @@ impl Leader {
         self.remove_learner(server);
     }
 
-    /// Time has come: while it leads, to see who is still there; before that it has taken too long.
+    /// Runs the timers. While leading, pings the learners and checks the quorum; before that,
+    /// enforces the phase deadline.
     pub(crate) fn tick<P: Clone>(
         &mut self,
         history: &History<P>,
@@ -737,12 +753,12 @@ impl Leader {
         let stays = self.is_leading() && is_planted(Mutant::LeaderStaysAlone);
         match self.phase {
             Phase::Synchronizing if ctx.now_ms < self.phase_deadline_ms => {
-                // Who has the history already has to hear that it goes on.
+                // Keep learners that are already synchronized from timing out.
                 self.schedule_tick(ctx);
                 self.send_pings(ctx);
                 return Ok(());
             }
-            // Nobody else is waited for.
+            // These phases wait only for the local disk.
             Phase::SavingAcceptedEpoch | Phase::SavingCurrentEpoch => {
                 return Err(StepDownReason::DiskStalled);
             }
@@ -767,8 +783,8 @@ impl Leader {
         Ok(())
     }
 
-    /// Hangs up on whoever is silent for too long, and on voters who are there and acknowledge nothing: a new connection may
-    /// help, and they know that they lag.
+    /// Disconnects learners that have timed out, and voters that respond but acknowledge nothing. A
+    /// new connection may help, and it tells them that they lag.
     fn drop_unresponsive<P>(&mut self, last: Zxid, ctx: &mut Context<'_, P>) {
         let (now_ms, timing) = (ctx.now_ms, ctx.timing);
         let mut stuck = alloc::vec::Vec::new();

@@ -1,10 +1,11 @@
-//! A server on its way to a leader's history: discovery and synchronisation. Then it is a [`Follower`], or an [`Observer`].
+//! The learner's side of ZAB's discovery and synchronization phases. Afterward the server is a
+//! [`Follower`] or an [`Observer`].
 //!
 //! # Invariants
-//! - What it says it holds is durable: the history before the epoch's number, and both before the acknowledgement
-//!   (ZOOKEEPER-4643, 4646).
-//! - It acknowledges the history before any proposal behind it (ZOOKEEPER-4685).
-//! - It never goes back to an older epoch than it has promised to keep to.
+//! - The history is durable before `currentEpoch`, and both are durable before NEWLEADER is
+//!   acknowledged (ZOOKEEPER-4643, 4646).
+//! - NEWLEADER is acknowledged before any later proposal (ZOOKEEPER-4685).
+//! - A voter never joins an epoch older than its `acceptedEpoch`.
 
 use base::{Mutant, ServerId, Zxid, is_planted};
 
@@ -17,29 +18,31 @@ use crate::packet::Packet;
 use crate::peer::{Context, Effect};
 use crate::role::Role;
 
-/// How far it has come with its leader.
+/// The learner's progress through the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Phase {
-    /// It has said that it wants to learn, and waits for the epoch.
+    /// Has sent FOLLOWERINFO or OBSERVERINFO, and waits for LEADERINFO.
     AwaitingLeaderInfo,
-    /// Its promise to keep to the epoch is being made durable.
+    /// Making `acceptedEpoch` durable.
     SavingAcceptedEpoch,
-    /// It waits to hear how its log becomes the leader's.
+    /// Has sent ACKEPOCH, and waits for DIFF, TRUNC or SNAP.
     AwaitingSync,
-    /// The whole state is on its way.
+    /// Receiving the snapshot at this position.
     ReceivingSnapshot(LogPosition),
-    /// It gets what it lacks.
+    /// Receiving the missing transactions, until NEWLEADER.
     ReceivingDiff,
-    /// It has all up to here, and makes that durable. What comes later does not have to be: a leader under load never pauses.
+    /// Making the history durable up to this zxid. Later proposals are not awaited, because a
+    /// leader under load never stops sending.
     PersistingHistory(Zxid),
-    /// It makes durable that it takes part in the epoch.
+    /// Making `currentEpoch` durable.
     SavingCurrentEpoch,
-    /// It waits until a quorum has come as far.
+    /// Has acknowledged NEWLEADER, and waits for UPTODATE.
     AwaitingUpToDate,
 }
 
 impl Phase {
-    /// Whether it knows how its log becomes the leader's, and has what the rest continues.
+    /// True once the learner has the log prefix or snapshot that the leader's transactions
+    /// continue.
     const fn accepts_transactions(self) -> bool {
         match self {
             Phase::AwaitingLeaderInfo
@@ -58,16 +61,16 @@ impl Phase {
 pub(crate) struct Learner {
     pub(crate) link: LeaderLink,
     phase: Phase,
-    /// What the leader has committed, and is applied as soon as the epoch is established.
+    /// The leader's commit point. It is applied once the epoch is established.
     committed: Zxid,
-    /// What it will have to acknowledge then, if it votes.
+    /// The proposals to acknowledge once the epoch is established, if this server votes.
     pending_acks: PendingAcks,
-    /// The epoch in which nothing that it holds is of use.
+    /// The epoch in which this server's data is unusable, so that it asks for a snapshot.
     needs_snapshot_in: Option<i64>,
 }
 
 impl Learner {
-    /// The link to the leader is open: the first word is this server's.
+    /// Starts discovery on a newly opened link, by sending FOLLOWERINFO or OBSERVERINFO.
     pub(crate) fn start<P>(
         leader: ServerId,
         needs_snapshot_in: Option<i64>,
@@ -87,7 +90,7 @@ impl Learner {
         Zxid(self.link.epoch << 32)
     }
 
-    /// Returns what it has become, once the epoch is established.
+    /// Handles a packet from the leader. Returns the next role once the epoch is established.
     pub(crate) fn receive<P: Clone>(
         &mut self,
         packet: Packet<P>,
@@ -97,7 +100,7 @@ impl Learner {
         self.extend_deadline(ctx);
         match (self.phase, packet) {
             (_, Packet::Ping(ping_seq)) => {
-                // Before it has acknowledged the history, an answer would be taken for that.
+                // A Java leader would mistake an earlier reply for the ACK of NEWLEADER.
                 if self.phase == Phase::AwaitingUpToDate {
                     ctx.send(self.link.leader, Packet::Pong(ping_seq));
                 }
@@ -106,7 +109,7 @@ impl Learner {
                 self.handle_leader_info(epoch, history, ctx)?
             }
             (Phase::AwaitingLeaderInfo | Phase::AwaitingSync, Packet::Rejected(end)) => {
-                // The leader may have judged by a vote that this server cast for another.
+                // The leader may have relied on a vote that this server cast for another candidate.
                 let is_ahead = is_ahead(ctx.epochs.current, history.last(), end);
                 return Err(if is_ahead {
                     LeaderLostReason::Ahead(end)
@@ -124,12 +127,12 @@ impl Learner {
                 if is_planted(Mutant::EpochBeforeHistory) {
                     ctx.save_current_epoch(self.link.epoch);
                 }
-                // Java's leaders name the begin of their epoch if nothing has been decided in it. What is missing has a word of its
-                // own.
+                // A Java leader sends the start of its epoch if nothing is committed in it yet.
+                // Missing transactions come with their own COMMIT.
                 self.committed = commit_point.min(history.last());
             }
             (Phase::AwaitingSync, Packet::Trunc(to)) => {
-                // The begin of an epoch is no transaction, and as good a place.
+                // The start of an epoch is not a transaction, but is a valid target.
                 let is_valid_target = history.contains(to) || to.counter() == 0;
                 if to < history.committed() || !is_valid_target {
                     return Err(LeaderLostReason::ProtocolViolation);
@@ -189,7 +192,7 @@ impl Learner {
     ) -> Result<(), LeaderLostReason> {
         let accepted = ctx.epochs.accepted;
         let goes_back = is_planted(Mutant::OldEpochJoined);
-        // An observer's promise counts for nobody's leadership, and binds it to nothing.
+        // An observer's `acceptedEpoch` counts toward no quorum, so it may join an older epoch.
         if epoch < accepted && ctx.is_voter() && !goes_back {
             return Err(LeaderLostReason::OldEpoch(epoch));
         }
@@ -198,7 +201,8 @@ impl Learner {
             self.phase = Phase::SavingAcceptedEpoch;
             ctx.save_accepted_epoch(epoch);
         } else {
-            // Given before, perhaps to another: it says nothing of this leader.
+            // The epoch was accepted before, possibly from another leader, so this ACKEPOCH must
+            // not count.
             self.phase = Phase::AwaitingSync;
             ctx.send(
                 self.link.leader,
@@ -217,13 +221,15 @@ impl Learner {
         if self.phase == Phase::SavingAcceptedEpoch && epoch == self.link.epoch {
             self.phase = Phase::AwaitingSync;
             let last = self.reported_zxid(history);
-            // Java's leaders give way to whoever took part in a later epoch, even if it has nothing left of that.
+            // A Java leader steps down for a learner with a later `currentEpoch`, even one without
+            // a database.
             let current = if last == Zxid::NONE { 0 } else { ctx.epochs.current };
             ctx.send(self.link.leader, Packet::AckEpoch { current: Some(current), last });
         }
     }
 
-    /// What it says that it holds. In a new epoch that is the truth, whatever was before: it counts for who may lead.
+    /// The last zxid to report in ACKEPOCH; `Zxid::NONE` requests a snapshot. In a new epoch it is
+    /// always the real one, because it decides which server may lead.
     fn reported_zxid<P: Clone>(&self, history: &History<P>) -> Zxid {
         if self.needs_snapshot_in == Some(self.link.epoch) { Zxid::NONE } else { history.last() }
     }
@@ -242,17 +248,17 @@ impl Learner {
         }
     }
 
-    /// Whether this is the state that is on its way.
+    /// True if this is the snapshot that is being received.
     pub(crate) fn awaits_snapshot(&self, snapshot: LogPosition) -> bool {
         self.phase == Phase::ReceivingSnapshot(snapshot)
     }
 
-    /// The leader has said something, or more of that state has come.
+    /// Restarts the `initLimit` timeout, after a packet or part of a snapshot has arrived.
     pub(crate) fn extend_deadline<P>(&mut self, ctx: &Context<'_, P>) {
         self.link.due_ms = ctx.now_ms + ctx.timing.init_ms;
     }
 
-    /// The whole state has come.
+    /// Continues with the transactions after the snapshot.
     pub(crate) fn handle_snapshot_received(&mut self, snapshot: LogPosition) {
         self.phase = Phase::ReceivingDiff;
         self.committed = snapshot.zxid;
@@ -277,7 +283,7 @@ impl Learner {
         Ok(())
     }
 
-    /// Once the history is whole and durable, so may be the epoch's number.
+    /// Saves `currentEpoch` once the whole history is durable.
     pub(crate) fn handle_persisted<P: Clone>(
         &mut self,
         history: &History<P>,
@@ -300,7 +306,7 @@ impl Learner {
         }
     }
 
-    /// A quorum holds the epoch's history, which is committed with that.
+    /// Handles UPTODATE: a quorum has the epoch's history, so it is committed.
     fn finish_sync<P: Clone>(
         &mut self,
         history: &mut History<P>,

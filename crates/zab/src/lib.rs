@@ -1,12 +1,14 @@
-//! ZooKeeper's atomic broadcast: how the servers of an ensemble agree on one order of transactions, of which nothing is known
-//! here. (Junqueira, Reed, Serafini: "Zab: High-performance broadcast for primary-backup systems", 2011.)
+//! ZAB, ZooKeeper's atomic broadcast: the servers of an ensemble agree on one order of
+//! transactions, which are opaque to this crate. (Junqueira, Reed, Serafini: "Zab: High-performance
+//! broadcast for primary-backup systems", 2011.)
 //!
-//! [`Peer`] owns no socket, no file and no clock. Whoever does tells it what has happened ([`Peer::handle`]), does what
-//! [`Peer::poll_effect`] asks for, and looks again when [`Peer::poll_timeout`] says so.
+//! [`Peer`] is a sans-I/O state machine, without sockets, files or clocks. The caller passes events
+//! to [`Peer::handle`], executes the effects from [`Peer::poll_effect`], and sends a tick at the
+//! time given by [`Peer::poll_timeout`].
 //!
-//! # What an election is worth
-//! It is a hint, and no more: that a server was elected does not make it a leader. It leads once a quorum has promised to
-//! follow no older epoch, and holds its history. A wrong choice costs time and never a write.
+//! # Safety does not depend on the election
+//! The election result is only a hint. The elected server leads once a quorum has accepted its
+//! epoch and has its history. A wrong choice costs time, but never loses a committed write.
 #![no_std]
 #![deny(clippy::wildcard_enum_match_arm)]
 

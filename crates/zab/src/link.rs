@@ -1,4 +1,5 @@
-//! What all have in common who learn from a leader: on their way to it, as followers and as observers.
+//! What all learners share, whether they are synchronizing, following or observing: the link to the
+//! leader, pending acknowledgments, logging and committing.
 
 use alloc::collections::VecDeque;
 
@@ -8,40 +9,41 @@ use crate::history::History;
 use crate::packet::Packet;
 use crate::peer::{Context, Effect};
 
-/// Why a server does not learn from its leader any more.
+/// Why a learner leaves its leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LeaderLostReason {
-    /// Nothing was heard in time.
+    /// The leader sent nothing within the timeout.
     Timeout,
-    /// The connection ended, or never came about.
+    /// The link closed or could not be opened, or the election result turned out to be stale.
     Disconnected,
-    /// It wants to lead an epoch that is over.
+    /// The leader's epoch is older than this server's `acceptedEpoch`.
     OldEpoch(i64),
-    /// It takes back so much that nothing is left to go on from: this server turns to it once more, and asks for everything.
+    /// TRUNC goes back beyond the retained history. The learner reconnects and asks for a snapshot.
     NeedsSnapshot,
     /// This server holds history that the confirmed leader, whose own ends at this zxid, lacks.
     /// It is quarantined: it neither votes nor follows until an operator intervenes.
     Ahead(Zxid),
-    /// It has told this server to replace its tree: see [`Input::Resync`](crate::Input::Resync).
+    /// The leader has told this server to replace its tree: see
+    /// [`Input::Resync`](crate::Input::Resync).
     Resync,
     /// The leader's DIFF skips a transaction, as Java's can before 3.9.4 (ZOOKEEPER-4925). The next
     /// attempt asks for a snapshot.
     Gap,
-    /// It said what no leader says now.
+    /// The leader sent a packet that is invalid in the current phase, or contradicts the log.
     ProtocolViolation,
 }
 
-/// A server's side of its link to a leader.
+/// A learner's view of its leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct LeaderLink {
     pub(crate) leader: ServerId,
-    /// The epoch that it leads; 0 until it has said so.
+    /// The leader's epoch; 0 until LEADERINFO has arrived.
     pub(crate) epoch: i64,
-    /// When it has been silent for too long, in milliseconds.
+    /// When the leader times out, on the monotonic clock, in milliseconds.
     pub(crate) due_ms: i64,
 }
 
-/// Proposals that a leader waits to have acknowledged, each by itself, in their order.
+/// Proposals that still need an ACK. Each gets its own, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct PendingAcks(VecDeque<Zxid>);
 
@@ -50,12 +52,12 @@ impl PendingAcks {
         self.0.push_back(proposal);
     }
 
-    /// These are part of a history, which is acknowledged as a whole.
+    /// Drops the proposals up to `upto`, which the ACK of NEWLEADER covers.
     pub(crate) fn drop_upto(&mut self, upto: Zxid) {
         while self.0.pop_front_if(|proposal| *proposal <= upto).is_some() {}
     }
 
-    /// Tells the leader of each one that is `durable`.
+    /// Acknowledges each proposal up to `durable`.
     pub(crate) fn send_upto<P>(&mut self, durable: Zxid, to: ServerId, ctx: &mut Context<'_, P>) {
         while let Some(proposal) = self.0.pop_front_if(|proposal| *proposal <= durable) {
             ctx.send(to, Packet::Ack(proposal));
@@ -63,7 +65,7 @@ impl PendingAcks {
     }
 }
 
-/// Logs what a leader proposes, unless it is there already (Zab's paper forgets that it may be).
+/// Logs a proposal, unless the log already has it (a case that the ZAB paper omits).
 pub(crate) fn log_proposal<P: Clone>(
     zxid: Zxid,
     txn: P,
@@ -81,7 +83,7 @@ pub(crate) fn log_proposal<P: Clone>(
     Ok(())
 }
 
-/// Has everything applied up to what a leader has committed.
+/// Commits the transactions up to `upto`, and requests that they be applied.
 pub(crate) fn commit_upto<P: Clone>(
     upto: Zxid,
     history: &mut History<P>,

@@ -1,4 +1,5 @@
-//! A server without a vote that holds the history of an established epoch. It is told what is decided, and nobody waits for its disk.
+//! The broadcast phase of an observer. It receives only committed transactions, and no commit waits
+//! for its disk.
 
 use crate::history::History;
 use crate::link::{LeaderLink, LeaderLostReason, commit_upto, log_proposal};
@@ -27,7 +28,7 @@ impl Observer {
                 ctx.send(self.link.leader, Packet::Pong(ping_seq));
                 Ok(())
             }
-            // For those who vote: Java's observers pass them over, too.
+            // These are meant for voters. Java observers ignore them too.
             Packet::Proposal(..) | Packet::Commit(_) => Ok(()),
             Packet::LearnerInfo { .. }
             | Packet::AckEpoch { .. }

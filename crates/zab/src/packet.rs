@@ -1,62 +1,78 @@
+//! The messages of ZAB's discovery, synchronization and broadcast phases.
+
 use core::iter;
 
 use base::Zxid;
 
-/// The number of a question that a leader asks all who follow. One may be asked again.
+/// The sequence number of a leader's ping round. Heartbeats repeat the latest number.
 pub type PingSeq = i64;
 
-/// What a leader and those who learn from it say to each other. Between two servers nothing overtakes anything.
+/// A message between a leader and a learner. Each link is FIFO.
 ///
-/// `P` is a transaction, of which nothing is known here.
+/// `P` is an opaque transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Packet<P> {
-    // From a learner to its leader.
-    /// It wants to learn, and has promised to follow no epoch before this one (FOLLOWERINFO, OBSERVERINFO).
+    // Learner to leader.
+    /// FOLLOWERINFO or OBSERVERINFO, learner to leader. The first packet on a link. During
+    /// discovery the leader picks an epoch higher than `accepted`.
     LearnerInfo {
-        /// Its `acceptedEpoch`.
+        /// The learner's `acceptedEpoch`.
         accepted: i64,
     },
-    /// It promises to follow no older epoch than the new one, and says what it holds (ACKEPOCH).
+    /// ACKEPOCH, learner to leader. Sent once `acceptedEpoch` is durable: a voter will reject older
+    /// epochs. The leader picks DIFF, TRUNC or SNAP from `last`.
     AckEpoch {
-        /// Its `currentEpoch`; none if it had given this promise before: then it counts for nothing.
+        /// The learner's `currentEpoch`. `None` if it had already accepted this epoch; the packet
+        /// then does not count toward the quorum.
         current: Option<i64>,
-        /// The last transaction in its log.
+        /// The last zxid in the learner's log; `Zxid::NONE` requests a snapshot.
         last: Zxid,
     },
-    /// It holds everything up to this durably. The begin of an epoch stands for the history that it began with (ACK).
+    /// ACK, learner to leader. The learner's log is durable up to this zxid. The start zxid of the
+    /// epoch acknowledges NEWLEADER, and with it the initial history.
     Ack(Zxid),
-    /// It is there, and follows (the answer to a PING).
+    /// PING, learner to leader. The learner still followed this leader when the ping with this
+    /// number was sent.
     Pong(PingSeq),
 
-    // From a leader to a learner.
-    /// The epoch that is to begin (LEADERINFO).
+    // Leader to learner.
+    /// LEADERINFO, leader to learner. The new epoch, which the leader has durably accepted.
     LeaderInfo(i64),
-    /// What follows continues the learner's log (DIFF).
+    /// DIFF, leader to learner. The learner's log is a prefix of the leader's, and the missing
+    /// transactions follow. Carries the commit point.
     Diff(Zxid),
-    /// The learner's log is to be cut behind this; what follows continues it (TRUNC).
+    /// TRUNC, leader to learner. The learner must remove its entries after this zxid. The missing
+    /// transactions follow.
     Trunc(Zxid),
-    /// The whole state as of this transaction comes, and what follows continues it (SNAP).
+    /// SNAP, leader to learner. A snapshot as of this zxid follows, and then the later
+    /// transactions.
     Snap(Zxid),
-    /// A transaction, to be logged (PROPOSAL).
+    /// PROPOSAL, leader to learner. A transaction to log and acknowledge. It must not be applied
+    /// before it is committed.
     Proposal(Zxid, P),
-    /// Everything up to this is decided, and is to be applied (COMMIT).
+    /// COMMIT, leader to learner. Transactions up to this zxid are committed. During
+    /// synchronization, they are applied only after UPTODATE.
     Commit(Zxid),
-    /// A transaction that is decided, for those who have no say (INFORM).
+    /// INFORM, leader to observer. A committed transaction.
     Inform(Zxid, P),
-    /// This was the history that the epoch begins with (NEWLEADER).
+    /// NEWLEADER, leader to learner. The history of this epoch has been sent. The learner
+    /// acknowledges once that history and `currentEpoch` are durable.
     NewLeader(i64),
-    /// A quorum has it: the learner may serve (UPTODATE).
+    /// UPTODATE, leader to learner. A quorum has acknowledged NEWLEADER, so the learner may serve
+    /// clients.
     UpToDate,
-    /// Is anybody there, and follows? (PING)
+    /// PING, leader to learner. A heartbeat. Replies from a quorum confirm the leader.
     Ping(PingSeq),
-    /// The learner seems to be ahead of the leader, whose history ends at this zxid of its epoch.
-    /// Sent only after a quorum has confirmed the leader, so the leader is not merely stale. An
-    /// extension of the protocol: the shell drops it on links to servers that do not know it.
+    /// Leader to learner. The learner seems to be ahead of the leader, whose history ends at this
+    /// zxid of its epoch. Sent only after a quorum has confirmed the leader, so the leader is not
+    /// merely stale. An extension of the protocol: the shell drops it on links to servers that do
+    /// not know it.
     Rejected(Zxid),
 }
 
 impl<P> Packet<P> {
-    /// What a learner is told that lacks these transactions, one behind the other up to `at`. They are decided.
+    /// The packets of a DIFF: the `missing` transactions, which must be consecutive, committed and
+    /// end at `at`.
     pub fn diff_packets(
         missing: impl IntoIterator<Item = (Zxid, P)>,
         at: Zxid,

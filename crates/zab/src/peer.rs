@@ -1,10 +1,13 @@
-//! One server of an ensemble: it looks for a leader, and then leads or learns, until that ends and it looks again.
+//! The ZAB state machine of one server. It elects a leader, then leads or learns until that role
+//! ends, and then starts the next election.
 //!
-//! # What may be concluded from an effect
-//! - Effects are carried out in their order. What concerns the disk, log and epochs alike, becomes durable in that order and is
-//!   reported in it.
-//! - [`Effect::Commit`]: everything up to there is decided for ever, and is to be applied.
-//! - [`Effect::Looking`]: nobody is to be told anything on behalf of the ensemble until the next [`Effect::Established`].
+//! # Contract for effects
+//! - The caller executes effects in order. Disk effects, for the log and the epochs alike, become
+//!   durable and are reported in that order.
+//! - [`Effect::Commit`]: all transactions up to that zxid are committed for good, and must be
+//!   applied.
+//! - [`Effect::Looking`]: the server must not answer clients on behalf of the ensemble until the
+//!   next [`Effect::Established`].
 
 use alloc::collections::{BTreeMap, VecDeque};
 
@@ -23,143 +26,154 @@ use crate::vote::{Notification, State, Vote};
 /// The epochs that a server keeps durably.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Epochs {
-    /// The newest that it has promised to keep to (`acceptedEpoch`).
+    /// The highest epoch that the server has accepted (`acceptedEpoch`).
     pub accepted: i64,
-    /// The one whose history it holds (`currentEpoch`).
+    /// The epoch whose initial history the server has (`currentEpoch`).
     pub current: i64,
 }
 
-/// How long to rest after an attempt in vain, in milliseconds, at first: twice as long each time.
+/// The base backoff after a failed attempt to lead or learn, in milliseconds. It doubles with each
+/// failure.
 const BACKOFF_MS: i64 = 25;
 
-/// More doublings than the longest rest has.
+/// Caps the exponent, at more doublings than the maximum backoff needs.
 const BACKOFF_DOUBLINGS: u32 = 10;
 
-/// How long things may take, in milliseconds.
+/// The protocol's timeouts, in milliseconds, and the length of an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Timing {
-    /// A tick (`tickTime`).
+    /// The base time unit (`tickTime`).
     pub tick_ms: i64,
-    /// A learner's way to its leader, and each step of a leader's way (`initLimit` ticks).
+    /// The timeout for each step of discovery and synchronization (`initLimit` ticks).
     pub init_ms: i64,
-    /// Silence between a leader and a learner (`syncLimit` ticks).
+    /// The timeout between a leader and a synchronized learner (`syncLimit` ticks).
     pub sync_ms: i64,
-    /// The longest rest after attempts to lead or to learn that were in vain.
+    /// The maximum backoff after failed attempts to lead or learn.
     pub backoff_ms_max: i64,
-    /// Each step of an election.
+    /// The timeouts of an election.
     pub election: ElectionTimeouts,
-    /// An epoch, in transactions: then its leader looks for the next. Zxids have 32 bits for them.
+    /// The maximum number of transactions in an epoch, after which the leader steps down. The zxid
+    /// counter has 32 bits.
     pub epoch_txns_max: u32,
 }
 
-/// What has happened.
+/// An event for a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Input<P> {
-    /// A server says how it votes.
+    /// An election notification has arrived.
     Notified(ServerId, Notification),
-    /// A server cannot be reached for notifications.
+    /// A server is unreachable on the election port.
     Unreachable(ServerId),
     /// The link to a leader, which [`Effect::Connect`] asked for, is open.
     Connected(ServerId),
-    /// Something came on the link to a leader, or from a learner.
+    /// A packet has arrived from the leader or from a learner.
     Received(ServerId, Packet<P>),
-    /// Such a link has ended from the other side, or never came about. Of a link that another between the two has replaced, or
-    /// that this server has ended itself, nothing is reported any more.
+    /// The other side has closed a link, or connecting has failed. Not reported for a link that was
+    /// replaced by a newer one, or that this server closed.
     Disconnected(ServerId),
-    /// The log holds everything up to the ticket durably.
+    /// The log is durable up to this position.
     Persisted(LogPosition),
     /// [`Effect::SaveAcceptedEpoch`] is durable.
     AcceptedEpochSaved(i64),
     /// [`Effect::SaveCurrentEpoch`] is durable.
     CurrentEpochSaved(i64),
-    /// More of the state has come that [`Effect::TakeState`] asked for.
+    /// More of the snapshot that [`Effect::ReceiveSnapshot`] asked for has arrived.
     SnapshotReceiving,
-    /// A learner has taken more of the state that [`Effect::SendState`] asked for.
+    /// A learner has consumed more of the data that [`Effect::SendSnapshot`] asked for.
     SnapshotSending(ServerId),
-    /// All of it has come, and lies durably beside log and state.
+    /// The whole snapshot has arrived, and is staged durably.
     SnapshotReceived(LogPosition),
-    /// The server was told to end. A leader hands over first; [`Ending::Left`] tells that the others can do without it.
+    /// The server is shutting down. A leader hands over first. [`ElectionCause::Shutdown`] signals
+    /// that the process may exit.
     Shutdown,
-    /// The state is wrong. A learner stops serving, and asks its leader for a snapshot.
+    /// The tree is corrupt. A learner stops serving, and asks its leader for a snapshot.
     Resync,
-    /// The time of [`Peer::poll_timeout`] has come.
+    /// The deadline from [`Peer::poll_timeout`] has passed.
     Tick,
 }
 
-/// What is to be done.
+/// An action for the caller.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Effect<P> {
-    /// Tells a server how this one votes. Only the last such word counts, and that is said again whenever there is a new
-    /// connection: the server may have forgotten it.
+    /// Sends this server's vote. Only the latest notification matters. The caller resends it on
+    /// each new connection, because the other server may have lost it.
     Notify(ServerId, Notification),
     /// Opens a link to a leader.
     Connect(ServerId),
-    /// Sends something on a link.
+    /// Sends a packet on a link.
     Send(ServerId, Packet<P>),
-    /// Brings a learner up to a transaction, behind what was sent before and ahead of what is sent later: with the whole state, which
-    /// [`Packet::Snap`] announces, or, where the log on disk still has it, with what the learner lacks ([`Packet::difference`]).
+    /// Brings a learner up to a zxid, in order with the other packets on its link. The caller sends
+    /// [`Packet::Snap`] and a snapshot or, if the log on disk still has the missing transactions, a
+    /// DIFF ([`Packet::diff_packets`]).
     SendSnapshot {
-        /// Whom.
+        /// The learner.
         to: ServerId,
-        /// The last transaction that is part of it.
+        /// The last zxid to include.
         at: Zxid,
-        /// The last that the learner has, if its log may be the begin of this server's ([`History::may_have_logged`]).
+        /// The learner's last zxid, if its log may be a prefix of this server's
+        /// ([`History::may_have_logged`]).
         since: Option<Zxid>,
     },
-    /// Ends a link, because of this if the other side is to blame.
+    /// Closes a link, with the peer's fault if there is one.
     Disconnect(ServerId, Option<PeerFault>),
-    /// Adds a transaction to the log, and reports once it is durable.
+    /// Appends a transaction to the log. The caller reports the position once it is durable.
     Append(LogPosition, P),
-    /// Cuts the log behind a transaction, and reports that once it is durable; of the state, what came behind it goes too.
+    /// Removes the transactions after this position from the log and the tree. The caller reports
+    /// the position once that is durable.
     Truncate(LogPosition),
-    /// Takes the whole state from the link to the leader, and keeps it and what is appended behind it aside until
-    /// [`Effect::SaveCurrentEpoch`]. Nothing else is read from the link before [`Input::StateTaken`].
-    /// The old state is discarded. If [`Effect::Looking`] comes first, it is rebuilt from the whole log.
+    /// Receives a snapshot from the leader. The snapshot and later appends stay staged until
+    /// [`Effect::SaveCurrentEpoch`]. Nothing else is read from the link before
+    /// [`Input::SnapshotReceived`].
+    ///
+    /// The old tree is discarded. If [`Effect::Looking`] comes before the snapshot is installed,
+    /// the tree is rebuilt from the whole log.
     ReceiveSnapshot(LogPosition),
     /// Makes `acceptedEpoch` durable.
     SaveAcceptedEpoch(i64),
-    /// Makes `currentEpoch` durable, and in the same moment puts a state that was taken in the place of log and state: what
-    /// belongs to an epoch must not be there without its number.
+    /// Makes `currentEpoch` durable and, atomically with that, installs the staged snapshot if
+    /// there is one. An epoch's data must never be on disk without its number.
     SaveCurrentEpoch(i64),
-    /// Applies everything up to a transaction.
+    /// Applies all transactions up to this zxid.
     Commit(Zxid),
-    /// When this was asked by [`Peer::confirm`], or later, this server still led.
+    /// A quorum has confirmed that this server still led when [`Peer::confirm_leadership`] returned
+    /// this number.
     Confirmed(PingSeq),
-    /// This server serves, in this epoch.
+    /// The epoch is established, and this server may serve clients.
     Established(i64),
-    /// It looks for a leader, for this reason if it had one: all links are over, and a state that lies aside is dropped.
+    /// An election starts, with its cause if the server had a role. The caller closes all links and
+    /// drops any staged snapshot.
     Looking(Option<ElectionCause>),
 }
 
-/// Why a server hangs up on another.
+/// Why a server disconnects a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PeerFault {
-    /// It has this server's id.
+    /// The peer uses this server's id.
     DuplicateId,
-    /// It claims to have promised to keep to an epoch that there cannot be.
+    /// The peer reports an impossible `acceptedEpoch`.
     ImplausibleEpoch,
-    /// It says what is not for it to say, or not yet.
+    /// The peer sent a packet that is invalid for its role or phase.
     UnexpectedPacket,
-    /// It proposes what is no transaction.
+    /// The peer proposed data that is not a valid transaction.
     InvalidProposal,
-    /// Nothing was heard of it in time.
+    /// The peer sent nothing within `syncLimit`, or `initLimit` during synchronization.
     Timeout,
-    /// It is heard, and acknowledges nothing.
+    /// The peer responds, but has not acknowledged a proposal within `syncLimit`.
     NotAcking,
 }
 
-/// Why a server has no leader any more.
+/// Why a server's role has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ElectionCause {
-    /// It led.
+    /// The server was the leader, and stepped down.
     SteppedDown(StepDownReason),
-    /// It learned.
+    /// The server was a learner, and lost its leader.
     LeaderLost(LeaderLostReason),
-    /// It was [dismissed](Input::Dismissed), and tells the others not to wait for its vote.
+    /// The server is [shutting down](Input::Shutdown), and notifies the others that it abstains.
     Shutdown,
 }
 
-/// What the parts of a peer decide with, and whom they tell.
+/// The state of a peer that its current role borrows, including the effect queue.
 pub(crate) struct Context<'a, P> {
     pub(crate) me: ServerId,
     pub(crate) now_ms: i64,
@@ -184,38 +198,39 @@ impl<P> Context<'_, P> {
         self.effects.push_back(Effect::Disconnect(on, cause));
     }
 
-    /// For a log that is another than before.
+    /// Allocates the generation for a truncated or replaced log.
     pub(crate) fn next_generation(&mut self) -> u64 {
         *self.generations += 1;
         *self.generations
     }
 
-    /// Orders the promise to keep to an epoch to be made durable. It binds from now on: the disk may be slow, and nothing lower
-    /// may be ordered behind it.
+    /// Requests that `acceptedEpoch` be made durable. The value is binding at once, so that no
+    /// lower epoch is queued after it on a slow disk.
     pub(crate) fn save_accepted_epoch(&mut self, epoch: i64) {
         self.epochs.accepted = epoch;
         self.effects.push_back(Effect::SaveAcceptedEpoch(epoch));
     }
 
-    /// Orders it to be made durable that this server takes part in an epoch, with the state that it has taken for it.
+    /// Requests that `currentEpoch` be made durable, which also installs a staged snapshot.
     pub(crate) fn save_current_epoch(&mut self, epoch: i64) {
         *self.replaced = None;
         self.effects.push_back(Effect::SaveCurrentEpoch(epoch));
     }
 }
 
-/// How a server's disk keeps up.
+/// Whether the local disk keeps up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum DiskHealth {
     Healthy,
-    /// It was too slow to lead with, and has not caught up: what it may never hold is not to count.
+    /// The disk has resumed after a stall, but has not caught up. The vote covers only durable
+    /// transactions.
     Lagging,
-    /// It has done nothing for long. Until it does this server has no say: the others would elect it for what it knows, again and
-    /// again, and it could not lead.
+    /// The disk has stalled. The server abstains until it resumes: otherwise it would be elected
+    /// again and again for its history, and could not lead.
     Stalled,
 }
 
-/// A server of an ensemble, all of what it decides by.
+/// The complete ZAB state of one server.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Peer<P> {
     me: ServerId,
@@ -223,28 +238,29 @@ pub struct Peer<P> {
     timing: Timing,
     epochs: Epochs,
     history: History<P>,
-    /// The log that it goes back to unless it takes part in the epoch of a state that it has taken.
+    /// The previous history, which is restored if a received snapshot is not installed.
     replaced: Option<History<P>>,
-    /// How many logs it has had.
+    /// The last log generation that was allocated.
     generations: u64,
     election: Election,
     role: Role,
-    /// Who wants to learn from this server while that still looks, with the epochs that they promised to keep to: others may
-    /// know of its election first.
+    /// Learners that connected while this server was still looking, with their `acceptedEpoch`.
+    /// They may finish the election first.
     early_learners: BTreeMap<ServerId, i64>,
-    /// How often in a row it has tried to lead or to learn in vain.
+    /// The number of consecutive failed attempts to lead or learn.
     failures: u32,
-    /// The epoch whose history it cannot go back to from what it holds: there it asks for everything.
+    /// The epoch in which this server cannot synchronize from its own data, and asks for a
+    /// snapshot.
     needs_snapshot_in: Option<i64>,
     disk: DiskHealth,
     is_shutting_down: bool,
-    /// True once this server has been found [ahead](Departure::Ahead) of a confirmed leader.
+    /// True once this server has been found [ahead](LeaderLostReason::Ahead) of a confirmed leader.
     is_quarantined: bool,
     effects: VecDeque<Effect<P>>,
 }
 
 impl<P: Clone> Peer<P> {
-    /// A server that has recovered what it held, and looks for a leader.
+    /// Creates a peer from its recovered state, and starts an election.
     #[must_use]
     pub fn new(
         me: ServerId,
@@ -254,7 +270,7 @@ impl<P: Clone> Peer<P> {
         history: History<P>,
         now_ms: i64,
     ) -> Peer<P> {
-        // Where the files are lost that say so, the log still does.
+        // If the epoch files are lost, the log still gives a lower bound.
         let least = if history.is_lost() { 0 } else { i64::from(history.last().epoch().0) };
         let current = epochs.current.max(least);
         let epochs = Epochs { accepted: epochs.accepted.max(current), current };
@@ -300,19 +316,19 @@ impl<P: Clone> Peer<P> {
         self.is_shutting_down || self.is_quarantined
     }
 
-    /// What this server holds.
+    /// This server's history.
     #[must_use]
     pub fn history(&self) -> &History<P> {
         &self.history
     }
 
-    /// The epoch that it leads, if it does.
+    /// The established epoch that this server leads, if any.
     #[must_use]
     pub fn leading_epoch(&self) -> Option<i64> {
         self.role.leader().map(Leader::epoch)
     }
 
-    /// Whom it follows, if it is served.
+    /// The leader that this server follows or observes, once synchronization is complete.
     #[must_use]
     pub fn followed_leader(&self) -> Option<ServerId> {
         self.role.serving_link().map(|link| link.leader)
@@ -325,37 +341,38 @@ impl<P: Clone> Peer<P> {
         learner.is_syncing().then_some(learner.link.leader)
     }
 
-    /// Whether it knows of no leader to be.
+    /// True during an election, and during the backoff after it.
     #[must_use]
     pub fn is_looking(&self) -> bool {
         matches!(self.role, Role::Looking | Role::Backoff(..))
     }
 
-    /// The members as this server knows them.
+    /// The ensemble's membership, as configured on this server.
     #[must_use]
     pub fn ensemble(&self) -> &QuorumConfig {
         &self.ensemble
     }
 
-    /// Who learns from it, and whether each holds the history.
+    /// The connected learners, each with whether it has acknowledged NEWLEADER.
     pub fn learners(&self) -> impl Iterator<Item = (ServerId, bool)> {
         let leader = if let Role::Leading(leader) = &self.role { Some(leader) } else { None };
         leader.into_iter().flat_map(Leader::learners)
     }
 
-    /// What is to be done next.
+    /// Returns the next effect.
     #[must_use]
     pub fn poll_effect(&mut self) -> Option<Effect<P>> {
         self.effects.pop_front()
     }
 
-    /// When [`Input::TimePassed`] has something to do next, in milliseconds of the monotonic clock.
+    /// When [`Input::Tick`] is next due, on the monotonic clock, in milliseconds.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<i64> {
         if self.role == Role::Looking { self.election.poll_timeout() } else { self.role.due_ms() }
     }
 
-    /// Proposes a transaction, if this server leads and does not hand over; its zxid.
+    /// Proposes a transaction, and returns its zxid. Returns `None` if this server does not lead or
+    /// is handing over.
     pub fn propose(&mut self, now_ms: i64, txn: P) -> Option<Zxid> {
         let proposed = self
             .with_role(now_ms, |role, history, ctx| role.leader_mut()?.propose(txn, history, ctx));
@@ -363,28 +380,29 @@ impl<P: Clone> Peer<P> {
         proposed
     }
 
-    /// The state holds everything up to there, of what [`Effect::Commit`] asked for.
-    /// `size` weighs a transaction, in bytes.
+    /// Records that the tree has applied an [`Effect::Commit`] up to `zxid`, so that the history
+    /// can be compacted. `size` returns a transaction's size in bytes.
     pub fn record_applied(&mut self, zxid: Zxid, size: impl Fn(&P) -> usize) {
         self.history.compact(zxid, size);
     }
 
-    /// The zxid that [`Peer::propose`] gives next, if this server leads.
+    /// The zxid that [`Peer::propose`] assigns next, if this server leads.
     #[must_use]
     pub fn next_zxid(&self) -> Option<Zxid> {
         self.leading_epoch().map(|epoch| self.history.last().max(Zxid(epoch << 32)).next())
     }
 
-    /// Asks whether this server still leads: another may have been elected and not be heard of here. What a quorum
-    /// answers is told by [`Effect::Confirmed`].
+    /// Starts a ping round to confirm leadership, because another leader may have been elected
+    /// unnoticed. [`Effect::Confirmed`] reports success. Returns `None` if this server does not
+    /// lead.
     pub fn confirm_leadership(&mut self, now_ms: i64) -> Option<PingSeq> {
         self.with_role(now_ms, |role, _, ctx| Some(role.leader_mut()?.confirm_leadership(ctx)))
     }
 
-    /// Takes in what has happened.
+    /// Handles an event.
     pub fn handle(&mut self, now_ms: i64, input: Input<P>) {
         match input {
-            // To follow anybody would take back that it has no say.
+            // Following a leader would revoke the abstention.
             Input::Notified(..) if self.abstains() => {}
             Input::Notified(from, notification) => {
                 self.handle_notification(now_ms, from, notification)
@@ -409,11 +427,11 @@ impl<P: Clone> Peer<P> {
         }
         self.end_hand_over(now_ms);
         self.drain_election(now_ms);
-        // Who looks for a leader is told in which epoch there is one.
+        // Replies to looking servers carry the established epoch.
         self.role.epoch().into_iter().for_each(|epoch| self.election.handle_established(epoch));
     }
 
-    // --- between the roles
+    // --- role transitions
 
     fn start_election(&mut self, now_ms: i64, cause: Option<ElectionCause>) {
         self.is_quarantined |=
@@ -443,7 +461,7 @@ impl<P: Clone> Peer<P> {
         self.drain_election(now_ms);
     }
 
-    /// Passes on what the election wants, and begins what it has decided.
+    /// Passes on the election's notifications, and acts on its result.
     fn drain_election(&mut self, now_ms: i64) {
         while let Some(effect) = self.election.poll_effect() {
             match effect {
@@ -469,7 +487,7 @@ impl<P: Clone> Peer<P> {
         }
     }
 
-    /// Leads, or learns from the leader.
+    /// Starts to lead, or connects to the elected leader.
     fn enter_role(&mut self, now_ms: i64, leader: ServerId) {
         if leader == self.me {
             return self.start_leading(now_ms);
@@ -487,7 +505,7 @@ impl<P: Clone> Peer<P> {
 
     fn start_leading(&mut self, now_ms: i64) {
         if self.history.is_lost() {
-            // Others may still go by what it said before.
+            // Others may have elected this server based on an earlier vote.
             return self.start_election(
                 now_ms,
                 Some(ElectionCause::SteppedDown(StepDownReason::NoDatabase)),
@@ -499,7 +517,7 @@ impl<P: Clone> Peer<P> {
         for (server, accepted) in core::mem::take(&mut self.early_learners) {
             self.handle_packet(now_ms, server, Packet::LearnerInfo { accepted });
         }
-        // Alone it is a quorum already, perhaps.
+        // This server alone may be a quorum.
         self.with_role(now_ms, |role, _, ctx| {
             if let Role::Leading(leader) = role {
                 leader.choose_epoch(ctx);
@@ -507,7 +525,7 @@ impl<P: Clone> Peer<P> {
         });
     }
 
-    /// Has the present role do something.
+    /// Runs a closure on the current role, with its context.
     fn with_role<R>(
         &mut self,
         now_ms: i64,
@@ -526,7 +544,8 @@ impl<P: Clone> Peer<P> {
         act(&mut self.role, &mut self.history, &mut ctx)
     }
 
-    /// The same. If that is over it looks for another leader, or asks the same one for everything.
+    /// Runs a closure on the current role. If the role ends, starts an election, or reconnects to
+    /// the same leader for a snapshot.
     fn try_with_role(
         &mut self,
         now_ms: i64,
@@ -558,7 +577,7 @@ impl<P: Clone> Peer<P> {
         }
     }
 
-    // --- what happens to it
+    // --- input handlers
 
     fn handle_shutdown(&mut self, now_ms: i64) {
         self.is_shutting_down = true;
@@ -590,7 +609,7 @@ impl<P: Clone> Peer<P> {
             leader.record_vote(server, None);
         }
         self.election.handle_unreachable(now_ms, server);
-        // It was elected, and has gone before it could lead.
+        // The elected leader failed before this server could connect.
         if matches!(self.role, Role::Connecting(link) if link.leader == server) {
             self.start_election(
                 now_ms,
@@ -640,7 +659,7 @@ impl<P: Clone> Peer<P> {
         }
     }
 
-    /// The disk has done something. If it did nothing for long, this server has a say again.
+    /// Records a completed disk operation. After a stall, the server votes again.
     fn record_disk_progress(&mut self, now_ms: i64) {
         let has_all = self.history.persisted() >= self.history.last();
         let disk = if has_all || self.disk == DiskHealth::Healthy {

@@ -1,4 +1,4 @@
-//! Which servers are enough to decide.
+//! Quorum systems: simple majorities, and hierarchical quorums with groups and weights.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -7,26 +7,27 @@ use base::{Mutant, ServerId, is_planted};
 /// A voter of a hierarchical quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct WeightedVoter {
-    /// Its group's number.
+    /// The id of the voter's group.
     pub group: i64,
-    /// What its vote counts. One of weight 0 cannot lead.
+    /// The weight of its vote. A voter of weight 0 cannot lead.
     pub weight: u32,
 }
 
-/// The voters, and how many of them decide.
+/// The voters, and the rule for which sets of them form a quorum.
 ///
 /// # Invariant
-/// Any two sets that are enough have a server in common: what one decided, the other knows.
+/// Any two quorums intersect, so every quorum has a member that knows each committed transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Quorum {
     /// More than half of the voters.
     Majority(BTreeSet<ServerId>),
-    /// More than half of the groups, each by more than half of its weight. Groups without any weight do not count.
+    /// More than half of the groups, each with more than half of its weight. Groups of weight 0 do
+    /// not count.
     Hierarchical(BTreeMap<ServerId, WeightedVoter>),
 }
 
 impl Quorum {
-    /// Whether the server votes.
+    /// True if the server is a voter.
     #[must_use]
     pub fn is_voter(&self, server: ServerId) -> bool {
         match self {
@@ -35,7 +36,7 @@ impl Quorum {
         }
     }
 
-    /// Whether the server may be elected.
+    /// True if the server may be elected.
     #[must_use]
     pub fn may_lead(&self, server: ServerId) -> bool {
         match self {
@@ -46,7 +47,7 @@ impl Quorum {
         }
     }
 
-    /// Whether those who agree are enough.
+    /// True if the voters for which `agrees` holds form a quorum.
     #[must_use]
     pub fn is_met(&self, agrees: impl Fn(ServerId) -> bool) -> bool {
         match self {
@@ -55,7 +56,7 @@ impl Quorum {
                 voters.iter().filter(|voter| agrees(**voter)).count() + spare > voters.len() / 2
             }
             Quorum::Hierarchical(members) => {
-                // Of each group: the weight that agrees, and all of it.
+                // Per group: the agreeing weight and the total weight.
                 let mut groups: BTreeMap<i64, (u64, u64)> = BTreeMap::new();
                 for (server, WeightedVoter { group, weight }) in members {
                     let (agreeing, all) = groups.entry(*group).or_default();
@@ -69,7 +70,7 @@ impl Quorum {
         }
     }
 
-    /// The voters, in order.
+    /// The voters, in order of id.
     pub fn voters(&self) -> impl Iterator<Item = ServerId> + '_ {
         let (plain, members) = match self {
             Quorum::Majority(voters) => (Some(voters), None),
@@ -92,7 +93,7 @@ mod tests {
         Quorum::Majority((1..=count).map(ServerId).collect())
     }
 
-    /// Every set of the voters, as bits.
+    /// Every subset of the voters, as a bit mask.
     fn sets(quorum: &Quorum) -> Vec<u32> {
         let count = quorum.voters().count();
         (0..1 << count).collect()
@@ -103,7 +104,7 @@ mod tests {
         quorum.is_met(|server| set & 1 << index(server) != 0)
     }
 
-    /// What the reference says, word by word and without a thought for speed.
+    /// A literal, unoptimized implementation of ZooKeeper's rule.
     fn reference_is_met(members: &[(i64, WeightedVoter)], set: u32) -> bool {
         let numbers: BTreeSet<i64> = members.iter().map(|(_, member)| member.group).collect();
         let weight = |group: i64, is_in: &dyn Fn(usize) -> bool| -> u32 {

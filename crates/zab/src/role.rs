@@ -1,4 +1,4 @@
-//! What a server is at the moment, and which of its parts hears what.
+//! The current role of a peer, and the dispatch of inputs to it.
 
 use base::ServerId;
 
@@ -14,20 +14,21 @@ use crate::peer::{Context, ElectionCause};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Role {
     Looking,
-    /// It has tried in vain to lead or to learn, and tries again then.
+    /// Waiting, after a failed attempt to lead or learn. Holds the elected leader and the time of
+    /// the retry.
     Backoff(ServerId, i64),
     /// The link to the leader is being opened.
     Connecting(LeaderLink),
-    /// It gets the leader's history, to follow or to observe.
+    /// In discovery or synchronization, to become a follower or an observer.
     Learning(Learner),
     Following(Follower),
     Observing(Observer),
-    /// It leads, or is on its way to.
+    /// Leading, or still establishing its epoch.
     Leading(Leader),
 }
 
 impl Role {
-    /// What it has of a leader that is another server.
+    /// The link to the leader, if this server is a learner.
     pub(crate) fn link(&self) -> Option<&LeaderLink> {
         match self {
             Role::Connecting(link)
@@ -38,34 +39,34 @@ impl Role {
         }
     }
 
-    /// Whether this server is the other end of that.
+    /// True if `server` is this learner's leader.
     pub(crate) fn is_linked_to(&self, server: ServerId) -> bool {
         self.link().is_some_and(|link| link.leader == server)
     }
 
-    /// The same, once it serves.
+    /// The link to the leader, once this server follows or observes.
     pub(crate) fn serving_link(&self) -> Option<&LeaderLink> {
         self.link().filter(|_| matches!(self, Role::Following(_) | Role::Observing(_)))
     }
 
-    /// The leader that it is, once its epoch is established.
+    /// The leader state, once its epoch is established.
     pub(crate) fn leader(&self) -> Option<&Leader> {
         let Role::Leading(leader) = self else { return None };
         leader.is_leading().then_some(leader)
     }
 
-    /// The same.
+    /// The mutable leader state, once its epoch is established.
     pub(crate) fn leader_mut(&mut self) -> Option<&mut Leader> {
         let Role::Leading(leader) = self else { return None };
         leader.is_leading().then_some(leader)
     }
 
-    /// The epoch in which it serves.
+    /// The established epoch in which this server serves.
     pub(crate) fn epoch(&self) -> Option<i64> {
         self.leader().map(Leader::epoch).or_else(|| self.serving_link().map(|link| link.epoch))
     }
 
-    /// When time alone has something to say to it, in milliseconds.
+    /// When the role's next timer is due, in milliseconds.
     pub(crate) fn due_ms(&self) -> Option<i64> {
         match self {
             Role::Backoff(_, due_ms) => Some(*due_ms),
@@ -92,7 +93,7 @@ impl Role {
                     .receive(from, packet, history, ctx)
                     .map_err(ElectionCause::SteppedDown);
             }
-            // It follows this server in turn: they have heard of different elections.
+            // The leader tries to follow this server: the two have different election results.
             _ if is_leader && matches!(packet, Packet::LearnerInfo { .. }) => {
                 Err(LeaderLostReason::Disconnected)
             }
@@ -101,7 +102,7 @@ impl Role {
                 .map(|next| next.into_iter().for_each(|next| *self = next)),
             Role::Following(follower) if is_leader => follower.receive(packet, history, ctx),
             Role::Observing(observer) if is_leader => observer.receive(packet, history, ctx),
-            // Whoever wants to learn here has heard of an election that is over.
+            // The sender acts on an outdated election result.
             Role::Looking
             | Role::Backoff(..)
             | Role::Connecting(_)
@@ -126,7 +127,7 @@ impl Role {
         }
     }
 
-    /// More of the log is durable.
+    /// Handles an advance of the durable log position.
     pub(crate) fn handle_persisted<P: Clone>(
         &mut self,
         history: &mut History<P>,

@@ -1,44 +1,47 @@
+//! Votes and notifications of the leader election.
+
 use base::{ServerId, Zxid};
 
-/// A candidate, with the newest that it holds. The greater vote wins: by epoch, then by zxid, then by the server's id.
+/// A candidate with its position. The greater vote wins: by epoch, then zxid, then server id.
 ///
-/// The order is total, so that votes cannot go round in a circle (ZOOKEEPER-1419).
+/// The order is total, so votes cannot form a cycle (ZOOKEEPER-1419).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Vote {
-    /// The epoch in which the candidate last took part (`currentEpoch`).
+    /// The candidate's `currentEpoch`.
     pub epoch: i64,
-    /// The last transaction in its log; -1 if it has no database.
+    /// The last zxid in the candidate's log; -1 if it has no database or abstains.
     pub zxid: Zxid,
     /// The candidate.
     pub leader: ServerId,
 }
 
 impl Vote {
-    /// The vote of a server that has none: an observer's, less than every other.
+    /// An observer's vote, which is less than every other.
     pub const NONE: Vote =
         Vote { epoch: i64::MIN, zxid: Zxid(i64::MIN), leader: ServerId(i64::MIN) };
 }
 
-/// What a server does, as it tells others.
+/// A server's state, as reported in notifications.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum State {
-    /// It looks for a leader.
+    /// LOOKING: the server has no leader.
     Looking = 0,
-    /// It follows one, and votes.
+    /// FOLLOWING: the server follows a leader, and votes.
     Following = 1,
-    /// It is one.
+    /// LEADING: the server has been elected.
     Leading = 2,
-    /// It follows one, and has no vote.
+    /// OBSERVING: the server follows a leader, and does not vote.
     Observing = 3,
 }
 
-/// What servers tell each other in an election.
+/// An election message, from any server to a voter or in reply to a looking server. It reports the
+/// sender's state and vote, and promises nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Notification {
-    /// What the sender does.
+    /// The sender's state.
     pub state: State,
-    /// Whom it votes for, or whom it follows.
+    /// The sender's candidate, or its leader.
     pub vote: Vote,
-    /// The election's number, in which it voted so.
+    /// The election round in which the vote was cast.
     pub round: i64,
 }

@@ -1,4 +1,5 @@
-//! What the machine must have. Everything missing is named at once, before any build starts.
+//! Checks for the tools that the steps require, and reports all missing ones before any build
+//! starts.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -15,7 +16,7 @@ const DEADLINE: Duration = Duration::from_secs(60);
 /// Something that a step needs and cannot fetch.
 pub(super) struct Prerequisite {
     what: &'static str,
-    /// A shell command that succeeds if it is there.
+    /// A shell command that succeeds if the prerequisite is met.
     probe: &'static str,
     remedy: &'static str,
 }

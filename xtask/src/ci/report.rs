@@ -57,7 +57,7 @@ impl TestResult {
     }
 }
 
-/// What a step came to.
+/// The result of a step.
 pub(super) struct Outcome {
     pub(super) step: &'static Step,
     pub(super) status: Status,

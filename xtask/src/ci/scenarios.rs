@@ -10,10 +10,10 @@ use super::report::TestResult;
 use crate::cargo;
 use crate::workspace::BIN;
 
-/// Where a scenario is.
+/// The location of a scenario's test.
 #[derive(Clone, Copy)]
 enum Location {
-    /// Among the tests within a crate.
+    /// In a crate's unit tests.
     Unit,
     /// In `crates/node/tests/scripts`.
     Script,
@@ -21,7 +21,7 @@ enum Location {
     Suite(&'static str),
 }
 
-/// Each `base::Mutant` that has an issue's number, and its scenario by the begin of its name.
+/// Each `base::Mutant` that reproduces a known ZooKeeper bug, with the name prefix of its test.
 const SCENARIOS: &[(&str, Location, &str)] = &[
     ("TailNotTakenBack", Unit, "fault_01_"),
     ("PartByLength", Unit, "fault_02_"),

@@ -38,7 +38,7 @@ pub(super) fn run(
     outcomes.into_iter().filter_map(OnceLock::into_inner).collect()
 }
 
-/// Turns a panic into a failure, so that the other lanes do not wait for ever.
+/// Turns a panic into a failure, so that the other lanes do not wait forever.
 fn guarded(step: &'static Step, run_step: impl Fn(&'static Step) -> Outcome) -> Outcome {
     std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| run_step(step))).unwrap_or_else(|_| {
         Outcome { status: Status::Failed("the step panicked".into()), ..Outcome::skipped(step) }

@@ -1,4 +1,5 @@
-//! Debian's packages, by apt: unpacked into a folder, so that nothing is installed and root is not needed.
+//! Fetches Debian packages with apt. They are unpacked into a folder, not installed, so the
+//! download needs no root.
 
 use std::path::Path;
 
@@ -19,7 +20,7 @@ pub(super) fn items() -> Vec<Item> {
 
 fn make(folder: &Path) -> Result<()> {
     if download(folder).is_err() {
-        // A fresh machine has no package lists yet, an old one has lists of packages that are gone.
+        // The package lists may be missing or outdated.
         client("apt-get", folder, &["update", "--quiet"])
             .context("apt-get download found nothing, apt-get update failed")?;
         download(folder)?;

@@ -1,4 +1,4 @@
-//! Jars, by Maven.
+//! Fetches jars with Maven.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -10,7 +10,7 @@ use super::pins::{JARS, Jars, MAVEN_DEPENDENCY};
 use super::{Item, client, text};
 use crate::workspace::cache;
 
-/// A log on standard error: one line per event, without the debug output that logback defaults to.
+/// Logback configuration: one line per event on standard error, without the default debug output.
 const LOGBACK: &str = r#"<configuration>
   <appender name="out" class="ch.qos.logback.core.ConsoleAppender">
     <target>System.err</target>
@@ -20,7 +20,7 @@ const LOGBACK: &str = r#"<configuration>
 </configuration>
 "#;
 
-/// The same for releases that log by log4j.
+/// The equivalent configuration for releases that use log4j.
 const LOG4J: &str = "log4j.rootLogger=INFO, out
 log4j.appender.out=org.apache.log4j.ConsoleAppender
 log4j.appender.out.target=System.err
@@ -28,7 +28,8 @@ log4j.appender.out.layout=org.apache.log4j.PatternLayout
 log4j.appender.out.layout.ConversionPattern=%d{HH:mm:ss,SSS} %-5p [%t] %c{1} - %m%n
 ";
 
-/// Dependencies that no test needs: OpenSSL for every platform, what old poms name but no registry has.
+/// Dependencies that no test needs: OpenSSL for every platform, and artifacts that old poms list
+/// but no registry has.
 const EXCLUDED: &[&str] = &[
     "io.netty:netty-tcnative-boringssl-static",
     "com.sun.jmx:jmxri",

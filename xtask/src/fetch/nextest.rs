@@ -14,7 +14,7 @@ use crate::workspace::{cache, root};
 
 const PROGRAM: &str = "cargo-nextest";
 
-/// Limit for compiling it, which takes about ten minutes on two cores.
+/// Time limit for compiling nextest, which takes about ten minutes on two cores.
 const COMPILE_DEADLINE: Duration = Duration::from_secs(3600);
 
 /// True if `PATH` has a version that `.config/nextest.toml` accepts.
@@ -24,7 +24,7 @@ pub(super) static IS_ON_PATH: LazyLock<bool> = LazyLock::new(|| {
     run_quiet(&mut check, DEADLINE).is_ok()
 });
 
-/// The program to run.
+/// The path of the nextest program.
 #[must_use]
 pub fn nextest() -> PathBuf {
     if *IS_ON_PATH { PROGRAM.into() } else { cache().join("nextest/bin").join(PROGRAM) }

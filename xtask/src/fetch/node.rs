@@ -1,4 +1,4 @@
-//! The JavaScript client, by npm.
+//! Fetches the JavaScript client with npm.
 
 use std::path::Path;
 

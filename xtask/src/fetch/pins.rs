@@ -1,16 +1,17 @@
-//! Every version that the tests stand on, in one place.
+//! The pinned versions of all test dependencies.
 
-/// Jars that make a class path.
+/// The jars of one class path.
 pub struct Jars {
-    /// What they are, and their folder under `.cache/java`.
+    /// The name, which is also the folder under `.cache/java`.
     pub name: &'static str,
-    /// Maven coordinates `group:artifact:version`; what they depend on comes along.
+    /// Maven coordinates, as `group:artifact:version`. Transitive dependencies are included.
     pub artifacts: &'static [&'static str],
 }
 
-/// The releases of Apache ZooKeeper, oldest first, and what people build on it.
+/// The releases of Apache ZooKeeper, oldest first, and libraries built on it.
 ///
-/// The pom leaves to its users what a server needs to start and the shell to edit lines.
+/// ZooKeeper's pom omits some dependencies that the server and the shell need, so they are listed
+/// here.
 pub const JARS: &[Jars] = &[
     Jars { name: "3.4", artifacts: &["org.apache.zookeeper:zookeeper:3.4.10"] },
     Jars {
@@ -90,10 +91,11 @@ pub const JARS: &[Jars] = &[
 pub const MAVEN_DEPENDENCY: &str =
     "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";
 
-/// kazoo, whose source package carries its own suite.
+/// kazoo, whose source package includes its test suite.
 pub const KAZOO: &str = "kazoo==2.11.0";
 
-/// What kazoo's suite imports. Its harness makes certificates in a way that pyOpenSSL 26 no longer has.
+/// The dependencies of kazoo's suite. Its harness creates certificates with an API that pyOpenSSL
+/// 26 removed.
 pub const PYTHON: &[&str] = &[
     "eventlet==0.41.3",
     "gevent==26.9.0",
@@ -105,8 +107,8 @@ pub const PYTHON: &[&str] = &[
     "pytest-timeout==2.4.0",
 ];
 
-/// Debian packages: the C client's shell and library, the tracer of system calls, and a clock that can be set. Their
-/// versions are the release's.
+/// Debian packages: the C client's shell and library, strace and libfaketime. The distribution
+/// determines their versions.
 pub const DEBIAN: &[&str] = &[
     "libfaketime",
     "libunwind8",

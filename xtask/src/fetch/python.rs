@@ -1,4 +1,4 @@
-//! kazoo's source package and an environment that can run its suite, by pip.
+//! Fetches kazoo's source package with pip, and creates an environment for its suite.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Which crate may use which.
+//! Checks the allowed dependencies between crates.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::cargo::packages;
 use crate::workspace::root;
 
-/// A crate and what it may depend on. Tests are free: a dependency of tests alone is no arrow.
+/// Each crate and the crates that it may depend on. Dev-dependencies are unrestricted.
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("base", &[]),
     ("wire", &["base"]),
@@ -30,12 +30,13 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("rookeeper", &["server", "cli", "bench", "tools", "console"]),
 ];
 
-/// Libraries that only some crates may know.
+/// External libraries that only the listed crates may use.
 ///
-/// Recipes take channels from tokio, and the simulator the traits of a connection; neither has a runtime of it.
+/// The recipes use tokio's channels and the simulator its I/O traits. Neither uses its runtime.
 const CONFINED: &[(&str, &[&str])] = &[("tokio", &["server", "client", "recipes", "cli", "sim"])];
 
-/// A crate's direct dependencies, those of its tests aside: of the workspace by folder, of others by package.
+/// A crate and its direct dependencies, without dev-dependencies. Workspace crates are named by
+/// folder, and others by package.
 struct Crate {
     name: String,
     uses: Vec<String>,
@@ -76,7 +77,7 @@ fn crates() -> Result<Vec<Crate>> {
     Ok(crates.collect())
 }
 
-/// The name of a package and, if its sources lie under `crates/`, of its folder there.
+/// Returns a package's name and its folder, if it is under `crates/`.
 fn folder(package: &Value) -> Option<(&str, &str)> {
     let source = Path::new(package["targets"][0]["src_path"].as_str()?);
     let name = source.strip_prefix(root().join("crates")).ok()?.iter().next()?.to_str()?;

@@ -1,4 +1,4 @@
-//! The ledger of behaviours reproduced on purpose: every id that is cited exists, every id is cited.
+//! Checks the compatibility ledger: every cited id exists, and every id is cited.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -7,13 +7,13 @@ use anyhow::Result;
 
 use super::{files, text};
 
-/// The ledger, from the root. An entry is a row of a table that begins with its id.
+/// The ledger's path from the root. Each entry is a table row that starts with its id.
 const LEDGER: &str = "docs/compat.md";
 
-/// Where ids are cited: in the product and in the suites that compare it.
+/// The folders that are searched for citations.
 const CITING: &[&str] = &["crates", "compat"];
 
-/// Files that can cite one.
+/// The extensions of the files that are searched.
 const ENDS: &[&str] = &["rs", "java", "js", "toml"];
 
 pub(super) fn check() -> Result<Vec<String>> {
@@ -49,7 +49,7 @@ fn problems(ledger: &str, cited: &BTreeMap<String, String>) -> Vec<String> {
     problems
 }
 
-/// Every id in a text, standing by itself: `C-` and a number, perhaps with a letter.
+/// The ids that appear as whole words in a text: `C-`, a number, and an optional letter.
 fn ids(text: &str) -> BTreeSet<String> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
     words.filter(|word| is_id(word)).map(String::from).collect()

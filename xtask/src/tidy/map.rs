@@ -1,4 +1,4 @@
-//! ARCHITECTURE.md: short, and naming the crates that exist.
+//! Checks that ARCHITECTURE.md is short and lists exactly the crates that exist.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -7,10 +7,10 @@ use anyhow::Result;
 
 use super::{crates, text};
 
-/// The file, from the root.
+/// The file's path from the root.
 const MAP: &str = "ARCHITECTURE.md";
 
-/// More lines than this nobody reads.
+/// The length limit, which keeps the overview readable.
 const LINES_MAX: usize = 250;
 
 pub(super) fn check() -> Result<Vec<String>> {

@@ -1,4 +1,4 @@
-//! Sources: no file too long, no test left out, the cores without an operating system.
+//! Checks the sources: file length, no ignored tests, and `no_std` in the core crates.
 
 use std::path::Path;
 
@@ -6,10 +6,10 @@ use anyhow::Result;
 
 use super::{SOURCES, crates, files, text};
 
-/// A file with more lines has more than one subject.
+/// A longer file should be split by topic.
 const LINES_MAX: usize = 1000;
 
-/// The crates that do no IO and read no clock: without the standard library such code does not compile.
+/// The crates that do no I/O and read no clock. `no_std` enforces this.
 const PURE: &[&str] = &["base", "wire", "tree", "node", "zab", "session"];
 
 pub(super) fn check() -> Result<Vec<String>> {
@@ -32,7 +32,7 @@ fn of_file(file: &Path, source: &str) -> Vec<String> {
     long.into_iter().chain(ignored).collect()
 }
 
-/// The pure crates that have the standard library.
+/// Reports the pure crates that are not `no_std`.
 fn impure() -> Result<Vec<String>> {
     let mut problems = Vec::new();
     for name in crates()?.iter().filter(|name| PURE.contains(&name.as_str())) {

@@ -1,3 +1,5 @@
+//! The null server's state for one client connection.
+
 use std::io::{self, Write};
 
 use mio::net::TcpStream;
@@ -7,7 +9,7 @@ use super::responder::{Effect, Responder, WatchSlot};
 use crate::error::BenchError;
 use crate::read_buffer::ReadBuffer;
 
-/// A crowd of idle sessions needs no more, and the buffer of a busy one grows.
+/// Initial read size: enough for an idle session. A busy session's buffer grows.
 const FIRST_READ_BYTES: usize = 1024;
 
 /// A connection of the null server.
@@ -16,7 +18,7 @@ pub(super) struct Client {
     input: ReadBuffer,
     output: Vec<u8>,
     has_session: bool,
-    /// closeSession was answered: the connection ends when that is sent.
+    /// `closeSession` was handled. The connection closes once the reply is sent.
     closing: bool,
     broken: bool,
     watched: WatchSlot,
@@ -35,12 +37,12 @@ impl Client {
         }
     }
 
-    /// Takes in what there is; `false` at the end of the stream.
+    /// Buffers the available bytes. Returns `false` at the end of the stream or on an error.
     pub(super) fn receive(&mut self) -> bool {
         self.input.fill(&mut self.socket).unwrap_or(false)
     }
 
-    /// Answers the next whole request, if there is one.
+    /// Handles the next complete request, if there is one.
     pub(super) fn handle_next(
         &mut self,
         responder: &mut Responder,
@@ -93,17 +95,17 @@ impl Client {
         &mut self.output
     }
 
-    /// Whether a change of `path` is told to this client; a watch that fires once is used up.
+    /// True if a change of `path` triggers this client's watch. Removes a one-shot watch.
     pub(super) fn fires(&mut self, path: &[u8]) -> bool {
         self.watched.fires(path)
     }
 
-    /// Whether it sent something that is no request.
+    /// True if the client sent a malformed request.
     pub(super) fn is_broken(&self) -> bool {
         self.broken
     }
 
-    /// Whether its session has ended and it knows.
+    /// True once the reply to `closeSession` has been sent.
     pub(super) fn is_finished(&self) -> bool {
         self.closing && self.output.is_empty()
     }

@@ -1,16 +1,18 @@
+//! The null server's log: a circular, preallocated file that is never read.
+
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-/// The file's length, in bytes; when it is full, writing begins again at its start.
+/// Length of the file. Writing wraps around at the end.
 const LOG_BYTES: usize = 64 * 1024 * 1024;
 
-/// A file of fixed length whose blocks are all written, so that fdatasync has no metadata to write.
+/// A fixed-length file with all blocks prewritten, so that fdatasync has no metadata to write.
 pub(super) struct Log {
     file: File,
     at: usize,
-    /// What this turn has collected.
+    /// Requests appended since the last fsync.
     pending: Vec<u8>,
 }
 
@@ -31,7 +33,7 @@ impl Log {
         self.pending.extend_from_slice(request);
     }
 
-    /// Makes durable what this turn has collected, if it has collected anything.
+    /// Writes and fsyncs the pending requests, if there are any.
     pub(super) fn sync(&mut self) -> io::Result<()> {
         if self.pending.is_empty() {
             return Ok(());

@@ -1,3 +1,5 @@
+//! Builds the null server's replies from constants.
+
 use crate::decoder::{Decoder, STAT_BYTES, skip_multi_op};
 use crate::encoder::Encoder;
 use crate::error::BenchError;
@@ -5,23 +7,23 @@ use crate::frame::{AUTH_XID, PING_XID, code, opcode};
 
 const PASSWORD: [u8; 16] = [7; 16];
 
-/// What a request asks of the server beside its answer.
+/// What a request requires besides its reply.
 pub(super) enum Effect {
     /// Nothing.
     Read,
-    /// To be made durable before it is answered.
+    /// The request must be durable before the reply is sent.
     Write,
-    /// The same, and the data of this path changed.
+    /// A write that changed the data of this path.
     Changed(Vec<u8>),
 }
 
 pub(super) struct Outcome {
     pub(super) effect: Effect,
-    /// Whether it was the session's end.
+    /// True if the request was `closeSession`.
     pub(super) closes: bool,
 }
 
-/// The one thing that is remembered of a client: which path it watches, so that the fan-out of an event has a ceiling too.
+/// The single path that a client watches, so that watch fan-out has an upper bound too.
 #[derive(Debug, Default)]
 pub(super) struct WatchSlot {
     path: Vec<u8>,
@@ -44,7 +46,7 @@ impl WatchSlot {
     }
 }
 
-/// Constants, and the counters of zxids, sessions and sequential names.
+/// Constant reply contents, and the counters for zxids, sessions and sequential names.
 pub(super) struct Responder {
     value: Vec<u8>,
     stat: [u8; STAT_BYTES],
@@ -61,7 +63,7 @@ impl Responder {
         Self { value: vec![b'v'; value_bytes], stat, zxid: 0, sessions: 0x1_0000, names: 0 }
     }
 
-    /// Answers the first frame of a client.
+    /// Replies to a connect request.
     pub(super) fn handle_handshake(
         &mut self,
         request: &[u8],
@@ -161,7 +163,7 @@ impl Responder {
         Ok(())
     }
 
-    /// The path of the request, with a number if it asks for one.
+    /// Writes the request's path, with a sequence number for a sequential create.
     fn path(
         &mut self,
         opcode: i32,
@@ -174,7 +176,7 @@ impl Responder {
         }
         let before = request.rest();
         let path = skip_multi_op(request, opcode)?;
-        // The flags come last; 2 is the bit of sequential names.
+        // The flags come last; 2, 3 and 6 are the sequential modes.
         let sequential = before[..before.len() - request.rest().len()]
             .last()
             .is_some_and(|flags| matches!(flags, 2 | 3 | 6));
@@ -214,7 +216,7 @@ impl Responder {
     }
 }
 
-/// What follows the header of an answer.
+/// The format of a reply's body.
 #[derive(Debug, Clone, Copy)]
 enum Body {
     ValueAndStat,
@@ -251,7 +253,7 @@ mod tests {
     use super::*;
     use crate::encoder::{CreateMode, text};
 
-    /// The payload of the answer to a request with xid 1.
+    /// Returns the body of the reply to a request with xid 1.
     fn answered(opcode: i32, body: impl FnOnce(&mut Encoder<'_>)) -> Vec<u8> {
         let mut request = Vec::new();
         Encoder::new(&mut request).request(1, opcode, body);

@@ -1,4 +1,4 @@
-//! What takes a subtree elsewhere: cp, mv, diff, export, import.
+//! Commands that copy or compare subtrees: `cp`, `mv`, `diff`, `export` and `import`.
 
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
@@ -38,7 +38,8 @@ fn copy(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     copied(shell, args).map(drop)
 }
 
-/// What is copied, parents first and each as of its version; and how many were left out.
+/// Copies a subtree. Returns the source paths with their versions, parents first, and the number of
+/// znodes that were skipped.
 fn copied(shell: &Shell, args: &ParsedArgs) -> Result<(Vec<(String, i32)>, usize), ShellError> {
     let client = shell.client()?;
     let (source, target) = (check_path(args.word(1))?, check_path(args.word(2))?);
@@ -96,7 +97,8 @@ fn rename(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
         return Err(ShellError::new(format!("{source} stays where it is")));
     }
     eprint_if_terminal(&format!("{} znodes are deleted, from {source} down", copied.len()));
-    // What has come or changed since then is not at the target, and stays.
+    // The deletes are conditional: a znode created or changed since the copy is not at the target,
+    // so it must stay.
     for copied in copied.rchunks(1000) {
         let deletes = copied.iter().rev().fold(client.multi(), |multi, (path, version)| {
             multi.delete(Delete::new(path).version(*version))
@@ -158,7 +160,7 @@ fn export(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     match args.words.get(2).filter(|file| *file != "-") {
         None => print_line(&text),
         Some(file) => {
-            // What is not for everybody may be in it.
+            // The export may contain secrets, so only the owner may read the file.
             let opened =
                 OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(file);
             let written = opened.and_then(|mut file| writeln!(file, "{text}"));

@@ -1,4 +1,4 @@
-//! config and reconfig.
+//! The `config` and `reconfig` commands.
 
 use std::fs;
 
@@ -47,14 +47,14 @@ fn config(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-/// The version, and where clients find each server.
+/// Formats the configuration version and the connect string, for `config -c`.
 fn client_config(text: &str) -> String {
     let version = text.lines().find_map(|line| line.strip_prefix("version=")).unwrap_or_default();
     let address = |line: &str| {
         let (_, rest) = line.strip_prefix("server.")?.split_once('=')?;
         let (peer, client) = rest.split_once(';')?;
         let host = peer.split(':').next().unwrap_or_default();
-        // A port alone, or one at all addresses, is to be found where the server is.
+        // A bare port or a wildcard address means the host of the quorum address.
         Some(match client.rsplit_once(':') {
             Some(("0.0.0.0", port)) => format!("{host}:{port}"),
             Some(_) => client.to_owned(),
@@ -112,7 +112,7 @@ fn reconfig(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-/// The lines of a file that name servers.
+/// Returns the `server.N=` lines of a file.
 fn read_members_file(file: &str) -> Result<String, ShellError> {
     let text = fs::read_to_string(file)
         .map_err(|error| ShellError::new(format!("Error processing {file}{error}")))?;

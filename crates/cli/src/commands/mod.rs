@@ -1,4 +1,4 @@
-//! The table of all commands.
+//! The table of shell commands, and their dispatch.
 
 mod copying;
 mod ensemble;
@@ -15,20 +15,20 @@ use crate::shell::Shell;
 use tools::eprint_line;
 use tools::options::{OptionSpec, Options, ParsedArgs};
 
-/// What carries a command out.
+/// The function that executes a command.
 type Handler = fn(&mut Shell, &ParsedArgs) -> Result<(), ShellError>;
 
-/// A command.
+/// The definition of a shell command.
 pub(crate) struct Command {
     name: &'static str,
-    /// What stands behind the name in its usage.
+    /// The usage text that follows the name.
     usage: &'static str,
     options: Options,
-    /// How many words there have to be behind the name.
+    /// The minimum number of arguments.
     words_min: usize,
-    /// How many words it uses at most.
+    /// The maximum number of arguments. Further ones are ignored with a warning.
     words_max: usize,
-    /// Whether it can do without a session.
+    /// True if the command needs no session.
     is_offline: bool,
     run: Handler,
     /// True if Apache's shell lacks this command.
@@ -90,7 +90,7 @@ impl Command {
     }
 }
 
-/// In the order of their names, as they are listed.
+/// Returns all commands, sorted by name.
 fn all() -> impl Iterator<Item = &'static Command> {
     let tables = [
         copying::COMMANDS,
@@ -120,7 +120,8 @@ pub(crate) fn is_help_request(words: &[String]) -> bool {
     }
 }
 
-/// Whether ZooKeeper's shell lacks the command: then no script expects more of it than its answer.
+/// True if Apache's shell lacks the command, so no existing script expects a banner or watch
+/// events.
 pub(crate) fn is_extension(name: &str) -> bool {
     all().any(|command| command.name == name && command.is_extension)
 }
@@ -129,13 +130,13 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
     all().map(|command| command.name)
 }
 
-/// The options of a command, as they are typed.
+/// Returns the options of a command, for tab completion.
 pub(crate) fn options(name: &str) -> Vec<String> {
     let options = find(name).map_or(&[][..], |command| command.options.all);
     options.iter().map(|option| format!("-{} ", option.name)).collect()
 }
 
-/// Carries out what stands in a line.
+/// Parses and executes one command line.
 pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> Result<(), ShellError> {
     let name = words.first().map_or("", String::as_str);
     let Some(command) = find(name) else {
@@ -151,7 +152,7 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> Result<(), ShellEr
     if !command.is_offline
         && let Err(error) = shell.client()
     {
-        // ZooKeeper's shell takes that for an answer. A script must not.
+        // Apache's shell treats this as a success. Strict mode does not.
         return shell.soft_fail_stdout(error);
     }
     let exit_code = if command.is_extension { ShellError::USAGE } else { 1 };
@@ -171,7 +172,7 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> Result<(), ShellEr
     (command.run)(shell, &args)
 }
 
-/// Reads a number that an option has, and says what Java says of one that is none.
+/// Parses a number. The error has the text of Java's `NumberFormatException`.
 fn parse_number<T: std::str::FromStr>(text: &str) -> Result<T, ShellError> {
     text.parse().map_err(|_| ShellError::new(format!("For input string: \"{text}\"")))
 }

@@ -1,4 +1,4 @@
-//! setquota, listquota, delquota.
+//! The `setquota`, `listquota` and `delquota` commands.
 
 use rookeeper_client::{Client, CreateError, ErrorCode};
 use serde_json::json;
@@ -36,10 +36,10 @@ const LIMIT_OPTIONS: [(&str, &str); 4] = [
     ("B", QuotaValues::BYTES_HARD),
 ];
 
-/// Quotas lie beside what they are for, and a session that takes a part of the tree for the whole does not see them (C-035).
+/// Quotas are stored under `/zookeeper/quota`, which a session with a chroot cannot see (C-035).
 ///
 /// # Errors
-/// When this is one.
+/// Returns an error if the connect string has a chroot.
 fn reject_chroot(shell: &Shell) -> Result<(), ShellError> {
     match shell.servers().find('/').map(|begin| &shell.servers()[begin..]) {
         None | Some("/") => Ok(()),
@@ -49,7 +49,7 @@ fn reject_chroot(shell: &Shell) -> Result<(), ShellError> {
     }
 }
 
-/// The limit that an option is about.
+/// Returns the key of the limit that the given option selects.
 fn limit(args: &ParsedArgs) -> Option<&'static str> {
     LIMIT_OPTIONS.iter().find(|(option, _)| args.has(option)).map(|(_, limit)| *limit)
 }
@@ -89,7 +89,7 @@ fn set(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-/// Sets a limit, and says what is beyond it already.
+/// Sets a limit. Returns a warning for each limit that the current usage already exceeds.
 async fn set_limit(
     client: &Client,
     path: &str,
@@ -100,7 +100,7 @@ async fn set_limit(
         return Err(ShellError::new(format!("{path} does not exist.")));
     }
     let quota_path = quota::quota_path_of(path);
-    // The root's would end with a slash.
+    // Rejects `/`, whose quota path would end with a slash.
     check_path(&quota_path)?;
     check_no_nested_quota(client, path).await?;
     for (end, _) in quota_path.match_indices('/').skip(1).chain([(quota_path.len(), "")]) {
@@ -144,7 +144,7 @@ async fn create_if_absent(
     }
 }
 
-/// Of a path from the root to a leaf only one znode may have a quota.
+/// Fails if an ancestor or a descendant of `path` has a quota, because quotas cannot be nested.
 async fn check_no_nested_quota(client: &Client, path: &str) -> Result<(), ShellError> {
     let quota_path = quota::quota_path_of(path);
     let shown =
@@ -230,7 +230,7 @@ fn delete(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
         let at = format!("{quota_path}/{name}");
         shell.wait(client.delete(&at).into_future())?.for_path(&at)?;
     }
-    // What was there for this quota alone goes, too.
+    // Also delete the parents that existed only for this quota.
     while quota_path != quota::ROOT && shell.wait(client.delete(&quota_path).into_future())?.is_ok()
     {
         quota_path.truncate(quota_path.rfind('/').unwrap_or(0));

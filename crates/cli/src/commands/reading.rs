@@ -1,4 +1,4 @@
-//! get, ls, stat, and what else only looks.
+//! Read-only commands, such as `get`, `ls` and `stat`.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -41,7 +41,7 @@ const GET: &str = "[-s] [-w] [-b] [-x] path
  -x   Output data in hexdump format
 ";
 
-/// Whether to watch. Long ago one wrote `get path watch`, and some still do.
+/// True if a watch is requested, with `-w` or with the deprecated form `get path watch`.
 fn wants_watch(args: &ParsedArgs, usage: &str) -> bool {
     let is_old = args.words.len() > 2;
     if is_old {

@@ -1,4 +1,4 @@
-//! connect, close, quit, and what is about the session or the shell itself.
+//! Commands for the session and the shell itself, such as `connect`, `close` and `quit`.
 
 use std::time::Duration;
 
@@ -26,10 +26,9 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::new("whoami", "", 0, who_am_i),
 ];
 
-/// How many lines are shown, this one included.
+/// The number of lines that `history` prints, including its own.
 const HISTORY_LINES: usize = 11;
 
-/// How long a sync may take.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn authenticate(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
@@ -66,7 +65,7 @@ fn history(shell: &mut Shell, _: &ParsedArgs) -> Result<(), ShellError> {
         print_line(&format!("{number} - {line}"));
     }
     if shell.history.is_empty() {
-        // One command alone, as an argument, has no history.
+        // A command that is passed as an argument has no history.
         print_line("0 - null");
     }
     Ok(())

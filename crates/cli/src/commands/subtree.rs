@@ -1,4 +1,4 @@
-//! What goes through everything below a znode: deleteall, tree, find, grep, du.
+//! Recursive commands: `deleteall`, `tree`, `find`, `grep` and `du`.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ pub(super) const COMMANDS: &[Command] = &[
 
 const DELETE_FAILED: &str = "Failed to delete some node(s) in the subtree!";
 
-/// Everything below a znode.
+/// Lists the subtree at `path`.
 pub(crate) fn load(shell: &Shell, path: &str) -> Result<Subtree, ShellError> {
     let path = check_path(path)?;
     let client = shell.client()?;
@@ -53,10 +53,10 @@ fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     }
 }
 
-/// The data of each of these; none of those that may not be read, or have gone.
+/// Reads each znode. The result is `None` for one that is deleted or not readable.
 ///
 /// # Errors
-/// When the server does not answer: what is left out then would be taken for absent.
+/// Returns an error if a read fails otherwise, since a skipped znode would look absent.
 fn data(shell: &Shell, paths: &[String]) -> Result<Vec<Option<Node>>, ShellError> {
     let client = shell.client()?;
     let mut progress = progress("reading", paths.len());
@@ -72,7 +72,7 @@ fn data(shell: &Shell, paths: &[String]) -> Result<Vec<Option<Node>>, ShellError
     nodes.into_iter().collect()
 }
 
-/// Says which paths below a znode are wanted, that one included.
+/// Prints the paths in a subtree, including its root, that pass the filter.
 pub(super) fn list(
     shell: &Shell,
     path: &str,
@@ -128,14 +128,14 @@ fn find(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     list(shell, args.word(1), |path| matches_pattern(name(path), pattern))
 }
 
-/// Whether a name is as a pattern says. One without stars may stand anywhere in it.
+/// Matches a name against a glob pattern. A pattern without `*` or `?` matches any substring.
 fn matches_pattern(name: &str, pattern: &str) -> bool {
     if !pattern.contains(['*', '?']) {
         return name.contains(pattern);
     }
     let (name, pattern): (Vec<char>, Vec<char>) =
         (name.chars().collect(), pattern.chars().collect());
-    // How much of the name the last star has taken, and where to go on if that was too little.
+    // `star` is the backtracking point: the last `*`, and the end of the text that it has matched.
     let (mut n, mut p, mut star) = (0, 0, None);
     while n < name.len() {
         match (pattern.get(p), star) {

@@ -1,4 +1,4 @@
-//! addWatch, removewatches, printwatches.
+//! The `addWatch`, `removewatches`, `printwatches`, `watch` and `edit` commands.
 
 use std::fs;
 
@@ -32,7 +32,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .extension(),
 ];
 
-/// What is used where nothing else is said.
+/// Used if `$EDITOR` is not set.
 const DEFAULT_EDITOR: &str = "vi";
 
 const ADD: &str = "[-m mode] path # optional mode is one of [PERSISTENT, PERSISTENT_RECURSIVE] - default is PERSISTENT_RECURSIVE";
@@ -61,12 +61,12 @@ fn add(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-/// Tells of every change below a znode until it is interrupted.
+/// Prints every change in a subtree until interrupted.
 fn watch(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let client = shell.client()?;
     let path = check_path(args.word(1))?;
     let was_on = shell.event_printer.is_on();
-    // Nothing is to be told twice.
+    // The event printer would print each event a second time.
     shell.event_printer.set_enabled(false);
     let result = shell.wait(async {
         let mut changes = client.watch_subtree(path).await.for_path(path)?;
@@ -83,7 +83,7 @@ fn watch(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
         Err(ShellError::new("Not connected"))
     });
     shell.event_printer.set_enabled(was_on);
-    // Whoever interrupts it has seen enough.
+    // Ctrl-C is the normal way to end this command.
     result.unwrap_or(Ok(()))
 }
 

@@ -1,4 +1,4 @@
-//! create, set, delete, setAcl.
+//! The `create`, `set`, `delete` and `setAcl` commands.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::walk::progress;
 use tools::options::{OptionSpec, ParsedArgs, flag, value};
 use tools::{eprint_if_terminal, eprint_line};
 
-/// As many milliseconds as fit beside the mark of such znodes.
+/// The largest TTL that fits in the 40 bits that `ephemeralOwner` has for it.
 const TTL_MS_MAX: u64 = 0xff_ffff_ffff;
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -53,7 +53,7 @@ const BASE64_DATA: OptionSpec = flag("b", "Supply data in base64 format");
 const HEX_DATA: OptionSpec = flag("x", "Supply data in hexadecimal digits");
 const FILE_DATA: OptionSpec = value("file", "Read the data from a file; - is standard input");
 
-/// What is to be written: a file, or what stands at this place.
+/// Returns the data to write: the contents of `-file`, or the decoded argument at `index`.
 fn data(shell: &Shell, args: &ParsedArgs, index: usize) -> Result<Option<Vec<u8>>, ShellError> {
     let sources = [BASE64_DATA, HEX_DATA, FILE_DATA];
     if sources.iter().filter(|source| args.has(source.name)).count() > 1 {
@@ -93,13 +93,13 @@ fn create(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let ttl = ttl(args)?;
     let path = args.word(1);
     let data = data(shell, args, 2)?;
-    // A file's data leaves its place to what follows.
+    // With `-file` there is no data argument, so the ACL comes one position earlier.
     let acl = match args.words.get(if args.has(FILE_DATA.name) { 2 } else { 3 }) {
         Some(text) => parse_acl(shell, text)?,
         None => vec![Acl::world(Perms::ALL)],
     };
     if acl.is_empty() {
-        // Nobody need be asked.
+        // Rejected locally, without a request.
         eprint_line(&keeper_error(ErrorCode::InvalidAcl, ""));
         return Err(ShellError::new("Acl is not valid : null"));
     }

@@ -26,7 +26,7 @@ const NOT_ALLOWED: &str = "is not executed because it is not in the whitelist.";
 
 #[derive(clap::Args)]
 pub struct FourLetterWord {
-    /// The word.
+    /// The four-letter word to send.
     #[arg(value_parser = WORDS)]
     word: String,
 
@@ -38,7 +38,7 @@ pub struct FourLetterWord {
     #[arg(long)]
     json: bool,
 
-    /// The servers to ask: a:2181,b:2181.
+    /// Servers to query: a:2181,b:2181.
     #[arg(
         long,
         env = "ROOKEEPER_SERVER",

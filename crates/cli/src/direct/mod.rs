@@ -113,7 +113,8 @@ trait Operation {
     async fn run(&self, client: &Client) -> Result<(), Error>;
 }
 
-/// Runs a subcommand and returns its exit code. `reply_bytes_max` is `jute.maxbuffer`, if it is set.
+/// Runs a subcommand and returns its exit code. `reply_bytes_max` is `jute.maxbuffer`, if it is
+/// set.
 #[must_use]
 pub fn run(command: Command, reply_bytes_max: Option<u32>) -> u8 {
     on_closed_output(ClosedOutput::Fail);
@@ -162,7 +163,8 @@ async fn run_operation(
     result.map(|()| 0)
 }
 
-/// Fails at once if no server accepts a connection. Otherwise waits, since an election may be running.
+/// Fails at once if no server accepts a connection. Otherwise waits, since an election may be
+/// running.
 async fn open_session(options: &ConnectionOptions) -> Result<Client, Error> {
     let timeout = options.timeout_or(TIMEOUT);
     let connect =

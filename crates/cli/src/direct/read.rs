@@ -12,7 +12,7 @@ use crate::walk::Subtree;
 
 #[derive(clap::Args)]
 pub struct Get {
-    /// The znode.
+    /// Path of the znode.
     #[arg(value_parser = parse_path)]
     path: String,
 
@@ -44,7 +44,7 @@ impl Operation for Get {
 
 #[derive(clap::Args)]
 pub struct List {
-    /// The parent znode.
+    /// Path of the parent znode.
     #[arg(value_parser = parse_path, default_value = "/")]
     path: String,
 
@@ -84,7 +84,7 @@ impl Operation for List {
 
 #[derive(clap::Args)]
 pub struct Stat {
-    /// The znode.
+    /// Path of the znode.
     #[arg(value_parser = parse_path)]
     path: String,
 
@@ -114,7 +114,7 @@ impl Operation for Stat {
 
 #[derive(clap::Args)]
 pub struct Watch {
-    /// The znode.
+    /// Path of the znode.
     #[arg(value_parser = parse_path)]
     path: String,
 

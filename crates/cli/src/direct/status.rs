@@ -35,7 +35,7 @@ pub struct Status {
     options: Options,
 }
 
-/// What a server knows of itself.
+/// A server's id and its view of the membership.
 struct Identity {
     id: i64,
     /// Empty for a standalone server, or if the configuration may not be read.
@@ -61,7 +61,7 @@ struct Row {
     error: Option<String>,
 }
 
-/// A server to ask.
+/// A server to query.
 struct Target {
     id: Option<i64>,
     /// None if the member's client port could not be found.

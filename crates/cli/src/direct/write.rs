@@ -59,7 +59,7 @@ impl Value {
 
 #[derive(clap::Args)]
 pub struct Set {
-    /// The znode, which must exist.
+    /// Path of the znode, which must exist.
     #[arg(value_parser = parse_path)]
     path: String,
 
@@ -106,7 +106,7 @@ struct AclArgument(Vec<Acl<'static>>);
 
 #[derive(clap::Args)]
 pub struct Create {
-    /// The znode. With --sequential, the prefix of its path.
+    /// Path of the znode. With --sequential, the prefix of its path.
     path: String,
 
     #[command(flatten)]
@@ -124,7 +124,7 @@ pub struct Create {
     #[arg(long, conflicts_with_all = ["sequential", "ttl"])]
     container: bool,
 
-    /// Delete the znode after this time without changes or children.
+    /// Delete the znode after this many seconds without changes or children.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=1_099_511_627))]
     ttl: Option<u64>,
 
@@ -206,7 +206,7 @@ impl Operation for Create {
 
 #[derive(clap::Args)]
 pub struct Delete {
-    /// The znode.
+    /// Path of the znode.
     #[arg(value_parser = parse_path)]
     path: String,
 

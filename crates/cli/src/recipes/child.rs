@@ -1,4 +1,8 @@
-//! Commands that run for as long as something is held.
+//! Runs a child command while a lock, leadership or queue item is held.
+//!
+//! On a loss, the command and its descendants get SIGTERM, and SIGKILL after the grace period,
+//! unless `--no-kill` is given. The command is started through `rookeeper guarded`, so the kernel
+//! kills it if this process dies.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -22,33 +26,33 @@ use tools::eprint_line;
 use super::context::CommandContext;
 use super::{FAILED, Outcome, reject_options, to_message};
 
-/// What a shell ends with when it cannot start a command, and when there is none of this name.
+/// The exit codes of POSIX shells for a command that cannot be executed or is not found.
 pub(super) const NOT_STARTED: u8 = 126;
 pub(super) const NOT_FOUND: u8 = 127;
 
-/// How long the output of a command is read that has ended: others that it has started may still have it open.
+/// How long to keep reading output after the command exits. Its descendants may hold the pipe open.
 const OUTPUT_DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How often this program sees to those who have lost their parent and have ended.
+/// How often orphaned descendants are reaped.
 const REAP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Between two looks whether what a command has started has ended.
+/// How often to check whether the command's descendants have exited.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The default of `--grace`.
 const GRACE: Duration = Duration::from_secs(10);
 
-/// So much of a line is told.
+/// Longer lines are truncated for the line handler.
 const LINE_BYTES_MAX: usize = 4096;
 
-/// What to run, and what becomes of it when it may run no more.
+/// The command to run, and how to stop it when the lock, leadership or item is lost.
 #[derive(clap::Args)]
 pub(super) struct ChildCommand {
     /// Seconds between SIGTERM and SIGKILL when the lock, leadership or item is lost [default: 10].
     #[arg(long, value_name = "SECONDS")]
     grace: Option<u64>,
 
-    /// On such a loss, only print a warning and leave the command running.
+    /// If the lock, leadership or item is lost, print a warning and leave the command running.
     #[arg(long)]
     warn: bool,
 
@@ -57,36 +61,38 @@ pub(super) struct ChildCommand {
     pub(super) command: Vec<OsString>,
 }
 
-/// What a command reads and says, where that is not for this program's own streams.
+/// Redirections of the command's stdin and stdout. By default, both are inherited.
 #[derive(Default)]
 pub(super) struct ChildIo {
     pub(super) input: Option<Vec<u8>>,
-    /// Gets each line of its standard output, as far as it is not too long, while this program passes all of it on.
+    /// Called with each line of stdout, truncated to `LINE_BYTES_MAX`. The full output is still
+    /// forwarded.
     pub(super) on_line: Option<LineHandler>,
 }
 
 pub(super) type LineHandler = Box<dyn FnMut(String) + Send>;
 
 impl ChildIo {
-    /// Has it read this.
+    /// Supplies `input` on stdin.
     pub(super) fn with_input(input: Vec<u8>) -> ChildIo {
         ChildIo { input: Some(input), on_line: None }
     }
 }
 
-/// Why a command may run no more.
+/// The message for a lost lock, leadership or item.
 pub(super) const LOST: &str = "it is held no more, and others may have it";
 
-/// How a command came to its end.
+/// How a command ended.
 pub(super) enum ChildExit {
-    /// By itself; this is its exit code, or 128 and the signal that has ended it.
+    /// The command exited without a loss. Holds its exit code, or 128 plus the signal that killed
+    /// it.
     Exited(u8),
-    /// It might run no more.
+    /// The lock, leadership or item was lost while the command ran.
     Lost,
 }
 
 impl ChildExit {
-    /// What to end with if this is the end.
+    /// Returns the exit code for this process.
     pub(super) fn code(&self) -> u8 {
         match self {
             ChildExit::Exited(code) => *code,
@@ -96,12 +102,12 @@ impl ChildExit {
 }
 
 impl ChildCommand {
-    /// A command that nothing ends.
+    /// A command that is never stopped because of a loss.
     pub(super) fn unconditional(command: &[OsString]) -> ChildCommand {
         ChildCommand { grace: None, warn: true, command: command.to_vec() }
     }
 
-    /// Sees that there is a command, behind these words.
+    /// Checks that a command is given. `words` is the start of the usage hint in the error.
     pub(super) fn check(&self, words: &str) -> Result<(), String> {
         match self.command.is_empty() {
             true => Err(format!("nothing to run: {words} -- COMMAND")),
@@ -109,8 +115,8 @@ impl ChildCommand {
         }
     }
 
-    /// Refuses `--grace` and `--warn` without a command. Both together only get a warning, because
-    /// released scripts pass both.
+    /// Rejects `--grace` and `--no-kill` without a command. Both together only get a warning,
+    /// because existing scripts pass both.
     pub(super) fn check_options(&self) -> Result<(), String> {
         if self.command.is_empty() {
             let options = [("--grace", self.grace.is_some()), ("--warn", self.warn)];
@@ -122,7 +128,8 @@ impl ChildCommand {
         Ok(())
     }
 
-    /// Runs the command, or waits until a signal ends this program if there is none; returns what to end with.
+    /// Runs the command and returns its exit code. Without a command, waits until a signal ends
+    /// this process.
     pub(super) async fn run_or_wait(&self, context: &CommandContext) -> Outcome {
         if self.command.is_empty() {
             pending::<()>().await;
@@ -130,10 +137,11 @@ impl ChildCommand {
         Ok(self.run(context, &[], ChildIo::default(), pending()).await?.code())
     }
 
-    /// Runs the command until it ends, or may run no more: then `over` says why.
+    /// Runs the command until it exits. If `lost` completes first, prints its message and stops the
+    /// command, unless `--no-kill` is given.
     ///
     /// # Errors
-    /// When there is none, or this program cannot be started again.
+    /// Returns an error if `rookeeper guarded` cannot be spawned or waited for.
     pub(super) async fn run(
         &self,
         context: &CommandContext,
@@ -156,7 +164,7 @@ impl ChildCommand {
             tokio::select! {
                 status = running.child.wait() => {
                     if let Some(end) = kill_deadline {
-                        // What it has started, and left behind, has as much time.
+                        // Remaining descendants get the rest of the grace period.
                         running.wait_for_descendants(end).await;
                         running.send_signal(Signal::KILL);
                     }
@@ -178,7 +186,7 @@ impl ChildCommand {
                     kill_deadline = Some(Instant::now() + Duration::from_secs(1));
                 }
                 () = sleep(REAP_INTERVAL), if !running.has_own_group => running.reap_orphans(),
-                // From the terminal the command gets it, too.
+                // The terminal already sends SIGINT to a command in the foreground process group.
                 Some(signal) = signals.recv() => if running.has_own_group || signal != Signal::INT {
                     running.send_signal(signal);
                 },
@@ -191,8 +199,9 @@ struct RunningChild {
     child: Child,
     pid: Option<Pid>,
     output_task: Option<JoinHandle<()>>,
-    /// All can be ended that the command starts: in a group of its own. Where there is a terminal, it stays in the group that this talks to, so that what
-    /// stops this program stops the command, too; then whoever loses his parent becomes a child of this program, and is found.
+    /// True if the command has its own process group, through which all its descendants are
+    /// signaled. With a terminal, it stays in this process's group so that job control stops both.
+    /// This process is then a subreaper, so orphaned descendants can still be found.
     has_own_group: bool,
 }
 
@@ -219,7 +228,7 @@ impl RunningChild {
         }
         let mut child = guarded.spawn()?;
         if let (Some(mut stdin), Some(input)) = (child.stdin.take(), child_io.input) {
-            // A command need not read all of it. This ends at the latest with the command.
+            // The command need not read all input. The write ends when the command exits.
             tokio::spawn(async move { stdin.write_all(&input).await });
         }
         let output_task = child.stdout.take().zip(child_io.on_line);
@@ -229,7 +238,7 @@ impl RunningChild {
         Ok(RunningChild { child, pid, output_task, has_own_group })
     }
 
-    /// Waits for what it has said last.
+    /// Waits for the remaining output, up to `OUTPUT_DRAIN_TIMEOUT`.
     async fn drain_output(&mut self) {
         if let Some(output_task) = &mut self.output_task
             && timeout(OUTPUT_DRAIN_TIMEOUT, &mut *output_task).await.is_err()
@@ -238,14 +247,14 @@ impl RunningChild {
         }
     }
 
-    /// Takes notice of the end of those who have lost their parent: else they would stay as zombies.
+    /// Reaps orphaned descendants that have exited, so that they do not remain as zombies.
     fn reap_orphans(&self) {
         for pid in descendants().into_iter().filter(|pid| Some(*pid) != self.pid) {
             let _ = waitpid(Some(pid), WaitOptions::NOHANG);
         }
     }
 
-    /// Waits until all have ended that the command has started.
+    /// Waits until all descendants of the command have exited, or until `end`.
     async fn wait_for_descendants(&self, end: Instant) {
         let is_running = || match self.pid {
             Some(pid) if self.has_own_group => test_kill_process_group(pid).is_ok(),
@@ -260,7 +269,7 @@ impl RunningChild {
     }
 
     fn send_signal(&self, signal: Signal) {
-        // Whoever it is may have ended already.
+        // Errors are ignored, because the processes may have exited already.
         if let Some(pid) = self.pid.filter(|_| self.has_own_group) {
             let _ = kill_process_group(pid, signal);
             return;
@@ -271,11 +280,11 @@ impl RunningChild {
     }
 }
 
-/// All processes that this one has started, those that they have started, and so on.
+/// Returns all descendants of this process, found in `/proc`.
 fn descendants() -> Vec<Pid> {
     let parent = |pid: i32| -> Option<i32> {
         let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-        // Behind the name, in which there may be anything, come the state and the parent.
+        // The state and the parent id follow the command name, which may contain any character.
         stat.rsplit_once(')')?.1.split_whitespace().nth(1)?.parse().ok()
     };
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
@@ -290,7 +299,7 @@ fn descendants() -> Vec<Pid> {
     found.into_iter().skip(1).filter_map(Pid::from_raw).collect()
 }
 
-/// Passes on what a command says, and tells each line.
+/// Forwards the command's output to stdout, and calls `on_line` for each line.
 async fn forward_output(mut stdout: ChildStdout, mut on_line: LineHandler) {
     let (mut out, mut bytes, mut line) = (tokio::io::stdout(), vec![0; 8192], Vec::new());
     let mut tell = |line: &mut Vec<u8>| {
@@ -323,17 +332,18 @@ fn exit_code(status: ExitStatus) -> u8 {
     code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX)
 }
 
-/// Becomes a command that ends with the program that has started it, even if that one is killed: nobody would guard it any more.
+/// Execute a command that is killed when its parent exits, even by SIGKILL, so it never runs
+/// unsupervised.
 #[derive(clap::Args)]
 pub struct Guarded {
-    /// The process that has started this one.
+    /// Process id of the parent.
     parent: i32,
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
 }
 
 impl Guarded {
-    /// Runs the command in the place of this program, and returns what to end with if it cannot.
+    /// Replaces this process with the command. Returns an exit code if that fails.
     #[must_use]
     pub fn run(&self) -> u8 {
         if let Err(error) = set_parent_process_death_signal(Some(Signal::KILL)) {

@@ -58,7 +58,8 @@ struct Target {
 }
 
 impl Target {
-    /// Where something is written: what is read from several places.
+    /// Returns the application and profile to write to. A read may merge several profiles, but a
+    /// write has only one.
     fn single_profile(&self) -> Result<&str, String> {
         match self.application.matches(',').count() {
             0 | 1 => Ok(&self.application),
@@ -82,7 +83,7 @@ pub struct Get {
     /// Print only the value of this key.
     key: Option<String>,
 
-    /// Begin with a line `# version N`, for --since.
+    /// Print the line `# version N` first, for use with --if-version.
     #[arg(long, conflicts_with = "key")]
     with_version: bool,
 }
@@ -123,7 +124,7 @@ pub struct Set {
     basis: VersionCheck,
 }
 
-/// What a change was made for.
+/// The version on which a change is conditional.
 #[derive(clap::Args)]
 struct VersionCheck {
     /// Exit with 1 and change nothing if the settings changed after this version.
@@ -140,7 +141,7 @@ impl VersionCheck {
     }
 }
 
-/// How a change of so many bytes has ended.
+/// Maps the result of publishing `length` bytes to an exit code or an error message.
 fn publish_outcome(published: Result<(), Error>, length: usize) -> Outcome {
     match published {
         Err(error @ Error::Changed { .. }) => {
@@ -218,7 +219,7 @@ pub struct Apply {
     #[command(flatten)]
     target: Target,
 
-    /// The file; - is stdin.
+    /// The file to apply; - is stdin.
     file: PathBuf,
 
     /// Format of the file [default: from its extension or content].

@@ -1,4 +1,4 @@
-//! What all subcommands have around them: a session, and signals.
+//! The common runtime of the recipe subcommands: session setup, signal handling and retries.
 
 use std::cell::{Cell, RefCell};
 use std::future::{Future, pending};
@@ -15,13 +15,13 @@ use super::child::{NOT_FOUND, NOT_STARTED};
 use super::output::report;
 use super::{Connection, FAILED, Outcome, USAGE, to_message};
 
-/// After something has failed for the first time, and after it has failed often.
+/// The initial and the maximum backoff after a failure.
 const BACKOFF_RANGE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(30)];
 
-/// How long servers are told that this program goes.
+/// How long to wait for the session to close at exit.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long no server serves the session before people are told.
+/// How long the session may be disconnected before that is reported.
 const DISCONNECT_NOTICE_DELAY: Duration = Duration::from_secs(2);
 
 /// How long a command waits for its first connection, unless it has `--wait`.
@@ -30,21 +30,21 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a command waits silently before it reports what it is waiting for.
 const NOTICE_DELAY: Duration = Duration::from_millis(500);
 
-/// Something that a subcommand does with a session.
+/// A subcommand that runs with a session.
 pub(super) trait RecipeCommand {
     fn connection(&self) -> &Connection;
 
-    /// Says what is wrong with the arguments, before anybody waits for a server.
+    /// Validates the arguments before connecting.
     fn check(&self) -> Result<(), String> {
         Ok(())
     }
 
-    /// Whether it can begin without a server.
+    /// True if the subcommand can start before a server is reachable.
     fn can_start_offline(&self) -> bool {
         false
     }
 
-    /// Seconds that a server may take until it answers first.
+    /// Seconds to wait for the first connection, if not the default.
     fn connect_timeout_secs(&self) -> Option<u64> {
         None
     }
@@ -52,17 +52,18 @@ pub(super) trait RecipeCommand {
     async fn execute(&self, context: &CommandContext) -> Outcome;
 }
 
-/// Where an errand is carried out.
+/// The sessions and signal state of a running subcommand.
 pub(super) struct CommandContext {
     pub(super) sessions: Sessions,
-    /// The servers, as they were given.
+    /// The connect string, for messages.
     server: String,
-    /// The command that runs and gets the signals, if one does.
+    /// Forwards signals to the child command, while one runs.
     child_signals: RefCell<Option<mpsc::UnboundedSender<Signal>>>,
     is_interrupted: Cell<bool>,
 }
 
-/// Carries out an errand. However it ends, its session is closed, and gives back all that it has.
+/// Connects and runs a subcommand. Closes the session afterward, even after an error or a signal,
+/// which releases its ephemeral znodes.
 pub(super) async fn run_subcommand(
     subcommand: &impl RecipeCommand,
     handles_sighup: bool,
@@ -107,7 +108,7 @@ pub(super) async fn run_subcommand(
             }
         }
     };
-    // Where no server hears of it the session ends by itself.
+    // If no server is reachable, the session expires instead.
     let _ = tokio::time::timeout(CLOSE_TIMEOUT, context.sessions.close()).await;
     outcome
 }
@@ -168,13 +169,13 @@ pub(super) async fn with_notice<T>(
     }
 }
 
-/// What a shell says of a program that a signal has ended.
+/// Returns 128 plus the signal number, as a shell reports it.
 fn signal_exit_code(signal: Signal) -> u8 {
     u8::try_from(128 + signal.as_raw()).unwrap_or(u8::MAX)
 }
 
 impl CommandContext {
-    /// Has a command get the signals from now on, until what is returned is dropped.
+    /// Routes signals to the returned receiver until the guard is dropped.
     pub(super) fn forward_signals(
         &self,
     ) -> (mpsc::UnboundedReceiver<Signal>, SignalForwarding<'_>) {
@@ -183,13 +184,15 @@ impl CommandContext {
         (signals, SignalForwarding(self))
     }
 
-    /// Gives a signal to the command that runs. False if none does: it is meant for this program.
+    /// Forwards a signal to the child command. Returns false if none runs, so this process must
+    /// exit.
     fn forward_signal(&self, signal: Signal) -> bool {
         self.is_interrupted.set(true);
         self.child_signals.borrow().as_ref().is_some_and(|command| command.send(signal).is_ok())
     }
 
-    /// Waits for something no longer than this, if it is said; with 0 takes it only if it is there at once.
+    /// Waits for `awaited` for up to `seconds`, or without a limit if that is `None`. With 0, runs
+    /// `try_now` instead. Returns `None` on a timeout while connected.
     pub(super) async fn wait_with_timeout<T>(
         &self,
         seconds: Option<u64>,
@@ -204,21 +207,21 @@ impl CommandContext {
         match tokio::time::timeout(wait, awaited).await {
             Ok(result) => result.map(Some),
             Err(_) if self.sessions.client().status().state == State::Connected => Ok(None),
-            // Nobody knows whether it was to be had.
+            // While disconnected, a timeout does not prove that the resource was unavailable.
             Err(_) => {
                 Err(Error::Failed { path: self.server.clone(), failure: RequestError::Unreachable })
             }
         }
     }
 
-    /// Tells people that no server serves the session, and that one does again.
+    /// Reports on stderr when the session is disconnected, and when it reconnects.
     async fn report_disconnects(&self) {
         let mut is_told = false;
         loop {
             let mut status = self.sessions.client().status_watch();
             let now = status.wait_for(|it| (it.state == State::Connected) == is_told).await;
             match now.state {
-                // Only another session can be served: there is one already, or never will be.
+                // Switch to the replacement session, which either exists already or never will.
                 State::Expired => tokio::task::yield_now().await,
                 state if state.is_terminal() => return pending().await,
                 State::Connected => {
@@ -238,12 +241,13 @@ impl CommandContext {
         }
     }
 
-    /// Whether a signal has come: then nothing new is begun.
+    /// True once a signal has arrived. No new work starts after that.
     pub(super) fn is_interrupted(&self) -> bool {
         self.is_interrupted.get()
     }
 
-    /// Does something once, or again and again until a signal has come or there is a last round; the more often it fails, the longer the rests.
+    /// Runs `once`. If `is_forever`, repeats it until a signal arrives or it returns
+    /// `Iteration::Last`, with exponential backoff after failures.
     pub(super) async fn repeat(
         &self,
         is_forever: bool,
@@ -268,16 +272,16 @@ impl CommandContext {
     }
 }
 
-/// How something ended that is done again and again.
+/// The result of one iteration of a repeating subcommand.
 pub(super) enum Iteration {
-    /// With this code, and there may be another.
+    /// Finished with this exit code. Another iteration may follow.
     Done(u8),
-    /// With this code, as every other would.
+    /// Finished with this exit code. No iteration follows.
     Last(u8),
 }
 
 impl Iteration {
-    /// That of a command.
+    /// Classifies a command's exit code. A command that cannot be started is not retried.
     pub(super) fn from_exit_code(code: u8) -> Iteration {
         match code {
             NOT_STARTED | NOT_FOUND => Iteration::Last(code),
@@ -285,7 +289,7 @@ impl Iteration {
         }
     }
 
-    /// One in which a recipe has failed. If that may pass there may be another.
+    /// Classifies a recipe error. A transient one is reported and allows another iteration.
     pub(super) fn failed(error: Error) -> Result<Iteration, String> {
         let is_transient = matches!(error, Error::Lost { .. })
             || matches!(error.code(), Some(ErrorCode::ConnectionLoss | ErrorCode::SessionExpired));
@@ -297,7 +301,7 @@ impl Iteration {
     }
 }
 
-/// A command that gets the signals.
+/// Stops forwarding signals to the child command when dropped.
 pub(super) struct SignalForwarding<'h>(&'h CommandContext);
 
 impl Drop for SignalForwarding<'_> {
@@ -306,11 +310,11 @@ impl Drop for SignalForwarding<'_> {
     }
 }
 
-/// Those by which others end this program.
+/// Listeners for the signals that terminate this process.
 struct Signals {
     interrupt: signal::Signal,
     terminate: signal::Signal,
-    /// None if whoever has started this program has it ignored, as `nohup` does.
+    /// `None` if SIGHUP was ignored at startup, as under `nohup`.
     hangup: Option<signal::Signal>,
 }
 

@@ -7,16 +7,16 @@ use rookeeper_client::Client;
 /// Limit for a lookup, which only improves a message.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Holders that are named at most.
+/// The maximum number of holders to name.
 const NAMED_MAX: usize = 5;
 
-/// Characters of a holder's name that are shown at most.
+/// The maximum length of a holder's name, in characters.
 const NAME_LENGTH_MAX: usize = 100;
 
-/// Describes the other sessions that hold the lock whose znodes are in `folder`. A semaphore has
-/// `leases` holders; a lock has one, or all readers at the head of its queue.
+/// Describes the other sessions that hold the lock whose znodes are children of `parent`. A
+/// semaphore has `leases` holders; a lock has one, or all readers at the head of its queue.
 ///
-/// Returns `None` if no other session holds it, or if that cannot be read.
+/// Returns `None` if no other session holds the lock, or if the lookup fails.
 pub(super) async fn describe(client: &Client, parent: &str, leases: usize) -> Option<String> {
     tokio::time::timeout(TIMEOUT, read_holders(client, parent, leases)).await.ok()?
 }

@@ -1,17 +1,17 @@
-//! Standard input, read apart from everything else: whoever types slowly must not keep a session from being heard.
+//! Reads standard input on a separate thread, so that slow input cannot block session heartbeats.
 
 use std::io::{self, BufRead, Read};
 use std::thread;
 
 use tokio::sync::{mpsc, oneshot};
 
-/// Lines that are read ahead.
+/// The maximum number of lines to read ahead.
 const LINES_MAX: usize = 64;
 
-/// Each line, without its end.
+/// Returns the lines of stdin without their newlines.
 pub(super) fn lines() -> mpsc::Receiver<io::Result<Vec<u8>>> {
     let (sender, lines) = mpsc::channel(LINES_MAX);
-    // It ends with the program: nothing else ends a read.
+    // The thread is never joined, because a blocking read cannot be canceled.
     thread::spawn(move || {
         for line in io::stdin().lock().split(b'\n') {
             if sender.blocking_send(line).is_err() {
@@ -22,13 +22,13 @@ pub(super) fn lines() -> mpsc::Receiver<io::Result<Vec<u8>>> {
     lines
 }
 
-/// All of it.
+/// Reads stdin to its end.
 pub(super) async fn read_all() -> io::Result<Vec<u8>> {
     let (sender, input) = oneshot::channel();
     thread::spawn(move || {
         let mut bytes = Vec::new();
         let read = io::stdin().lock().read_to_end(&mut bytes);
-        // Nobody may wait any more.
+        // The receiver may have been dropped.
         let _ = sender.send(read.map(|_| bytes));
     });
     input.await.unwrap_or_else(|_| Err(io::ErrorKind::BrokenPipe.into()))

@@ -13,7 +13,7 @@ use super::context::{CommandContext, Iteration, RecipeCommand};
 use super::output::{self, row};
 use super::{Connection, Outcome, TIMED_OUT, fence_variable, to_message};
 
-/// Before a report is tried again that came too soon behind another.
+/// Delay before retrying a progress report that was rate-limited.
 const PROGRESS_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 #[derive(clap::Subcommand)]
@@ -53,7 +53,7 @@ pub struct JobsPath {
     #[command(flatten)]
     connection: Connection,
 
-    /// Path of the jobs.
+    /// Parent path of the jobs.
     #[arg(value_parser = super::path)]
     path: String,
 }
@@ -106,7 +106,8 @@ impl Worker {
         context.repeat(self.forever, work).await
     }
 
-    /// Has the command do a job, and reports what it says. Unless that succeeds, others get the job.
+    /// Runs the command for one job and reports its progress. The job is released to other workers
+    /// unless the command succeeds.
     async fn run_job(&self, context: &CommandContext, mut job: Job) -> Result<Iteration, String> {
         let environment =
             [("ROOKEEPER_JOB", job.id().to_owned()), fence_variable(job.fencing_token())];
@@ -133,7 +134,7 @@ impl Worker {
                 if has_ended {
                     return text;
                 }
-                // If it is lost, the command is ended.
+                // Errors are ignored here: losing the job stops the command.
                 is_written = job.progress(percent, &text).await.unwrap_or(true);
             }
         };
@@ -141,7 +142,7 @@ impl Worker {
             tokio::join!(self.work.run(context, &environment, child_io, lost), report);
         let (end, code) = match end? {
             ChildExit::Exited(0) => (job.done(&result).await, 0),
-            // It was not the job's fault, which keeps its place.
+            // A signal is not a failure of the job, so the job keeps its position in the queue.
             ChildExit::Exited(code) if context.is_interrupted() => (Ok(()), code),
             ChildExit::Exited(code) => {
                 (job.fail(&format!("it has ended with {code}: {result}")).await, code)
@@ -152,7 +153,7 @@ impl Worker {
     }
 }
 
-/// How far a command says that it is: `40% page 12`.
+/// Parses a progress line such as `40% page 12`.
 fn parse_progress(line: &str) -> Option<(u8, String)> {
     let (percent, text) = line.split_once('%')?;
     Some((percent.trim().parse().ok()?, text.trim().to_owned()))
@@ -172,7 +173,7 @@ impl JobsPath {
     }
 }
 
-/// What one reads of a job.
+/// Formats a job as one row.
 fn line(id: &str, report: &JobStatus) -> String {
     let state = match report.state {
         JobState::Waiting => "waiting",

@@ -32,7 +32,7 @@ pub struct Lock {
     #[arg(long, value_name = "SECONDS")]
     wait: Option<u64>,
 
-    /// Also hold this lock. May be repeated. ROOKEEPER_FENCE belongs to the first lock.
+    /// Also hold this lock. May be repeated. ROOKEEPER_FENCE is the token of the first lock.
     #[arg(long = "and", value_name = "PATH", value_parser = super::path, conflicts_with_all = ["read", "write", "at_most"])]
     others: Vec<String>,
 
@@ -54,7 +54,7 @@ pub struct Lock {
     work: ChildCommand,
 }
 
-/// Who else uses what is held.
+/// Selects the znode layout, for sharing a path with other client libraries.
 #[derive(clap::Args)]
 struct LayoutOptions {
     /// Use kazoo's znode names instead of Curator's, to share the path with kazoo programs.
@@ -68,7 +68,7 @@ impl LayoutOptions {
     }
 }
 
-/// With whom a lock is shared.
+/// The kind of lock. The default is a mutex.
 #[derive(clap::Args)]
 #[group(multiple = false)]
 struct Kind {
@@ -130,7 +130,7 @@ impl RecipeCommand for Lock {
             Either::Left(_) => LOST,
             Either::Right(_) => "somebody wants it back",
         });
-        // Each is a fence for what its own lock protects.
+        // A fencing token is valid only for its own lock, so pass that of the first path.
         let first = held.iter().find(|held| held.path().starts_with(&format!("{}/", self.path)));
         let number = first.map_or(Zxid::ZERO, LockGuard::fencing_token);
         Ok(self
@@ -142,7 +142,7 @@ impl RecipeCommand for Lock {
 }
 
 impl Lock {
-    /// Says who holds the first of the locks that is taken.
+    /// Describes the holders of the first lock that another session holds.
     async fn describe_holders(&self, sessions: &Sessions) -> Option<String> {
         let (client, leases) = (sessions.client(), self.kind.at_most.map_or(1, usize::from));
         for path in [&self.path].into_iter().chain(&self.others) {
@@ -177,7 +177,7 @@ impl Lock {
         Semaphore::new(sessions, &self.path, count.into()).layout(self.partners.layout())
     }
 
-    /// All that are needed.
+    /// Returns one mutex per distinct path, sorted by path.
     fn mutexes(&self, sessions: &Sessions) -> Vec<Mutex> {
         let paths: BTreeSet<&String> = [&self.path].into_iter().chain(&self.others).collect();
         let mutex = |path| Mutex::new(sessions, path).layout(self.partners.layout());
@@ -273,7 +273,7 @@ impl RecipeCommand for Elect {
                     leadership.lost().map(|()| LOST),
                 )
                 .await?;
-            // Whoever has lost the office stands again.
+            // After losing leadership, become a candidate again.
             Ok(match end {
                 ChildExit::Exited(code) => Iteration::Last(code),
                 ChildExit::Lost => Iteration::Done(end.code()),

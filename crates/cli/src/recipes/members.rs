@@ -24,7 +24,7 @@ pub enum Command {
   rookeeper member list /cluster")]
     List(Group),
 
-    /// Print members that join (+), change (~), leave (-), go silent (?) and recover (!).
+    /// Print members that join (+), change (~), leave (-), miss heartbeats (?) and recover (!).
     #[command(after_help = "Example:
   rookeeper member watch /cluster")]
     Watch(Watch),
@@ -76,7 +76,7 @@ pub struct Watch {
     #[command(flatten)]
     group: Group,
 
-    /// Seconds without a heartbeat until a member counts as silent. Use three times its --beat.
+    /// Seconds without a heartbeat before a member is suspected. Use three times its --heartbeat.
     #[arg(long, default_value_t = 15, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     silence: u64,
 }
@@ -99,7 +99,7 @@ impl Watch {
     }
 }
 
-/// What one reads of a member.
+/// Formats a member as one row.
 fn line(id: &str, data: &[u8]) -> String {
     row(&[id, &String::from_utf8_lossy(data)])
 }
@@ -115,7 +115,7 @@ impl Group {
         names.sort();
         for id in names {
             match client.get(&format!("{}/{id}", self.path.trim_end_matches('/'))).await {
-                // It has just gone.
+                // The member left after the listing.
                 Err(ReadError::NoNode) => {}
                 node => print_line(&line(&id, &node.map_err(to_message)?.data)),
             }

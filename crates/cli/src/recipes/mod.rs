@@ -1,4 +1,5 @@
-//! Locks, elections, services, configuration, queues and names for scripts: a subcommand for each, on the crate `recipes`.
+//! Subcommands that expose the recipes to scripts: locks, elections, services, configuration,
+//! queues, jobs, groups, barriers, names and counters.
 
 mod barriers;
 mod child;
@@ -25,30 +26,30 @@ pub use child::Guarded;
 use context::run_subcommand;
 use output::report;
 
-/// What was asked for is not there.
+/// Exit code: the requested item does not exist, or the version does not match.
 const ABSENT: u8 = 1;
 
-/// The arguments are wrong.
+/// Exit code: the arguments are invalid.
 const USAGE: u8 = 2;
 
-/// A command that could not do its own part: coreutils' `timeout` and `env` end so, too.
+/// Exit code: `rookeeper` itself failed, as with coreutils' `timeout` and `env`.
 const FAILED: u8 = 125;
 
-/// What was waited for did not come in time.
+/// Exit code: `--wait` timed out.
 const TIMED_OUT: u8 = 124;
 
-/// What a subcommand ends with, or why it was of no use.
+/// The exit code of a subcommand, or its error message.
 type Outcome = Result<u8, String>;
 
-/// What people do with a coordination service from a script.
+/// Coordination recipes for scripts.
 #[derive(clap::Subcommand)]
 pub enum Command {
     /// Run a command while holding a distributed lock.
     ///
-    /// Exits with the command's exit code, with 124 if --wait runs out, and with 125 if no server
-    /// answers or the lock is lost. ROOKEEPER_FENCE gives the command a fencing token, which is
+    /// Exits with the command's exit code, with 124 if --wait times out, and with 125 if no server
+    /// responds or the lock is lost. ROOKEEPER_FENCE gives the command a fencing token, which is
     /// greater than that of every earlier holder. All users of a path must use the same kind of
-    /// lock: plain, --read and --write, or the same --at-most.
+    /// lock: plain, --read and --write, or the same --permits.
     #[command(after_help = "Examples:
   rookeeper lock /locks/report -- ./write-report.sh
   rookeeper lock /locks/db --read --wait 30 -- ./backup.sh")]
@@ -133,7 +134,7 @@ pub enum Command {
     Count(naming::Count),
 }
 
-/// The servers, and how to deal with them.
+/// The connection options of the recipe subcommands.
 #[derive(clap::Args)]
 struct Connection {
     /// Servers, with an optional chroot: a:2181,b:2181/app.
@@ -169,10 +170,12 @@ impl Connection {
     }
 }
 
-/// Carries out a subcommand, and returns what to end with. It need not heed that its terminal hangs up.
+/// Runs a subcommand and returns its exit code. SIGHUP stays ignored unless `handles_sighup` is
+/// set.
 #[must_use]
 pub fn run(command: &Command, handles_sighup: bool) -> u8 {
-    // Whatever is started must be started by the first thread: it is ended with the thread that has started it.
+    // Children must be spawned on the main thread, because the parent-death signal fires when the
+    // spawning thread exits.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let outcome = match &runtime {
         Ok(runtime) => runtime.block_on(async {
@@ -197,15 +200,16 @@ pub fn run(command: &Command, handles_sighup: bool) -> u8 {
     })
 }
 
-/// An error in the words that its user reads.
+/// Converts an error to its message, for `map_err`.
 fn to_message(error: impl Display) -> String {
     error.to_string()
 }
 
-/// What no server refuses for its length.
+/// A request with this much data may exceed a server's default `jute.maxbuffer`.
 const LARGE_VALUE_BYTES: usize = 1_000_000;
 
-/// An error about something so long: servers hang up on what is too long for them, and do not say why.
+/// Formats an error, with a hint if `length` is large: a server disconnects without a reply if a
+/// request exceeds its limit.
 fn message_with_size_hint(error: impl Display, length: usize) -> String {
     match length {
         0..LARGE_VALUE_BYTES => to_message(error),
@@ -215,28 +219,28 @@ fn message_with_size_hint(error: impl Display, length: usize) -> String {
     }
 }
 
-/// What tells a command from those that had before what it has now.
+/// Returns the environment variable that passes a fencing token to the command.
 fn fence_variable(number: Zxid) -> (&'static str, String) {
     ("ROOKEEPER_FENCE", number.0.to_string())
 }
 
-/// Reads a path.
+/// Parses and validates a znode path.
 fn path(text: &str) -> Result<String, String> {
     validate_path(text).map(|()| text.to_owned()).map_err(to_message)
 }
 
-/// What this program is called where people have to tell it from others: the machine's name and its own number.
+/// Returns the default name of this process, `host:pid`.
 fn default_id() -> String {
     format!("{}:{}", uname().nodename().to_string_lossy(), std::process::id())
 }
 
-/// Reads `scheme:id`.
+/// Parses `scheme:id`.
 fn credentials(text: &str) -> Result<(String, String), String> {
     let (scheme, id) = text.split_once(':').ok_or("it does not have the form scheme:id")?;
     Ok((scheme.to_owned(), id.to_owned()))
 }
 
-/// Reads who may do what, as far as that can be seen here.
+/// Checks the syntax of an ACL. The server validates schemes and ids.
 fn acl(text: &str) -> Result<String, String> {
     let is_valid = |entry: &str| {
         let perms = entry.split_once(':').and_then(|(_, rest)| rest.rsplit_once(':'));
@@ -256,7 +260,7 @@ fn reject_options(options: &[(&str, bool)], when: &str) -> Result<(), String> {
     }
 }
 
-/// Reads `key=value`.
+/// Parses `key=value`.
 fn setting(text: &str) -> Result<(String, String), String> {
     let parts = text.split_once('=').filter(|(key, _)| !key.is_empty());
     let (key, value) = parts.ok_or("it does not have the form key=value")?;

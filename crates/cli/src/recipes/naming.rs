@@ -1,4 +1,4 @@
-//! `rookeeper name`.
+//! `rookeeper name` and `rookeeper count`.
 
 use rookeeper_recipes::{Counter, Names, Target};
 use tools::print_line;
@@ -30,10 +30,10 @@ pub enum Command {
     Bind {
         #[command(flatten)]
         directory: Directory,
-        /// The addresses.
+        /// Addresses to bind the name to.
         #[arg(value_name = "ADDRESS", required_unless_present_any = ["alias", "metadata"])]
         addresses: Vec<String>,
-        /// Make the name an alias of this one.
+        /// Make the name an alias of NAME.
         #[arg(long, value_name = "NAME", conflicts_with_all = ["addresses", "metadata"])]
         alias: Option<String>,
         /// Metadata to store with the name. May be repeated.
@@ -122,12 +122,12 @@ impl RecipeCommand for Command {
     }
 }
 
-/// What is known of a name besides its addresses.
+/// Formats the metadata of a name as `key=value` lines.
 fn settings(target: &Target) -> Vec<String> {
     target.metadata.iter().map(|(key, value)| format!("{key}={value}")).collect()
 }
 
-/// Tells of a name and of those below it, or of all.
+/// Prints changes to `name` and the names below it, or to all names if `name` is empty.
 async fn watch(names: &Names, name: &str) -> Outcome {
     let cache = names.follow();
     cache.wait_until_complete().await.map_err(to_message)?;

@@ -59,7 +59,8 @@ impl Kind {
     /// Recognizes the kind from the name of an item's znode.
     fn of_item(name: &str) -> Option<Kind> {
         let (prefix, rest) = name.split_once('-')?;
-        // A due time in milliseconds has 11 hexadecimal digits, and a sequence number has 10 digits.
+        // A due time in milliseconds has 11 hexadecimal digits, and a sequence number has 10
+        // digits.
         let is_time = |text: &str| text.len() == 11 && i64::from_str_radix(text, 16).is_ok();
         match (prefix, rest.split('|').nth(1)) {
             ("qn", _) => Some(Kind::Plain),
@@ -82,7 +83,7 @@ pub struct Put {
     #[arg(value_parser = super::path)]
     path: String,
 
-    /// The items.
+    /// Items to put. Without any, they are read from stdin.
     items: Vec<String>,
 
     /// Put all of stdin as one item.
@@ -249,7 +250,8 @@ impl Take {
         }
     }
 
-    /// Prints what was taken, or has the command do its work with it. Unless that succeeds, others get it.
+    /// Prints the items, or runs the command on each. They are delivered again unless that
+    /// succeeds.
     async fn consume(
         &self,
         context: &CommandContext,

@@ -55,7 +55,7 @@ pub struct Register {
     #[command(flatten)]
     directory: Directory,
 
-    /// The service.
+    /// Name of the service.
     name: String,
 
     /// Address of this instance: host:port.
@@ -78,7 +78,7 @@ impl Register {
     async fn run(&self, context: &CommandContext, services: &Services) -> Outcome {
         let registration = services.register(self.instance()?).await.map_err(to_message)?;
         let code = ChildCommand::unconditional(&self.command).run_or_wait(context).await?;
-        // It is gone before this program says that it has ended.
+        // Unregister before this process exits.
         registration.unregister().await.map_err(to_message)?;
         Ok(code)
     }
@@ -127,13 +127,14 @@ impl List {
     }
 }
 
-/// What tells an instance from others: of those that are numbered several may have one id.
+/// Identifies an instance. Sequential instances may share an id, so their key includes the
+/// registration time.
 fn key(instance: &ServiceInstance) -> (String, Option<i64>) {
     let is_sequential = instance.service_type == ServiceType::DynamicSequential;
     (instance.id.clone(), is_sequential.then_some(instance.registration_time_ms))
 }
 
-/// What one reads of an instance.
+/// Formats an instance as one row.
 fn line(instance: &ServiceInstance) -> String {
     let address = instance.address.as_deref().unwrap_or("-");
     let port = instance.port.or(instance.ssl_port);
@@ -146,7 +147,7 @@ pub struct Pick {
     #[command(flatten)]
     directory: Directory,
 
-    /// The service.
+    /// Name of the service.
     name: String,
 }
 
@@ -167,7 +168,7 @@ pub struct Watch {
     #[command(flatten)]
     directory: Directory,
 
-    /// The service.
+    /// Name of the service.
     name: String,
 }
 
@@ -176,7 +177,8 @@ impl Watch {
         let instances = services.follow(&self.name);
         instances.wait_until_complete().await.map_err(to_message)?;
         let mut changes = instances.changes();
-        // What was told: after a gap all are told again that are there.
+        // The rows already printed. After a restart, the cache reports all existing instances
+        // again.
         let mut known = BTreeMap::new();
         let mut before = None;
         while let Some(change) = changes.next().await {
@@ -215,7 +217,7 @@ pub struct Status {
     #[command(flatten)]
     directory: Directory,
 
-    /// The service.
+    /// Name of the service.
     name: String,
 
     /// Id of the instance.

@@ -1,3 +1,5 @@
+//! The create operation, including protected creates that survive connection loss.
+
 use std::future::IntoFuture;
 use std::time::Duration;
 
@@ -12,18 +14,18 @@ use crate::error::{AccessError, CreateError, ReadError, RequestError};
 use crate::retry::{Retry, Transient};
 use crate::runtime::BoxFuture;
 
-/// How often a protected create is sent, or its znode looked for in vain.
+/// Maximum number of attempts of a protected create, including failed lookups.
 const ATTEMPTS_MAX: u32 = 10;
 
-/// How long it waits in between, longer each time.
+/// Amount by which the delay grows with each attempt.
 const BACKOFF_STEP: Duration = Duration::from_millis(50);
 
-/// What has become of a create.
+/// The result of a successful create.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Created {
-    /// Where the znode is: with its number, if it has one.
+    /// The path of the new znode, including the sequence number, if any.
     pub path: String,
-    /// What is known of it.
+    /// The metadata of the new znode.
     pub stat: Stat,
 }
 
@@ -35,8 +37,10 @@ enum Lifetime {
     Ttl(Duration),
 }
 
-/// Creates a znode. Made by [`Client::create`] it is carried out when it is awaited; made by [`Create::new`] it is part of a
-/// [`Multi`](super::Multi).
+/// A request to create a znode.
+///
+/// Await the value from [`Client::create`] to send it, or build one with [`Create::new`] and add it
+/// to a [`Multi`](super::Multi).
 #[derive(Clone, Copy, Debug)]
 #[must_use = "nothing is created before this is awaited"]
 pub struct Create<'a, C = ()> {
@@ -50,7 +54,7 @@ pub struct Create<'a, C = ()> {
 }
 
 impl<'a> Create<'a> {
-    /// As part of a multi.
+    /// Returns a create operation for use in a multi.
     pub fn new(path: &'a str, data: &'a [u8]) -> Create<'a> {
         Create::with_client((), path, data)
     }
@@ -70,37 +74,40 @@ impl<'a, C> Create<'a, C> {
         }
     }
 
-    /// It goes with the session.
+    /// Makes the znode ephemeral: it is deleted when the session ends.
     pub fn ephemeral(mut self) -> Self {
         self.lifetime = Lifetime::Ephemeral;
         self
     }
 
-    /// It goes once its last child has gone. Since ZooKeeper 3.5.3.
+    /// Makes the znode a container: the server deletes it after its last child is deleted. Requires
+    /// ZooKeeper 3.5.3 or later.
     pub fn container(mut self) -> Self {
         self.lifetime = Lifetime::Container;
         self
     }
 
-    /// It goes once it has had no child and has not been set for so long. Servers need `extendedTypesEnabled`.
+    /// Makes the znode a TTL node: the server deletes it once it has no children and has not been
+    /// modified for `ttl`. Requires `extendedTypesEnabled` on the servers.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.lifetime = Lifetime::Ttl(ttl);
         self
     }
 
-    /// Its name ends with a number of ten digits, greater than those before it. Not for containers.
+    /// Appends an increasing ten-digit sequence number to the name. Containers cannot be
+    /// sequential.
     pub fn sequential(mut self) -> Self {
         self.is_sequential = true;
         self
     }
 
-    /// Who may do what with it; everybody may do everything if this is not said.
+    /// Sets the access control list. The default grants all permissions to everyone.
     pub fn acl(mut self, acl: &'a [Acl<'a>]) -> Self {
         self.acl = Some(acl);
         self
     }
 
-    /// It has no data at all, which Java calls null.
+    /// Sets the data to null, which ZooKeeper distinguishes from empty data.
     pub fn without_data(mut self) -> Self {
         self.data = None;
         self
@@ -147,9 +154,12 @@ impl<'a, C> Create<'a, C> {
 }
 
 impl<'a> Create<'a, &'a Client> {
-    /// It is created once, even if the connection is lost meanwhile and nobody knows at first whether it was: its name begins with one that nobody
-    /// else has (`_c_` and a UUID, as Curator does it), by which it is found again. If this fails or is given up, what may have been created is
-    /// looked for and deleted, as long as the session lives and may list the parent's children.
+    /// Creates the znode at most once, even if the connection is lost before the reply arrives.
+    ///
+    /// As in Curator, the name gets a unique prefix (`_c_` and a UUID), by which the client finds
+    /// the znode after a reconnect. If the create fails or is canceled, the client deletes the
+    /// znode in the background, provided that the session is alive and may list the parent's
+    /// children.
     pub fn protected(mut self) -> Self {
         self.is_protected = true;
         self
@@ -171,7 +181,7 @@ impl<'a> Create<'a, &'a Client> {
         let request = self.request_for_path(protected_path.into())?;
         let guard = ProtectedPrefix { client: client.clone(), parent: parent.to_owned(), prefix };
         let mut may_exist = false;
-        // A server that hangs up each time does so because of the request.
+        // Limit the attempts: the request itself may be why the server closes the connection.
         for attempt in 0..ATTEMPTS_MAX {
             if may_exist && !is_planted(Mutant::LostCreateMadeAgain) {
                 client.shared().runtime.sleep(BACKOFF_STEP * attempt).await;
@@ -185,7 +195,7 @@ impl<'a> Create<'a, &'a Client> {
                         guard.disarm();
                         return Err(CreateError::NoNode);
                     }
-                    // No server for as long as requests wait, or a parent that may not be listed: it may be there.
+                    // No server is reachable, or the parent cannot be listed. The znode may exist.
                     Err(error)
                         if !error.is_transient() || error == RequestError::Unreachable.into() =>
                     {
@@ -196,7 +206,7 @@ impl<'a> Create<'a, &'a Client> {
             }
             match client.send_create(&request).await {
                 Err(CreateError::Failed(RequestError::ConnectionLost)) => may_exist = true,
-                // What was sent before may have been carried out.
+                // An earlier attempt may have been applied.
                 Err(CreateError::Failed(_)) if may_exist => break,
                 outcome => {
                     guard.disarm();
@@ -208,10 +218,11 @@ impl<'a> Create<'a, &'a Client> {
     }
 }
 
-/// The beginning of a name that only one znode has. Dropped before its fate is settled, it has that deleted.
+/// The unique name prefix of a protected create. Dropping it without `disarm` deletes the znode in
+/// the background.
 struct ProtectedPrefix {
     client: Client,
-    /// As servers know it.
+    /// The parent's path, including the chroot.
     parent: String,
     prefix: String,
 }
@@ -219,23 +230,23 @@ struct ProtectedPrefix {
 fn unique_prefix(client: &Client) -> String {
     let random = || client.shared().runtime.random();
     let (high, low) = (random(), random());
-    // A UUID of version 4.
+    // A version 4 UUID.
     let (third, fourth) = (high & 0xfff | 0x4000, low >> 48 & 0x3fff | 0x8000);
     let [first, second, fifth] = [high >> 32, high >> 16 & 0xffff, low & 0xffff_ffff_ffff];
     format!("_c_{first:08x}-{second:04x}-{third:04x}-{fourth:04x}-{fifth:012x}-")
 }
 
 impl ProtectedPrefix {
-    /// Nothing is open any more.
+    /// Skips the cleanup, because the outcome of the create is known.
     fn disarm(mut self) {
         self.prefix.clear();
     }
 
-    /// The znode, if it was created.
+    /// Returns the znode with this prefix, if it exists.
     async fn find(&self) -> Result<Option<(String, Stat)>, ReadError> {
         let ProtectedPrefix { client, prefix, .. } = self;
         let parent = client.shared().chroot.to_client(&self.parent);
-        // The new server may be behind the one that has carried it out.
+        // The current server may lag behind the one that applied the create.
         client.sync(parent).await.map_err(to_read_error)?;
         let names = client.children(parent).await?.names;
         let Some(name) = names.iter().find(|name| name.starts_with(prefix.as_str())) else {
@@ -277,8 +288,9 @@ impl Drop for ProtectedPrefix {
 }
 
 impl Client {
-    /// Creates a znode.
+    /// Creates a znode, which is persistent unless the returned builder says otherwise.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::CreateError> {
     /// client.create("/members", b"").await?;
@@ -288,12 +300,13 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`CreateError`].
+    /// Returns a [`CreateError`], for example if the znode exists or its parent does not.
     pub fn create<'a>(&'a self, path: &'a str, data: &'a [u8]) -> Create<'a, &'a Client> {
         Create::with_client(self, path, data)
     }
 
-    /// The name of a sequential znode may be empty: the number follows.
+    /// Like `server_path`, but allows a trailing slash for a sequential znode, whose name is then
+    /// only the sequence number.
     fn server_path_for_create<'p>(
         &self,
         path: &'p str,

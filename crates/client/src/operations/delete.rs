@@ -1,3 +1,5 @@
+//! The delete operation, including guaranteed deletes in the background.
+
 use std::future::IntoFuture;
 
 use base::{Mutant, is_planted};
@@ -8,8 +10,10 @@ use crate::error::{DeleteError, RequestError};
 use crate::retry::Retry;
 use crate::runtime::BoxFuture;
 
-/// Deletes a znode. Made by [`Client::delete`] it is carried out when it is awaited; made by [`Delete::new`] it is part of a
-/// [`Multi`](super::Multi).
+/// A request to delete a znode.
+///
+/// Await the value from [`Client::delete`] to send it, or build one with [`Delete::new`] and add it
+/// to a [`Multi`](super::Multi).
 #[derive(Clone, Copy, Debug)]
 #[must_use = "nothing is deleted before this is awaited"]
 pub struct Delete<'a, C = ()> {
@@ -19,14 +23,14 @@ pub struct Delete<'a, C = ()> {
 }
 
 impl<'a> Delete<'a> {
-    /// As part of a multi.
+    /// Returns a delete operation for use in a multi.
     pub fn new(path: &'a str) -> Delete<'a> {
         Delete { client: (), path, version: -1 }
     }
 }
 
 impl<'a, C> Delete<'a, C> {
-    /// Only if the data has been set so often.
+    /// Deletes the znode only if its data version is `version`.
     pub fn version(mut self, version: i32) -> Self {
         self.version = version;
         self
@@ -44,6 +48,7 @@ impl<'a, C> Delete<'a, C> {
 impl Client {
     /// Deletes a znode that has no children.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::DeleteError> {
     /// client.delete("/settings").await?;
@@ -51,24 +56,28 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`DeleteError`].
+    /// Returns a [`DeleteError`], for example if the znode does not exist or has children.
     pub fn delete<'a>(&'a self, path: &'a str) -> Delete<'a, &'a Client> {
         Delete { client: self, path, version: -1 }
     }
 
-    /// Deletes a znode in the background, as often as it takes, unless the session ends before. Its name must be one that nobody gives again, such as that of a
-    /// [protected](crate::Create::protected) create: the first attempt may have succeeded without an answer.
+    /// Deletes a znode in the background, retrying transient errors until the session ends.
     ///
+    /// Use this only for a path that is never reused, such as that of a
+    /// [protected](crate::Create::protected) create. An attempt may succeed without a reply, and
+    /// the retry would then delete a newer znode at the same path.
+    ///
+    /// # Examples
     /// ```no_run
-    /// # fn example(client: rookeeper_client::Client, mine: &str) {
-    /// client.delete_surely(mine);
+    /// # fn example(client: rookeeper_client::Client, path: &str) {
+    /// client.delete_guaranteed(path);
     /// # }
     /// ```
     pub fn delete_guaranteed(&self, path: &str) {
         let (client, path) = (self.clone(), path.to_owned());
         self.shared().runtime.spawn(Box::pin(async move {
             let retry = Retry::exponential();
-            // Whatever else is the matter, it will not get better.
+            // Permanent errors are ignored: a retry would not help.
             let _ = if is_planted(Mutant::DeletionTriedOnce) {
                 client.delete(&path).await
             } else {

@@ -1,3 +1,5 @@
+//! Reading and changing the ensemble's configuration.
+
 use std::future::IntoFuture;
 
 use wire::{OpCode, ReconfigRequest, WatchRequest};
@@ -8,10 +10,10 @@ use crate::error::{ReadError, ReconfigError};
 use crate::runtime::BoxFuture;
 use crate::watch::Watch;
 
-/// It is there for all, whatever part of the tree they see.
+/// This path is absolute: the chroot does not apply to it.
 const CONFIG: &str = "/zookeeper/config";
 
-/// Changes the ensemble, when it is awaited.
+/// A request to change the ensemble's membership. Await it to send it.
 #[derive(Clone, Copy, Debug)]
 #[must_use = "nothing is changed before this is awaited"]
 pub struct Reconfigure<'a> {
@@ -23,25 +25,26 @@ pub struct Reconfigure<'a> {
 }
 
 impl<'a> Reconfigure<'a> {
-    /// These come, or are changed: `server.5=host:2888:3888;2181,...`.
+    /// Adds or updates servers, given as `server.5=host:2888:3888;2181,...`.
     pub fn joining(mut self, servers: &'a str) -> Reconfigure<'a> {
         self.joining = Some(servers);
         self
     }
 
-    /// These go: `1,2`.
+    /// Removes servers, given as comma-separated ids such as `1,2`.
     pub fn leaving(mut self, ids: &'a str) -> Reconfigure<'a> {
         self.leaving = Some(ids);
         self
     }
 
-    /// These are all from now on.
+    /// Replaces the whole membership with `servers`.
     pub fn members(mut self, servers: &'a str) -> Reconfigure<'a> {
         self.members = Some(servers);
         self
     }
 
-    /// Only if the ensemble has this version, which [`Client::config`] shows.
+    /// Applies the change only if the configuration has this version, as reported by
+    /// [`Client::config`].
     pub fn version(mut self, version: i64) -> Reconfigure<'a> {
         self.version = version;
         self
@@ -70,8 +73,11 @@ impl<'a> IntoFuture for Reconfigure<'a> {
 }
 
 impl Client {
-    /// Who belongs to the ensemble, as text: a line `server.N=...` for each, and `version=` in hexadecimal.
+    /// Reads the ensemble's configuration.
     ///
+    /// The data is text: one `server.N=...` line per server, and a `version=` line in hexadecimal.
+    ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::ReadError> {
     /// println!("{}", String::from_utf8_lossy(&client.config().await?.data));
@@ -79,15 +85,16 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns a [`ReadError`] if the configuration cannot be read.
     pub async fn config(&self) -> Result<Node, ReadError> {
         let request = encode(&WatchRequest { path: CONFIG.into(), watch: false });
         let response = self.call::<ReadError>(OpCode::GetData, request).await?;
         Ok(node(&response.body)?)
     }
 
-    /// The same, and hears of the next change of it.
+    /// Reads the ensemble's configuration and sets a one-shot watch on it.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::ReadError> {
     /// let (_, mut change) = client.config_and_watch().await?;
@@ -96,13 +103,17 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`ReadError`]; there is no watch then.
+    /// Returns a [`ReadError`] if the configuration cannot be read. No watch is set in that case.
     pub async fn config_and_watch(&self) -> Result<(Node, Watch), ReadError> {
         self.data_and_watch(CONFIG.into()).await
     }
 
-    /// Changes who belongs to the ensemble, and returns what [`Client::config`] shows then. Apache's servers do it if `reconfigEnabled` is set there.
+    /// Changes the ensemble's membership and returns the new configuration, in the format of
+    /// [`Client::config`].
     ///
+    /// Apache ZooKeeper requires `reconfigEnabled` on the servers.
+    ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::ReconfigError> {
     /// client.reconfigure().joining("server.4=d:2888:3888;2181").leaving("1").await?;
@@ -110,7 +121,7 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`ReconfigError`].
+    /// Returns a [`ReconfigError`], for example if another reconfiguration is in progress.
     pub fn reconfigure(&self) -> Reconfigure<'_> {
         Reconfigure { client: self, joining: None, leaving: None, members: None, version: -1 }
     }

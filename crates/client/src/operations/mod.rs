@@ -1,4 +1,4 @@
-//! What can be asked for: a method of `Client` each, with what can be said about it.
+//! The ZooKeeper operations: methods of `Client` and their request builders.
 
 mod create;
 mod delete;
@@ -19,13 +19,13 @@ use wire::{Limits, Reader, Record};
 
 use crate::error::RequestError;
 
-/// What an answer holds, record by record.
+/// Returns a reader over the records of a response body.
 fn body_reader(body: &[u8]) -> Reader<'_> {
-    // The frame was not longer than allowed, and fields are not longer than the frame.
+    // The frame has passed the size limit, and no field is longer than its frame.
     Reader::new(body, Limits::new(u32::MAX, 0))
 }
 
-/// Reads a record from the front of an answer.
+/// Decodes the first record of a response body.
 fn read<'a, T: Record<'a>>(body: &'a [u8]) -> Result<T, RequestError> {
     body_reader(body).read().map_err(RequestError::Unreadable)
 }

@@ -1,3 +1,5 @@
+//! Atomic multi-operation writes and reads.
+
 use std::future::IntoFuture;
 
 use wire::{
@@ -14,20 +16,20 @@ use crate::client::Client;
 use crate::error::{AccessError, MultiError, ReadError, Refusal, RequestError};
 use crate::runtime::BoxFuture;
 
-/// What has become of a part of a multi.
+/// The result of one operation of a successful multi.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OpResult {
     /// A znode was created.
     Created(Created),
-    /// Data was set.
+    /// A znode's data was set. Contains the new metadata.
     Set(Stat),
     /// A znode was deleted.
     Deleted,
-    /// A version was as it should be.
+    /// A version check passed.
     Checked,
 }
 
-/// Several writes that are carried out together, or not at all, when it is awaited.
+/// A transaction of several writes that are applied atomically. Await it to send it.
 #[derive(Debug)]
 #[must_use = "nothing is carried out before this is awaited"]
 pub struct Multi<'a> {
@@ -36,25 +38,25 @@ pub struct Multi<'a> {
 }
 
 impl<'a> Multi<'a> {
-    /// A znode has to have this version; -1 is any.
+    /// Requires the znode to exist with this data version. A version of -1 matches any.
     pub fn check(self, path: &'a str, version: i32) -> Multi<'a> {
         let path = self.client.server_path(path);
         self.push(path.map(|path| WriteRequest::Check(CheckVersionRequest { path, version })))
     }
 
-    /// A znode is created.
+    /// Adds a create operation.
     pub fn create(self, create: Create<'a>) -> Multi<'a> {
         let request = create.request(self.client);
         self.push(request)
     }
 
-    /// A znode's data is set.
+    /// Adds an operation that sets a znode's data.
     pub fn set(self, set: Set<'a>) -> Multi<'a> {
         let request = set.request(self.client);
         self.push(request)
     }
 
-    /// A znode is deleted.
+    /// Adds a delete operation.
     pub fn delete(self, delete: Delete<'a>) -> Multi<'a> {
         let request = delete.request(self.client);
         self.push(request)
@@ -74,7 +76,7 @@ impl<'a> Multi<'a> {
         WriteRequest::Multi(self.parts?).write(&mut body);
         let response = self.client.call::<MultiError>(OpCode::Multi, body).await?;
         let results = results(&response.body)?;
-        // Those before the one that failed say 0, those behind it that something else went wrong.
+        // Operations before the failed one report 0, and those after it a generic error.
         let refusal = |(part, result): (usize, &MultiResult<'_>)| match result {
             MultiResult::Error(code) if *code != 0 => Some((part, *code)),
             _ => None,
@@ -101,31 +103,33 @@ impl<'a> IntoFuture for Multi<'a> {
 }
 
 impl Client {
-    /// Carries out several writes together, or none of them.
+    /// Starts a transaction whose writes are applied together or not at all.
     ///
+    /// # Examples
     /// ```no_run
     /// use rookeeper_client::{Create, Delete, Set};
     ///
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::MultiError> {
-    /// let done = client
+    /// let results = client
     ///     .multi()
     ///     .check("/settings", 3)
     ///     .set(Set::new("/settings", b"green"))
     ///     .create(Create::new("/log/entry-", b"green").sequential())
     ///     .delete(Delete::new("/draft"))
     ///     .await?;
-    /// assert_eq!(done.len(), 4);
+    /// assert_eq!(results.len(), 4);
     /// # Ok(()) }
     /// ```
     ///
     /// # Errors
-    /// [`MultiError`]; it says which part was refused.
+    /// Returns a [`MultiError`], which identifies the rejected operation, if any.
     pub fn multi(&self) -> Multi<'_> {
         Multi { client: self, parts: Ok(Vec::new()) }
     }
 
-    /// Reads several znodes as of one moment. Since ZooKeeper 3.6.
+    /// Reads several znodes atomically. Requires ZooKeeper 3.6 or later.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::AccessError> {
     /// for node in client.get_many(&["/a", "/b"]).await? {
@@ -135,7 +139,7 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`AccessError`]; each znode has an outcome of its own.
+    /// Returns an [`AccessError`] if the whole request fails. Each znode also has its own result.
     pub async fn get_many(
         &self,
         paths: &[&str],

@@ -1,3 +1,5 @@
+//! Read operations that set no watch.
+
 use wire::{
     Acl, AclResponse, ChildrenResponse, ClientInfo, DataResponse, ErrorCode, Id, OpCode,
     PathRequest, Stat, Text,
@@ -7,23 +9,23 @@ use super::{body_reader, read};
 use crate::client::{Client, encode};
 use crate::error::{AccessError, ReadError, RequestError};
 
-/// A znode's data.
+/// The data and metadata of a znode.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Node {
-    /// The data. Where there never was any (null in Java) it is empty.
+    /// The data. Null data is returned as empty.
     pub data: Vec<u8>,
-    /// Whether there never was any.
+    /// Whether the data is null rather than empty.
     pub is_null: bool,
-    /// The rest that is known of the znode.
+    /// The metadata.
     pub stat: Stat,
 }
 
-/// The names of a znode's children, in no order.
+/// The children of a znode.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Children {
-    /// The names, without the path.
+    /// The names of the children, without the parent's path, in no particular order.
     pub names: Vec<String>,
-    /// What is known of the parent.
+    /// The metadata of the parent.
     pub stat: Stat,
 }
 
@@ -40,8 +42,9 @@ pub(super) fn children(body: &[u8]) -> Result<Children, RequestError> {
 }
 
 impl Client {
-    /// Reads a znode.
+    /// Reads the data and metadata of a znode.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::ReadError> {
     /// let node = client.get("/settings").await?;
@@ -50,15 +53,16 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns a [`ReadError`], for example if the znode does not exist or its ACL denies reading.
     pub async fn get(&self, path: &str) -> Result<Node, ReadError> {
         let request = encode(&wire::WatchRequest { path: self.server_path(path)?, watch: false });
         let response = self.call::<ReadError>(OpCode::GetData, request).await?;
         Ok(node(&response.body)?)
     }
 
-    /// Looks whether a znode exists.
+    /// Returns the metadata of a znode, or `None` if it does not exist.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::AccessError> {
     /// if let Some(stat) = client.exists("/settings").await? {
@@ -68,7 +72,7 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`AccessError`].
+    /// Returns an [`AccessError`] if the request fails. A missing znode is not an error.
     pub async fn exists(&self, path: &str) -> Result<Option<Stat>, AccessError> {
         let request = encode(&wire::WatchRequest { path: self.server_path(path)?, watch: false });
         match self.call::<AccessError>(OpCode::Exists, request).await {
@@ -78,8 +82,9 @@ impl Client {
         }
     }
 
-    /// Lists a znode's children.
+    /// Lists the children of a znode.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::ReadError> {
     /// for name in client.children("/members").await?.names {
@@ -89,15 +94,16 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns a [`ReadError`], for example if the znode does not exist or its ACL denies reading.
     pub async fn children(&self, path: &str) -> Result<Children, ReadError> {
         let request = encode(&wire::WatchRequest { path: self.server_path(path)?, watch: false });
         let response = self.call::<ReadError>(OpCode::GetChildren2, request).await?;
         Ok(children(&response.body)?)
     }
 
-    /// Reads who may do what with a znode.
+    /// Reads the access control list and metadata of a znode.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::ReadError> {
     /// let (acl, stat) = client.acl("/settings").await?;
@@ -106,7 +112,7 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns a [`ReadError`], for example if the znode does not exist.
     pub async fn acl(&self, path: &str) -> Result<(Vec<Acl<'static>>, Stat), ReadError> {
         let request = encode(&PathRequest { path: self.server_path(path)? });
         let response = self.call::<ReadError>(OpCode::GetAcl, request).await?;
@@ -114,8 +120,9 @@ impl Client {
         Ok((acl.into_iter().map(Acl::into_owned).collect(), stat))
     }
 
-    /// Counts all that is below a znode.
+    /// Counts the descendants of a znode, at any depth.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::ReadError> {
     /// println!("{} znodes", client.count_descendants("/members").await?);
@@ -123,7 +130,7 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns a [`ReadError`], for example if the znode does not exist.
     pub async fn count_descendants(&self, path: &str) -> Result<usize, ReadError> {
         let request = encode(&PathRequest { path: self.server_path(path)? });
         let response = self.call::<ReadError>(OpCode::GetAllChildrenNumber, request).await?;
@@ -131,8 +138,9 @@ impl Client {
         Ok(usize::try_from(count).unwrap_or(0))
     }
 
-    /// Lists the ephemeral znodes of this session whose paths begin with `prefix`.
+    /// Lists this session's ephemeral znodes whose paths start with `prefix`.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::AccessError> {
     /// println!("{:?}", client.ephemerals("/members/").await?);
@@ -140,21 +148,24 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`AccessError`].
+    /// Returns an [`AccessError`] if the request fails.
     pub async fn ephemerals(&self, prefix: &str) -> Result<Vec<String>, AccessError> {
-        // A prefix need not be a path.
+        // A prefix need not be a valid path.
         let path = self.shared().chroot.to_server(prefix);
         let response =
             self.call::<AccessError>(OpCode::GetEphemerals, encode(&PathRequest { path })).await?;
         let ChildrenResponse { children } = read(&response.body)?;
         let to_client = |path: Text<'_>| self.shared().chroot.to_client(&path).to_owned();
-        // The server compares letters, not names.
+        // The server matches a string prefix, which can include siblings of the chroot.
         let ours = children.into_iter().filter(|path| self.shared().chroot.contains(path));
         Ok(ours.map(to_client).collect())
     }
 
-    /// Waits until the server has all that was decided before this was asked. What is read afterwards is no older.
+    /// Waits until the connected server has caught up with the leader.
     ///
+    /// Later reads see every write that was committed before this call.
+    ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), Box<dyn std::error::Error>> {
     /// client.sync("/settings").await?;
@@ -163,14 +174,16 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`AccessError`].
+    /// Returns an [`AccessError`] if the request fails.
     pub async fn sync(&self, path: &str) -> Result<(), AccessError> {
         let request = encode(&PathRequest { path: self.server_path(path)? });
         self.call::<AccessError>(OpCode::Sync, request).await.map(drop)
     }
 
-    /// Who the server takes this client for: schemes and names. Since ZooKeeper 3.7.
+    /// Returns the identities that this session is authenticated as. Requires ZooKeeper 3.7 or
+    /// later.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::AccessError> {
     /// for id in client.who_am_i().await? {
@@ -180,7 +193,7 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`AccessError`].
+    /// Returns an [`AccessError`] if the request fails.
     pub async fn who_am_i(&self) -> Result<Vec<Id<'static>>, AccessError> {
         let response = self.call::<AccessError>(OpCode::WhoAmI, Vec::new()).await?;
         let infos: Vec<ClientInfo<'_>> = read(&response.body)?;

@@ -1,3 +1,5 @@
+//! Operations that set a znode's data or access control list.
+
 use std::future::IntoFuture;
 
 use wire::{Acl, OpCode, SetAclRequest, SetDataRequest, Stat, WriteRequest};
@@ -7,7 +9,9 @@ use crate::client::{Client, encode};
 use crate::error::{RequestError, SetAclError, SetError};
 use crate::runtime::BoxFuture;
 
-/// Sets a znode's data. Made by [`Client::set`] it is carried out when it is awaited; made by [`Set::new`] it is part of a
+/// A request to set a znode's data.
+///
+/// Await the value from [`Client::set`] to send it, or build one with [`Set::new`] and add it to a
 /// [`Multi`](super::Multi).
 #[derive(Clone, Copy, Debug)]
 #[must_use = "nothing is set before this is awaited"]
@@ -19,14 +23,14 @@ pub struct Set<'a, C = ()> {
 }
 
 impl<'a> Set<'a> {
-    /// As part of a multi.
+    /// Returns a set operation for use in a multi.
     pub fn new(path: &'a str, data: &'a [u8]) -> Set<'a> {
         Set { client: (), path, data: Some(data), version: -1 }
     }
 }
 
 impl<'a, C> Set<'a, C> {
-    /// Only if the data has been set so often.
+    /// Sets the data only if the znode's data version is `version`.
     pub fn version(mut self, version: i32) -> Self {
         self.version = version;
         self
@@ -48,8 +52,9 @@ impl<'a, C> Set<'a, C> {
 }
 
 impl Client {
-    /// Sets a znode's data.
+    /// Sets the data of a znode and returns its new metadata.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), Box<dyn std::error::Error>> {
     /// let node = client.get("/settings").await?;
@@ -58,14 +63,15 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`SetError`].
+    /// Returns a [`SetError`], for example if the znode does not exist or has another version.
     pub fn set<'a>(&'a self, path: &'a str, data: &'a [u8]) -> Set<'a, &'a Client> {
         let Set { path, data, version, .. } = Set::new(path, data);
         Set { client: self, path, data, version }
     }
 
-    /// Sets who may do what with a znode.
+    /// Replaces the access control list of a znode and returns its new metadata.
     ///
+    /// # Examples
     /// ```no_run
     /// use rookeeper_client::{Acl, Perms};
     ///
@@ -75,7 +81,7 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`SetAclError`].
+    /// Returns a [`SetAclError`], for example if the znode does not exist or the list is invalid.
     pub fn set_acl<'a>(&'a self, path: &'a str, acl: &'a [Acl<'a>]) -> SetAcl<'a> {
         SetAcl { client: self, path, acl, version: -1 }
     }
@@ -95,7 +101,7 @@ impl<'a> IntoFuture for Set<'a, &'a Client> {
     }
 }
 
-/// Sets who may do what with a znode, when it is awaited.
+/// A request to set a znode's access control list. Await it to send it.
 #[derive(Clone, Copy, Debug)]
 #[must_use = "nothing is set before this is awaited"]
 pub struct SetAcl<'a> {
@@ -106,7 +112,7 @@ pub struct SetAcl<'a> {
 }
 
 impl SetAcl<'_> {
-    /// Only if the list has been set so often.
+    /// Sets the list only if the znode's ACL version (`aversion`) is `version`.
     pub fn version(mut self, version: i32) -> Self {
         self.version = version;
         self

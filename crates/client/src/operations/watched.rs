@@ -1,3 +1,5 @@
+//! Operations that set one-shot or persistent watches.
+
 use session::{Request, WatchKind, Watching};
 use wire::{ErrorCode, OpCode, Stat, Text, WatchRequest};
 
@@ -9,22 +11,24 @@ use crate::shared::{Response, add_watch};
 use crate::watch::Watch;
 
 impl Client {
-    /// Reads a znode, and hears of the next change of it: that it was set, or deleted.
+    /// Reads a znode and sets a one-shot watch, which fires when its data is set or it is deleted.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::ReadError> {
     /// loop {
     ///     let (settings, mut change) = client.get_and_watch("/settings").await?;
     ///     println!("{:?}", settings.data);
     ///     if change.next().await.is_none() {
-    ///         return Ok(()); // The session is over.
+    ///         return Ok(()); // The session has ended.
     ///     }
     /// }
     /// # }
     /// ```
     ///
     /// # Errors
-    /// [`ReadError`]; there is no watch then.
+    /// Returns a [`ReadError`], for example if the znode does not exist. No watch is set in that
+    /// case.
     pub async fn get_and_watch(&self, path: &str) -> Result<(Node, Watch), ReadError> {
         self.data_and_watch(self.server_path(path)?).await
     }
@@ -34,8 +38,10 @@ impl Client {
         Ok((node(&check_status::<ReadError>(response)?.body)?, watch))
     }
 
-    /// Looks whether a znode exists, and hears of the next change: that it was created, set, or deleted.
+    /// Checks whether a znode exists and sets a one-shot watch, which fires when it is created, its
+    /// data is set, or it is deleted.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::AccessError> {
     /// let (stat, mut change) = client.exists_and_watch("/ready").await?;
@@ -46,7 +52,7 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`AccessError`]; there is no watch then.
+    /// Returns an [`AccessError`] if the request fails. No watch is set in that case.
     pub async fn exists_and_watch(&self, path: &str) -> Result<(Option<Stat>, Watch), AccessError> {
         let path = self.server_path(path)?;
         let (response, watch) = self.read_and_watch(OpCode::Exists, path, WatchKind::Exist).await?;
@@ -56,8 +62,10 @@ impl Client {
         Ok((Some(read(&check_status::<AccessError>(response)?.body)?), watch))
     }
 
-    /// Lists a znode's children, and hears of the next change: that one came or went, or the znode itself did.
+    /// Lists the children of a znode and sets a one-shot watch, which fires when a child is created
+    /// or deleted, or the znode itself is deleted.
     ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::ReadError> {
     /// let (members, mut change) = client.children_and_watch("/members").await?;
@@ -67,7 +75,8 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`ReadError`]; there is no watch then.
+    /// Returns a [`ReadError`], for example if the znode does not exist. No watch is set in that
+    /// case.
     pub async fn children_and_watch(&self, path: &str) -> Result<(Children, Watch), ReadError> {
         let path = self.server_path(path)?;
         let pending = self.read_and_watch(OpCode::GetChildren2, path, WatchKind::Children);
@@ -82,7 +91,7 @@ impl Client {
         kind: WatchKind,
     ) -> Result<(Response, Watch), crate::error::RequestError> {
         let body = encode(&WatchRequest { path: path.as_ref().into(), watch: true });
-        // The session has one name for both: which of them it is depends on the answer.
+        // The session takes both as a data watch, and decides from the reply which kind it is.
         let session_kind = if kind == WatchKind::Exist { WatchKind::Data } else { kind };
         let watching =
             Watching::Adds(session::Watch { kind: session_kind, path: path.clone().into_owned() });
@@ -92,8 +101,11 @@ impl Client {
         Ok((response, watch))
     }
 
-    /// Hears of all that the server tells this session, whoever has asked for it: each change once.
+    /// Returns a stream of all watch events that this session receives, each event once.
     ///
+    /// This sets no watch on the server.
+    ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) {
     /// let mut all = client.notifications();
@@ -107,8 +119,11 @@ impl Client {
         Watch::for_all_events(self)
     }
 
-    /// Hears of every change of a znode from now on, and of its children's coming and going. It need not exist. Since ZooKeeper 3.6.
+    /// Sets a persistent watch, which reports every change to a znode and to its list of children.
     ///
+    /// The znode need not exist. Requires ZooKeeper 3.6 or later.
+    ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::AccessError> {
     /// let mut changes = client.watch("/settings").await?;
@@ -119,14 +134,18 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`AccessError`].
+    /// Returns an [`AccessError`] if the request fails.
     pub async fn watch(&self, path: &str) -> Result<Watch, AccessError> {
         self.add_watch(path, WatchKind::Persistent).await
     }
 
-    /// Hears of every change of a znode and of all that is below it: what was created, set and deleted. Since ZooKeeper 3.6; before 3.9 a session has one watch that stays for each
-    /// path, and this one takes the place of [`Client::watch`] there, or gives way to it.
+    /// Sets a persistent recursive watch, which reports every create, set and delete of a znode and
+    /// its descendants.
     ///
+    /// Requires ZooKeeper 3.6 or later. Servers before 3.9 keep one persistent watch per session
+    /// and path, so this watch and [`Client::watch`] on the same path replace each other.
+    ///
+    /// # Examples
     /// ```no_run
     /// # async fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::AccessError> {
     /// let mut changes = client.watch_subtree("/").await?;
@@ -137,7 +156,7 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`AccessError`].
+    /// Returns an [`AccessError`] if the request fails.
     pub async fn watch_subtree(&self, path: &str) -> Result<Watch, AccessError> {
         self.add_watch(path, WatchKind::Recursive).await
     }

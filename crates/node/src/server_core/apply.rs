@@ -1,4 +1,4 @@
-//! What is decided is applied, told to those who watch, and answered.
+//! Applies committed transactions, triggers watches and sends replies.
 
 use alloc::vec::Vec;
 
@@ -19,8 +19,8 @@ use crate::request_queue::{PendingRequest, RequestMeta};
 use crate::sink::{Completion, Sink};
 
 impl ServerCore {
-    /// Applies what is committed, tells those who watch, and answers those who asked. Call it
-    /// within the exclusive section.
+    /// Applies the committed transactions, triggers watches and replies to clients. The caller must
+    /// hold the replica's write lock.
     pub fn apply_committed<L: WatchLock>(
         &mut self,
         replica: &mut Replica<L>,
@@ -36,7 +36,7 @@ impl ServerCore {
         }
     }
 
-    /// Applies entries in order; `asked` tells who waits for each.
+    /// Applies entries in order. `waiter` yields the connection that waits for each, if any.
     pub(super) fn apply_all<'e, L: WatchLock>(
         &mut self,
         replica: &mut Replica<L>,
@@ -54,7 +54,7 @@ impl ServerCore {
         }
     }
 
-    /// Everything up to there is applied.
+    /// Releases the state that was waiting for transactions up to `applied`.
     pub(super) fn finish_apply(&mut self, applied: Zxid, sink: &mut dyn Sink) {
         self.overlay.prune_applied(applied);
         self.closing.handle_applied(applied);
@@ -100,7 +100,7 @@ impl ServerCore {
         }
     }
 
-    /// Appends the event to the outboxes of all who watch and may read.
+    /// Appends the event to the outbox of each watcher that has read permission.
     fn trigger_watches(
         &self,
         watches: &mut Watches,
@@ -119,7 +119,7 @@ impl ServerCore {
             let permits = |identities: &[Id<'_>]| {
                 rules.skip_acl || permits(&rules.schemes, acl, Perms::READ, identities)
             };
-            // Most nodes are open to all: then nobody's identities are looked up.
+            // Most nodes are world-readable, which saves looking up each watcher's identities.
             let is_open = permits(&[]);
             let may_read = |conn: &ConnId| {
                 let connection = || self.connections.get(conn);
@@ -143,7 +143,8 @@ impl ServerCore {
     ) {
         let (zxid, session) = (header.zxid, header.session);
         if error_of(outcome) == ErrorCode::SessionMoved.code() {
-            // Its client has spoken through another server since. Which of the two asked nobody can tell by the xid alone.
+            // The session has moved since. The xid alone does not tell which of its connections
+            // sent this request, so close the connection instead of replying.
             self.close_connection(conn, sink);
             replica.watches.with(|watches| watches.remove_conn(conn));
             return;
@@ -159,7 +160,8 @@ impl ServerCore {
         connection.requests.pop(&mut self.queue_totals);
         let completion = Completion { xid, op, zxid, err: error_of(outcome), bytes, received_ms };
         if op == OpCode::CreateSession {
-            // Who knows its session already has asked for something else, which made it known to all.
+            // On an established connection this is the upgrade of a local session, which gets no
+            // reply.
             if !connection.is_established {
                 self.establish(conn, session, sink);
                 sink.on_completed(conn, completion);
@@ -178,7 +180,8 @@ impl ServerCore {
         self.drain_requests(replica, conn, sink);
     }
 
-    /// Answers what stands in the lane before its next write.
+    /// Answers the requests at the front of the connection's queue, up to the next pending write or
+    /// `sync`.
     pub(super) fn drain_requests<L: WatchLock>(
         &mut self,
         replica: &Replica<L>,
@@ -245,8 +248,8 @@ fn append_header(sink: &mut dyn Sink, conn: ConnId, connection: &Connection, hea
     append_reply(sink, conn, &connection.gate, &mut write);
 }
 
-/// Appends an answer and leaves the gate with it, in one hold of the outbox. Whoever sends the answer
-/// may wake a task that waited for it, and that task must find the gate left: nobody wakes it again.
+/// Appends a reply and leaves the gate while the outbox is locked. The thread that sends the reply
+/// may wake the connection's task, which must then see the updated gate: it is not woken again.
 pub(super) fn append_reply(
     sink: &mut dyn Sink,
     conn: ConnId,

@@ -51,7 +51,7 @@ impl ClosingSessions {
         self.round_znodes < ROUND_ZNODES
     }
 
-    /// True if [`Brain::continue_closing`] has work to do.
+    /// True if [`ServerCore::continue_closing`] has work to do.
     pub(super) fn is_due(&self) -> bool {
         self.has_room() && !(self.queue.is_empty() && self.large.is_empty())
     }

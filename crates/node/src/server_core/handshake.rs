@@ -1,4 +1,4 @@
-//! How a connection gets its session, and how both end.
+//! The session handshake, and the closing of connections and sessions.
 
 use alloc::vec::Vec;
 
@@ -25,7 +25,7 @@ impl ServerCore {
         sink: &mut dyn Sink,
     ) {
         if handshake.last_zxid_seen > self.visible_zxid(&replica.tree) {
-            // The client has seen a newer state than ours; it must find another server.
+            // The client has seen a newer zxid than this server has, so it must try another server.
             self.close_connection(conn, sink);
             return;
         }
@@ -48,19 +48,21 @@ impl ServerCore {
         self.reconnect(&replica.tree, conn, session, sink);
     }
 
-    /// What this server knows of a session, whoever else knows it.
+    /// Looks up a session, global or local.
     pub(super) fn tracked(&self, session: SessionId) -> Option<&TrackedSession> {
         self.tracker.session(session).or_else(|| self.locals.session(session))
     }
 
-    /// A session's client has come again, with another timeout.
+    /// Restarts the timeout of a session whose client has reconnected, with the newly negotiated
+    /// value.
     pub(super) fn refresh_session(&mut self, session: SessionId, timeout_ms: i32, now: Now) {
         let is_local = self.locals.session(session).is_some();
         let sessions = if is_local { &mut self.locals } else { &mut self.tracker };
         sessions.track(session, timeout_ms, now.mono_ms);
     }
 
-    /// The session that a client comes with is none, or none of its own.
+    /// Tells the client that its session is invalid (expired, unknown, or wrong password), and
+    /// closes the connection.
     pub(super) fn reject_session(&mut self, conn: ConnId, sink: &mut dyn Sink) {
         let read_only = self.connections.get(&conn).and_then(|connection| connection.read_only);
         let response = ConnectResponse::invalid(read_only);
@@ -68,7 +70,8 @@ impl ServerCore {
         self.close_connection(conn, sink);
     }
 
-    /// The session's client speaks through another connection from now on.
+    /// Closes the session's current connection, if it has one, and removes that connection's
+    /// watches.
     pub(super) fn close_connection_of<L: WatchLock>(
         &mut self,
         replica: &Replica<L>,
@@ -83,7 +86,7 @@ impl ServerCore {
         }
     }
 
-    /// The connection is the session's.
+    /// Binds the connection to the session.
     pub(super) fn attach(&mut self, conn: ConnId, session: SessionId) {
         self.by_session.insert(session, conn);
         if let Some(connection) = self.connections.get_mut(&conn) {
@@ -97,13 +100,15 @@ impl ServerCore {
         }
     }
 
-    /// The session has a new connection, which must see what was asked through the old one: whoever
-    /// looks whether a write of unknown fate was carried out finds it now or never.
+    /// Moves a session to a new connection. The handshake waits for the writes sent on the old
+    /// connection, so a write whose outcome the client does not know is either visible or never
+    /// happens.
     fn reconnect(&mut self, tree: &Tree, conn: ConnId, session: SessionId, sink: &mut dyn Sink) {
         self.attach(conn, session);
         let after = self.pending.last_zxid();
         if let Some(Role::Leading(leader_state)) = self.role_mut() {
-            // Another leader may have decided what this one does not know of.
+            // Confirm leadership first: a newer leader may have committed transactions that this
+            // one lacks.
             return leader_state.queue_sync(SyncWaiter::Reconnect(conn), after);
         }
         match self.last_in_flight(tree) {
@@ -114,13 +119,13 @@ impl ServerCore {
         }
     }
 
-    /// The last transaction that is prepared, unless all are applied.
+    /// The last prepared zxid, or `None` if all transactions are applied.
     fn last_in_flight(&self, tree: &Tree) -> Option<Zxid> {
         let last = self.pending.last_zxid();
         (last > tree.last_zxid()).then_some(last)
     }
 
-    /// Goes on with the renewals that waited for no more than `applied`.
+    /// Completes the reconnects that waited for transactions up to `applied`.
     pub(super) fn finish_reconnects(&mut self, applied: Zxid, sink: &mut dyn Sink) {
         while let Some((_, conn)) = self.reconnects.pop_front_if(|(last, _)| *last <= applied) {
             let session = self.connections.get(&conn).map(|connection| connection.session);
@@ -140,7 +145,7 @@ impl ServerCore {
         }
     }
 
-    /// Prepares the transaction with which the caller's session begins.
+    /// Prepares the createSession transaction for the caller's session.
     pub(super) fn prepare_create_session(
         &mut self,
         tree: &Tree,
@@ -156,7 +161,7 @@ impl ServerCore {
         });
     }
 
-    /// The handshake ends well: the client gets its session, the connection its requests.
+    /// Completes the handshake: sends the connect response and lets the connection read requests.
     pub(super) fn establish(&mut self, conn: ConnId, session: SessionId, sink: &mut dyn Sink) {
         let timeout_ms = self.tracked(session).map_or(0, |tracked| tracked.timeout_ms);
         let Some(connection) = self.connections.get_mut(&conn) else {
@@ -171,27 +176,28 @@ impl ServerCore {
             read_only: connection.read_only,
         };
         self.by_session.insert(session, conn);
-        // Whoever is woken by the latter reads requests, and must find the gate left.
+        // `on_established` wakes the connection's task, which must see that the gate was left.
         append_reply(sink, conn, &connection.gate, &mut |out| {
             write_connect_response(out, &response);
         });
         sink.on_established(conn, session, timeout_ms);
     }
 
-    /// Ends a connection from our side.
+    /// Closes a connection from the server's side.
     pub(super) fn close_connection(&mut self, conn: ConnId, sink: &mut dyn Sink) {
         self.disconnect(conn, sink);
         sink.close(conn);
     }
 
-    /// Forgets a connection. Its session lives on, its timeout counted from what was heard last.
+    /// Removes a connection. Its session stays alive, with the timeout counted from the client's
+    /// last activity.
     pub(super) fn disconnect(&mut self, conn: ConnId, sink: &dyn Sink) {
         let Some(mut connection) = self.connections.remove(&conn) else {
             return;
         };
         connection.requests.clear(&mut self.queue_totals);
         if self.locals.session(connection.session).is_some_and(|known| known.closing) {
-            // Its client did not wait for the answer.
+            // The client did not wait for the reply to closeSession.
             self.locals.remove(connection.session);
         }
         if self.by_session.get(&connection.session) == Some(&conn) {
@@ -206,7 +212,8 @@ impl ServerCore {
         }
     }
 
-    /// A session is gone: so is its connection, unless it asked for this and gets its answer first.
+    /// Removes a closed session and closes its connection, unless that connection still waits for
+    /// the reply to closeSession.
     pub(super) fn handle_session_closed(
         &mut self,
         session: SessionId,

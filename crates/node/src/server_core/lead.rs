@@ -1,4 +1,4 @@
-//! What a leader does for learners and their clients.
+//! The leader's handling of forwarded requests, session revalidation and `sync`.
 
 use base::{Mutant, Now, ServerId, is_planted};
 use tree::Tree;
@@ -12,7 +12,8 @@ use crate::replica::{Replica, WatchLock};
 use crate::sink::Sink;
 
 impl ServerCore {
-    /// Carries out what a learner's client wants. Whatever becomes of it is a transaction: the learner finds its answer in that.
+    /// Handles a request that a learner has forwarded. A write always becomes a transaction, even
+    /// if it fails, and the learner builds the reply from that transaction.
     pub(super) fn handle_forwarded(
         &mut self,
         tree: &Tree,
@@ -36,7 +37,7 @@ impl ServerCore {
                 leader_state.owners.insert(session, from);
                 let timeout_ms =
                     forwarded.body.first_chunk().map_or(0, |ms| i32::from_be_bytes(*ms));
-                // The learner has agreed on it with its client, by its own limits.
+                // The learner has already negotiated the timeout, within its own limits.
                 self.prepare_create_session(tree, now, &caller, timeout_ms);
             }
             Some(op) if op.is_write() => {
@@ -44,7 +45,7 @@ impl ServerCore {
                 let request = request.as_ref().ok();
                 let creates_ephemeral = || request.is_some_and(WriteRequest::makes_ephemeral);
                 let rejection = match self.tracker.session(session) {
-                    // It ends whoever says so, and however often.
+                    // closeSession is accepted from any server, and more than once.
                     _ if op == OpCode::CloseSession => None,
                     Some(tracked) if tracked.closing => Some(ErrorCode::SessionExpired),
                     None if self.may_be_local_elsewhere(session)
@@ -54,7 +55,7 @@ impl ServerCore {
                         None
                     }
                     None => Some(ErrorCode::SessionExpired),
-                    // Its client speaks through another server by now.
+                    // The session has moved to another server.
                     Some(_) if owner != Some(from) && !is_planted(Mutant::MovedSessionWrites) => {
                         Some(ErrorCode::SessionMoved)
                     }
@@ -69,7 +70,8 @@ impl ServerCore {
         }
     }
 
-    /// A client comes to a learner with a session that it has already.
+    /// Answers a learner whose client reconnects with an existing session. If the session is alive,
+    /// that learner becomes its owner.
     pub(super) fn revalidate<L: WatchLock>(
         &mut self,
         replica: &Replica<L>,
@@ -93,20 +95,22 @@ impl ServerCore {
         }
     }
 
-    /// Whether this server has stood still: then learners have to be asked first who was there meanwhile.
+    /// Runs pause detection. Returns true while the leader must not expire sessions, because it was
+    /// paused and learners have yet to report their active sessions.
     pub(super) fn check_pause(&mut self, now: Now) -> bool {
         let Some(Role::Leading(leader_state)) = self.role_mut() else { return false };
         leader_state.check_pause(now.mono_ms)
     }
 
-    /// Learners have heard of these sessions.
+    /// Restarts the timeouts of sessions that a learner has reported as active.
     pub(super) fn touch_sessions(&mut self, now: Now, touched: &[SessionTouch]) {
         if self.is_primary() {
             touched.iter().for_each(|touch| self.tracker.touch(touch.session, now.mono_ms));
         }
     }
 
-    /// Answers the syncs for which nothing more is to be waited.
+    /// Answers each `sync` whose preceding transactions are applied and whose ping a quorum has
+    /// answered.
     pub(super) fn complete_syncs<L: WatchLock>(
         &mut self,
         replica: &Replica<L>,

@@ -1,4 +1,5 @@
-//! What a learner does for its clients: it passes on what they want, and answers once it sees what has become of that.
+//! The learner's handling of clients: it forwards writes and `sync` to the leader, replies once it
+//! has applied the result, and reports active sessions.
 
 use base::{Mutant, Now, SessionId, is_planted};
 use tree::ConnId;
@@ -14,7 +15,7 @@ use crate::request_queue::{ClientRequest, PendingRequest};
 use crate::session::Handshake;
 use crate::sink::Sink;
 
-/// How often sessions are looked through at most, however often the leader asks.
+/// Minimum interval between scans for active sessions, however often the leader pings.
 const TOUCH_INTERVAL_MS: i64 = 100;
 
 impl ServerCore {
@@ -29,7 +30,8 @@ impl ServerCore {
         let timeout_ms = self.settings.sessions.negotiate(handshake.timeout_ms);
         if handshake.session == SessionId::NONE {
             if handshake.last_zxid_seen > self.visible_zxid(&replica.tree) {
-                // The client has seen a newer state, and must find another server.
+                // The client has seen a newer zxid than this server has, so it must try another
+                // server.
                 return self.close_connection(conn, sink);
             }
             let session = self.new_session_id(&replica.tree);
@@ -63,7 +65,7 @@ impl ServerCore {
         self.send_to_leader(PeerMessage::Request(ForwardedRequest::sync(session)));
     }
 
-    /// A client wants to see all that was decided before.
+    /// Starts a `sync`: the client will see every transaction that was committed before it.
     pub(super) fn start_sync(&mut self, request: ClientRequest) {
         let ClientRequest { conn, meta, body } = &request;
         let after = self.pending.last_zxid();
@@ -82,7 +84,7 @@ impl ServerCore {
         }
     }
 
-    /// A client wants something that the leader decides.
+    /// Queues a write and forwards it to the leader.
     pub(super) fn forward(&mut self, request: ClientRequest) {
         self.enqueue(request.conn, PendingRequest::Forwarded(request.meta));
         self.send_forwarded(request);
@@ -110,7 +112,7 @@ impl ServerCore {
         }
     }
 
-    /// The leader has answered the oldest sync.
+    /// Handles the leader's reply to the oldest pending `sync`.
     pub(super) fn handle_sync_reply<L: WatchLock>(
         &mut self,
         replica: &Replica<L>,
@@ -148,7 +150,7 @@ impl ServerCore {
     ) {
         let Revalidation { conn, session, timeout_ms, last_zxid_seen, is_valid } = *revalidation;
         if self.by_session.get(&session) != Some(&conn) {
-            // It has ended meanwhile, or its client has come once more.
+            // The connection has closed in the meantime, or the client has reconnected again.
             return;
         }
         if is_valid != Some(true) {
@@ -156,14 +158,15 @@ impl ServerCore {
         }
         self.refresh_session(session, timeout_ms, now);
         if last_zxid_seen > self.visible_zxid(&replica.tree) {
-            // What was decided in this ensemble is here by now.
+            // After the `sync` this server is up to date, so the client's zxid is not from this
+            // history.
             return self.close_connection(conn, sink);
         }
         self.establish(conn, session, sink);
     }
 
-    /// Ends connections on which nothing was heard for a session's timeout: their clients are gone, or served elsewhere. What becomes of
-    /// the sessions the leader decides.
+    /// Closes connections that have been idle for their session timeout. Only the leader expires
+    /// the sessions, whose clients may have moved to another server.
     pub(super) fn close_idle_connections<L: WatchLock>(
         &mut self,
         replica: &Replica<L>,
@@ -178,7 +181,7 @@ impl ServerCore {
         }
     }
 
-    /// Notes which sessions were heard of since the leader was last told.
+    /// Collects the sessions that were active since the last scan, to report them to the leader.
     pub(super) fn collect_touches(&mut self, now: Now, sink: &dyn Sink) {
         let by_session = &self.by_session;
         let Some(member) = &mut self.member else { return };
@@ -199,8 +202,9 @@ impl ServerCore {
         }
     }
 
-    /// Reports live sessions without being asked. The leader's pings wait behind proposals that
-    /// are not read yet, and it would expire the sessions of clients that are being served here.
+    /// Reports active sessions without waiting for a ping. Under backpressure the leader's pings
+    /// are queued after unread proposals, and the leader would expire sessions that are active
+    /// here.
     pub(super) fn report_touches(&mut self, now: Now, sink: &dyn Sink) {
         self.collect_touches(now, sink);
         let Some(Role::Learning(learner_state)) = self.role_mut() else { return };
@@ -211,7 +215,8 @@ impl ServerCore {
         }
     }
 
-    /// The connection that a session had on this server has ended: the leader is told with the next answer that it was there.
+    /// Stops tracking a session whose connection has closed, and queues its last activity for the
+    /// next report to the leader.
     pub(super) fn record_disconnect(&mut self, session: SessionId, last_seen_ms: i64) {
         let Some(tracked) = self.tracker.session(session).copied() else { return };
         if let Some(Role::Learning(learner_state)) = self.role_mut() {

@@ -1,7 +1,8 @@
-//! Sessions that only this server knows of: they cost no transaction, and end with what it knows.
+//! Local sessions: only this server knows them, they cost no transaction, and they are lost when
+//! the server stops serving.
 //!
-//! Clients get them from members with `localSessionsEnabled`, and from one that has no leader and shows its state to those who only
-//! read (`readonlymode.enabled`, C-032).
+//! Clients get them from members with `localSessionsEnabled`, and from a member in read-only mode
+//! (`readonlymode.enabled`, C-032).
 
 use base::{Now, SessionId};
 use tree::{ConnId, Tree};
@@ -24,13 +25,14 @@ impl ServerCore {
         self.member.as_ref().map_or(LocalSessions::Disabled, |member| member.local_sessions)
     }
 
-    /// Whether a session that the leader does not know may be one that another server keeps to itself.
+    /// True if a session that the leader does not know may be a local session of another server.
     pub(super) fn may_be_local_elsewhere(&self, session: SessionId) -> bool {
         let [server, ..] = session.0.to_be_bytes();
         self.local_session_mode() != LocalSessions::Disabled && server != self.settings.server_id
     }
 
-    /// Serves a client by a session that only this server knows; false if that is not the way here.
+    /// Handles a connect request with a local session. Returns false if the caller must handle it
+    /// instead.
     pub(super) fn connect_locally<L: WatchLock>(
         &mut self,
         replica: &Replica<L>,
@@ -46,11 +48,13 @@ impl ServerCore {
         let known = self.locals.session(handshake.session);
         let is_known = handshake.password_matches && known.is_some_and(|known| !known.closing);
         let is_allowed = !shows || handshake.read_only == Some(true);
-        // Whose session others know finds it at another server, and a state that is new enough, too.
+        // A client with a global session or a newer zxid is disconnected, so that it tries another
+        // server.
         let is_behind = handshake.last_zxid_seen > self.visible_zxid(&replica.tree);
         let is_unknown = !is_new && !is_known && !replica.tree.has_session(handshake.session);
         if is_allowed && is_unknown && !is_behind {
-            // It was local, here or elsewhere, and is gone: the client may begin anew.
+            // The session was local, here or elsewhere, and no longer exists. The client may create
+            // a new one.
             self.reject_session(conn, sink);
             return true;
         }
@@ -66,7 +70,8 @@ impl ServerCore {
         true
     }
 
-    /// Answers what a client asks for if nobody else is to know of it; whether it did.
+    /// Handles a request of a local session that must not reach the leader, and upgrades the
+    /// session if it creates an ephemeral node. Returns true if the request was handled.
     pub(super) fn try_handle_locally<L: WatchLock>(
         &mut self,
         replica: &Replica<L>,
@@ -103,7 +108,7 @@ impl ServerCore {
         true
     }
 
-    /// Lets all servers know of a session, before anything that is asked for from now on.
+    /// Creates a global session. Its transaction precedes all later requests of the connection.
     pub(super) fn create_global_session(
         &mut self,
         tree: &Tree,
@@ -127,7 +132,7 @@ impl ServerCore {
         }
     }
 
-    /// Ends the sessions that only this server knows and has not heard of for too long.
+    /// Expires idle local sessions, and returns their number.
     pub(super) fn expire_locals<L: WatchLock>(
         &mut self,
         replica: &Replica<L>,
@@ -144,7 +149,7 @@ impl ServerCore {
         expired.len()
     }
 
-    /// Begins to show the state once there was no leader for so long.
+    /// Enters read-only mode once the server has had no leader for the configured time.
     pub(super) fn enter_read_only_if_due(&mut self, now: Now) {
         if let Some(member) = &mut self.member
             && member.read_only_at_ms().is_some_and(|due_ms| due_ms <= now.mono_ms)

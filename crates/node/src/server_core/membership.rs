@@ -1,4 +1,5 @@
-//! How the brain of a member does what its ensemble has agreed on.
+//! The core's ensemble logic: handles peer messages, and applies ZAB's effects to the tree and the
+//! sessions.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -26,19 +27,19 @@ use crate::request_queue::QueueTotals;
 use crate::sink::Sink;
 
 impl ServerCore {
-    /// What this server is among others.
+    /// The server's current mode.
     #[must_use]
     pub fn mode(&self) -> ServerMode {
         self.member.as_ref().map_or(ServerMode::Standalone, QuorumMember::mode)
     }
 
-    /// What operators ask of a leader; none if this server is none.
+    /// Leader statistics for monitoring; `None` unless this server leads.
     #[must_use]
     pub fn leader_stats(&self) -> Option<LeaderStats> {
         self.member.as_ref()?.leader_stats()
     }
 
-    /// The learners without a vote that hold this leader's history.
+    /// The non-voting learners that are synchronized with this leader.
     pub fn synced_non_voters(&self) -> impl Iterator<Item = ServerId> {
         self.member.iter().flat_map(|member| {
             let quorum = &member.peer.ensemble().quorum;
@@ -47,13 +48,13 @@ impl ServerCore {
         })
     }
 
-    /// Whom this server follows or observes.
+    /// The leader that this server follows or observes.
     #[must_use]
     pub fn leader(&self) -> Option<ServerId> {
         self.member.as_ref()?.peer.followed_leader()
     }
 
-    /// How many servers of its ensemble have a say; none if it is alone.
+    /// The number of voters in the ensemble; `None` on a standalone server.
     #[must_use]
     pub fn voters(&self) -> Option<usize> {
         self.member.as_ref().map(|member| member.peer.ensemble().quorum.voters().count())
@@ -67,12 +68,12 @@ impl ServerCore {
         self.member.as_ref().is_none_or(|member| member.leader_serves)
     }
 
-    /// Whether it makes transactions of what clients want.
+    /// True if this server prepares transactions: it is standalone or the leader.
     pub(super) fn is_primary(&self) -> bool {
         matches!(self.role(), None | Some(Role::Leading(_)))
     }
 
-    /// Whether it has prepared this transaction itself, on a tree that nobody else had changed.
+    /// True if this server prepared the transaction itself, so that a digest mismatch is a bug.
     pub(super) fn has_prepared(&self, zxid: Zxid) -> bool {
         self.member.as_ref().is_none_or(|member| {
             let epoch = i64::from(zxid.epoch().0);
@@ -80,12 +81,14 @@ impl ServerCore {
         })
     }
 
-    /// Who of a member's clients waits for a transaction. Others may have asked for it.
+    /// The local connection that waits for this transaction, if any. The request may have come
+    /// through another server.
     pub(super) fn find_waiter(&self, header: &TxnHeader) -> Option<ConnId> {
         self.member.as_ref()?;
         let conn = *self.by_session.get(&header.session)?;
         let meta = self.connections.get(&conn)?.requests.next_write()?;
-        // Sessions end of their own accord, too, and any request may have failed.
+        // Sessions also expire without a request, and a failed request has the error opcode. So
+        // only session opcodes are compared.
         let of_session = |op: i32| {
             [OpCode::CreateSession, OpCode::CloseSession].into_iter().find(|it| it.code() == op)
         };
@@ -94,7 +97,7 @@ impl ServerCore {
         is_match.then_some(conn)
     }
 
-    /// What is to be done for a member, in this order.
+    /// Returns the next effect for an ensemble member. The shell must execute effects in order.
     #[must_use]
     pub fn poll_effect(&mut self, now: Now) -> Option<MemberEffect> {
         let member = self.member.as_mut()?;
@@ -110,7 +113,7 @@ impl ServerCore {
         member.next_effect()
     }
 
-    /// Takes in what a member hears of others and of its disk.
+    /// Handles an input from another server or from the disk.
     pub fn handle_peer_input<L: WatchLock>(
         &mut self,
         replica: &Replica<L>,
@@ -210,14 +213,16 @@ impl ServerCore {
         }
     }
 
-    /// Whether the server holds this one's history: nobody else has clients to speak for.
+    /// True if `server` is a synchronized learner of this one. No other server may forward requests
+    /// or report sessions.
     fn is_followed_by(&self, server: ServerId) -> bool {
         self.member
             .as_ref()
             .is_some_and(|member| member.peer.learners().any(|it| it == (server, true)))
     }
 
-    /// The newest state that clients can have seen of this ensemble.
+    /// The highest zxid that clients can have seen here: the last applied zxid, or the start of the
+    /// epoch.
     #[must_use]
     pub fn visible_zxid(&self, tree: &Tree) -> Zxid {
         let epoch_start = self.member.as_ref().map_or(Zxid::ZERO, |member| member.epoch_start);
@@ -228,7 +233,7 @@ impl ServerCore {
         self.member.as_mut().map(|member| &mut member.role)
     }
 
-    // --- within the exclusive section
+    // --- with the replica's write lock held
 
     pub(super) fn run_apply_steps<L: WatchLock>(
         &mut self,
@@ -237,7 +242,8 @@ impl ServerCore {
         sink: &mut dyn Sink,
     ) {
         if matches!(self.role(), Some(Role::ReadOnly)) {
-            // What was shown may go back now.
+            // Leave read-only mode first: synchronization may roll back state that clients have
+            // seen.
             self.close_connections(replica, sink);
             self.stop_serving(&replica.tree, now);
         }
@@ -247,7 +253,7 @@ impl ServerCore {
         {
             member.replace_tree(replica, now, tree);
         }
-        // What is committed one by one is applied together.
+        // Apply consecutive commits as one batch.
         let mut committed = None;
         while let Some(step) = self.member.as_mut().and_then(QuorumMember::next_step) {
             if let ApplyStep::Commit(zxid) = step {
@@ -261,7 +267,8 @@ impl ServerCore {
         self.complete_syncs(replica, sink);
     }
 
-    /// Applies what is committed. Whoever asked for a sync before a transaction is answered before that.
+    /// Applies committed transactions. A local `sync` is answered before any transaction that was
+    /// prepared after it is applied.
     fn apply_upto<L: WatchLock>(
         &mut self,
         replica: &mut Replica<L>,
@@ -369,7 +376,7 @@ impl ServerCore {
         }
     }
 
-    /// There is a leader: clients are served.
+    /// Starts serving clients in a newly established epoch.
     fn start_serving(&mut self, tree: &Tree, now: Now, epoch: i64) {
         let Some(member) = &mut self.member else { return };
         member.epoch_start = Zxid(epoch << 32);
@@ -384,7 +391,7 @@ impl ServerCore {
             member.role =
                 Role::Learning(LearnerState { touched_ms: now.mono_ms, ..LearnerState::default() });
         } else {
-            // That is over already.
+            // The role has already ended.
             return;
         }
         member.push_effect(MemberEffect::StartServing(member.mode(), epoch));
@@ -402,7 +409,8 @@ impl ServerCore {
         }
     }
 
-    /// There is no leader: whatever clients wanted, they will have to ask somebody else what became of it.
+    /// Drops all client state after the leader is lost. Pending requests get no reply, so their
+    /// outcome is unknown to clients.
     pub(super) fn stop_serving(&mut self, tree: &Tree, now: Now) {
         let seed = tree.options().hash_seed;
         self.connections.clear();
@@ -442,12 +450,13 @@ impl QuorumMember {
     }
 }
 
-/// What to make of something that another server says.
+/// The result of validating a packet from another server.
 enum PacketCheck {
     Valid,
-    /// It carries what cannot be applied: nobody could do without it later.
+    /// The packet carries a transaction that cannot be applied. Once logged, it could never be
+    /// skipped.
     Malformed,
-    /// The ensemble gets other members than this server knows.
+    /// The packet reconfigures the ensemble to a member list that differs from this server's.
     MembershipChanged,
 }
 
@@ -481,7 +490,8 @@ fn check_packet(tree: &Tree, ensemble: &QuorumConfig, packet: &Packet<Entry>) ->
     }
 }
 
-/// Whether a configuration, as `/zookeeper/config` has it, names these members.
+/// True if `config`, in the format of `/zookeeper/config`, lists exactly these voters and
+/// observers.
 fn matches_config(ensemble: &QuorumConfig, config: &[u8]) -> bool {
     let text = core::str::from_utf8(config).unwrap_or_default();
     let members = text.lines().filter_map(|line| {

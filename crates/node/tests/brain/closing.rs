@@ -9,7 +9,7 @@ use crate::world::{Harness, Request, settings};
 
 const TIMEOUT_MS: i32 = 2000;
 
-/// Makes durable and applies what is prepared.
+/// Persists and applies the prepared transactions.
 fn commit(harness: &mut Harness) {
     harness.append();
     harness.persist(usize::MAX);

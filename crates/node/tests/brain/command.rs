@@ -1,6 +1,7 @@
-//! The words of a script's client commands, and the requests that they stand for.
+//! Parses the client commands of test scripts into requests.
 //!
-//! `create /a "x" ephemeral acl=anyone=r` and the like: operation, path, then words in any order.
+//! A command is an operation, a path, and options in any order:
+//! `create /a "x" ephemeral acl=anyone=r`.
 
 use tree::DigestScheme;
 use wire::{
@@ -12,7 +13,7 @@ use wire::{
 
 use base::Zxid;
 
-/// What follows the operation: words, some of them `key=value`.
+/// The arguments after the operation; some have the form `key=value`.
 #[derive(Clone, Copy)]
 pub struct Words<'s>(&'s [&'s str]);
 
@@ -42,7 +43,7 @@ impl<'s> Words<'s> {
         self.value(key).map(parse)
     }
 
-    /// The data: the first word in quotes.
+    /// The node data: the first quoted word.
     fn data(&self) -> Option<&'s [u8]> {
         let quoted = |word: &'s str| word.strip_prefix('"')?.strip_suffix('"');
         self.0.iter().copied().find_map(quoted).map(str::as_bytes)
@@ -139,7 +140,8 @@ fn acl_or_open(args: Words<'_>) -> Option<Vec<Acl<'static>>> {
     }
 }
 
-/// `anyone=r,digest:u:p=cdrwa`: a password is hashed as its owner's identity is.
+/// Parses a list such as `anyone=r,digest:u:p=cdrwa`. Passwords are hashed as the digest scheme
+/// does.
 fn acl(list: &str) -> Vec<Acl<'static>> {
     let entry = |text: &str| {
         let (who, perms) = text.rsplit_once('=').unwrap();

@@ -1,6 +1,7 @@
-//! Servers that agree: three brains, their links, disks and clients in one thread, in any order of events, with crashes.
+//! Runs an ensemble of server cores with their links, disks and clients in one thread, with random
+//! scheduling and crashes.
 //!
-//! Whatever was acknowledged is there in the end, on every server, and all trees are equal.
+//! At the end, every acknowledged write must be on every server, and all trees must be equal.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -22,13 +23,13 @@ use crate::world::{Client, Clients, WALL_START_MS, WatchCell, settings};
 
 type Log = Vec<(Zxid, Bytes)>;
 
-/// What is under way on a link.
+/// Data in flight on a link.
 enum Frame {
     Message(Vec<u8>),
     Snapshot(Zxid, Log),
 }
 
-/// What survives a crash.
+/// The state that survives a crash.
 #[derive(Default)]
 struct Disk {
     log: Log,
@@ -41,11 +42,11 @@ struct Process {
     replica: Replica<WatchCell>,
     clients: Clients,
     disk_ops: VecDeque<DiskOp>,
-    /// All that the disk will hold once it has done its chores, for whole states to be made of.
+    /// The log including queued disk operations. Snapshots are built from it.
     written: Log,
     is_staging: bool,
     awaited_snapshot: Option<LogPosition>,
-    /// The leader to which there is a link.
+    /// The leader that this server is connected to.
     leader: Option<ServerId>,
 }
 
@@ -62,7 +63,7 @@ fn entries(append: &AppendBatch) -> Log {
     zxids.zip(append.payloads().map(Bytes::copy_from_slice)).collect()
 }
 
-/// A client that creates one node after the other, wherever it finds a server, and asks for a sync now and then.
+/// A client that creates nodes through any server, and sometimes sends a `sync`.
 #[derive(Default)]
 struct Writer {
     at: Option<(ServerId, ConnId)>,
@@ -70,7 +71,7 @@ struct Writer {
     session: SessionId,
     seen: Zxid,
     sent: u32,
-    /// What it waits for, oldest first: the xid, and the node that it creates.
+    /// Pending requests, oldest first: the xid, and the path for a create.
     waiting: VecDeque<(i32, Option<String>)>,
 }
 
@@ -90,7 +91,7 @@ struct Cluster {
 }
 
 impl Writer {
-    /// Its connection is gone, and what became of its requests nobody knows.
+    /// Drops the connection. The outcome of pending requests is unknown.
     fn disconnect(&mut self) {
         (self.at, self.is_connecting) = (None, false);
         self.waiting.clear();
@@ -183,7 +184,7 @@ impl Cluster {
         }
     }
 
-    /// Ends all links of a server; the others hear of it.
+    /// Closes all links of a server, and notifies its peers.
     fn cut_links(&mut self, id: ServerId) {
         let ends: Vec<_> = self.links.keys().copied().filter(|(a, _)| *a == id).collect();
         for (_, other) in ends {
@@ -202,13 +203,13 @@ impl Cluster {
         let Some(process) = self.processes.get_mut(&id) else { return };
         let Process { server_core, replica, clients, .. } = process;
         server_core.handle_peer_input(replica, self.now, peer_input, clients);
-        // Sometimes more comes before the server gets on.
+        // Sometimes let several inputs accumulate before effects are drained.
         if !self.prng.one_in(3) {
             self.drain_effects(id);
         }
     }
 
-    /// What the hub does after every message.
+    /// Executes effects and applies commits, as the server's driver does after each input.
     fn drain_effects(&mut self, id: ServerId) {
         loop {
             let Some(process) = self.processes.get_mut(&id) else { return };
@@ -274,7 +275,7 @@ impl Cluster {
         }
     }
 
-    /// The disk does its next chore.
+    /// Executes the next disk operation.
     fn run_disk_op(&mut self, id: ServerId) {
         self.drain_effects(id);
         let Some(process) = self.processes.get_mut(&id) else { return };
@@ -405,7 +406,7 @@ impl Cluster {
         }
     }
 
-    /// Asks for something, and does not wait for what was asked before.
+    /// Sends a request without waiting for earlier replies.
     fn send_request(&mut self, number: usize, server: ServerId, conn: ConnId) {
         let is_sync = self.prng.one_in(4);
         let writer = &mut self.writers[number];
@@ -448,7 +449,7 @@ impl Cluster {
         self.drain_effects(server);
     }
 
-    /// Takes what the client was sent; whether it is still connected.
+    /// Checks the client's replies. Returns true if it is still connected.
     fn read_replies(&mut self, number: usize) -> bool {
         let writer = &mut self.writers[number];
         let Some((server, conn)) = writer.at else { return false };
@@ -474,7 +475,7 @@ impl Cluster {
         }
         if !is_open {
             if session == SessionId::NONE {
-                // Refused: the session is over.
+                // The session was rejected as expired.
                 writer.session = SessionId::NONE;
             }
             writer.disconnect();
@@ -483,7 +484,7 @@ impl Cluster {
         is_open
     }
 
-    // --- what happens
+    // --- scheduling
 
     fn step(&mut self, may_crash: bool) {
         let id = self.any_server();
@@ -504,7 +505,7 @@ impl Cluster {
         }
     }
 
-    /// Something that is under way arrives.
+    /// Delivers one random in-flight vote or message.
     fn deliver_any(&mut self) {
         let votes = self.votes.keys().map(|(from, to)| (*from, *to, true));
         let links = self.links.iter().filter(|(_, link)| !link.is_empty());
@@ -524,7 +525,7 @@ impl Cluster {
         }
     }
 
-    /// Lets everything arrive that is under way.
+    /// Runs until in-flight messages and disk operations have drained.
     fn settle(&mut self) {
         for _ in 0..2_000 {
             self.deliver_any();
@@ -548,11 +549,11 @@ fn acknowledged_writes_reach_every_server() {
         for _ in 0..12_000 {
             cluster.step(true);
         }
-        // Left in peace, all serve again and agree.
+        // Without faults, all servers must recover and converge.
         for _ in 0..20_000 {
             cluster.step(false);
         }
-        // Nobody is left without an answer who did not lose its connection.
+        // Every client that kept its connection must get all its replies.
         for number in 0..4 {
             cluster.settle();
             cluster.read_replies(number);

@@ -1,7 +1,7 @@
-//! The brain, driven step by step: no socket, no file, no thread, and a clock that is told the time.
+//! Deterministic tests of the server core, without sockets, files, threads or a real clock.
 //!
-//! `random` compares long mixed runs with a model that is too simple to be wrong. The `scripts`
-//! test target shares `command`, `reply` and `world`.
+//! `random` compares long random runs with a simple reference model. The `scripts` test target
+//! shares `command`, `reply` and `world`.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod closing;

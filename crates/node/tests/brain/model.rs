@@ -1,5 +1,5 @@
-//! A ZooKeeper too simple to be wrong: every write makes a whole new tree, every tree is kept, and
-//! everything is looked for by walking through all that there is.
+//! A deliberately simple reference model of ZooKeeper: every write copies the tree, all versions
+//! are kept, and queries scan the whole tree.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ struct Node {
 
 type Nodes = BTreeMap<String, Node>;
 
-/// A change of a node that somebody may watch.
+/// A change to a node, which can trigger watches.
 #[derive(Clone, Debug)]
 struct Change {
     event: &'static str,
@@ -29,7 +29,7 @@ struct Change {
     parent_access: Access,
 }
 
-/// The tree after one transaction, and what that did.
+/// The tree after one transaction, with that transaction's changes and reply.
 struct Version {
     nodes: Nodes,
     changes: Vec<Change>,
@@ -53,17 +53,17 @@ fn stat_text(stat: &Stat) -> String {
     text
 }
 
-/// All states that there ever were.
+/// Every version of the tree.
 pub struct Model {
-    /// By zxid.
+    /// Indexed by zxid.
     versions: Vec<Version>,
 }
 
 impl Model {
-    /// A fresh tree as the server has it.
+    /// Starts with the server's initial tree.
     pub fn new() -> Model {
         let node = |children| {
-            // What clients see counts from before the children that were always there.
+            // The cversion that clients see is offset by the built-in children.
             let stat = Stat { num_children: children, cversion: -children, ..Stat::default() };
             Node { data: String::new(), access: Access::All, stat, created: 0 }
         };
@@ -82,19 +82,19 @@ impl Model {
         &self.versions[usize::try_from(zxid).unwrap()]
     }
 
-    /// The answer to the write `zxid`.
+    /// The reply to the write `zxid`.
     pub fn answer(&self, zxid: i64) -> &str {
         &self.at(zxid).answer
     }
 
-    /// Paths with data and stats as of now, but for the nodes of the server's own.
+    /// The current paths with their data and stats, except for `/zookeeper` and its children.
     pub fn nodes(&self) -> impl Iterator<Item = (&str, &str, Stat)> {
         let nodes = &self.at(self.zxid()).nodes;
         let own = nodes.iter().filter(|(path, _)| !path.starts_with("/zookeeper"));
         own.map(|(path, node)| (path.as_str(), node.data.as_str(), node.stat))
     }
 
-    /// Carries out a write; returns its zxid.
+    /// Executes a write, and returns its zxid.
     pub fn write(&mut self, caller: Caller, wall_ms: i64, request: &ModelRequest) -> i64 {
         let zxid = self.zxid() + 1;
         let nodes = self.at(self.zxid()).nodes.clone();
@@ -115,7 +115,7 @@ impl Model {
         zxid
     }
 
-    /// What every part is told when one has failed.
+    /// The per-operation results of a failed multi.
     fn failed_multi(&self, before: &Attempt, parts: &[ModelRequest]) -> String {
         let mut again = Attempt { nodes: before.nodes.clone(), changes: vec![], ..*before };
         let mut output = String::from("ok");
@@ -134,14 +134,14 @@ impl Model {
         output
     }
 
-    /// Begins a session, or fails a write before it was understood: nothing changes.
+    /// Records a transaction that changes no node, such as createSession.
     pub fn idle(&mut self, answer: &str) -> i64 {
         let nodes = self.at(self.zxid()).nodes.clone();
         self.versions.push(Version { nodes, changes: vec![], answer: answer.into() });
         self.zxid()
     }
 
-    /// The answer to a read of the state `zxid`.
+    /// The reply to a read at version `zxid`.
     pub fn read(&self, zxid: i64, caller: Caller, request: &ModelRequest) -> String {
         let nodes = &self.at(zxid).nodes;
         let find = |path: &str| match nodes.get(path) {
@@ -173,7 +173,7 @@ impl Model {
     }
 }
 
-/// A write under way on a tree of its own.
+/// A write in progress on a copy of the tree.
 struct Attempt {
     nodes: Nodes,
     changes: Vec<Change>,
@@ -331,11 +331,11 @@ struct Watch {
     kind: Kind,
 }
 
-/// What one connection watches, up to one moment.
+/// The watches of one connection, as of one zxid.
 pub struct Watcher {
     caller: Caller,
     watches: Vec<Watch>,
-    /// Up to here all events are known.
+    /// Events have been computed up to this zxid.
     zxid: i64,
 }
 
@@ -373,7 +373,7 @@ impl Watcher {
         }
     }
 
-    /// Whether anything watches; what watches once is used up.
+    /// Returns true if a watch matches, and removes the matching one-shot watches.
     fn take(&mut self, path: &str, of_children: bool) -> bool {
         let below = |top: &str| top == "/" || path == top || path.starts_with(&format!("{top}/"));
         let hit = |watch: &Watch| {
@@ -392,8 +392,8 @@ impl Watcher {
         }
     }
 
-    /// Takes note of an answered read; returns what the answer must have been instead of the
-    /// model's, if watches decide it.
+    /// Updates the watches for an answered read. Returns the expected reply if it depends on the
+    /// watches rather than the tree.
     pub fn answered(&mut self, request: &ModelRequest, answer: &str) -> Option<&'static str> {
         let ok = answer.starts_with("ok");
         let missing = answer == ErrorCode::NoNode.name();
@@ -423,7 +423,7 @@ impl Watcher {
         None
     }
 
-    /// Sets watches of data, existence and children on `path`; returns what is told at once.
+    /// Restores data, exist and child watches on `path`, and returns the events that fire at once.
     pub fn catch_up(&mut self, model: &Model, since: i64, path: &str) -> Vec<String> {
         let node = model.at(self.zxid).nodes.get(path).map(|node| node.stat);
         let (data, child) = match node {

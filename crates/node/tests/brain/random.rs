@@ -1,15 +1,15 @@
-//! Long runs of everything at once, from a seed, each step checked against the model.
+//! Model-based test: long seeded random runs, with each step checked against the model.
 //!
-//! Clients pipeline, vanish, come back and fall silent; connections' tasks, the brain, the log and
-//! the clock move in any order. What must hold:
+//! Clients pipeline requests, disconnect, reconnect and go idle. Connection tasks, the core, the
+//! log and the clock advance in random order. The test checks that:
 //!
-//! - replies come in the order of a connection's requests, and say what the model says of the state
-//!   that their zxid names;
-//! - zxids never fall within a session, a read has seen all writes before it and none behind it;
-//! - nothing is said of a write that is not durable;
-//! - every event comes once, in order, and before any reply that shows the newer state;
-//! - sessions end when and only when they were silent for their timeout, or asked to;
-//! - what the log holds makes the same tree again.
+//! - replies keep the order of a connection's requests, and match the model at their zxid;
+//! - zxids never decrease within a session, and a read sees all earlier writes of its connection
+//!   and no later one;
+//! - no reply reveals a write that is not durable;
+//! - every event arrives once, in order, and before any reply that shows the newer state;
+//! - a session ends exactly when it has been idle for its timeout or is closed;
+//! - replaying the log produces the same tree.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -27,22 +27,22 @@ use crate::world::{Harness, Request, TICK_MS, WALL_START_MS, settings};
 const CLIENTS: usize = 5;
 const WAITING_MAX: usize = 8;
 
-/// A request on its way, with what is known of it.
+/// A request in flight.
 #[derive(Clone, Debug)]
 struct Sent {
     xid: i32,
     model_request: ModelRequest,
-    /// The zxid that it was given, if it is a write that the brain has taken.
+    /// The assigned zxid, if this is a write that the core has accepted.
     zxid: Option<i64>,
 }
 
-/// A connection: what the client has sent, what it waits for, what it watches.
+/// The expected state of a connection: its requests and its watches.
 struct Connection {
     caller: Caller,
     watcher: Watcher,
     /// Still in the socket.
     unread: VecDeque<Sent>,
-    /// Read and not answered.
+    /// Read by the server and not yet answered.
     waiting: VecDeque<Sent>,
     /// Events that must come next.
     due: VecDeque<String>,
@@ -50,16 +50,16 @@ struct Connection {
     caught_up: Vec<String>,
     next_xid: i32,
     is_serving: bool,
-    /// Whether the server must close it without a word.
+    /// True if the client has seen a newer zxid, so the server must close without a reply.
     is_ahead: bool,
 }
 
-/// What the client at one place in the test holds on to.
+/// The state that a client keeps across connections.
 struct Client {
     conn: Option<ConnId>,
     session: i64,
     is_user: bool,
-    /// The newest state that it has seen.
+    /// The highest zxid that the client has seen.
     seen: i64,
 }
 
@@ -68,7 +68,7 @@ struct Session {
     timeout_ms: i64,
     last_seen_ms: i64,
     is_closing: bool,
-    /// Its last write that was taken.
+    /// The zxid of the session's last accepted write.
     written: i64,
     conn: ConnId,
 }
@@ -87,7 +87,7 @@ struct Run {
     connections: BTreeMap<ConnId, Connection>,
     sessions: BTreeMap<i64, Session>,
     next_session: i64,
-    /// What the brain has not been told yet; with requests, who asks what.
+    /// Inputs not yet passed to the core; requests come with their model form.
     inbox: VecDeque<(Input, Option<(Caller, ModelRequest)>)>,
     durable: i64,
     is_disk_slow: bool,
@@ -141,7 +141,7 @@ impl Run {
         self.check_clients();
     }
 
-    /// Nothing is left under way.
+    /// Completes everything that is in flight.
     fn settle(&mut self) {
         while !self.inbox.is_empty() {
             self.deliver();
@@ -173,7 +173,7 @@ impl Run {
         connection.unread.push_back(Sent { xid, model_request, zxid: None });
     }
 
-    /// The connection breaks, or the client alone thinks so and makes another.
+    /// Either breaks the connection, or opens a second one while the first is still open.
     fn churn_connection(&mut self, index: usize) {
         if self.prng.one_in(2) {
             self.drop_connection(index);
@@ -220,7 +220,7 @@ impl Run {
 
     // --- the server's threads
 
-    /// A connection's task takes one request.
+    /// Lets a connection's task read one request.
     fn read_socket(&mut self, index: usize) {
         let Some(conn) = self.clients[index].conn else { return };
         let connection = self.connections.get_mut(&conn).unwrap();
@@ -239,7 +239,7 @@ impl Run {
         }
     }
 
-    /// The brain is told one thing.
+    /// Passes one input to the core.
     fn deliver(&mut self) {
         let Some((input, asked)) = self.inbox.pop_front() else { return };
         match &input {
@@ -287,7 +287,7 @@ impl Run {
         caller: Caller,
         model_request: &ModelRequest,
     ) {
-        // Nothing is taken from a connection that was cut off, nor from a session that is ending.
+        // The core ignores requests from a replaced connection or a closing session.
         let session = self.sessions.get_mut(&caller.session).unwrap();
         if !model_request.is_write() || session.conn != conn || session.is_closing {
             return;
@@ -342,7 +342,7 @@ impl Run {
         self.harness.tick();
     }
 
-    // --- what the clients see
+    // --- checks of what clients receive
 
     fn check_clients(&mut self) {
         let conns: Vec<ConnId> = self.connections.keys().copied().collect();
@@ -439,7 +439,7 @@ impl Run {
         connection.check_answer(&self.model, &sent, zxid, answer);
     }
 
-    /// What is applied has been told, in the section that applied it.
+    /// Checks that the events of applied transactions were sent under the same lock.
     fn expect_no_more_events(&mut self, conn: ConnId) {
         let applied = self.harness.applied().0;
         let connection = self.connections.get_mut(&conn).unwrap();
@@ -449,7 +449,7 @@ impl Run {
         assert!(connection.due.is_empty(), "{:?} were not told", connection.due);
     }
 
-    // --- in the end
+    // --- final checks
 
     fn finish(&mut self) {
         self.settle();
@@ -464,7 +464,7 @@ impl Run {
             let node = tree.node(path).unwrap();
             assert_eq!((node.data(), node.stat()), (Some(data.as_bytes()), stat), "{path}");
         }
-        // The root counts twice, and three nodes are the server's own.
+        // The root counts twice, and three nodes are built in.
         assert_eq!(tree.node_count(), self.model.nodes().count() + 4);
         let mut again = Tree::new(Options::default());
         for payload in &self.log {
@@ -506,7 +506,7 @@ impl Connection {
     }
 }
 
-/// The handshake of somebody who has proved to be `u` already.
+/// Turns a handshake into one of a client that is already authenticated as `u`.
 fn authenticated(input: Input) -> Input {
     let Input::Connected { conn, gate, handshake, .. } = input else { unreachable!() };
     let name = tree::DigestScheme::default().identity("u:p");
@@ -534,7 +534,7 @@ fn run(seed: u64) -> Run {
     run
 }
 
-/// `SEED=7` runs that seed alone, `SEEDS=1000` so many instead of a few.
+/// `SEED=7` runs only that seed; `SEEDS=1000` sets the number of seeds.
 fn seeds() -> Vec<u64> {
     let number = |key| std::env::var(key).ok().map(|text| text.parse().unwrap());
     match number("SEED") {

@@ -1,4 +1,4 @@
-//! What a server sends, in words: one line a frame.
+//! Formats the server's frames as text, one line per frame.
 
 use std::fmt::Write;
 
@@ -10,10 +10,10 @@ use wire::{
 
 use crate::world::WALL_START_MS;
 
-/// Gives a session its name in a script.
+/// Maps a session id to its name in a script.
 pub type SessionName<'n> = &'n dyn Fn(i64) -> String;
 
-/// The answer to a handshake.
+/// Formats a connect response.
 pub fn handshake(payload: &[u8], name: SessionName<'_>) -> String {
     let response = ConnectResponse::decode(payload, Limits::default()).unwrap();
     let ConnectResponse { timeout_ms, session, read_only, .. } = response;
@@ -26,7 +26,7 @@ pub fn handshake(payload: &[u8], name: SessionName<'_>) -> String {
     format!("connected: {} for {timeout_ms} ms{old}", name(session.0))
 }
 
-/// An event; `None` for any other frame.
+/// Formats a watch event; `None` for any other frame.
 pub fn event(payload: &[u8]) -> Option<String> {
     let mut input = Reader::new(payload, Limits::default());
     let header: ReplyHeader = input.read().unwrap();
@@ -40,7 +40,7 @@ pub fn event(payload: &[u8]) -> Option<String> {
     Some(format!("event {kind} {} @{}", event.path, header.zxid.0))
 }
 
-/// The reply to an `op`: `#xid @zxid` and what it says.
+/// Formats the reply to `op` as `#xid @zxid` followed by the result.
 pub fn reply(payload: &[u8], op: OpCode, name: SessionName<'_>) -> String {
     let mut input = Reader::new(payload, Limits::default());
     let header: ReplyHeader = input.read().unwrap();
@@ -110,7 +110,7 @@ fn show_data(data: Option<&[u8]>, line: &mut String) {
     }
 }
 
-/// Names come in no order.
+/// Sorts the names, because the server returns them in no particular order.
 fn show_names(mut names: Vec<Text<'_>>, line: &mut String) {
     names.sort();
     write!(line, " [{}]", names.join(" ")).unwrap();
@@ -130,7 +130,7 @@ fn show_stat(input: &mut Reader<'_>, name: SessionName<'_>, line: &mut String) {
     show_stat_of(&stat, name, line);
 }
 
-/// Only what is not zero; times as since the start.
+/// Prints only nonzero fields, and times relative to the start.
 pub fn show_stat_of(stat: &Stat, name: SessionName<'_>, line: &mut String) {
     let since = |wall_ms: i64| if wall_ms == 0 { 0 } else { wall_ms - WALL_START_MS };
     let fields = [

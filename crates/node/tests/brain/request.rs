@@ -1,15 +1,15 @@
-//! The requests of the random runs.
+//! Random requests for the model-based test.
 
 use base::Prng;
 
 const PATHS: &[&str] = &["/", "/a", "/b", "/a/x", "/a/y", "/b/x", "/a/x/z", "/missing"];
-/// Who may do what with a node, of the few lists that the model knows.
+/// The few ACLs that the model knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
     All,
-    /// Everybody may read, and nothing else.
+    /// World-readable, with no other permission.
     Read,
-    /// The user `u` alone.
+    /// All permissions for the user `u` only.
     User,
 }
 
@@ -31,15 +31,15 @@ impl Access {
     }
 }
 
-/// Who asks.
+/// The session that sends a request.
 #[derive(Clone, Copy, Debug)]
 pub struct Caller {
     pub session: i64,
-    /// Whether it has proved to be the user `u`.
+    /// True if the client has authenticated as the user `u`.
     pub is_user: bool,
 }
 
-/// A request, as the model understands it.
+/// A request in the model's representation.
 #[derive(Clone, Debug)]
 pub enum ModelRequest {
     Create {
@@ -95,7 +95,7 @@ pub enum ModelRequest {
         since: i64,
         path: String,
     },
-    /// With a body that is cut short.
+    /// A request with a truncated body.
     Undecodable(&'static str),
 }
 
@@ -109,13 +109,13 @@ impl ModelRequest {
             | ModelRequest::Check { .. }
             | ModelRequest::Multi(_)
             | ModelRequest::CloseSession => true,
-            // Only this one takes a place in the order.
+            // Only an undecodable multi consumes a zxid.
             ModelRequest::Undecodable(op) => *op == "multi",
             _ => false,
         }
     }
 
-    /// In the words of `command`.
+    /// The request in the syntax of the `command` module.
     pub fn line(&self) -> String {
         let watched = |watch: bool| if watch { " watch" } else { "" };
         match self {
@@ -159,7 +159,7 @@ impl ModelRequest {
     }
 }
 
-/// Draws requests.
+/// Generates random requests.
 pub struct RequestGenerator<'p>(pub &'p mut Prng);
 
 impl RequestGenerator<'_> {
@@ -179,7 +179,7 @@ impl RequestGenerator<'_> {
         [Access::All, Access::All, Access::All, Access::Read, Access::User][self.below(5)]
     }
 
-    /// Anything at all, from a client that has seen the state `seen`.
+    /// A random request from a client whose last seen zxid is `seen`.
     pub fn request(&mut self, seen: i64) -> ModelRequest {
         let (path, watch) = (self.path(), self.0.one_in(2));
         match self.below(40) {
@@ -188,7 +188,7 @@ impl RequestGenerator<'_> {
                 let count = self.below(4);
                 ModelRequest::Multi((0..count).map(|_| self.part_of_multi()).collect())
             }
-            // Takes somebody's place.
+            // Replaces an existing node with an ephemeral one.
             38 => {
                 let delete = ModelRequest::Delete { path: path.clone(), version: -1 };
                 let (data, access) = (String::from("mine"), Access::All);
@@ -196,7 +196,7 @@ impl RequestGenerator<'_> {
                     ModelRequest::Create { path, data, ephemeral: true, sequential: false, access };
                 ModelRequest::Multi(vec![delete, create])
             }
-            // The root's list would end the test's world.
+            // Restricting the root's ACL would block the rest of the run.
             15 if path != "/" => {
                 ModelRequest::SetAcl { path, access: self.access(), version: self.version() }
             }
@@ -222,7 +222,7 @@ impl RequestGenerator<'_> {
         if self.0.one_in(5) { ModelRequest::Check { path, version } } else { self.part(path) }
     }
 
-    /// A write that may stand in a multi, and by itself.
+    /// A write that is valid both alone and inside a multi.
     fn part(&mut self, path: String) -> ModelRequest {
         let version = self.version();
         let data = format!("{}", self.0.below(1000));

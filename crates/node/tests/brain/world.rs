@@ -1,4 +1,5 @@
-//! One server around the brain and the replica: connections, a log that is durable when told, time.
+//! A single-threaded shell around the core and the replica: fake connections, a log that becomes
+//! durable on demand, and a manual clock.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -13,13 +14,13 @@ use node::{
 use tree::{Authenticator, ConnId, DigestScheme, Options, Rules, Tree, Watches};
 use wire::{Frames, Id, Limits, OpCode};
 
-/// The wall clock at the start: stats show times as what has passed since.
+/// The wall clock at the start. Printed stats show times relative to it.
 pub const WALL_START_MS: i64 = 1_700_000_000_000;
 
 /// Width of an expiry bucket.
 pub const TICK_MS: i64 = 1000;
 
-/// A brain's settings as a server without configuration has them, but for a shorter tick.
+/// The server's default settings, except for a shorter tick.
 pub fn settings() -> Settings {
     let schemes = Authenticator { digest: Some(DigestScheme::default()) };
     Settings {
@@ -47,7 +48,7 @@ impl WatchLock for WatchCell {
     }
 }
 
-/// What a server keeps of a connection.
+/// The shell's state for one connection.
 pub struct Client {
     pub gate: Arc<ReadGate>,
     pub identities: Arc<[Id<'static>]>,
@@ -82,15 +83,15 @@ impl Client {
     }
 }
 
-/// The connections by id. An ended one stays until what it was sent has been looked at.
+/// The connections by id. Closed ones are kept, so that tests can inspect their output.
 #[derive(Default)]
 pub struct Clients(BTreeMap<ConnId, Client>, pub ExpirySuspended);
 
-/// Whether the server reads from nobody.
+/// True while backpressure suspends session expiry.
 pub type ExpirySuspended = bool;
 
 impl Clients {
-    /// A new connection, whose first frame has come.
+    /// Registers a connection whose connect request has arrived.
     pub fn connect(&mut self, conn: ConnId, now: Now) -> &mut Client {
         let client = self.0.entry(conn).or_insert_with(Client::new);
         client.last_seen_ms = now.mono_ms;
@@ -115,7 +116,8 @@ impl Sink for Clients {
         let is_event = client.outbox[begin + 4..].starts_with(&(-1i32).to_be_bytes());
         let is_handshake = client.session == SessionId::NONE;
         if !is_event && !is_handshake {
-            // Whoever sends the answer wakes a task that waits for it, and nobody does so again.
+            // Sending the reply wakes the connection's task only once, so the gate must already be
+            // left.
             assert_eq!(client.gate.in_flight(), in_flight - 1, "the gate is left with the answer");
         }
     }
@@ -143,7 +145,7 @@ impl Sink for Clients {
     }
 }
 
-/// A request as it comes off a connection.
+/// A request as read from a connection.
 #[derive(Clone, Debug)]
 pub struct Request {
     pub xid: i32,
@@ -156,7 +158,7 @@ pub struct Harness {
     pub server_core: ServerCore,
     pub replica: Replica<WatchCell>,
     pub clients: Clients,
-    /// Groups that the log has been given and has not made durable.
+    /// Batches that were appended and are not durable yet.
     pub log: VecDeque<AppendBatch>,
     pub settings: Settings,
 }
@@ -185,19 +187,19 @@ impl Harness {
         self.now.wall_ms += ms;
     }
 
-    /// A new connection's first frame.
+    /// Builds the input for a new connection's connect request.
     pub fn connect(&mut self, conn: ConnId, handshake: Handshake) -> Input {
         let client = self.clients.connect(conn, self.now);
         let (gate, identities) = (client.gate.clone(), client.identities.clone());
         Input::Connected { conn, gate, identities, handshake }
     }
 
-    /// Whether the connection's task may answer a read by itself.
+    /// True if the request may take the read fast path.
     pub fn is_direct(&self, conn: ConnId, op: OpCode) -> bool {
         !op.is_write() && self.clients.0[&conn].gate.is_open()
     }
 
-    /// What a connection's task does with a request: answers it beside the writer, or hands it on.
+    /// Acts as the connection's task: answers a read directly, or returns the input for the core.
     pub fn take(&mut self, conn: ConnId, request: &Request) -> Option<Input> {
         let direct = self.is_direct(conn, request.op);
         let received_ms = self.now.mono_ms;
@@ -222,31 +224,31 @@ impl Harness {
         None
     }
 
-    /// Tells the brain what has happened.
+    /// Passes an input to the core.
     pub fn handle(&mut self, input: Input) {
         self.server_core.handle(&self.replica, self.now, input, &mut self.clients);
     }
 
-    /// Lets the time be noticed.
+    /// Runs the core's timers.
     pub fn tick(&mut self) {
         self.server_core.tick(&self.replica, self.now, &mut self.clients);
     }
 
-    /// Gives the log what has been prepared.
+    /// Appends the prepared transactions to the log.
     pub fn append(&mut self) -> Option<&AppendBatch> {
         let append = self.server_core.poll_append()?;
         self.log.push_back(append);
         self.log.back()
     }
 
-    /// The log's oldest groups are durable; the brain is told of the last.
+    /// Makes the oldest batches durable, and reports the last of them to the core.
     pub fn persist(&mut self, groups: usize) -> Option<LogPosition> {
         let last = self.log.drain(..groups.min(self.log.len())).last()?;
         self.server_core.handle_persisted(self.now, last.position);
         Some(last.position)
     }
 
-    /// The exclusive section.
+    /// Applies the committed transactions.
     pub fn apply(&mut self) {
         self.server_core.apply_committed(&mut self.replica, self.now, &mut self.clients);
     }

@@ -1,6 +1,6 @@
 //! Golden tests of the server core: each `.txt` file in this folder is one test of the same name.
 //!
-//! An unindented line is a command (see `scene`), the indented lines below it are its expected
+//! An unindented line is a command (see `runner`), the indented lines below it are its expected
 //! output, and `#` starts a comment. `BLESS=1 cargo test -p rookeeper-node --test scripts` rewrites
 //! the expected output; review the diff before you commit it.
 #![allow(clippy::unwrap_used, reason = "tests")]
@@ -48,7 +48,7 @@ fn check(path: &Path) -> Result<(), Failed> {
     Err(format!("{path}:{line}: output differs; BLESS=1 accepts it. Actual:\n{actual}").into())
 }
 
-/// The script as it would be if all that happens were expected.
+/// Runs the script, and returns it with the actual output in place of the expected output.
 fn played(script: &str) -> String {
     let mut runner = ScriptRunner::new();
     let mut played = String::new();

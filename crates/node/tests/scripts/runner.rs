@@ -1,19 +1,19 @@
-//! Plays the commands of one script, and tells what comes of each.
+//! Runs the commands of one script, and returns the output of each.
 //!
-//! | command | what happens |
+//! | command | meaning |
 //! |---|---|
-//! | `server WORD…` | how the server is set up; the first command, if at all |
+//! | `server WORD…` | server settings; if present, it must be the first command |
 //! | `NAME connect [session=NAME] [password=wrong] [timeout=MS] [seen=ZXID] [old]` | a new connection |
 //! | `NAME disconnect` | the connection is lost |
 //! | `NAME auth SCHEME CREDENTIALS` | an auth packet |
 //! | `NAME OP …` | a request; see `command` |
 //! | `NAME raw OP HEX` | a request with that body |
-//! | `NAME throttled OP …` | a request that the server will not carry out, being too busy |
-//! | `persist [N]` | the oldest N groups of the log, or all, are durable |
-//! | `sleep MS`, `tick MS` | time passes; a tick is noticed |
-//! | `deaf MS` | the same, and the server reads from nobody meanwhile |
-//! | `deadline`, `watches` | when a tick is due next; how many watches are set |
-//! | `given COMMAND` | the command, made durable and not spoken of |
+//! | `NAME throttled OP …` | a request that the server rejects as throttled |
+//! | `persist [N]` | the oldest N batches of the log, or all, become durable |
+//! | `sleep MS`, `tick MS` | time passes; `tick` also runs the timers |
+//! | `deaf MS` | a `tick` under backpressure |
+//! | `deadline`, `watches` | prints the next timer deadline; the number of watches |
+//! | `given COMMAND` | runs and persists the command without output |
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::net::IpAddr;
@@ -27,13 +27,13 @@ use crate::command::{self, Words};
 use crate::reply;
 use crate::world::{Harness, Request, settings};
 
-/// A client as a script sees it.
+/// A named client of a script.
 struct ScriptClient {
     conn: ConnId,
     next_xid: i32,
-    /// What it waits for, oldest first. The handshake stands as a createSession.
+    /// Pending requests, oldest first. The handshake appears as createSession.
     waiting: VecDeque<(i32, OpCode)>,
-    /// Whether its end has been told.
+    /// True once the end of the connection needs no more reporting.
     is_closed: bool,
 }
 
@@ -56,7 +56,7 @@ impl ScriptRunner {
         }
     }
 
-    /// Carries out one line; returns what is to be seen of it.
+    /// Runs one line, and returns its output.
     pub fn run_line(&mut self, line: &str) -> Vec<String> {
         let words: Vec<&str> = line.split_whitespace().collect();
         if words[0] == "given" {
@@ -252,7 +252,7 @@ impl ScriptRunner {
 }
 
 impl ScriptClient {
-    /// The xid of its next request.
+    /// Records a pending request, and returns its xid.
     fn next_request(&mut self, op: OpCode) -> i32 {
         let xid = match op {
             OpCode::Ping => -2,

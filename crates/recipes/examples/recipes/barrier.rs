@@ -1,6 +1,6 @@
 use rookeeper_recipes::{Barrier, Error, Sessions};
 
-/// Everybody waits while a migration runs.
+/// Blocks all waiters while a migration runs.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let migration = Barrier::new(&sessions, "/migration");
     migration.set().await?;

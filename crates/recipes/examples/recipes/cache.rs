@@ -1,6 +1,6 @@
 use rookeeper_recipes::{Cache, Change, Error, PersistentNode, Sessions};
 
-/// Hears of every worker that comes.
+/// Watches for new workers.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let workers = Cache::children(&sessions, "/workers");
     let _worker = PersistentNode::new(&sessions, "/workers/7", b"10.0.0.7");

@@ -1,6 +1,6 @@
 use rookeeper_recipes::{Configuration, Error, Sessions};
 
-/// Publishes settings, all at once, and gets every latest state of them.
+/// Publishes settings atomically and follows their latest values.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let settings = Configuration::new(&sessions, "orders", &["production"]);
     settings.publish("application", &[("pool.size", Some("20"))]).await?;

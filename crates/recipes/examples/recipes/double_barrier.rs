@@ -1,6 +1,6 @@
 use rookeeper_recipes::{DoubleBarrier, Error, Sessions};
 
-/// Two begin when both are there, and go when both have finished.
+/// Two participants start together and leave when both have finished.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let race = DoubleBarrier::new(&sessions, "/race", 2);
     let runner = async |name| {

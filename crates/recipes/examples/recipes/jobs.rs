@@ -1,6 +1,6 @@
 use rookeeper_recipes::{Error, JobState, Jobs, Sessions};
 
-/// A job is handed out, and some worker does it.
+/// Submits a job and completes it as a worker.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let jobs = Jobs::new(&sessions, "/jobs");
     jobs.assign("report-2026-12", b"december").await?;

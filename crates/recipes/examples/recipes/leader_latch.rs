@@ -1,6 +1,6 @@
 use rookeeper_recipes::{Error, LeaderLatch, Role, Sessions};
 
-/// Follows whether this program leads. It stops what only a leader may do as soon as it is not sure of it.
+/// Waits for leadership. Leader-only work must stop whenever the role is not `Leading`.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let mut latch = LeaderLatch::new(&sessions, "/reports/leader", "worker-7");
     while let Some(role) = latch.changed().await {

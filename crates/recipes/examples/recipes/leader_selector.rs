@@ -1,6 +1,6 @@
 use rookeeper_recipes::{Error, LeaderSelector, Sessions};
 
-/// Leads for a term, and stands again: each candidate has its turn.
+/// Leads for two terms. Other candidates get their turn in between.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let election = LeaderSelector::new(&sessions, "/scheduler", "worker-7");
     for _ in 0..2 {

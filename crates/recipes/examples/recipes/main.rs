@@ -1,18 +1,19 @@
-//! The examples of all recipes: `cargo run -p rookeeper-recipes --example recipes mutex`, with a server at
-//! `localhost:2181`, or where else you say behind the name.
+//! Runs the example of one recipe: `cargo run -p rookeeper-recipes --example recipes mutex`.
+//!
+//! An optional second argument is the connect string, by default `localhost:2181`.
 
 use rookeeper_client::Client;
 use rookeeper_recipes::{Error, Sessions};
 
-/// Has a module of this name for each example.
+/// Declares one module per example.
 macro_rules! examples {
     ($($name:ident)*) => {
         $(mod $name;)*
 
-        /// What there is.
+        /// The names of all examples.
         pub const NAMES: &[&str] = &[$(stringify!($name)),*];
 
-        /// Runs one; false if there is none of this name.
+        /// Runs the named example. Returns false if there is no such example.
         pub async fn run(name: &str, sessions: Sessions) -> Result<bool, Error> {
             match name {
                 $(stringify!($name) => $name::run(sessions).await.map(|()| true),)*

@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use rookeeper_recipes::{Error, Member, Sessions};
 
-/// Joins a group, says every 5 seconds that it is alive, and knows the others.
+/// Joins a group, sends a heartbeat every 5 seconds, and counts the members.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let me = Member::join(&sessions, "/cluster", "machine-7", b"10.0.0.7");
     let me = me.heartbeat(Duration::from_secs(5));

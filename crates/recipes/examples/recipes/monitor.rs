@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use rookeeper_recipes::{Error, Member, MemberChange, Monitor, Sessions};
 
-/// Watches a group whose members say every 5 seconds that they are alive: one who has missed three is suspected.
+/// Monitors a group with 5-second heartbeats, and suspects a member that misses three.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let _member = Member::join(&sessions, "/machines", "machine-7", b"10.0.0.7")
         .heartbeat(Duration::from_secs(5));

@@ -1,6 +1,6 @@
 use rookeeper_recipes::{Error, Names, Sessions, Target};
 
-/// A name, another name for the same, and a number that nobody else gets.
+/// Binds a name and an alias, and allocates a unique number.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let names = Names::new(&sessions, "/names");
     names.bind("shop/database", &Target::at(&["10.0.0.5:5432"])).await?;

@@ -1,6 +1,6 @@
 use rookeeper_recipes::{Error, Queue, Sessions};
 
-/// A letter goes from one program to another. If whoever has taken it dies, the next one gets it.
+/// Passes a message through a queue. If its consumer dies, another consumer receives it.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let letters = Queue::new(&sessions, "/letters");
     letters.put(b"hello").await?;

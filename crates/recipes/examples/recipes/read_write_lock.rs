@@ -1,6 +1,6 @@
 use rookeeper_recipes::{Error, ReadWriteLock, Sessions};
 
-/// Writes, and then reads on without anybody having written in between.
+/// Downgrades a write lock to a read lock, with no other writer in between.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let catalogue = ReadWriteLock::new(&sessions, "/locks/catalogue");
     let writing = catalogue.write().await?;

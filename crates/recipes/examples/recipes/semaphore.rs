@@ -1,6 +1,6 @@
 use rookeeper_recipes::{Error, Semaphore, Sessions};
 
-/// No more than two programs at a time download.
+/// Allows at most two concurrent downloads.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let downloads = Semaphore::new(&sessions, "/downloads", 2);
     let (one, other) = (downloads.acquire().await?, downloads.acquire().await?);

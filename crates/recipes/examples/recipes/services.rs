@@ -1,6 +1,6 @@
 use rookeeper_recipes::{Error, ServiceInstance, Services, Sessions, Strategy};
 
-/// Registers a server for as long as this program lives, and finds one for a request.
+/// Registers a service instance and picks one for a request.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let services = Services::new(&sessions, "/services");
     let me = ServiceInstance::new("orders", "orders-7", "10.0.0.7", 8080).with_metadata(&[]);

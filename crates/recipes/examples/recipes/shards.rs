@@ -1,6 +1,6 @@
 use rookeeper_recipes::{Error, Sessions, Shards};
 
-/// Works on its share of the partitions: on all four while it is alone.
+/// Processes this worker's share of the partitions: all four if it is the only worker.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let mut mine = Shards::join(&sessions, "/partitions", "worker-7", &["a", "b", "c", "d"]);
     for _ in 0..4 {

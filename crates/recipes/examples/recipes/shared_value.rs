@@ -1,6 +1,6 @@
 use rookeeper_recipes::{Error, SharedValue, Sessions};
 
-/// Adds a word to those that others add to as well.
+/// Appends a word to a value that other processes also update.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let words = SharedValue::new(&sessions, "/words");
     let now = words.update(|now| Some([now.unwrap_or_default(), b"hello "].concat())).await?;

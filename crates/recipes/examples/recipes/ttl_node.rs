@@ -2,7 +2,8 @@ use std::time::Duration;
 
 use rookeeper_recipes::{Error, Sessions, TtlNode};
 
-/// A znode that outlives a restart of this program, and goes a minute after its end. Servers need `extendedTypesEnabled=true`.
+/// Keeps a znode that survives a restart of this process and expires after it stops. Requires
+/// `extendedTypesEnabled=true` on the servers.
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let _lease = TtlNode::new(&sessions, "/leases/7", b"mine", Duration::from_secs(60));
     Ok(())

@@ -1,4 +1,4 @@
-//! What Curator's x-discovery and Spring Cloud write about a service's instance.
+//! The JSON record of a service instance, as written by Curator's x-discovery and Spring Cloud.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
@@ -11,72 +11,72 @@ use super::uri::UriSpec;
 /// The class that Spring Cloud Zookeeper reads the payload into.
 const SPRING_CLASS: &str = "org.springframework.cloud.zookeeper.discovery.ZookeeperInstance";
 
-/// Where Spring Cloud keeps whether an instance takes requests.
+/// The metadata key of an instance's status in Spring Cloud.
 const STATUS: &str = "instance_status";
 
-/// The status of an instance that takes requests.
+/// The status of an instance that accepts requests.
 pub const UP: &str = "UP";
 
-/// The status of one that runs and takes none.
+/// The status of an instance that is running but accepts no requests.
 pub const OUT_OF_SERVICE: &str = "OUT_OF_SERVICE";
 
-/// How long an instance is registered.
+/// The lifetime of an instance's registration.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum ServiceType {
-    /// As long as its session lives.
+    /// Registered as long as its session lives.
     #[default]
     Dynamic,
-    /// The same, and its znode has a number.
+    /// Like `Dynamic`, with a numeric suffix on the znode's name.
     DynamicSequential,
-    /// Until it is taken out.
+    /// Registered until it is explicitly unregistered.
     Static,
-    /// Until it is taken out.
+    /// Registered until it is explicitly unregistered, like `Static`.
     Permanent,
 }
 
-/// An instance of a service: the JSON of Curator's x-discovery, field by field.
+/// An instance of a service. The fields match the JSON of Curator's x-discovery.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ServiceInstance {
-    /// Of the service.
+    /// The name of the service.
     pub name: String,
-    /// Of this instance: no other of the service has it.
+    /// The instance's id, unique within the service.
     pub id: String,
-    /// A host name or an address.
+    /// The host name or IP address.
     #[serde(default)]
     pub address: Option<String>,
-    /// Where it is reached.
+    /// The plaintext port.
     #[serde(default)]
     pub port: Option<u16>,
-    /// Where it is reached through TLS.
+    /// The TLS port.
     #[serde(default)]
     pub ssl_port: Option<u16>,
-    /// Whatever the service says about itself, as JSON. Java's readers want an object to name its class in `@class`.
+    /// Application-defined JSON. Java readers require an object to name its class in `@class`.
     #[serde(default)]
     pub payload: Option<Box<RawValue>>,
-    /// In milliseconds since 1970.
+    /// The time of registration, in milliseconds since the Unix epoch.
     #[serde(rename = "registrationTimeUTC", default)]
     pub registration_time_ms: i64,
-    /// How long it is registered.
+    /// The lifetime of the registration.
     #[serde(default)]
     pub service_type: ServiceType,
-    /// How its address is made.
+    /// The template for the instance's URI.
     #[serde(default)]
     pub uri_spec: Option<UriSpec>,
-    /// Whether it takes requests; Curator's older programs do not say.
+    /// Whether the instance accepts requests. Older Curator versions omit this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
 }
 
-/// Equal if they are the same JSON.
+/// Instances are equal if they serialize to the same JSON.
 impl PartialEq for ServiceInstance {
     fn eq(&self, other: &ServiceInstance) -> bool {
         self.to_json() == other.to_json()
     }
 }
 
-/// What Spring Cloud puts into the payload.
+/// The payload that Spring Cloud writes.
 #[derive(Debug, Serialize, Deserialize)]
 struct SpringPayload {
     #[serde(rename = "@class")]
@@ -88,7 +88,7 @@ struct SpringPayload {
 }
 
 impl ServiceInstance {
-    /// An instance at `address:port`.
+    /// Returns a dynamic instance of `service` at `address:port`.
     #[must_use]
     pub fn new(service: &str, id: &str, address: &str, port: u16) -> ServiceInstance {
         let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
@@ -107,8 +107,10 @@ impl ServiceInstance {
         }
     }
 
-    /// The same as Spring Cloud writes it: with these metadata, a status, and `scheme://address:port` for its URI. An instance with a
-    /// [payload](ServiceInstance::with_payload) of another kind has no metadata.
+    /// Adds metadata in Spring Cloud's format, with a default status and the URI template
+    /// `scheme://address:port`.
+    ///
+    /// An instance with a custom [payload](ServiceInstance::with_payload) cannot have metadata.
     #[must_use]
     pub fn with_metadata(mut self, metadata: &[(&str, &str)]) -> ServiceInstance {
         let mut all = self.metadata();
@@ -119,10 +121,10 @@ impl ServiceInstance {
         self
     }
 
-    /// What a program says about itself, in any form that becomes JSON. For programs in Java it has to name its class: `"@class"`.
+    /// Sets a custom payload. For Java readers, it must name its class in `"@class"`.
     ///
     /// # Errors
-    /// When it does not become JSON.
+    /// Returns an error if `payload` cannot be serialized as JSON.
     pub fn with_payload(
         mut self,
         payload: &impl Serialize,
@@ -131,7 +133,7 @@ impl ServiceInstance {
         Ok(self)
     }
 
-    /// Its metadata, as Spring Cloud keeps them; none if it is another's.
+    /// Returns the Spring Cloud metadata, which is empty if the payload has another format.
     #[must_use]
     pub fn metadata(&self) -> BTreeMap<String, String> {
         self.spring_payload().map(|payload| payload.metadata).unwrap_or_default()
@@ -149,21 +151,22 @@ impl ServiceInstance {
         let (class, name) = (SPRING_CLASS.to_owned(), self.name.clone());
         let payload = match self.spring_payload() {
             Some(payload) => SpringPayload { metadata, ..payload },
-            // What Spring calls its application's context.
+            // Spring's default id of the application context.
             None => SpringPayload { class, id: "application-1".into(), name, metadata },
         };
-        // Texts always become JSON.
+        // Serializing strings cannot fail.
         self.payload = to_raw_value(&payload).ok();
     }
 
-    /// Whether it takes requests, in the words of Spring Cloud: [`UP`], [`OUT_OF_SERVICE`], or whatever else was said.
+    /// Returns the Spring Cloud status: [`UP`], [`OUT_OF_SERVICE`] or a custom value.
     #[must_use]
     pub fn status(&self) -> String {
         let status = if self.enabled == Some(false) { OUT_OF_SERVICE } else { UP };
         self.metadata().remove(STATUS).unwrap_or_else(|| status.to_owned())
     }
 
-    /// Says whether it takes requests. An instance with a payload that is not Spring Cloud's is [enabled](ServiceInstance::enabled) or not, as Curator's programs know it.
+    /// Sets the status. For an instance with a custom payload, sets Curator's
+    /// [enabled](ServiceInstance::enabled) flag instead.
     #[must_use]
     pub fn with_status(mut self, status: &str) -> ServiceInstance {
         if self.payload.is_some() && self.spring_payload().is_none() {
@@ -173,14 +176,14 @@ impl ServiceInstance {
         self.with_metadata(&[(STATUS, status)])
     }
 
-    /// Whether it takes requests.
+    /// Returns `true` if the instance accepts requests.
     #[must_use]
     pub fn is_up(&self) -> bool {
         let status = self.status();
         self.enabled != Some(false) && (status.is_empty() || status.eq_ignore_ascii_case(UP))
     }
 
-    /// Where it is to be found: as its own specification says, or `http://address:port`.
+    /// Returns the instance's URI, built from its template or from `scheme://address:port`.
     #[must_use]
     pub fn uri(&self) -> String {
         match &self.uri_spec {
@@ -189,14 +192,14 @@ impl ServiceInstance {
         }
     }
 
-    /// As it stands in its znode.
+    /// Returns the JSON that is stored in the instance's znode.
     #[must_use]
     pub fn to_json(&self) -> String {
-        // Texts and numbers always become JSON.
+        // Serializing strings and numbers cannot fail.
         serde_json::to_string(self).unwrap_or_default()
     }
 
-    /// Reads what stands in a znode; none if that is no instance, or not yet.
+    /// Parses the data of an instance's znode. Returns `None` if it is empty or not an instance.
     #[must_use]
     pub fn from_json(json: &[u8]) -> Option<ServiceInstance> {
         serde_json::from_slice(json).ok()
@@ -229,7 +232,7 @@ mod tests {
         assert_eq!(read.to_json(), json);
         assert!(!read.is_up());
         assert_eq!(read.uri(), "https://h:");
-        // Fields may be missing, and others may come.
+        // Missing and unknown fields are accepted.
         let little = br#"{"name":"a","id":"1","x":{}}"#;
         assert!(ServiceInstance::from_json(little).unwrap().is_up());
         assert!(ServiceInstance::from_json(b"").is_none());

@@ -1,4 +1,4 @@
-//! Services: who offers what, and where.
+//! Service registration and discovery.
 
 mod instance;
 mod provider;
@@ -16,18 +16,20 @@ pub use provider::{Provider, Strategy};
 pub use registration::Registration;
 pub use uri::UriSpec;
 
-/// Registers services, and finds them. It shares them with Curator's x-discovery and with Spring Cloud Zookeeper.
+/// A service registry, compatible with Curator's x-discovery and Spring Cloud Zookeeper.
 ///
+/// # Examples
 /// ```
 #[doc = include_str!("../../examples/recipes/services.rs")]
 /// ```
 ///
-/// # What it guarantees
-/// Whoever follows a service hears of every instance that comes or goes, even if it was without a server meanwhile. An instance that dies without a word is listed until its session is
-/// over. Without a server the last that was known stays, and [`Instances::is_current`] says so.
+/// # Guarantees
+/// A watcher learns of added and removed instances even across a disconnect. An instance that
+/// crashes stays listed until its session expires. While disconnected, the last known instances
+/// remain available and [`Instances::is_current`] returns `false`.
 ///
-/// # When a registration is lost
-/// It is there again with the next session, by itself.
+/// # Session loss
+/// A registration is restored automatically in the next session.
 #[derive(Clone, Debug)]
 pub struct Services {
     sessions: Sessions,
@@ -35,7 +37,7 @@ pub struct Services {
 }
 
 impl Services {
-    /// Those registered below this path: `/services` with Spring Cloud, if nothing else is configured there.
+    /// Returns a handle to the registry at `path`. Spring Cloud uses `/services` by default.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str) -> Services {
         Services { sessions: sessions.clone(), root: path.to_owned() }
@@ -48,19 +50,21 @@ impl Services {
         }
     }
 
-    /// Registers an instance, and keeps it registered, in later sessions too, until the registration is dropped.
+    /// Registers an instance and keeps it registered, across sessions, until the registration is
+    /// dropped.
     ///
     /// # Errors
-    /// When it cannot be registered.
+    /// Returns an error if the instance's znode cannot be created.
     pub async fn register(&self, instance: ServiceInstance) -> Result<Registration, Error> {
         let path = join(&self.path(&instance.name), &to_node_name(&instance.id));
         Registration::new(&self.sessions, path, instance).await
     }
 
-    /// The names of all services that have instances. A name may have several parts: `shop/orders`.
+    /// Returns the sorted names of all services that have instances. Names may be nested, such as
+    /// `shop/orders`.
     ///
     /// # Errors
-    /// When they cannot be listed.
+    /// Returns an error if the registry cannot be read.
     pub async fn names(&self) -> Result<Vec<String>, Error> {
         let session = self.sessions.current();
         let mut names = Vec::new();
@@ -70,7 +74,7 @@ impl Services {
             let mut is_service = false;
             for child in children {
                 let path = join(&dir, &child);
-                // An instance has data and no children, a part of a name has children and no data.
+                // An instance has data and no children. A name component has children and no data.
                 match self.read(&session, &path).await? {
                     Some(_) => is_service = true,
                     None => dirs.push(path),
@@ -93,10 +97,10 @@ impl Services {
         Ok(node.and_then(|node| ServiceInstance::from_json(&node.data)))
     }
 
-    /// All instances of a service, whatever their status.
+    /// Returns all instances of a service, regardless of status.
     ///
     /// # Errors
-    /// When they cannot be read.
+    /// Returns an error if the instances cannot be read.
     pub async fn instances(&self, service: &str) -> Result<Vec<ServiceInstance>, Error> {
         let session = self.sessions.current();
         let mut instances = Vec::new();
@@ -106,11 +110,14 @@ impl Services {
         Ok(instances)
     }
 
-    /// Changes what stands there of an instance, whoever has registered it: its status, say; of those that are numbered, all with this id. Whether there is
-    /// such an instance.
+    /// Modifies the record of an instance, for example its status, even if another process
+    /// registered it.
+    ///
+    /// All sequential instances with this id are modified. Returns `false` if there is no such
+    /// instance.
     ///
     /// # Errors
-    /// When it cannot be changed.
+    /// Returns an error if the record cannot be read or written.
     pub async fn update(
         &self,
         service: &str,
@@ -139,16 +146,16 @@ impl Services {
         Ok(exists)
     }
 
-    /// Follows a service's instances.
+    /// Returns a self-updating view of a service's instances.
     #[must_use]
     pub fn follow(&self, service: &str) -> Instances {
         Instances { cache: Cache::children(&self.sessions, &self.path(service)) }
     }
 
-    /// Finds one instance of a service for each request, once it is known which there are.
+    /// Returns a load balancer for a service, after loading its instances.
     ///
     /// # Errors
-    /// When they cannot be read.
+    /// Returns an error if the instances cannot be read.
     pub async fn provider(&self, service: &str, strategy: Strategy) -> Result<Provider, Error> {
         let instances = self.follow(service);
         instances.wait_until_complete().await?;
@@ -156,34 +163,34 @@ impl Services {
     }
 }
 
-/// A service's instances, as they come and go. Without a server it keeps those that it knew.
+/// A self-updating view of a service's instances. It keeps its contents while disconnected.
 #[derive(Debug)]
 pub struct Instances {
     cache: Cache,
 }
 
 impl Instances {
-    /// Waits until it is known which there are.
+    /// Waits until the initial instances are loaded.
     ///
     /// # Errors
-    /// When they cannot be read. That is tried again all the same, unless the client is closed.
+    /// Returns an error if they cannot be read. Loading is retried unless the client is closed.
     pub async fn wait_until_complete(&self) -> Result<(), Error> {
         self.cache.wait_until_complete().await
     }
 
-    /// All of them, whatever their status.
+    /// Returns all known instances, regardless of status.
     #[must_use]
     pub fn now(&self) -> Vec<ServiceInstance> {
         self.cache.entries().iter().filter_map(instance).collect()
     }
 
-    /// Whether a server keeps them up to date at this moment.
+    /// Returns `true` if the view is connected and receiving updates.
     #[must_use]
     pub fn is_current(&self) -> bool {
         self.cache.is_current()
     }
 
-    /// Tells those that are there, and who comes, changes and goes from now on.
+    /// Returns a listener that reports the current instances and then every change.
     #[must_use]
     pub fn changes(&self) -> InstanceChanges {
         InstanceChanges { changes: self.cache.changes() }
@@ -194,34 +201,34 @@ fn instance(entry: &Arc<Entry>) -> Option<ServiceInstance> {
     ServiceInstance::from_json(&entry.data)
 }
 
-/// What happens to a service's instances.
+/// A change to a service's instances.
 #[derive(Clone, Debug, PartialEq)]
 pub enum InstanceChange {
-    /// One is there.
+    /// An instance was registered.
     Registered(ServiceInstance),
-    /// It says something else about itself.
+    /// An instance's record changed.
     Updated(ServiceInstance),
-    /// It is gone.
+    /// An instance was unregistered, or its session ended.
     Gone(ServiceInstance),
-    /// All have been told that were there in the beginning.
+    /// The initial instances have all been reported.
     Complete,
-    /// More has happened than was listened to: all that are there follow, as in the beginning.
+    /// The listener fell behind and missed changes. All current instances follow, as at the start.
     Restarted,
 }
 
-/// Tells what happens to a service's instances.
+/// A listener for changes to a service's instances.
 #[derive(Debug)]
 pub struct InstanceChanges {
     changes: Changes,
 }
 
 impl InstanceChanges {
-    /// The next change. None once the client is closed.
+    /// Waits for the next change. Returns `None` once the client is closed.
     pub async fn next(&mut self) -> Option<InstanceChange> {
         loop {
             let change = match self.changes.next().await? {
                 Change::Added(entry) => instance(&entry).map(InstanceChange::Registered),
-                // Some write the data a moment after the znode.
+                // Some clients create the znode first and write its data later.
                 Change::Updated { old, new } => match (instance(&old), instance(&new)) {
                     (None, Some(new)) => Some(InstanceChange::Registered(new)),
                     (Some(_), Some(new)) => Some(InstanceChange::Updated(new)),

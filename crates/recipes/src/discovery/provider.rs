@@ -1,3 +1,5 @@
+//! Client-side load balancing over the instances of a service.
+
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,26 +10,27 @@ use rookeeper_client::Runtime;
 use super::Instances;
 use super::instance::ServiceInstance;
 
-/// After so many errors within [`ERRORS_COUNT_FOR`] an instance is left alone for the rest of that time, as Curator does it.
+/// As in Curator, an instance with this many errors within [`ERROR_WINDOW`] is skipped for the rest
+/// of the window.
 const ERRORS_MAX: u32 = 2;
 const ERROR_WINDOW: Duration = Duration::from_secs(30);
 
-/// Which of many instances gets the next request.
+/// A load-balancing strategy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Strategy {
-    /// One after the other.
+    /// Picks each instance in turn.
     #[default]
     RoundRobin,
-    /// Any.
+    /// Picks an instance at random.
     Random,
-    /// The same, as long as it is there.
+    /// Picks the same instance as long as it is available.
     Sticky,
-    /// Any, those more often whose metadata say a higher `weight`; 1 if they say none.
+    /// Picks at random, in proportion to the `weight` in the metadata. The default weight is 1.
     Weighted,
 }
 
-/// Finds one instance for each request: one that is up, and has not just made errors.
+/// A load balancer that picks among the instances that are up and have not failed recently.
 pub struct Provider {
     instances: Instances,
     strategy: Strategy,
@@ -38,9 +41,9 @@ pub struct Provider {
 #[derive(Debug, Default)]
 struct SelectionState {
     turn: usize,
-    /// Who gets all requests.
+    /// The id of the sticky instance.
     chosen: Option<String>,
-    /// When an instance made its first error, and how many it has made since.
+    /// The time of the first error and the error count, by instance id.
     errors: HashMap<String, (Duration, u32)>,
 }
 
@@ -59,13 +62,13 @@ impl Provider {
         Provider { instances, strategy, runtime, state: Mutex::default() }
     }
 
-    /// All instances, as they come and go.
+    /// Returns the underlying view of all instances.
     #[must_use]
     pub fn instances(&self) -> &Instances {
         &self.instances
     }
 
-    /// One that takes requests; none if there is none.
+    /// Picks an instance, or returns `None` if none is available.
     #[must_use]
     pub fn pick(&self) -> Option<ServiceInstance> {
         let now = self.runtime.now();
@@ -83,7 +86,8 @@ impl Provider {
         Some(instances.swap_remove(index))
     }
 
-    /// Says that an instance has not done what was asked of it.
+    /// Records a failed request to `instance`. After two failures within 30 seconds, it is skipped
+    /// for the rest of that period.
     pub fn note_error(&self, instance: &ServiceInstance) {
         let now = self.runtime.now();
         self.state().errors.entry(instance.id.clone()).or_insert((now, 0)).1 += 1;
@@ -95,7 +99,7 @@ impl Provider {
 }
 
 impl SelectionState {
-    /// Whose turn it is; `any` is any number.
+    /// Returns the index of the chosen instance. `seed` is a random number.
     fn choose(&mut self, strategy: Strategy, instances: &[ServiceInstance], seed: u64) -> usize {
         let count = instances.len();
         let random = usize::try_from(seed >> 32).unwrap_or(0);

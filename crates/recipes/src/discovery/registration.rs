@@ -1,3 +1,5 @@
+//! Registration of one service instance.
+
 use rookeeper_client::{Node, SetError};
 
 use super::instance::{ServiceInstance, ServiceType};
@@ -5,13 +7,16 @@ use crate::error::{At, Error};
 use crate::node::PersistentNode;
 use crate::sessions::Sessions;
 
-/// An instance that is registered. Dropped, it is taken out; one that is `STATIC` or `PERMANENT` stays until it is [unregistered](Registration::unregister).
+/// A registered service instance.
+///
+/// Dropping it unregisters a dynamic instance. A `STATIC` or `PERMANENT` instance stays until it is
+/// [unregistered](Registration::unregister).
 #[derive(Debug)]
 pub struct Registration {
     sessions: Sessions,
     path: String,
     instance: ServiceInstance,
-    /// What keeps it there, if it goes with its session.
+    /// Maintains the ephemeral znode of a dynamic instance.
     node: Option<PersistentNode>,
 }
 
@@ -23,7 +28,7 @@ impl Registration {
     ) -> Result<Registration, Error> {
         let json = instance.to_json();
         if instance.service_type == ServiceType::DynamicSequential {
-            // Several may have one id: any number tells them apart.
+            // Instances may share an id, so a random suffix distinguishes them.
             let number = sessions.client().runtime().random() % 10_000_000_000;
             path = format!("{path}{number:010}");
         }
@@ -39,16 +44,18 @@ impl Registration {
         Ok(Registration { sessions: sessions.clone(), path, instance, node })
     }
 
-    /// What it has said about itself last. Somebody else may have changed that since: taken it out of service, say.
+    /// Returns the record that this process wrote last. Another client may have changed it since,
+    /// for example to take it out of service.
     #[must_use]
     pub fn instance(&self) -> &ServiceInstance {
         &self.instance
     }
 
-    /// Says something else about itself from now on. `change` is given what stands there as far as this program has heard, whoever has written it.
+    /// Updates the instance's record. `change` receives the latest known record, including changes
+    /// by other clients.
     ///
     /// # Errors
-    /// When it cannot be written.
+    /// Returns an error if the record cannot be written.
     pub async fn update(
         &mut self,
         change: impl FnOnce(ServiceInstance) -> ServiceInstance,
@@ -67,16 +74,17 @@ impl Registration {
         Ok(())
     }
 
-    /// Takes it out, and waits until that is done.
+    /// Unregisters the instance and waits for the deletion.
     ///
     /// # Errors
-    /// When nobody knows whether it was. It will be, at the latest with the session.
+    /// Returns an error if the deletion cannot be confirmed. A dynamic instance is still removed,
+    /// at the latest when the session ends.
     pub async fn unregister(self) -> Result<(), Error> {
         let (session, is_ephemeral) = (self.sessions.current(), self.node.is_some());
         drop(self.node);
         let node = session.sync_and_get(&self.path).await?;
         let is_own = |node: Node| Some(node.stat.ephemeral_owner) == session.session_id();
-        // Another program may have its name by now.
+        // Another process may own this path by now.
         if is_ephemeral && !node.is_some_and(is_own) {
             return Ok(());
         }
@@ -84,12 +92,12 @@ impl Registration {
     }
 }
 
-/// Whether it can be what tells instances with one id apart.
+/// Returns true if `text` can be the ten-digit suffix of a sequential instance.
 pub(super) fn is_sequence_suffix(text: &str) -> bool {
     text.len() == 10 && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Changes what stands in a znode, as often as others come in between. Whether there is one.
+/// Updates the record at `path`, retrying on conflict. Returns false if the znode does not exist.
 pub(super) async fn update(
     sessions: &Sessions,
     path: &str,

@@ -1,8 +1,10 @@
+//! URI templates in the format of Curator's `UriSpec`.
+
 use serde::{Deserialize, Serialize};
 
 use super::instance::{ServiceInstance, ServiceType};
 
-/// How an instance's address is made: text, and variables between it.
+/// A template for an instance's URI, made of literal text and variables.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UriSpec {
     parts: Vec<Part>,
@@ -15,7 +17,10 @@ struct Part {
 }
 
 impl UriSpec {
-    /// Reads `{scheme}://{address}:{port}`. Further variables are `{name}`, `{id}`, `{ssl-port}`, `{registration-time-utc}`, `{service-type}`, and `{[}` and `{]}` for braces.
+    /// Parses a template such as `{scheme}://{address}:{port}`.
+    ///
+    /// The other variables are `{name}`, `{id}`, `{ssl-port}`, `{registration-time-utc}` and
+    /// `{service-type}`. Use `{[}` and `{]}` for literal braces.
     #[must_use]
     pub fn parse(text: &str) -> UriSpec {
         let mut parts = Vec::new();
@@ -36,7 +41,7 @@ impl UriSpec {
         UriSpec { parts }
     }
 
-    /// An instance's address. Unknown variables are left out.
+    /// Expands the template for `instance`. Unknown variables expand to nothing.
     #[must_use]
     pub fn build(&self, instance: &ServiceInstance) -> String {
         let parts = self.parts.iter();

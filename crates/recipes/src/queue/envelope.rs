@@ -1,4 +1,4 @@
-//! What Curator's queues put around what they hold: a version, and each item with its length.
+//! The item encoding of Curator's queues: a version, length-prefixed items, and an end marker.
 
 const VERSION: u32 = 0x0001_0001;
 const ITEM: u8 = 1;
@@ -15,7 +15,7 @@ pub(super) fn encode(items: &[&[u8]]) -> Vec<u8> {
     encoded
 }
 
-/// What was sealed; none if it was not by a queue.
+/// Decodes the items. Returns `None` if the data is not a valid envelope.
 pub(super) fn decode(encoded: &[u8]) -> Option<Vec<Vec<u8>>> {
     let mut rest = encoded.strip_prefix(&VERSION.to_be_bytes())?;
     let mut items = Vec::new();

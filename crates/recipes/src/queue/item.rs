@@ -1,3 +1,5 @@
+//! A claimed queue item: acknowledgment, release and loss detection.
+
 use std::future::Future;
 use std::time::Duration;
 
@@ -9,21 +11,22 @@ use crate::error::{At, Error};
 use crate::owned_node::OwnedNode;
 use crate::sessions::{RETRY_TIMEOUT, SessionHandle};
 
-/// Between two attempts to say that something is done.
+/// Delay between attempts to acknowledge an item.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// An item that was taken. Dropped before it is [`done`](Taken::done), it is there again for others.
+/// A claimed queue item. If it is dropped before [`done`](QueueItem::done), it becomes available
+/// again.
 #[derive(Debug)]
 #[must_use = "what is dropped is there again for others"]
 pub struct QueueItem {
     session: SessionHandle,
     item: String,
-    /// How often it was taken, this time included.
+    /// The item's version, which is its number of deliveries including this one.
     version: i32,
-    /// The znode that says who has it, and what it holds if this is the one.
+    /// The path of the claim znode, and the data that identifies this claim.
     claim: (String, String),
     items: Vec<Vec<u8>>,
-    /// The transaction that has made it this one's.
+    /// The zxid of the claim.
     pub(super) fencing_token: Zxid,
     is_done: bool,
 }
@@ -50,31 +53,33 @@ impl QueueItem {
         &self.session
     }
 
-    /// What it holds: one item, or several that were put together.
+    /// Returns the payloads: one item, or all items of a batch.
     #[must_use]
     pub fn items(&self) -> &[Vec<u8>] {
         &self.items
     }
 
-    /// Its znode.
+    /// Returns the path of the item's znode.
     #[must_use]
     pub fn path(&self) -> &str {
         &self.item
     }
 
-    /// Greater than that of everybody who has taken anything before. Who is given it can refuse earlier ones.
+    /// Returns a token that is greater than that of every earlier claim. External resources can use
+    /// it to reject earlier consumers.
     #[must_use]
     pub fn fencing_token(&self) -> Zxid {
         self.fencing_token
     }
 
-    /// How often it was taken, this time included.
+    /// Returns how many times the item was taken, including this time.
     #[must_use]
     pub fn attempts(&self) -> u32 {
         u32::try_from(self.version).unwrap_or(1)
     }
 
-    /// Waits until others may have it: this session was not heard for its whole timeout, or somebody has taken it back, or out of the queue.
+    /// Waits until another consumer may have the item, because the session was lost, or the claim
+    /// or the item was deleted.
     pub fn lost(&self) -> impl Future<Output = ()> + Send + use<> {
         let owned = |path: &String| OwnedNode { session: self.session.clone(), path: path.clone() };
         let (claim, item, claim_id) =
@@ -83,23 +88,24 @@ impl QueueItem {
             tokio::select! {
                 biased;
                 () = claim.lost() => {}
-                // The next who takes it has a claim of the same name.
+                // The next consumer's claim has the same path.
                 () = claim.watch_data(|data| data != claim_id.as_bytes()) => {}
                 () = item.watch_data(|_| false) => {}
             }
         }
     }
 
-    /// Takes it out of the queue.
+    /// Acknowledges the item and removes it from the queue.
     ///
     /// # Errors
-    /// [`Error::Lost`] if somebody else has got it meanwhile, since this session was not heard for too long; it is theirs then. With
-    /// [`Failure::ConnectionLost`] it may have been taken out.
+    /// Returns [`Error::Lost`] if the claim was lost, for example with the session, and another
+    /// consumer may have the item. After [`RequestError::ConnectionLost`], the item may have been
+    /// removed.
     pub async fn done(self) -> Result<(), Error> {
         self.done_with(&[], &[]).await
     }
 
-    /// Takes it out of the queue, and does something else in the same transaction.
+    /// Removes the item, and applies `sets` and `creates` in the same transaction.
     pub(crate) async fn done_with(
         mut self,
         sets: &[Set<'_>],
@@ -122,7 +128,8 @@ impl QueueItem {
                 {
                     return Err(Error::Lost { path: self.item.clone() });
                 }
-                // What is too long for the servers fails so, too, however often it is tried.
+                // Limit the retries: an oversized request also appears as a connection loss, every
+                // time.
                 Err(MultiError::Failed(failure))
                     if failure.is_transient() && runtime.now() - start < RETRY_TIMEOUT =>
                 {
@@ -137,10 +144,10 @@ impl QueueItem {
         Ok(())
     }
 
-    /// Does something for as long as nobody else has it.
+    /// Sets the data at `path`, provided that no other consumer has claimed the item.
     ///
     /// # Errors
-    /// [`Error::Lost`] if somebody does.
+    /// Returns [`Error::Lost`] if another consumer has.
     pub(crate) async fn write(&self, path: &str, data: &[u8]) -> Result<(), Error> {
         let client = &self.session.client;
         let write = || client.multi().check(&self.item, self.version).set(Set::new(path, data));
@@ -150,13 +157,13 @@ impl QueueItem {
         }
     }
 
-    /// Whether it is still in the queue, whoever has it.
+    /// Returns true if the item is still in the queue, claimed or not.
     pub(crate) async fn exists(&self) -> Result<bool, Error> {
         Ok(self.session.sync_and_get(&self.item).await?.is_some())
     }
 }
 
-/// Whether somebody else has it: the item or the claim is another, or the session that had it is over.
+/// Returns true if the claim was lost: the item or claim changed, or the session expired.
 fn is_lost(error: &MultiError) -> bool {
     match error {
         MultiError::Part { code, .. } => matches!(code, ErrorCode::NoNode | ErrorCode::BadVersion),
@@ -172,7 +179,7 @@ impl Drop for QueueItem {
         if self.is_done {
             return;
         }
-        // Another may have a claim of this name soon.
+        // Check the data first: another consumer may soon have a claim at this path.
         let (path, claim_id) = std::mem::take(&mut self.claim);
         self.session.delete_in_background(&path, move |node| node.data == claim_id.as_bytes());
     }

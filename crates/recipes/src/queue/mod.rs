@@ -1,4 +1,8 @@
-//! Queues: what one puts, one other takes.
+//! Distributed queues with at-least-once delivery.
+//!
+//! Items are persistent sequential znodes. A consumer claims one with a multi that creates an
+//! ephemeral claim znode and increments the item's version. The version counts deliveries and
+//! fences earlier consumers.
 
 mod envelope;
 mod item;
@@ -24,11 +28,15 @@ pub use order::{ById, ByPriority, Delayed, Fifo, Kazoo, Order, Plain};
 use listing::Listing;
 use order::{in_order, unix_time_ms};
 
-/// A thousand years.
+/// A thousand years, used when a delay overflows the clock.
 const DELAY_MAX: Duration = Duration::from_secs(1000 * 365 * 24 * 60 * 60);
 
-/// Items that many put, and each of which one takes. In the order `O` they are taken: [`Arrival`], [`ByPriority`], [`ByDue`], [`ById`], [`Plain`], [`Kazoo`].
+/// A distributed queue with many producers and consumers. Each item goes to one consumer at a time.
 ///
+/// `O` selects the order and znode format: [`Fifo`], [`ByPriority`], [`Delayed`], [`ById`],
+/// [`Plain`] or [`Kazoo`].
+///
+/// # Examples
 /// ```
 #[doc = include_str!("../../examples/recipes/queue.rs")]
 /// ```
@@ -51,7 +59,7 @@ const DELAY_MAX: Duration = Duration::from_secs(1000 * 365 * 24 * 60 * 60);
 pub struct Queue<O = Fifo> {
     sessions: Sessions,
     dir: String,
-    /// Who has an item has a znode of its name there.
+    /// The parent of the claim znodes, each named after its item.
     claims: String,
     dead_letters: String,
     items_max: i32,
@@ -61,7 +69,9 @@ pub struct Queue<O = Fifo> {
 }
 
 impl Queue {
-    /// A queue at this path, first come, first served. Whoever has an item has a znode below `PATH-claims`: the `lockPath` of Curator's
+    /// Returns a handle to the FIFO queue at `path`.
+    ///
+    /// Claims are stored under `PATH-claims`, which is the `lockPath` of Curator's
     /// `DistributedQueue`.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str) -> Queue {
@@ -70,7 +80,7 @@ impl Queue {
 }
 
 impl<O: Order> Queue<O> {
-    /// A queue at this path in another order.
+    /// Returns a handle to the queue at `path`, with the order `O`.
     #[must_use]
     pub fn ordered(sessions: &Sessions, path: &str) -> Queue<O> {
         Queue {
@@ -85,33 +95,35 @@ impl<O: Order> Queue<O> {
         }
     }
 
-    /// Where whoever has an item says so, for programs that use another path.
+    /// Sets the parent path of the claim znodes, to match other clients of the queue.
     #[must_use]
     pub fn claims(mut self, path: &str) -> Queue<O> {
         path.clone_into(&mut self.claims);
         self
     }
 
-    /// Whoever puts more waits until some are taken. Many who put at once may exceed it by one each.
+    /// Bounds the queue: `put` waits while it is full. Concurrent producers may each exceed the
+    /// bound by one.
     #[must_use]
     pub fn items_max(mut self, count: u32) -> Queue<O> {
         self.items_max = i32::try_from(count).unwrap_or(i32::MAX);
         self
     }
 
-    /// What was taken so often and never done is put aside, to a queue at `PATH-aside`; so is what cannot be read.
+    /// Moves an item to the dead-letter queue at `PATH-aside` after `count` unfinished deliveries.
+    /// Malformed items always go there.
     #[must_use]
     pub fn attempts_max(mut self, count: u32) -> Queue<O> {
         self.attempts_max = i32::try_from(count).unwrap_or(i32::MAX);
         self
     }
 
-    /// The names of all items that somebody has.
+    /// Returns the names of all claimed items.
     pub(crate) async fn claimed(&self) -> Result<Vec<String>, Error> {
         self.sessions.current().children(&self.claims).await
     }
 
-    /// What is created for these items: the beginning of a path, and data.
+    /// Returns the path prefix and data of the znode for `items`.
     pub(crate) fn item(&self, name: &str, items: &[&[u8]]) -> (String, Vec<u8>) {
         let data = if O::HAS_ENVELOPE { envelope::encode(items) } else { items.concat() };
         (join(&self.dir, name), data)
@@ -129,7 +141,8 @@ impl<O: Order> Queue<O> {
         }
     }
 
-    /// Makes the folder. It is no container: if it went and came again, its numbers would begin anew.
+    /// Creates the queue's znode. It is not a container, because recreating it would reset the
+    /// sequence numbers.
     pub(crate) async fn create_dir(&self, session: &SessionHandle) -> Result<(), Error> {
         session.create_if_absent(&self.dir, session.name.as_bytes()).await
     }
@@ -152,20 +165,21 @@ impl<O: Order> Queue<O> {
         }
     }
 
-    /// How many items there are, those included that somebody has.
+    /// Returns the number of items, including claimed ones.
     ///
     /// # Errors
-    /// When they cannot be counted.
+    /// Returns an error if the queue's znode cannot be read.
     pub async fn count(&self) -> Result<usize, Error> {
         let session = self.sessions.current();
         let stat = session.with_retry(|| session.client.exists(&self.dir)).await.at(&self.dir)?;
         Ok(stat.map_or(0, |stat| usize::try_from(stat.num_children).unwrap_or(0)))
     }
 
-    /// Waits for an item that nobody has.
+    /// Waits for an unclaimed item and claims it.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden.
+    /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
+    /// rejects a request, for example because of an ACL.
     pub async fn take(&self) -> Result<QueueItem, Error> {
         loop {
             let taken =
@@ -176,10 +190,11 @@ impl<O: Order> Queue<O> {
         }
     }
 
-    /// Takes an item if there is one that nobody has.
+    /// Claims an item, or returns `None` if none is available.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden.
+    /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
+    /// rejects a request, for example because of an ACL.
     pub async fn try_take(&self) -> Result<Option<QueueItem>, Error> {
         self.sessions.run_across_sessions(|session| Box::pin(self.take_in(session, false))).await
     }
@@ -190,12 +205,12 @@ impl<O: Order> Queue<O> {
         waits: bool,
     ) -> Result<Option<QueueItem>, Error> {
         loop {
-            // Both may tell of something: a new item, or somebody who has died.
+            // Watch both directories: an item becomes available when it is added or its claim ends.
             let client = &session.client;
             let claims = session.with_retry(|| client.children_and_watch(&self.claims)).await;
             let (claims, mut freed) = match claims {
                 Err(ReadError::NoNode) => {
-                    // No container either: Curator's queues take nothing more once it has gone.
+                    // Not a container: Curator's consumers stop working if this znode is deleted.
                     session.create_if_absent(&self.claims, session.name.as_bytes()).await?;
                     continue;
                 }
@@ -264,7 +279,7 @@ impl<O: Order> Queue<O> {
         self.listing.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The names of all items, and what tells of the next change.
+    /// Lists the items and sets a watch on them.
     async fn list_and_watch(&self, session: &SessionHandle) -> Result<WatchedChildren, Error> {
         loop {
             match session.with_retry(|| session.client.children_and_watch(&self.dir)).await {
@@ -277,7 +292,7 @@ impl<O: Order> Queue<O> {
         }
     }
 
-    /// Takes this item, unless somebody else has been faster. Its version tells how often it was taken.
+    /// Claims an item, unless another consumer is faster. The item's version counts its deliveries.
     async fn claim(
         &self,
         session: &SessionHandle,
@@ -286,7 +301,7 @@ impl<O: Order> Queue<O> {
     ) -> Result<Option<QueueItem>, Error> {
         let path = join(&self.dir, name);
         let claim = join(&self.claims, name);
-        // Others may have a znode of this name later: this says whose it is.
+        // Later claims reuse the znode's name, so the data identifies this one.
         let claim_id = format!("{} {:016x}", session.name, session.client.runtime().random());
         let version = node.stat.version;
         let items = match O::HAS_ENVELOPE {
@@ -294,7 +309,7 @@ impl<O: Order> Queue<O> {
             false => Some(vec![node.data.clone()]),
         };
         let is_wanted = items.is_some() && version < self.attempts_max;
-        // From here on whoever gives up gives it back.
+        // Create the guard first, so that cancellation releases the claim.
         let owned = (claim.clone(), claim_id.clone());
         let items = items.unwrap_or_default();
         let mut taken = QueueItem::new(session, (path.clone(), version + 1), owned, items);
@@ -321,26 +336,29 @@ impl<O: Order> Queue<O> {
         Ok(Some(taken))
     }
 
-    /// Brings an item to where nobody takes it by itself: another queue.
+    /// Moves an item to the dead-letter queue.
     pub(crate) async fn dead_letter(&self, taken: QueueItem) -> Result<(), Error> {
         let session = taken.session();
         session.create_if_absent(&self.dead_letters, session.name.as_bytes()).await?;
         match move_to_tail(taken, &self.dead_letters, &[]).await {
-            // Somebody else has it now.
+            // Another consumer has the item now.
             Err(Error::Lost { .. }) => Ok(()),
             put => put,
         }
     }
 
-    /// Gives an item back, behind all others, and does something else in the same transaction.
+    /// Moves an item to the back of the queue, and applies `sets` in the same transaction.
     pub(crate) async fn requeue(&self, taken: QueueItem, sets: &[Set<'_>]) -> Result<(), Error> {
         move_to_tail(taken, &self.dir, sets).await
     }
 
-    /// Waits for an item, and has nobody else get it, even if this program ends the next moment: or gives up waiting, just when it is taken out.
+    /// Waits for an item and removes it from the queue, for at-most-once delivery.
+    ///
+    /// The item is lost if the process dies, or the future is dropped, just as it is removed.
     ///
     /// # Errors
-    /// When no server is to be found for a while, or something is forbidden. With [`Failure::ConnectionLost`] an item may be lost.
+    /// Returns an error if no server is reachable within the retry period, or the server rejects a
+    /// request. After [`RequestError::ConnectionLost`], an item may be lost.
     pub async fn pop(&self) -> Result<Vec<Vec<u8>>, Error> {
         loop {
             let taken = self.take().await?;
@@ -353,12 +371,12 @@ impl<O: Order> Queue<O> {
     }
 }
 
-/// Brings an item behind all that are in a folder.
+/// Moves an item to the back of the queue at `dir`.
 async fn move_to_tail(taken: QueueItem, dir: &str, sets: &[Set<'_>]) -> Result<(), Error> {
     let session = taken.session().clone();
     let lost = || Error::Lost { path: taken.path().to_owned() };
     let node = session.get(taken.path()).await?.ok_or_else(lost)?;
-    // There it gets another number of ten digits.
+    // Strip the ten-digit sequence number. The create appends a new one.
     let name = name_of(taken.path());
     let name = name.split_at_checked(name.len().saturating_sub(10)).map_or(name, |it| it.0);
     let path = join(dir, name);
@@ -371,91 +389,100 @@ struct WatchedChildren {
     change: rookeeper_client::Watch,
 }
 
-/// Whether somebody else was faster.
+/// Returns true if `code` means that another consumer was faster.
 fn is_conflict(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::NodeExists | ErrorCode::BadVersion | ErrorCode::NoNode)
 }
 
-/// How long it is until then, but no longer than a minute.
+/// Returns the time until `next_ms`, capped at one minute.
 fn until(now_ms: i64, next_ms: i64) -> Duration {
     let wait_ms = next_ms.saturating_sub(now_ms).clamp(0, 60_000);
     Duration::from_millis(u64::try_from(wait_ms).unwrap_or(0))
 }
 
 impl Queue<Fifo> {
-    /// Puts an item behind all others.
+    /// Adds an item to the back of the queue.
     ///
     /// # Errors
-    /// When it cannot be put; with [`Failure::ConnectionLost`] it may have been.
+    /// Returns an error if the znode cannot be created. After [`RequestError::ConnectionLost`], the
+    /// item may have been added.
     pub async fn put(&self, item: &[u8]) -> Result<(), Error> {
         self.put_as("queue-", &[item]).await
     }
 
-    /// Puts several that one takes together.
+    /// Adds several items as one entry, which one consumer takes as a whole.
     ///
     /// # Errors
-    /// When they cannot be put; with [`Failure::ConnectionLost`] they may have been.
+    /// Returns an error if the znode cannot be created. After [`RequestError::ConnectionLost`], the
+    /// item may have been added.
     pub async fn put_batch(&self, items: &[&[u8]]) -> Result<(), Error> {
         self.put_as("queue-", items).await
     }
 }
 
 impl Queue<Plain> {
-    /// Puts an item behind all others.
+    /// Adds an item to the back of the queue.
     ///
     /// # Errors
-    /// When it cannot be put; with [`Failure::ConnectionLost`] it may have been.
+    /// Returns an error if the znode cannot be created. After [`RequestError::ConnectionLost`], the
+    /// item may have been added.
     pub async fn put(&self, item: &[u8]) -> Result<(), Error> {
         self.put_as("qn-", &[item]).await
     }
 }
 
 impl Queue<ByPriority> {
-    /// Puts an item behind those with the same or a lower number.
+    /// Adds an item. Lower `priority` values are taken first, and equal ones in FIFO order.
     ///
     /// # Errors
-    /// When it cannot be put; with [`Failure::ConnectionLost`] it may have been.
+    /// Returns an error if the znode cannot be created. After [`RequestError::ConnectionLost`], the
+    /// item may have been added.
     pub async fn put(&self, priority: i32, item: &[u8]) -> Result<(), Error> {
         self.put_as(&ByPriority::name(priority), &[item]).await
     }
 }
 
 impl Queue<Kazoo> {
-    /// Puts an item behind those with the same or a lower number; kazoo takes 100 if none is said.
+    /// Adds an item. Lower `priority` values are taken first, and equal ones in FIFO order. kazoo's
+    /// default is 100.
     ///
     /// # Errors
-    /// When it cannot be put; with [`Failure::ConnectionLost`] it may have been.
+    /// Returns an error if the znode cannot be created. After [`RequestError::ConnectionLost`], the
+    /// item may have been added.
     pub async fn put(&self, priority: u16, item: &[u8]) -> Result<(), Error> {
         self.put_as(&Kazoo::name(priority), &[item]).await
     }
 }
 
 impl Queue<Delayed> {
-    /// Puts an item that is taken no earlier than after this time, by the clocks of those who put and take.
+    /// Adds an item that becomes available after `delay`, by the wall clocks of the producer and
+    /// the consumer.
     ///
     /// # Errors
-    /// When it cannot be put; with [`Failure::ConnectionLost`] it may have been.
+    /// Returns an error if the znode cannot be created. After [`RequestError::ConnectionLost`], the
+    /// item may have been added.
     pub async fn put(&self, delay: Duration, item: &[u8]) -> Result<(), Error> {
         let now = self.sessions.client().runtime().time_of_day();
-        // Whatever lies beyond all clocks comes last.
+        // A delay that overflows the clock sorts last.
         let due = now.checked_add(delay).unwrap_or(now + DELAY_MAX);
         self.put_as(&Delayed::name(due), &[item]).await
     }
 }
 
 impl Queue<ById> {
-    /// Puts an item under a name.
+    /// Adds an item with an id, by which it can be removed.
     ///
     /// # Errors
-    /// When it cannot be put; with [`Failure::ConnectionLost`] it may have been.
+    /// Returns an error if the znode cannot be created. After [`RequestError::ConnectionLost`], the
+    /// item may have been added.
     pub async fn put(&self, id: &str, item: &[u8]) -> Result<(), Error> {
         self.put_as(&ById::name(id), &[item]).await
     }
 
-    /// Takes back all items of this name. How many there were.
+    /// Removes all items with this id and returns their number.
     ///
     /// # Errors
-    /// When they cannot be listed or deleted.
+    /// Returns an error if the items cannot be listed or deleted.
     pub async fn remove(&self, id: &str) -> Result<usize, Error> {
         let session = self.sessions.current();
         let named = ById::name(id);

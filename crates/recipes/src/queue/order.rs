@@ -1,22 +1,23 @@
-//! What stands in the names of a queue's items, and in which order they are taken.
+//! Queue orders: how item znodes are named and sorted.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// The order in which a queue's items are taken.
+/// The order and znode format of a queue. This trait is sealed.
 pub trait Order: sealed::Sealed {}
 
 pub(super) mod sealed {
     pub trait Sealed: Clone + std::fmt::Debug + Send + Sync + 'static {
-        /// Whether what an item holds stands in Curator's envelope.
+        /// True if item data is wrapped in Curator's envelope.
         const HAS_ENVELOPE: bool = true;
 
         /// True if a new item is always taken after all existing ones.
         const IS_FIFO: bool = false;
 
-        /// What an item's name says: what it is sorted by first, and its number. None if it is not an item of this queue.
+        /// Parses an item's name into its primary sort key and sequence number. Returns `None` if
+        /// it is not an item of this queue.
         fn rank(name: &str) -> Option<(i64, i32)>;
 
-        /// When an item may be taken, in milliseconds since 1970.
+        /// Returns when an item becomes available, in milliseconds since the Unix epoch.
         fn due_ms(_rank: i64) -> i64 {
             i64::MIN
         }
@@ -25,27 +26,30 @@ pub(super) mod sealed {
 
 use sealed::Sealed;
 
-/// First come, first served: Curator's `DistributedQueue`.
+/// First in, first out. Compatible with Curator's `DistributedQueue`.
 #[derive(Clone, Copy, Debug)]
 pub struct Fifo;
 
-/// The same, and items have names by which they can be taken back: Curator's `DistributedIdQueue`.
+/// First in, first out, with ids by which items can be removed. Compatible with Curator's
+/// `DistributedIdQueue`.
 #[derive(Clone, Copy, Debug)]
 pub struct ById;
 
-/// The lowest number first: Curator's `DistributedPriorityQueue`.
+/// Lowest priority value first. Compatible with Curator's `DistributedPriorityQueue`.
 #[derive(Clone, Copy, Debug)]
 pub struct ByPriority;
 
-/// When its time has come: Curator's `DistributedDelayQueue`.
+/// Each item becomes available at its due time. Compatible with Curator's `DistributedDelayQueue`.
 #[derive(Clone, Copy, Debug)]
 pub struct Delayed;
 
-/// First come, first served, and an item is nothing but its bytes: Curator's `SimpleDistributedQueue` and ZooKeeper's own recipe.
+/// First in, first out, with raw item data. Compatible with Curator's `SimpleDistributedQueue` and
+/// ZooKeeper's own queue recipe.
 #[derive(Clone, Copy, Debug)]
 pub struct Plain;
 
-/// kazoo's `Queue` and `LockingQueue`: the lowest number first, and an item is nothing but its bytes.
+/// Lowest priority value first, with raw item data. Compatible with kazoo's `Queue` and
+/// `LockingQueue`.
 #[derive(Clone, Copy, Debug)]
 pub struct Kazoo;
 
@@ -82,7 +86,7 @@ impl Sealed for ById {
 }
 
 impl ById {
-    /// The same id, as it may stand in a path.
+    /// Replaces the characters that cannot appear in an item's name.
     pub(crate) fn sanitize(id: &str) -> String {
         id.replace(['/', '|'], "_")
     }
@@ -142,7 +146,7 @@ pub(super) fn unix_time_ms(time: SystemTime) -> i64 {
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
-/// Items in their order. Numbers go on with the negative ones behind the greatest.
+/// Sorts items by rank and then by sequence number, allowing for wraparound.
 pub(super) fn in_order<O: Order>(names: &[String]) -> Vec<(i64, &str)> {
     let mut items: Vec<((i64, i32), &str)> =
         names.iter().filter_map(|name| Some((O::rank(name)?, name.as_str()))).collect();

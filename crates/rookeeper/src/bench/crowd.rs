@@ -13,13 +13,13 @@ use super::{Failure, Servers};
 pub(crate) struct FanOut {
     #[command(flatten)]
     servers: Servers,
-    /// Sessions that watch the znode.
+    /// Number of sessions that watch the znode.
     #[arg(long, default_value_t = 1000)]
     watchers: usize,
-    /// How often it is changed.
+    /// Number of times to change the znode.
     #[arg(long, default_value_t = 10)]
     events: usize,
-    /// Persistent watches instead of ones that are registered anew after each event.
+    /// Use persistent watches instead of registering a one-time watch after each event.
     #[arg(long)]
     persistent: bool,
     /// Print one JSON object.
@@ -48,10 +48,10 @@ pub(super) fn fan_out(arguments: &FanOut, progress: &mut Progress) -> Result<(),
 pub(crate) struct Sessions {
     #[command(flatten)]
     servers: Servers,
-    /// Sessions to open.
+    /// Number of sessions to open.
     #[arg(long, default_value_t = 1000)]
     count: usize,
-    /// Connects under way at once [default: all, up to 2,000].
+    /// Maximum number of concurrent connection attempts [default: all, up to 2,000].
     #[arg(long)]
     in_flight: Option<usize>,
     /// Print `ready` and keep the sessions until stdin closes.
@@ -85,13 +85,13 @@ pub(super) fn sessions(arguments: &Sessions, progress: &mut Progress) -> Result<
 #[derive(clap::Args)]
 #[group(id = "place", multiple = false)]
 pub(crate) struct WatchPlacement {
-    /// Znodes, each watched by every session.
+    /// Every session watches every znode.
     #[arg(long)]
     shared: bool,
-    /// Znodes, each watched by one session: the default.
+    /// Each znode is watched by one session. This is the default.
     #[arg(long)]
     spread: bool,
-    /// Paths at which there is nothing, each watched by one session.
+    /// Watch paths that do not exist, each from one session.
     #[arg(long)]
     missing: bool,
 }
@@ -112,13 +112,13 @@ pub(crate) struct Watches {
     servers: Servers,
     #[command(flatten)]
     place: WatchPlacement,
-    /// Paths to watch.
+    /// Number of paths to watch.
     #[arg(long, default_value_t = 1000)]
     count: u32,
-    /// Watch znodes of the subtree that `fill` left there, and leave it again.
+    /// Watch the znodes of a subtree created by `fill`, and keep the subtree.
     #[arg(long, value_name = "PATH", conflicts_with = "missing")]
     at: Option<String>,
-    /// Sessions that hold the watches.
+    /// Number of sessions that hold the watches.
     #[arg(long, default_value_t = 1)]
     sessions: usize,
     /// Print `ready` and keep the watches until stdin closes.
@@ -150,13 +150,13 @@ pub(super) fn watches(arguments: &Watches, progress: &mut Progress) -> Result<()
     Ok(watching.release(&mut |sample| progress.update(sample))?)
 }
 
-/// Says that all is ready, and keeps the sessions alive until stdin closes.
+/// Prints `ready`, and keeps the sessions alive until stdin closes.
 fn hold(crowd: &mut SessionPool) -> Result<(), Failure> {
     outln!("ready");
     let closed = Arc::new(AtomicBool::new(false));
     let noticed = Arc::clone(&closed);
     std::thread::spawn(move || {
-        // An error is an end as well.
+        // A read error counts as the end of input.
         let _ = std::io::copy(&mut std::io::stdin().lock(), &mut std::io::sink());
         noticed.store(true, Ordering::Release);
     });

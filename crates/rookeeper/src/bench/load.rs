@@ -8,18 +8,19 @@ use tools::outln;
 use super::output::Progress;
 use super::{Failure, Servers, seconds};
 
-/// Requests that a connection of an open loop may have outstanding when nobody says otherwise.
+/// The default limit on outstanding requests per connection in an open-loop run.
 const OPEN_LOOP_OUTSTANDING: usize = 128;
 
 #[derive(clap::Args)]
 struct Tree {
-    /// Znodes to create, or to pick from.
+    /// Znodes to create or to choose from, as a count.
     #[arg(long, default_value_t = 10_000)]
     keys: u32,
-    /// flat, deep or production: one directory; 16 levels; or paths, names and values as in a large user's snapshot.
+    /// Tree shape: flat (one parent), deep (16 levels), or production (paths, names and values as
+    /// in the snapshot of a large deployment).
     #[arg(long, default_value = "flat")]
     tree: TreeShape,
-    /// Bytes of each value [default: 100; production has its own].
+    /// Size of each value in bytes [default: 100; the production shape has its own sizes].
     #[arg(long)]
     value_bytes: Option<usize>,
 }
@@ -37,43 +38,45 @@ pub(crate) struct Load {
     #[command(flatten)]
     tree: Tree,
 
-    /// Operations with their weights: get, set, exists, children, create, create-sequential, create-ephemeral, delete, sync,
-    /// multi, multi-set, multi-read, check.
+    /// Operations with their weights: get, set, exists, children, create, create-sequential,
+    /// create-ephemeral, delete, sync, multi, multi-set, multi-read, check.
     #[arg(long, value_name = "OPERATION=WEIGHT,…", default_value = "get=100")]
     mix: Mix,
-    /// Sessions, each on its own connection.
+    /// Number of sessions, each on its own connection.
     #[arg(short, long, default_value_t = 1)]
     connections: usize,
-    /// Requests outstanding on each connection [default: 1; with --rate at most 128].
+    /// Outstanding requests per connection [default: 1; with --rate, up to 128].
     #[arg(short = 'p', long)]
     outstanding: Option<usize>,
-    /// Operations in each multi, multi-set and multi-read.
+    /// Number of operations in each multi, multi-set and multi-read.
     #[arg(long, default_value_t = 10)]
     multi_size: u32,
 
-    /// Measured time, without the warm-up.
+    /// Duration of the measurement in seconds, excluding the warm-up.
     #[arg(long, default_value = "10", value_parser = seconds)]
     seconds: Duration,
-    /// Measure so many operations instead of a time.
+    /// Measure this many operations instead of a fixed duration.
     #[arg(long, conflicts_with = "seconds")]
     operations: Option<u64>,
-    /// Seconds at the start that do not count [default: 1; none with --operations].
+    /// Seconds of warm-up, which is not measured [default: 1; 0 with --operations].
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     warm_up: Option<Duration>,
-    /// Requests per second, sent at fixed times whatever the server does; latency counts from those times.
+    /// Send this many requests per second on a fixed schedule (open loop). Latency is measured from
+    /// the scheduled time.
     #[arg(long, value_name = "PER_SECOND", value_parser = clap::value_parser!(u32).range(1..))]
     rate: Option<u32>,
-    /// Seed of the choice of keys and operations.
+    /// Random seed for choosing keys and operations.
     #[arg(long, default_value_t = 1)]
     seed: u64,
 
-    /// Use the subtree that `fill` left there, and leave it again; it knows its keys and shape.
+    /// Use a subtree created by `fill`, and keep it. The key count and shape are read from the
+    /// subtree.
     #[arg(long, value_name = "PATH")]
     at: Option<String>,
-    /// Leave the subtree, and print where it is.
+    /// Keep the subtree after the run, and print its path.
     #[arg(long)]
     keep: bool,
-    /// Check only the form of what is read: for the null server.
+    /// Check only the format of replies, not their values. Use this with `bench null`.
     #[arg(long)]
     unchecked_values: bool,
     /// Print one JSON object.
@@ -131,10 +134,10 @@ pub(crate) struct Fill {
     servers: Servers,
     #[command(flatten)]
     tree: Tree,
-    /// Sessions, each on its own connection.
+    /// Number of sessions, each on its own connection.
     #[arg(short, long, default_value_t = 32)]
     connections: usize,
-    /// Requests outstanding on each connection.
+    /// Outstanding requests per connection.
     #[arg(short = 'p', long, default_value_t = 16)]
     outstanding: usize,
     /// Print one JSON object.
@@ -164,7 +167,7 @@ pub(super) fn fill(arguments: &Fill, progress: &mut Progress) -> Result<(), Fail
 pub(crate) struct Clear {
     #[command(flatten)]
     servers: Servers,
-    /// The znode to remove.
+    /// Root path of the subtree to delete.
     path: String,
 }
 

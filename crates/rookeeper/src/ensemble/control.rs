@@ -16,7 +16,7 @@ use tools::eprint_line;
 
 pub(super) const USAGE: &str = "commands: start N, stop N, kill N, restart N";
 
-/// Requests that may wait; further senders block.
+/// The capacity of the request queue. Senders block when it is full.
 const REQUESTS_MAX: usize = 16;
 
 /// How often the terminal is checked for a typed line.
@@ -86,7 +86,7 @@ fn open_pipe(path: &Path) -> io::Result<File> {
     if !fs::metadata(path).is_ok_and(|file| file.file_type().is_fifo()) {
         mkfifoat(CWD, path, Mode::RUSR | Mode::WUSR)?;
     }
-    // With a writer of its own, the pipe does not reach its end after each request.
+    // Opening the pipe for writing too prevents an end-of-file after each request.
     File::options().read(true).write(true).open(path)
 }
 

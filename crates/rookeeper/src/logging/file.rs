@@ -1,13 +1,13 @@
-//! A log that does not grow for ever: a full file makes room for the next one, and the oldest goes.
+//! A log file with size-based rotation.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-/// How long a file may grow, in bytes.
+/// The size at which the file is rotated.
 const BYTES_MAX: u64 = 64 << 20;
 
-/// Full files that are kept: `name.1` is the newest.
+/// The number of rotated files to keep. `name.1` is the newest.
 const ROTATED_FILES_MAX: usize = 9;
 
 pub(crate) struct LogFile {
@@ -37,7 +37,7 @@ impl LogFile {
 
     fn rotate(&mut self) -> io::Result<()> {
         for number in (0..ROTATED_FILES_MAX).rev() {
-            // There are not so many yet.
+            // The older files may not exist yet.
             let _ = fs::rename(self.name(number), self.name(number + 1));
         }
         *self = LogFile::with_limit(&self.path, self.bytes_max)?;
@@ -48,7 +48,7 @@ impl LogFile {
 impl Write for LogFile {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         if self.bytes > 0 && self.bytes + line.len() as u64 > self.bytes_max {
-            // Where no other can be begun, this one grows.
+            // If rotation fails, keep appending to the current file.
             let _ = self.rotate();
         }
         let written = self.file.write(line)?;

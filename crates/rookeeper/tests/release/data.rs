@@ -1,4 +1,4 @@
-//! Data stored by a release opens whole, and stays usable.
+//! Data stored by a release loads completely and stays usable.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! Where clients connect: by the keys of `zoo.cfg`, or by the client part of this server's line.
+//! Determines the client address, from the keys of `zoo.cfg` or from this server's `server.N` line.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 
@@ -14,10 +14,10 @@ use super::system::SystemProperties;
 
 const PORT: &str = "write a port from 1 to 65535";
 
-/// The client port, of the file's own keys or of this server's line; and the ensemble, if the lines describe one.
+/// Returns the client address, and the ensemble if the server lines describe one.
 ///
 /// # Errors
-/// Whatever is wrong with an address, a server line or `myid`.
+/// Returns an error if an address, a server line or `myid` is invalid.
 pub fn listen(
     settings: &Settings,
     dirs: &Dirs,
@@ -49,7 +49,7 @@ type ScopedIp = (IpAddr, u32);
 
 type Address = (Option<ScopedIp>, u16);
 
-/// A wildcard in the keys leaves the choice of the host to the server line.
+/// A wildcard address in the keys matches any host in the server line.
 fn addresses_match(keys: Address, line: Address) -> bool {
     keys.1 == line.1 && (keys.0.is_none() || keys.0 == line.0)
 }
@@ -81,11 +81,11 @@ fn address_by_keys(
     };
     let port = u16::try_from(port).map_err(|_| setting.invalid(PORT))?;
     let ip = host.map(|host| resolve(&host, &host.value, env)).transpose()?;
-    // For Java 0.0.0.0 is everywhere, IPv6 included.
+    // As in Java, 0.0.0.0 means all addresses, including IPv6.
     Ok(Some((ip.filter(|(ip, _)| !ip.is_unspecified()), port)))
 }
 
-/// An empty host is the loopback, as for Java.
+/// An empty host means loopback, as in Java.
 fn resolve(setting: &Setting, host: &str, env: &impl HostEnv) -> Result<ScopedIp, ConfigError> {
     let host = host.trim_start_matches('[').trim_end_matches(']');
     if host.is_empty() {
@@ -95,7 +95,7 @@ fn resolve(setting: &Setting, host: &str, env: &impl HostEnv) -> Result<ScopedIp
         return Ok((ip.to_canonical(), 0));
     }
     if host.contains('%') {
-        // This is no DNS query: the C library only turns the interface's name into its index.
+        // Not a DNS query: the C library only converts the interface name to its index.
         return match (host, 0).to_socket_addrs().ok().and_then(|mut found| found.next()) {
             Some(SocketAddr::V6(address)) => Ok(((*address.ip()).into(), address.scope_id())),
             _ => {
@@ -111,9 +111,9 @@ fn resolve(setting: &Setting, host: &str, env: &impl HostEnv) -> Result<ScopedIp
     })
 }
 
-/// What the server lines say.
+/// The configuration derived from the `server.N` lines.
 struct ServerLines {
-    /// The client part of the line that `myid` says is this server's.
+    /// The client address in this server's line, which `myid` selects.
     address: Option<(Address, Setting)>,
     ensemble: Option<Ensemble>,
 }
@@ -163,7 +163,7 @@ fn client_address(
     Ok(Some(((ip.filter(|(ip, _)| !ip.is_unspecified()), port), member.setting)))
 }
 
-/// The keys of the file that are about members, or those of the dynamic file that it names.
+/// Returns the membership entries of `zoo.cfg`, or of its `dynamicConfigFile`.
 fn membership_entries(
     settings: &Settings,
     env: &impl HostEnv,

@@ -1,4 +1,4 @@
-//! The part of a [`ServerConfig`] that system properties decide, whatever form the command has.
+//! Applies system properties to a [`ServerConfig`], for every form of the command line.
 
 use super::ensemble::Ensemble;
 use super::error::ConfigError;
@@ -10,10 +10,10 @@ use super::server_config::{
 use super::settings::Settings;
 
 impl ServerConfig {
-    /// Takes over every property that is implemented.
+    /// Applies every implemented property.
     ///
     /// # Errors
-    /// [`ConfigError::Wrong`] for those that keep a ZooKeeper server from starting.
+    /// [`ConfigError::Invalid`] for values that also stop ZooKeeper from starting.
     pub(super) fn apply_properties(&mut self, settings: &mut Settings) -> Result<(), ConfigError> {
         self.dirs.autocreate = settings.flag("zookeeper.datadir.autocreate", true);
         self.listen.apply(settings);
@@ -52,7 +52,8 @@ impl Ensemble {
         self.strict_membership = settings.flag("zookeeper.rookeeper.strictMembership", false);
         self.leader_serves =
             settings.property("zookeeper.leaderServes").is_none_or(|setting| setting.value != "no");
-        // There the counter begins so high. A gap is a loss to our members: here it ends so much earlier.
+        // Java starts the zxid counter at this value. Rookeeper treats a gap in zxids as lost data,
+        // so it ends the epoch that much earlier instead.
         let initial_counter = settings.long("zookeeper.testingonly.initialZxid").map(u32::try_from);
         self.epoch_txns_max -= initial_counter.and_then(Result::ok).unwrap_or(0);
         self.commit_log_count =
@@ -63,10 +64,10 @@ impl Ensemble {
     }
 }
 
-/// With less, the server's own buffers would not fit.
+/// The server's own buffers do not fit in less.
 const MEMORY_LIMIT_BYTES_MIN: usize = 32 << 20;
 
-/// A size as `-Xmx` takes it: bytes, or a number with k, m or g.
+/// Parses a size in `-Xmx` syntax: bytes, or a number with k, m or g.
 fn memory_limit(settings: &Settings) -> Result<Option<usize>, ConfigError> {
     let Some(setting) = settings.property("zookeeper.rookeeper.memoryLimit") else {
         return Ok(None);
@@ -82,7 +83,7 @@ fn memory_limit(settings: &Settings) -> Result<Option<usize>, ConfigError> {
         .ok_or_else(|| setting.invalid("write a size of at least 32m, such as 512m or 4g"))
 }
 
-/// None of what is below zero; 0 of nothing else than 0.
+/// Returns `None` for a negative factor. Rounds up, so that only 0 becomes 0.
 fn to_permille(factor: f64) -> Option<u32> {
     #[expect(clippy::cast_possible_truncation, reason = "it is no more than 1")]
     let rounded = (factor * 1000.0).ceil() as i64;
@@ -105,7 +106,7 @@ impl Listen {
 }
 
 impl Limits {
-    /// Shorter extra allowances would refuse what the server itself has written.
+    /// With a smaller allowance, the server would reject records that it wrote itself.
     const EXTRA_BYTES_MIN: u32 = 1024;
 
     fn apply(&mut self, settings: &mut Settings) -> Result<(), ConfigError> {
@@ -192,7 +193,7 @@ impl ConnectionWeights {
     }
 }
 
-/// The one kind of number in which ZooKeeper does not forgive a typo.
+/// Parses a floating-point property. Unlike for integers, ZooKeeper fails on an invalid value.
 fn fraction(settings: &Settings, name: &str, default: f64) -> Result<f64, ConfigError> {
     let Some(setting) = settings.property(name) else {
         return Ok(default);
@@ -215,7 +216,7 @@ impl TxnLog {
         self.warn(settings);
     }
 
-    /// Giving up durability deserves a line, and so does the wrong word for it.
+    /// Warns if `forceSync` disables durability or is neither `yes` nor `no`.
     fn warn(self, settings: &mut Settings) {
         let Some(setting) = settings.property("zookeeper.forceSync") else {
             return;
@@ -229,7 +230,7 @@ impl TxnLog {
     }
 }
 
-/// The old name works by `-D` only.
+/// The old name, without the `zookeeper.` prefix, works only with `-D`.
 fn fsync_warning_threshold_ms(settings: &mut Settings) -> Option<u64> {
     let number = settings.long("zookeeper.fsync.warningthresholdms");
     let number = number.or_else(|| settings.long("fsync.warningthresholdms"))?;
@@ -251,7 +252,7 @@ impl Snapshots {
     }
 }
 
-/// Half of it is random, so it cannot be 1.
+/// The minimum is 2, because half of the count is randomized.
 fn snap_count(settings: &mut Settings) -> Option<u32> {
     const NAME: &str = "zookeeper.snapCount";
     let count = settings.number(NAME)?;
@@ -327,7 +328,7 @@ fn skip_acl(settings: &mut Settings) -> bool {
     setting.value == "yes"
 }
 
-/// Java takes the names with or without the dash, in any case.
+/// Java accepts the names with or without the dash, in any case.
 fn digest_alg(settings: &Settings) -> Result<DigestAlg, ConfigError> {
     let Some(setting) = settings.property("zookeeper.DigestAuthenticationProvider.digestAlg")
     else {
@@ -409,7 +410,7 @@ mod tests {
     use crate::config::origin::Origin;
     use crate::config::system::SystemProperties;
 
-    /// The configuration that a `zoo.cfg` and properties give, or the error.
+    /// Applies a `zoo.cfg` and system properties to the default configuration.
     fn apply(text: &str, defined: &[(&str, &str)]) -> Result<ServerConfig, ConfigError> {
         let mut properties = SystemProperties::default();
         for (name, value) in defined {

@@ -1,41 +1,42 @@
-//! The arguments of `rookeeper server`, and the variables of ZooKeeper's scripts that belong to them.
+//! Parses the arguments of `rookeeper server` and the environment variables of ZooKeeper's scripts.
 
 use super::error::ConfigError;
 use super::notice::Notice;
 use super::origin::Origin;
 use super::system::{JvmArg, SystemProperties, is_jvm_property, parse_jvm_arg};
 
-/// ZooKeeper's own classes of this name are what the command replaces, so scripts may go on naming them.
+/// ZooKeeper's main classes. They are accepted and skipped, so that existing scripts keep working.
 const MAIN_CLASSES: [&str; 2] = [
     "org.apache.zookeeper.server.quorum.QuorumPeerMain",
     "org.apache.zookeeper.server.ZooKeeperServerMain",
 ];
 
-/// Those of the JVM itself, and then in the order in which `zkServer.sh` puts them into its command: the later counts.
+/// Variables with JVM flags: the JVM's own, then those of `zkServer.sh` in its order. Later ones
+/// override earlier ones.
 const VARIABLES: [&str; 4] =
     ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "SERVER_JVMFLAGS", "JVMFLAGS"];
 
-/// The variable by which `zkServer.sh` forbids to make missing directories.
+/// The variable with which `zkServer.sh` disables the creation of missing directories.
 const NO_AUTOCREATE: &str = "ZOO_DATADIR_AUTOCREATE_DISABLE";
 
-/// The arguments taken apart: properties here, the words of the program there.
+/// The parsed command line: system properties and operands.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CommandLine {
-    /// Every `-Dname=value`, the command line's before those of the environment.
+    /// Every `-Dname=value`. The command line overrides the environment.
     pub properties: SystemProperties,
-    /// What is left: a file, or a port and a directory.
+    /// The remaining arguments: a file, or a port and a directory.
     pub operands: Vec<String>,
-    /// Flags of the JVM that were ignored.
+    /// Notices about ignored JVM flags.
     pub notices: Vec<Notice>,
-    /// True if `-Xmx` was among them.
+    /// True if the ignored flags include `-Xmx`.
     pub has_heap_limit: bool,
 }
 
 impl CommandLine {
-    /// Takes arguments (without the program's and the subcommand's name) and environment apart.
+    /// Parses the environment and the arguments, which exclude the program and subcommand names.
     ///
     /// # Errors
-    /// [`ConfigError::Usage`] for an argument that is neither an operand nor known of a JVM.
+    /// [`ConfigError::Usage`] for an argument that is neither an operand nor a known JVM flag.
     pub fn read(
         arguments: &[String],
         variable: impl Fn(&str) -> Option<String>,
@@ -98,7 +99,8 @@ impl CommandLine {
         Ok(())
     }
 
-    /// Properties of the platform are kept, too: the environment words list what was given.
+    /// Stores the property. A Java platform property is also listed as ignored, unless the key
+    /// table knows it.
     fn define(&mut self, name: &str, value: &str, origin: &Origin, ignored: &mut IgnoredFlags) {
         if is_jvm_property(name) && super::table::find_property(name).is_none() {
             ignored.word(&format!("-D{name}"));
@@ -107,7 +109,7 @@ impl CommandLine {
     }
 }
 
-/// Flags of the JVM, gathered for one line.
+/// Ignored JVM flags, collected for one notice.
 #[derive(Default)]
 struct IgnoredFlags(Vec<String>);
 
@@ -116,7 +118,7 @@ impl IgnoredFlags {
         self.0.push(word.to_owned());
     }
 
-    /// The value (a class path, mostly) would drown the line.
+    /// Omits the value, usually a long class path.
     fn flag_with_value(&mut self, flag: &str, value: Option<&str>) {
         self.0.push(if value.is_some() { format!("{flag} ...") } else { flag.to_owned() });
     }

@@ -1,4 +1,4 @@
-//! What is said at start about keys that have no effect here, and which keys stop the start.
+//! Startup diagnostics for unknown, ignored, unsupported and refused keys.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +13,10 @@ use super::table::{self, Key, Scope, Support};
 const ENSEMBLE: &str = "it matters to the members of an ensemble only";
 const CLIENT: &str = "only clients and tools read it";
 
-/// One line for each reason, with all keys that it concerns, and one for each key that is a mistake.
+/// Returns one notice per reason, listing the affected keys, and one warning per unknown key.
 ///
 /// # Errors
-/// [`ConfigError::Refused`] for the first key without which something stays open.
+/// [`ConfigError::Refused`] for the first key that enables an unsupported security feature.
 pub fn diagnostics(settings: &Settings, is_member: bool) -> Result<Vec<Notice>, ConfigError> {
     let mut diagnostics = Diagnostics { is_member, ..Diagnostics::default() };
     for setting in settings.file_entries() {
@@ -75,7 +75,8 @@ impl Diagnostics {
         Ok(())
     }
 
-    /// ZooKeeper sets a property that nobody reads; most often the key is misspelt.
+    /// ZooKeeper silently turns an unknown key into an unused property. Usually the key is
+    /// misspelled.
     fn warn_unknown_key(&mut self, key: &str, origin: &Origin) {
         let hint = if key.starts_with(BYTE_ORDER_MARK) {
             "the file begins with a byte order mark; save it without".to_owned()
@@ -118,14 +119,14 @@ impl Diagnostics {
     }
 }
 
-/// True if the value is a boolean that asks for nothing but what this server does anyway.
+/// True if the value is a boolean that matches this server's fixed behavior.
 fn changes_nothing(key: &Key, value: &str) -> bool {
     const ON_BY_DEFAULT: &[&str] =
         &["syncEnabled", "observer.syncEnabled", "leader.nodelay", "follower.nodelay"];
     is_boolean(value) && is_true(value) == ON_BY_DEFAULT.contains(&key.name)
 }
 
-/// Only a clear `false` says that no protection is expected.
+/// Only an explicit `false` shows that the operator expects no protection.
 fn refuse(reason: &str, key: &str, value: &str, origin: &Origin) -> Result<(), ConfigError> {
     if is_boolean(value) && !is_true(value) {
         return Ok(());
@@ -144,7 +145,7 @@ fn misspelled_server_id(key: &str) -> Option<u64> {
     key.strip_prefix("server")?.trim_start_matches(['s', '.', '_', '-']).parse().ok()
 }
 
-/// The known key that differs only by case, or by one letter too many, too few or other.
+/// Returns a known key that differs from `key` only in case or by one edit.
 fn suggest_key(key: &str) -> Option<&'static str> {
     let keys = table::KEYS
         .iter()

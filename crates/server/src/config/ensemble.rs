@@ -1,4 +1,4 @@
-//! A server's place in an ensemble, from the `server.N` lines and what belongs to them.
+//! The ensemble configuration, from the `server.N` lines and related keys.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -12,74 +12,81 @@ use super::members::{ClientPart, Member, PeerAddress};
 use super::number::is_true;
 use super::settings::{Setting, Settings};
 
-/// Java keeps 500, and then reads its log; here what is kept has to be enough for a restart under load.
+/// Default `commitLogCount`. Java keeps 500 and then reads its log; this default must cover a
+/// restart under load.
 const COMMIT_LOG_COUNT: u32 = 50_000;
 
-/// Thousandths of a snapshot: to append them to a log takes no longer than to take a state of the same length. Java's share is 330.
+/// Default `snapshotSizeFactor`, in thousandths. Appending a DIFF to the log takes no longer than
+/// loading a snapshot of the same size. Java's default is 330.
 const DIFF_LIMIT_PERMILLE: u32 = 1000;
 
-/// The greatest number of a server that knows extended types (`EphemeralType.validateServerId`).
+/// The highest server id allowed with extended types (`EphemeralType.validateServerId`).
 const TYPED_ID_MAX: i64 = 254;
 
-/// What the members of an ensemble know of each other, and how patient they are.
+/// The membership, timeouts and replication settings of an ensemble.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ensemble {
     /// `myid`.
     pub my_id: i64,
     /// All members, by id.
     pub servers: BTreeMap<i64, Peer>,
-    /// The voters' groups and weights (`group.G`, `weight.N`); none is a plain majority.
+    /// The voters' groups and weights (`group.G`, `weight.N`). `None` means a simple majority.
     pub groups: Option<BTreeMap<i64, GroupWeight>>,
-    /// `initLimit`, in ticks: how long the way to a leader may take, and each step of a leader's.
+    /// `initLimit`, in ticks: timeout for connecting to and syncing with a leader, and for each
+    /// startup phase of a leader.
     pub init_limit: u32,
-    /// `syncLimit`, in ticks: how long a leader and those who follow may not hear of each other.
+    /// `syncLimit`, in ticks: how long a leader and a learner wait for a packet from each other.
     pub sync_limit: u32,
-    /// `electionPortBindRetry`: how often this member tries to open its ports where its name or address is not there yet, once a second;
-    /// 0 is for ever.
+    /// `electionPortBindRetry`: attempts to bind the peer ports, one per second, while this
+    /// member's name or address is not yet available. 0 means unlimited.
     pub bind_attempts: u32,
-    /// `cnxTimeout`: how long a connection to another member may take to come about.
+    /// `cnxTimeout`: timeout for connecting to another member.
     pub connect_timeout_ms: u32,
-    /// `commitLogCount`: how many of the last transactions are kept for members that come back.
+    /// `commitLogCount`: number of recent transactions kept in memory for rejoining members.
     pub commit_log_count: u32,
-    /// `snapshotSizeFactor`: who lacks more than is kept gets it from the log as long as that is no more than this part of a snapshot, in
-    /// thousandths; 0 is as much as is ever sent, and none never.
+    /// `snapshotSizeFactor`, in thousandths. A learner that lags beyond the in-memory history gets
+    /// a DIFF from the log if the DIFF is at most this fraction of a snapshot. 0 leaves only the
+    /// memory limit, and `None` never reads the log.
     pub diff_limit_permille: Option<u32>,
-    /// An epoch, in transactions: as many as zxids have room for, but for tests of its end (`testingonly.initialZxid`).
+    /// Maximum transactions per epoch: the range of the zxid counter, unless
+    /// `testingonly.initialZxid` lowers it for rollover tests.
     pub epoch_txns_max: u32,
     /// `leaderServes`: whether clients may connect to this server while it leads.
     pub leader_serves: bool,
-    /// `localSessionsEnabled`, `localSessionsUpgradingEnabled`: who knows of new sessions.
+    /// `localSessionsEnabled` and `localSessionsUpgradingEnabled`: whether new sessions are local.
     pub local_sessions: LocalSessions,
-    /// `quorumListenOnAllIPs`: whether other members may call at every address of the machine.
+    /// `quorumListenOnAllIPs`: bind the quorum and election ports on all addresses.
     pub listen_on_all_ips: bool,
     /// `rookeeper.strictMembership`: refuse servers that no `server.N` line names, instead of
     /// letting them follow without a vote.
     pub strict_membership: bool,
 }
 
-/// Another member, or this one.
+/// One member of the ensemble, possibly this server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {
-    /// Where it is called.
+    /// The member's host, quorum port and election port.
     pub address: PeerAddress,
-    /// Whether it votes.
+    /// True for a participant, false for an observer.
     pub votes: bool,
-    /// Where clients connect, if its line says so.
+    /// The client address, if the server line has one.
     pub client: Option<ClientPart>,
 }
 
-/// A voter's share in a decision.
+/// A voter's group and weight in a hierarchical quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GroupWeight {
-    /// Its group.
+    /// The group id.
     pub group: i64,
-    /// What it counts there.
+    /// The voter's weight within the group.
     pub weight: u32,
 }
 
 impl Ensemble {
+    /// Builds the ensemble configuration from the parsed server lines.
+    ///
     /// # Errors
-    /// [`ConfigError`] for what is missing or does not fit together, as in ZooKeeper.
+    /// [`ConfigError`] for missing or inconsistent settings, as in ZooKeeper.
     pub fn read(
         settings: &Settings,
         members: &[Member],
@@ -142,7 +149,7 @@ impl Ensemble {
         Duration::from_millis(self.connect_timeout_ms.into())
     }
 
-    /// The ensemble as its members tell it each other, and as clients find it in `/zookeeper/config`.
+    /// Formats the membership as members exchange it and as clients read it in `/zookeeper/config`.
     #[must_use]
     pub fn to_text(&self) -> String {
         let mut text = String::new();

@@ -1,27 +1,27 @@
-//! Why a server does not start with the configuration it was given.
+//! Configuration errors that prevent the server from starting.
 
 use std::io;
 use std::path::PathBuf;
 
 use super::origin::Origin;
 
-/// A configuration that the server does not start with. The message names the place, the key, the
-/// value (passwords aside) and what would be right.
+/// A configuration error. The message names the origin, the key, the value (unless it is a secret)
+/// and the remedy.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConfigError {
-    /// The arguments of the command make no sense.
+    /// The command-line arguments are invalid.
     #[error("{0}\n{USAGE}")]
     Usage(String),
-    /// A file of the configuration cannot be read.
+    /// A configuration file cannot be read.
     #[error("{}: cannot be read: {error}", path.display())]
     Unreadable {
-        /// The file as its owner named it.
+        /// The path as the user gave it.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         error: io::Error,
     },
-    /// A line is not what a properties file may hold.
+    /// A line has a malformed Unicode escape.
     #[error(
         "{origin}: \\u is not followed by four hexadecimal digits; write \\\\u for the two characters \\ and u"
     )]
@@ -35,7 +35,7 @@ pub enum ConfigError {
         /// The file.
         path: PathBuf,
     },
-    /// `myid` holds no text. The usual cause is `echo 1>myid`, where the digit names a stream.
+    /// `myid` is empty. The usual cause is `echo 1>myid`, where the digit is a file descriptor.
     #[error(
         "{file} is empty; write this server's number into it, with a space before >: echo 1 > {file}",
         file = path.display()
@@ -44,56 +44,56 @@ pub enum ConfigError {
         /// The file.
         path: PathBuf,
     },
-    /// A key that must be given is not.
+    /// A required key is missing.
     #[error("{origin}: {key} is not set; {wanted}")]
     Missing {
-        /// Where it should stand.
+        /// Where the key belongs.
         origin: Origin,
         /// The key.
         key: String,
-        /// What to write.
+        /// The remedy.
         wanted: String,
     },
-    /// A value cannot be used.
+    /// A value is invalid.
     #[error("{origin}: {key}={value}: {wanted}")]
     Invalid {
-        /// Where it stands.
+        /// Where the value was set.
         origin: Origin,
         /// The key.
         key: String,
         /// The value, or a placeholder for a password.
         value: String,
-        /// What is wrong and what would be right.
+        /// The problem and its remedy.
         wanted: String,
     },
-    /// The server has no such protection yet, and starting without it would leave open what its
-    /// owner believes closed.
+    /// A key enables a security feature that this server lacks. Starting without it would expose
+    /// what the operator believes is protected.
     #[error("{origin}: {key}={value} is refused: {reason}; remove the key to start without it")]
     Refused {
-        /// Where it stands.
+        /// Where the key was set.
         origin: Origin,
         /// The key.
         key: String,
         /// The value.
         value: String,
-        /// What would be left open.
+        /// Which protection is missing.
         reason: String,
     },
 }
 
-/// The forms of the command, as ZooKeeper's own main class has them.
+/// The usage line, with the same forms as ZooKeeper's main class.
 pub const USAGE: &str =
     "Usage: rookeeper server [-Dname=value ...] [configfile | port datadir [ticktime] [maxcnxns]]";
 
 impl ConfigError {
-    /// The exit code of the process: 2, as for every wrong configuration in ZooKeeper.
+    /// The process exit code: 2, as for any configuration error in ZooKeeper.
     #[must_use]
     pub const fn exit_code(&self) -> u8 {
         2
     }
 }
 
-/// The value as a message may show it: passwords, secrets and digests are replaced.
+/// Returns the value for display, with a placeholder for passwords, secrets and digests.
 #[must_use]
 pub fn redact<'a>(key: &str, value: &'a str) -> &'a str {
     let key = key.to_ascii_lowercase();

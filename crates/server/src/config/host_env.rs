@@ -1,4 +1,4 @@
-//! The little that reading a configuration asks of the machine.
+//! The file system and resolver access that reading a configuration needs.
 
 use std::io;
 use std::net::{IpAddr, ToSocketAddrs};
@@ -6,25 +6,25 @@ use std::path::{Path, PathBuf};
 
 use super::error::ConfigError;
 
-/// The little that reading a configuration asks of the machine; a test gives its own.
+/// Access to the host while reading a configuration. Tests supply a fake.
 pub trait HostEnv {
-    /// The whole of a file.
+    /// Reads a whole file.
     ///
     /// # Errors
-    /// What the system says.
+    /// Any I/O error.
     fn read(&self, path: &Path) -> io::Result<Vec<u8>>;
 
-    /// The first address of a host, of IPv4 if it has any: as for Java.
+    /// Resolves a host to its first address, preferring IPv4 as Java does.
     ///
     /// # Errors
-    /// What the resolver says; [`io::ErrorKind::NotFound`] if it knows no address.
+    /// The resolver's error, or [`io::ErrorKind::NotFound`] if the host has no address.
     fn resolve(&self, host: &str) -> io::Result<IpAddr>;
 
-    /// Where relative paths begin.
+    /// The base of relative paths.
     fn working_dir(&self) -> &Path;
 }
 
-/// Reads a file that the configuration cannot do without.
+/// Reads a required file.
 ///
 /// # Errors
 /// [`ConfigError::Unreadable`].
@@ -32,17 +32,17 @@ pub fn read_file(env: &impl HostEnv, path: &Path) -> Result<Vec<u8>, ConfigError
     env.read(path).map_err(|error| ConfigError::Unreadable { path: path.to_owned(), error })
 }
 
-/// The machine that the process runs on.
+/// The real file system and resolver.
 #[derive(Debug, Clone)]
 pub struct SystemEnv {
     working_dir: PathBuf,
 }
 
 impl SystemEnv {
-    /// Looks up the working directory once.
+    /// Captures the current working directory.
     ///
     /// # Errors
-    /// What the system says if that directory is gone.
+    /// Returns an error if that directory no longer exists.
     pub fn current() -> io::Result<Self> {
         Ok(Self { working_dir: std::env::current_dir()? })
     }
@@ -63,7 +63,7 @@ impl HostEnv for SystemEnv {
     }
 }
 
-/// One `zoo.cfg` in memory, at `/zoo.cfg`; the resolver knows nobody.
+/// An in-memory `/zoo.cfg`. No host name resolves.
 #[cfg(test)]
 pub struct FakeEnv(pub &'static str);
 

@@ -1,5 +1,5 @@
-//! The `server.N` lines: read just far enough to tell one server alone from an ensemble, with every
-//! error that ZooKeeper finds in them.
+//! Parses the `server.N` lines and decides between standalone and ensemble mode. Rejects the same
+//! lines as ZooKeeper.
 
 use super::error::ConfigError;
 use super::number::is_true;
@@ -10,37 +10,37 @@ use super::settings::{Setting, Settings};
 pub struct Member {
     /// The `N`.
     pub id: i64,
-    /// Whether it votes; observers do not.
+    /// True for a participant, false for an observer.
     pub votes: bool,
-    /// Where other members call it; the first, if there are several.
+    /// The peer address; the first one, if the line has several.
     pub address: PeerAddress,
-    /// Where clients connect, if the line has that part.
+    /// The client address, if the line has one.
     pub client: Option<ClientPart>,
-    /// The line.
+    /// The source line, for messages.
     pub setting: Setting,
 }
 
-/// Where other members call a server.
+/// The address at which other members connect to a server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerAddress {
-    /// A name, or an address; of IPv6 in brackets.
+    /// A host name or IP address. IPv6 addresses are in brackets.
     pub host: String,
-    /// Where it listens while it leads.
+    /// The port on which the server accepts learners while it leads.
     pub quorum_port: u16,
-    /// Where it is told how others vote.
+    /// The port for leader election.
     pub election_port: u16,
 }
 
-/// Host and port for clients; without a host it is every address.
+/// The client host and port. Without a host, the server listens on all addresses.
 pub type ClientPart = (Option<String>, u16);
 
 const FORM: &str =
     "write host:quorumPort:electionPort[:participant|observer][;[clientHost:]clientPort]";
 
-/// Reads all server lines among the entries, and checks the group lines against them.
+/// Parses all server lines in `entries`, and checks the group lines against them.
 ///
 /// # Errors
-/// [`ConfigError::Wrong`] for the first line that is not of that form.
+/// [`ConfigError::Invalid`] for the first malformed line.
 pub fn members(entries: &[Setting], multi_address: bool) -> Result<Vec<Member>, ConfigError> {
     let servers = entries.iter().filter(|setting| setting.key.starts_with("server."));
     let members = servers
@@ -52,19 +52,20 @@ pub fn members(entries: &[Setting], multi_address: bool) -> Result<Vec<Member>, 
     Ok(members)
 }
 
-/// What the lines make of this server.
+/// The mode that the server lines select.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// One server alone.
+    /// A standalone server.
     Standalone,
     /// A member of an ensemble.
     Ensemble,
 }
 
-/// Decides the mode as ZooKeeper does: more than one voter, or one that may not stand alone.
+/// Decides the mode as ZooKeeper does. An ensemble has several voters, or one with
+/// `standaloneEnabled=false`.
 ///
 /// # Errors
-/// [`ConfigError::Wrong`] for combinations that ZooKeeper refuses.
+/// [`ConfigError::Invalid`] for combinations that ZooKeeper rejects.
 pub fn mode(members: &[Member], settings: &Settings) -> Result<Mode, ConfigError> {
     let standalone_enabled = settings.flag_in_file("standaloneEnabled", true);
     let voters = members.iter().filter(|member| member.votes).count();
@@ -83,7 +84,7 @@ pub fn mode(members: &[Member], settings: &Settings) -> Result<Mode, ConfigError
     }
 }
 
-/// Whether server lines may hold several addresses; ZooKeeper looks at the property alone.
+/// Whether server lines may have several addresses. ZooKeeper reads only the system property.
 #[must_use]
 pub fn multi_address(settings: &Settings) -> bool {
     settings
@@ -119,7 +120,7 @@ impl Member {
         let id = setting.key.trim_start_matches("server.");
         let id =
             id.parse().map_err(|_| setting.invalid("the key must be server.N with a number N"))?;
-        // Java leaves empty ends out.
+        // Java's `split` drops trailing empty parts.
         let mut halves = setting.value.trim_end_matches(';').split(';');
         let servers = halves.next().unwrap_or_default();
         let client = halves.next();
@@ -181,7 +182,7 @@ fn read_client(setting: &Setting, part: &str) -> Result<ClientPart, ConfigError>
     }
 }
 
-/// The host (an IPv6 address stands in brackets) and what follows it, parted by colons.
+/// Splits an address into its host (IPv6 in brackets) and the remaining colon-separated fields.
 fn split_host(address: &str) -> Option<(&str, Vec<&str>)> {
     let (host, rest) = match address.strip_prefix('[') {
         Some(rest) => {

@@ -1,9 +1,10 @@
-//! How the server is configured: ZooKeeper's own `zoo.cfg`, its `-D` properties and the variables
-//! of its scripts, read as Java reads them and turned into one typed value.
+//! Server configuration: parses ZooKeeper's `zoo.cfg`, `-D` properties and script variables as Java
+//! does, into one typed value.
 //!
-//! [`CommandLine::read`] takes the arguments and the environment apart; [`ServerConfig::from_args`],
-//! [`ServerConfig::from_file`] and [`ServerConfig::default_for`] make the configuration. Nothing
-//! here opens a socket or writes a file; what is read goes through [`Surroundings`].
+//! [`CommandLine::read`] parses the arguments and the environment. [`ServerConfig::from_args`],
+//! [`ServerConfig::from_file`] and [`ServerConfig::default_for`] build the configuration. This
+//! module opens no socket and writes no file; it reads files and resolves hosts through
+//! [`HostEnv`].
 
 mod address;
 mod apply;

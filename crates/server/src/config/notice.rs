@@ -1,32 +1,32 @@
-//! A line about the configuration that the server logs once at start.
+//! Messages about the configuration that the server logs once at startup.
 
 use std::fmt;
 
-/// How much the owner of the configuration should care.
+/// The severity of a notice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Severity {
-    /// Good to know: a key without effect here, a flag of the JVM.
+    /// Informational, such as an ignored key or JVM flag.
     Note,
-    /// Probably not what was meant: a value that was replaced, a relative path.
+    /// Probably a mistake, such as a replaced value or a relative path.
     Warning,
 }
 
-/// A line about the configuration: which key, and what was made of it.
+/// A message about a key and how the server interpreted it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notice {
     /// Note or warning.
     pub severity: Severity,
-    /// The whole line; never holds the value of a password.
+    /// The complete message. Never contains a password.
     pub text: String,
 }
 
 impl Notice {
-    /// A line that is good to know.
+    /// Creates an informational notice.
     pub fn note(text: impl Into<String>) -> Self {
         Self { severity: Severity::Note, text: text.into() }
     }
 
-    /// A line that asks for a look.
+    /// Creates a warning.
     pub fn warning(text: impl Into<String>) -> Self {
         Self { severity: Severity::Warning, text: text.into() }
     }

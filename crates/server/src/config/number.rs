@@ -1,4 +1,4 @@
-//! Numbers and switches as Java reads them.
+//! Parses numbers and booleans as Java does.
 
 /// `Long.decode`: decimal, `0x`, `0X` or `#` hexadecimal, `0` octal; a sign goes first.
 #[must_use]
@@ -33,7 +33,7 @@ pub fn is_true(text: &str) -> bool {
     text.eq_ignore_ascii_case("true")
 }
 
-/// Whether the text is one of the two words that leave no doubt.
+/// True if the text is `true` or `false`, in any case.
 #[must_use]
 pub fn is_boolean(text: &str) -> bool {
     is_true(text) || text.eq_ignore_ascii_case("false")

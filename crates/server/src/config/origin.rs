@@ -1,23 +1,23 @@
-//! Where a value was given, so that every message can point at it.
+//! The source of a configuration value, which every message names.
 
 use std::fmt;
 use std::path::PathBuf;
 
-/// Where a value was given.
+/// Where a value was set.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Origin {
     /// A line of a file, counted from 1.
     Line {
-        /// The file as its owner named it.
+        /// The path as the user gave it.
         file: PathBuf,
         /// The line.
         line: usize,
     },
-    /// A file as a whole: something is missing in it.
+    /// A whole file, for errors about missing keys.
     File(PathBuf),
-    /// An argument of the command.
+    /// A command-line argument.
     CommandLine,
-    /// A variable of the environment.
+    /// An environment variable.
     Variable(&'static str),
 }
 

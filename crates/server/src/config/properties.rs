@@ -1,10 +1,11 @@
-//! The file format of `zoo.cfg`: what `java.util.Properties` reads, with the line of every key.
+//! Parses `zoo.cfg` as `java.util.Properties` does, and records the line of every key.
 //!
-//! ISO-8859-1 bytes; `#` and `!` start a comment line; `=`, `:` or white space ends a key; a
-//! backslash at the end of a line joins the next; `\uXXXX` is a UTF-16 unit and any other escaped
-//! character stands for itself, so a lone backslash vanishes. Of a key given twice the last counts.
+//! The encoding is ISO-8859-1. `#` and `!` start a comment line. `=`, `:` or white space ends a
+//! key. A trailing backslash continues the line. `\uXXXX` is a UTF-16 unit; `\t`, `\n`, `\r` and
+//! `\f` are control characters; before any other character, the backslash is dropped. If a key
+//! appears twice, the last value wins.
 
-/// A key, its value, and where it stood.
+/// A key, its value and its line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
     /// The key without the white space around it.
@@ -17,7 +18,7 @@ pub struct Entry {
     pub line: usize,
 }
 
-/// A `\u` that four hexadecimal digits do not follow, the only thing such a file can do wrong.
+/// A `\u` without four hexadecimal digits, which is the format's only syntax error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MalformedEscape {
     /// The number of the line on which the entry begins, from 1.
@@ -32,10 +33,10 @@ pub struct Properties {
 }
 
 impl Properties {
-    /// Reads a whole file.
+    /// Parses a whole file.
     ///
     /// # Errors
-    /// [`MalformedEscape`] with the line of the entry; Java refuses the file then, too.
+    /// [`MalformedEscape`] with the line of the entry. Java also rejects such a file.
     pub fn parse(bytes: &[u8]) -> Result<Self, MalformedEscape> {
         let mut properties = Self::default();
         for line in logical_lines(bytes) {
@@ -44,7 +45,7 @@ impl Properties {
         Ok(properties)
     }
 
-    /// The entries that count, in the order of their lines.
+    /// The effective entries, in line order.
     #[must_use]
     pub fn entries(&self) -> &[Entry] {
         &self.entries
@@ -70,7 +71,7 @@ impl Properties {
     }
 }
 
-/// A line with its continuations joined and comments left out; escapes are still in it.
+/// A non-comment line with its continuations joined. Escapes are not yet resolved.
 struct LogicalLine {
     number: usize,
     bytes: Vec<u8>,
@@ -89,7 +90,7 @@ impl LogicalLine {
     }
 }
 
-/// Lines as an editor counts them: `\n`, `\r` or `\r\n` ends one.
+/// Splits at `\n`, `\r` or `\r\n`.
 fn natural_lines(bytes: &[u8]) -> Vec<&[u8]> {
     let mut lines = Vec::new();
     let mut rest = bytes;
@@ -124,14 +125,14 @@ fn logical_lines(bytes: &[u8]) -> Vec<LogicalLine> {
     logical
 }
 
-/// An odd number of backslashes at the end joins the next line, and the last of them goes.
+/// An odd number of trailing backslashes continues the line. The last backslash is removed.
 fn strip_continuation(line: &[u8]) -> (&[u8], bool) {
     let backslashes = line.iter().rev().take_while(|byte| **byte == b'\\').count();
     let continues = backslashes % 2 == 1;
     (&line[..line.len() - usize::from(continues)], continues)
 }
 
-/// The raw key and the raw value: the first separator that is not escaped parts them.
+/// Splits the raw key from the raw value at the first unescaped separator.
 fn split_key(line: &[u8]) -> (&[u8], &[u8]) {
     let end = key_length(line);
     let (key, rest) = line.split_at(end);
@@ -154,7 +155,7 @@ fn key_length(line: &[u8]) -> usize {
     line.len()
 }
 
-/// Resolves escapes; none if a `\u` lacks its four digits.
+/// Resolves escapes. Returns `None` if a `\u` lacks its four digits.
 fn unescape(raw: &[u8]) -> Option<String> {
     let mut units: Vec<u16> = Vec::with_capacity(raw.len());
     let mut rest = raw;
@@ -205,7 +206,7 @@ fn skip_blanks(line: &[u8]) -> &[u8] {
     &line[blanks..]
 }
 
-/// Java's `String.trim`: everything up to U+0020 goes, at both ends.
+/// Java's `String.trim`: strips characters up to U+0020 from both ends.
 fn trimmed(text: &str) -> String {
     text.trim_matches(|c| c <= ' ').to_owned()
 }

@@ -1,4 +1,4 @@
-//! From files and arguments to a [`ServerConfig`].
+//! Builds a [`ServerConfig`] from files and arguments.
 
 use std::path::{Path, PathBuf};
 
@@ -13,11 +13,12 @@ use super::server_config::{Dirs, Listen, Purge, ServerConfig, Sessions};
 use super::settings::{Setting, Settings};
 use super::upgrade::upgrade_notes;
 
-/// Hours between two purges where no `zoo.cfg` says anything: whoever writes one decides himself.
+/// Purge interval for a server without any configuration. With a `zoo.cfg`, purging is opt-in.
 const DEFAULT_PURGE_INTERVAL_HOURS: u32 = 24;
 
 impl ServerConfig {
-    /// The configuration of a command line: a file, or `port dataDir [tickTime] [maxClientCnxns]`.
+    /// Builds the configuration from the operands: a file, or
+    /// `port dataDir [tickTime] [maxClientCnxns]`.
     ///
     /// # Errors
     /// Any [`ConfigError`].
@@ -40,7 +41,7 @@ impl ServerConfig {
         }
     }
 
-    /// The configuration of a `zoo.cfg`, with the properties of the command line.
+    /// Builds the configuration from a `zoo.cfg` and the command line's properties.
     ///
     /// # Errors
     /// Any [`ConfigError`].
@@ -54,10 +55,10 @@ impl ServerConfig {
         finish(config, settings, line)
     }
 
-    /// No configuration but properties: port 2181, and old files are purged once a day.
+    /// Builds the configuration from system properties alone: port 2181 and a daily purge.
     ///
     /// # Errors
-    /// A property that is refused or wrong.
+    /// Returns an error if a property is invalid or refused.
     pub fn default_for(
         data_dir: &Path,
         line: &CommandLine,
@@ -70,7 +71,7 @@ impl ServerConfig {
     }
 }
 
-/// What every form has: the properties, and the lines to log.
+/// The last step of every constructor: applies the system properties and collects the notices.
 fn finish(
     mut config: ServerConfig,
     mut settings: Settings,
@@ -156,7 +157,7 @@ fn from_settings(settings: &Settings, env: &impl HostEnv) -> Result<ServerConfig
     Ok(config)
 }
 
-/// Keys of ensembles whose values ZooKeeper checks on a single server, too.
+/// Checks the ensemble keys that ZooKeeper validates on a standalone server too.
 fn check_quorum_keys(settings: &Settings) -> Result<(), ConfigError> {
     if let Some((algorithm, setting)) = settings.number_in_file("electionAlg")
         && algorithm != 3
@@ -173,7 +174,7 @@ fn check_quorum_keys(settings: &Settings) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// ZooKeeper does not start with a class it cannot find, so a typo shows.
+/// Rejects an unknown class, as ZooKeeper does, so that a typo is noticed.
 fn check_metrics_provider(settings: &Settings) -> Result<(), ConfigError> {
     const KNOWN: [&str; 3] = [
         "org.apache.zookeeper.metrics.impl.DefaultMetricsProvider",

@@ -1,7 +1,8 @@
-//! The typed configuration that the server is built from: one small struct per concern.
+//! The typed server configuration, with one small struct per concern.
 //!
-//! Every `Default` is the value a ZooKeeper server uses when the key is absent. What has no default
-//! of its own (directories, the client port) is given by the constructors.
+//! Every `Default` is the value that applies when the key is absent, and follows ZooKeeper unless
+//! the field says otherwise. The constructors supply what has no default: the directories and the
+//! client port.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -11,47 +12,49 @@ use std::path::PathBuf;
 use super::ensemble::Ensemble;
 use super::notice::Notice;
 
-/// Everything a server needs to know before it touches a socket or a file.
+/// The complete configuration of a server.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ServerConfig {
     /// Where clients connect.
     pub listen: Listen,
-    /// The ensemble that it is a member of; none if it stands alone.
+    /// The ensemble; `None` for a standalone server.
     pub ensemble: Option<Ensemble>,
     /// The tick and the bounds of session timeouts.
     pub sessions: Sessions,
     /// Caps on connections, frames and requests in flight.
     pub limits: Limits,
-    /// `rookeeper.memoryLimit`: the memory that the process may use, if the system allows more.
+    /// `rookeeper.memoryLimit`: the memory limit of the process, unless the system's limit is
+    /// lower.
     pub memory_limit_bytes: Option<usize>,
-    /// How requests are held back and dropped under load.
+    /// Request throttling.
     pub request_throttle: RequestThrottle,
-    /// How new connections are held back under load.
+    /// Connection throttling.
     pub connection_throttle: ConnectionThrottle,
-    /// Where snapshots and logs live.
+    /// The snapshot and log directories.
     pub dirs: Dirs,
     /// The transaction log.
     pub txn_log: TxnLog,
-    /// Snapshots and what recovery asks of them.
+    /// Snapshot and recovery settings.
     pub snapshots: Snapshots,
     /// The removal of old snapshots and logs.
     pub purge: Purge,
-    /// ACLs and who is super.
+    /// ACL and authentication settings.
     pub access: Access,
-    /// Switches of the tree and its transactions.
+    /// Feature flags for the tree and its transactions.
     pub features: Features,
     /// The reaper of containers and TTL nodes.
     pub reaper: Reaper,
-    /// Which four-letter words are answered.
+    /// The enabled four-letter words.
     pub whitelist: AllowedWords,
-    /// Lines to log at start: keys that have no effect here, odd values, what was chosen instead.
+    /// Messages to log at startup: ignored keys, suspicious values and their replacements.
     pub notices: Vec<Notice>,
     /// One line for each key in use whose effect has changed since the last release.
     pub upgrade_notes: Vec<String>,
 }
 
 impl ServerConfig {
-    /// The tick, the default of every key, and the given port and directory for both files and logs.
+    /// Returns the default configuration with the given address, and `data_dir` for both snapshots
+    /// and logs.
     #[must_use]
     pub fn with_defaults(ip: Option<IpAddr>, port: u16, data_dir: PathBuf) -> Self {
         let data_log_dir = data_dir.clone();
@@ -80,19 +83,19 @@ impl ServerConfig {
 /// Where clients connect, and how their sockets are set up.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listen {
-    /// `clientPortAddress`; none binds every address, IPv6 and IPv4.
+    /// `clientPortAddress`. `None` binds all IPv6 and IPv4 addresses.
     pub ip: Option<IpAddr>,
     /// The interface of a link-local IPv6 address; 0 if none is named.
     pub scope_id: u32,
     /// `clientPort`; 0 (only by `0 <dataDir>` on the command line) lets the system choose.
     pub port: u16,
-    /// `clientPortListenBacklog`; none (`-1`) is the default of 50 that Java uses.
+    /// `clientPortListenBacklog`. With `None` (`-1`), the server uses 4,096; Java's default is 50.
     pub backlog: Option<u32>,
     /// `clientTcpKeepAlive`: SO_KEEPALIVE on client sockets.
     pub tcp_keep_alive: bool,
     /// `nio.sessionlessCnxnTimeout`: a connection that completes no handshake is closed after this.
     pub sessionless_cnxn_timeout_ms: u32,
-    /// `nio.numSelectorThreads`: threads that serve connections; none is one for every two cores, 8 at most.
+    /// `nio.numSelectorThreads`: number of I/O threads. `None` means one per two cores, at most 8.
     pub io_threads: Option<u32>,
 }
 
@@ -130,19 +133,20 @@ impl Default for Sessions {
 /// Caps on connections, frames and requests in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// `maxClientCnxns`: connections per remote address; 0 is no limit.
+    /// `maxClientCnxns`: connections per remote address; 0 means unlimited.
     pub max_client_cnxns: u32,
-    /// `maxCnxns`: connections in all; 0 is no limit.
+    /// `maxCnxns`: total connections; 0 means unlimited.
     pub max_cnxns: u32,
-    /// `jute.maxbuffer`: the longest frame and field taken, in bytes.
+    /// `jute.maxbuffer`: the largest accepted frame or field, in bytes.
     pub jute_max_buffer_bytes: u32,
-    /// `jute.maxbuffer.extrasize`: what a field may exceed that by when read back from disk or a peer.
+    /// `jute.maxbuffer.extrasize`: how far a field read from disk or from a peer may exceed
+    /// `jute.maxbuffer`.
     pub jute_max_buffer_extra_bytes: u32,
-    /// `globalOutstandingLimit`: requests in process before busy connections are no longer read.
+    /// `globalOutstandingLimit`: requests in flight before backpressure starts.
     pub global_outstanding_limit: u32,
-    /// `largeRequestMaxBytes`: the sum of large requests in flight.
+    /// `largeRequestMaxBytes`: total size of large requests in flight.
     pub large_request_max_bytes: u32,
-    /// `largeRequestThreshold`: what counts as large; none switches the check off.
+    /// `largeRequestThreshold`: the size that makes a request large. `None` disables the check.
     pub large_request_threshold_bytes: Option<u32>,
 }
 
@@ -160,18 +164,19 @@ impl Default for Limits {
     }
 }
 
-/// How requests are held back and dropped under load (`request_throttle_*`, `request_stale_*`).
+/// Request throttling (`request_throttle_*`, `request_stale_*`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RequestThrottle {
-    /// `request_throttle_max_requests`: requests in process; 0 is no limit.
+    /// `request_throttle_max_requests`: requests in flight; 0 means unlimited.
     pub max_requests: u32,
-    /// `request_throttle_drop_stale`: drop stale requests that wait.
+    /// `request_throttle_drop_stale`: drop queued requests that are stale.
     pub drop_stale: bool,
-    /// `request_stale_latency_check`: older than the session timeout counts as stale.
+    /// `request_stale_latency_check`: a request older than its session timeout is stale.
     pub stale_latency_check: bool,
     /// `request_stale_connection_check`: a closed connection makes its requests stale.
     pub stale_connection_check: bool,
-    /// `throttled_op_wait_time`: a longer wait is answered with THROTTLEDOP; 0 is off.
+    /// `throttled_op_wait_time`: a request that waits longer fails with THROTTLEDOP; 0 disables
+    /// this.
     pub throttled_op_wait_time_ms: u32,
 }
 
@@ -190,13 +195,14 @@ impl Default for RequestThrottle {
 /// The token bucket for new connections, and its drop probability (`connection_throttle_*`).
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct ConnectionThrottle {
-    /// `connection_throttle_tokens`: the size of the bucket; 0 is no throttle.
+    /// `connection_throttle_tokens`: the size of the bucket; 0 disables the throttle.
     pub tokens: u32,
     /// `connection_throttle_fill_time`: the interval of refills.
     pub fill_time_ms: u32,
     /// `connection_throttle_fill_count`: tokens per refill.
     pub fill_count: u32,
-    /// `connection_throttle_freeze_time`: between two changes of the drop probability; none is off.
+    /// `connection_throttle_freeze_time`: minimum time between changes of the drop probability.
+    /// `None` disables random drops.
     pub freeze_time_ms: Option<u32>,
     /// `connection_throttle_drop_increase`.
     pub drop_increase: f64,
@@ -204,7 +210,8 @@ pub struct ConnectionThrottle {
     pub drop_decrease: f64,
     /// `connection_throttle_decrease_ratio`.
     pub decrease_ratio: f64,
-    /// Tokens per kind of connect; none (`connection_throttle_weight_enabled=false`) counts 1 each.
+    /// Token cost per kind of connect. With `None` (`connection_throttle_weight_enabled=false`),
+    /// each costs 1.
     pub weights: Option<ConnectionWeights>,
 }
 
@@ -240,14 +247,14 @@ impl Default for ConnectionWeights {
     }
 }
 
-/// Where snapshots and logs live. Both paths are absolute.
+/// The snapshot and log directories. Both paths are absolute.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Dirs {
     /// `dataDir`: snapshots (in `version-2`), `myid`.
     pub data_dir: PathBuf,
     /// `dataLogDir`: transaction logs (in `version-2`); the data directory unless given.
     pub data_log_dir: PathBuf,
-    /// `datadir.autocreate`: make what is missing.
+    /// `datadir.autocreate`: create missing directories.
     pub autocreate: bool,
 }
 
@@ -263,11 +270,11 @@ impl Dirs {
 /// The transaction log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TxnLog {
-    /// `preAllocSize`, in KB; 0 allocates nothing ahead.
+    /// `preAllocSize`, in KB; 0 disables preallocation.
     pub pre_alloc_kb: u64,
-    /// `txnLogSizeLimitInKb`: roll the log past this size; none is off.
+    /// `txnLogSizeLimitInKb`: roll the log above this size. `None` means no limit.
     pub size_limit_kb: Option<u64>,
-    /// `forceSync`: fsync before an acknowledgement ("no" gives up durability).
+    /// `forceSync`: fsync before acknowledging. `no` gives up durability.
     pub force_sync: bool,
     /// `fsync.warningthresholdms`: a slower fsync is logged.
     pub fsync_warning_threshold_ms: u64,
@@ -284,21 +291,22 @@ impl Default for TxnLog {
     }
 }
 
-/// Snapshots, and what recovery asks of them.
+/// Snapshot and recovery settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Snapshots {
-    /// `snapCount`: transactions between snapshots, at least 2 (half of it is random); none is 100,000, and more of a
-    /// large tree.
+    /// `snapCount`: transactions between snapshots, at least 2, because half of it is randomized.
+    /// `None` means 100,000, or more for a large tree.
     pub snap_count: Option<u32>,
-    /// `snapSizeLimitInKb`: log bytes between snapshots; none is off.
+    /// `snapSizeLimitInKb`: log size between snapshots. `None` means no limit.
     pub size_limit_kb: Option<u64>,
     /// `snapshot.compression.method`.
     pub compression: Compression,
-    /// `snapshot.trust.empty`: logs without a snapshot are taken.
+    /// `snapshot.trust.empty`: accept logs without a snapshot.
     pub trust_empty: bool,
-    /// `serializeLastProcessedZxid.enabled`: the snapshot's last item is written.
+    /// `serializeLastProcessedZxid.enabled`: write the last processed zxid at the end of a
+    /// snapshot.
     pub serialize_last_processed_zxid: bool,
-    /// `db.autocreate`: an empty directory is a new database.
+    /// `db.autocreate`: treat an empty directory as a new database.
     pub db_autocreate: bool,
 }
 
@@ -315,10 +323,10 @@ impl Default for Snapshots {
     }
 }
 
-/// How snapshots are written; reading goes by the file's suffix.
+/// The compression of new snapshots. When reading, the file's suffix decides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Compression {
-    /// Plain.
+    /// Uncompressed.
     #[default]
     None,
     /// `gz`.
@@ -330,9 +338,9 @@ pub enum Compression {
 /// The removal of old snapshots and logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Purge {
-    /// `autopurge.snapRetainCount`: snapshots that stay, at least 3.
+    /// `autopurge.snapRetainCount`: snapshots to keep, at least 3.
     pub snap_retain_count: u32,
-    /// `autopurge.purgeInterval` in hours; none removes nothing.
+    /// `autopurge.purgeInterval`, in hours. `None` disables purging.
     pub interval_hours: Option<u32>,
 }
 
@@ -342,21 +350,21 @@ impl Default for Purge {
     }
 }
 
-/// ACLs, and who is super.
+/// ACL and authentication settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Access {
-    /// `skipACL=yes`: no check at all.
+    /// `skipACL=yes`: skip all ACL checks.
     pub skip_acl: bool,
-    /// `DigestAuthenticationProvider.enabled`: the `digest` scheme exists.
+    /// `DigestAuthenticationProvider.enabled`: enable the `digest` scheme.
     pub digest_provider_enabled: bool,
     /// `DigestAuthenticationProvider.digestAlg`.
     pub digest_alg: DigestAlg,
-    /// `DigestAuthenticationProvider.superDigest`: `user:hash` whose owner may do everything.
+    /// `DigestAuthenticationProvider.superDigest`: the superuser's `user:hash`.
     pub super_digest: Option<Secret>,
     /// `ensembleAuthName`: the names that clients may expect of this ensemble. `None` if the
     /// `ensemble` scheme is off, and empty if it accepts every name.
     pub ensemble_names: Option<Vec<String>>,
-    /// The classes in `authProvider.*` that this server has no counterpart of.
+    /// The classes in `authProvider.*` that this server does not implement.
     pub unsupported_providers: Vec<String>,
 }
 
@@ -373,7 +381,7 @@ impl Default for Access {
     }
 }
 
-/// The hash of `user:password` in a digest id.
+/// The algorithm that hashes `user:password` in a digest id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum DigestAlg {
     /// `SHA1` and its other spellings.
@@ -397,7 +405,7 @@ pub enum DigestAlg {
     Sha3With512,
 }
 
-/// A value that no log line may show: `Debug` hides it.
+/// A value that must not be logged. `Debug` prints a placeholder.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
@@ -408,7 +416,7 @@ impl Secret {
         Self(value.into())
     }
 
-    /// The value itself, for the one place that compares it.
+    /// Returns the secret, for comparing credentials.
     #[must_use]
     pub fn reveal(&self) -> &str {
         &self.0
@@ -421,22 +429,24 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// Switches of the tree and its transactions.
+/// Feature flags for the tree and its transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Features {
-    /// `digest.enabled`: the tree digest is kept, logged and checked.
+    /// `digest.enabled`: maintain, log and check the tree digest.
     pub digest: bool,
-    /// `closeSessionTxn.enabled`: the ephemerals are listed in the closing transaction.
+    /// `closeSessionTxn.enabled`: list a session's ephemeral znodes in its `closeSession`
+    /// transaction.
     pub close_session_txn: bool,
     /// `extendedTypesEnabled`: TTL nodes may be created.
     pub extended_types: bool,
-    /// `emulate353TTLNodes`: owners of TTL nodes are written as 3.5.3 did.
+    /// `emulate353TTLNodes`: encode the owner of TTL nodes as 3.5.3 did.
     pub emulate_353_ttl_nodes: bool,
-    /// `enforceQuota`: hard quotas refuse writes.
+    /// `enforceQuota`: reject writes that exceed a hard quota.
     pub enforce_quota: bool,
-    /// `reconfigEnabled`: decides how a server that stands alone refuses a reconfig.
+    /// `reconfigEnabled`: selects the error with which a standalone server rejects `reconfig`.
     pub reconfig: bool,
-    /// `readonlymode.enabled` (by `-D` only): adds `isro` to the words; for ensembles.
+    /// `readonlymode.enabled` (`-D` only): enables read-only mode in an ensemble, and whitelists
+    /// `isro`.
     pub read_only_mode: bool,
 }
 
@@ -457,11 +467,12 @@ impl Default for Features {
 /// The reaper of containers and TTL nodes (`znode.container.*`, by `-D` only).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Reaper {
-    /// `znode.container.checkIntervalMs`: between two scans.
+    /// `znode.container.checkIntervalMs`: interval between scans.
     pub check_interval_ms: u32,
     /// `znode.container.maxPerMinute`: deletions per minute, at least 1.
     pub max_per_minute: u32,
-    /// `znode.container.maxNeverUsedIntervalMs`: age of a container without a past; none is never.
+    /// `znode.container.maxNeverUsedIntervalMs`: age at which a container that never had children
+    /// is deleted. `None` means never.
     pub max_never_used_interval_ms: Option<u64>,
 }
 
@@ -471,17 +482,17 @@ impl Default for Reaper {
     }
 }
 
-/// Which four-letter words are answered (`4lw.commands.whitelist`).
+/// The enabled four-letter words (`4lw.commands.whitelist`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AllowedWords {
-    /// `*`
+    /// All words (`*`).
     All,
-    /// Those listed; `srvr` always, `isro` when the read-only mode is on.
+    /// The listed words. Always includes `srvr`, and `isro` if read-only mode is enabled.
     Listed(BTreeSet<String>),
 }
 
 impl AllowedWords {
-    /// Whether the word is answered; else the client is told that it is not in the whitelist.
+    /// True if the word is enabled. Otherwise the server replies that it is not in the whitelist.
     #[must_use]
     pub fn allows(&self, word: &str) -> bool {
         match self {

@@ -1,7 +1,7 @@
-//! The keys of `zoo.cfg` and the system properties, ready to be asked one by one.
+//! Typed lookup of `zoo.cfg` keys and system properties.
 //!
-//! A value that ZooKeeper cannot start with is an error here; one that ZooKeeper replaces by the
-//! default is replaced here too, but with a warning.
+//! A value that stops ZooKeeper from starting is an error here too. A value that ZooKeeper replaces
+//! with the default is replaced here too, with a warning.
 
 use std::path::Path;
 
@@ -17,19 +17,19 @@ use super::table::{self, Kind, Scope};
 /// U+FEFF in UTF-8, read as ISO-8859-1.
 pub const BYTE_ORDER_MARK: &str = "\u{ef}\u{bb}\u{bf}";
 
-/// A value, with what a message about it must name.
+/// A raw key and value, with the origin to name in messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Setting {
-    /// The key as its owner wrote it.
+    /// The key as the user wrote it.
     pub key: String,
     /// The value.
     pub value: String,
-    /// Where it was given.
+    /// Where the value was set.
     pub origin: Origin,
 }
 
 impl Setting {
-    /// The error that this value cannot be used.
+    /// Returns the error for this value, with `remedy` as its advice.
     #[must_use]
     pub fn invalid(&self, remedy: impl Into<String>) -> ConfigError {
         ConfigError::Invalid {
@@ -40,7 +40,7 @@ impl Setting {
         }
     }
 
-    /// The warning about this value.
+    /// Returns a warning about this value.
     #[must_use]
     pub fn warning(&self, text: impl AsRef<str>) -> Notice {
         let value = redact(&self.key, &self.value);
@@ -48,7 +48,7 @@ impl Setting {
     }
 }
 
-/// The file's keys and all system properties, those that the file sets included.
+/// The entries of `zoo.cfg` and all system properties, including those that the file sets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     origin: Origin,
@@ -58,7 +58,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Without a file.
+    /// Creates settings from system properties alone.
     #[must_use]
     pub fn without_file(properties: SystemProperties) -> Self {
         Self {
@@ -69,10 +69,12 @@ impl Settings {
         }
     }
 
-    /// Takes the file's keys; those that are not parsed by name become properties, over any `-D`.
+    /// Parses a configuration file. Keys that are not file-only become `zookeeper.*` properties and
+    /// override `-D`.
     ///
     /// # Errors
-    /// [`ConfigError::Malformed`], and [`ConfigError::Wrong`] for a number or switch that is none.
+    /// [`ConfigError::Malformed`] for a bad escape, and [`ConfigError::Invalid`] for an invalid
+    /// number or boolean. A UTF-16 file is also rejected.
     pub fn from_file(
         path: &Path,
         bytes: &[u8],
@@ -100,7 +102,7 @@ impl Settings {
         Ok(Self { origin: Origin::File(path.to_owned()), file, properties, notices })
     }
 
-    /// The error that a key of the file is not set.
+    /// Returns the error for a required key that the file lacks.
     #[must_use]
     pub fn missing(&self, key: &str, remedy: &str) -> ConfigError {
         let is_misspelled = |it: &&Entry| it.key != key && it.key.eq_ignore_ascii_case(key);
@@ -115,19 +117,19 @@ impl Settings {
         ConfigError::Missing { origin: self.origin(), key: key.to_owned(), wanted: remedy }
     }
 
-    /// For Java the mark that some editors write is a part of the first key.
+    /// Java treats a byte order mark as part of the first key.
     fn begins_with_byte_order_mark(&self) -> bool {
         let marked = |entry: &Entry| entry.line == 1 && entry.key.starts_with(BYTE_ORDER_MARK);
         self.file.entries().iter().any(marked)
     }
 
-    /// Where something missing would have to stand.
+    /// The origin to report for a missing key.
     #[must_use]
     pub fn origin(&self) -> Origin {
         self.origin.clone()
     }
 
-    /// Every key of the file, in the order of its lines.
+    /// Every entry of the file, in line order.
     pub fn file_entries(&self) -> impl Iterator<Item = Setting> {
         self.file.entries().iter().map(|entry| setting(entry, self.line(entry.line)))
     }
@@ -138,20 +140,20 @@ impl Settings {
         &self.properties
     }
 
-    /// A key that only the file may hold.
+    /// Looks up a file-only key.
     #[must_use]
     pub fn in_file(&self, key: &str) -> Option<Setting> {
         self.file.get(key).map(|entry| setting(entry, self.line(entry.line)))
     }
 
-    /// A number that only the file may hold; [`Settings::of_file`] has seen that it is one.
+    /// Looks up a file-only number, which [`Settings::from_file`] has already validated.
     #[must_use]
     pub fn number_in_file(&self, key: &str) -> Option<(i32, Setting)> {
         let setting = self.in_file(key)?;
         Some((setting.value.parse().ok()?, setting))
     }
 
-    /// A switch that only the file may hold.
+    /// Looks up a file-only boolean.
     #[must_use]
     pub fn flag_in_file(&self, key: &str, default: bool) -> bool {
         self.in_file(key).map_or(default, |setting| is_true(&setting.value))
@@ -168,7 +170,8 @@ impl Settings {
         Some(Setting { key, value: property.value.clone(), origin: property.origin.clone() })
     }
 
-    /// A switch: as in Java anything but `true` is false, with a warning if it is not `false` either.
+    /// Reads a boolean property. As in Java, anything but `true` is false. Warns if the value is
+    /// not `false` either.
     pub fn flag(&mut self, name: &str, default: bool) -> bool {
         let Some(setting) = self.property(name) else {
             return default;
@@ -181,17 +184,17 @@ impl Settings {
         is_true(&setting.value)
     }
 
-    /// A number in any of the bases of `Integer.getInteger`; what is none leaves the default.
+    /// Reads a property as `Integer.getInteger` does. An invalid value gives `None` and a warning.
     pub fn number(&mut self, name: &str) -> Option<i32> {
         self.read(name, "a number of at most 2147483647", |text| decode(text)?.try_into().ok())
     }
 
-    /// A number in any of the bases of `Long.getLong`; what is none leaves the default.
+    /// Reads a property as `Long.getLong` does. An invalid value gives `None` and a warning.
     pub fn long(&mut self, name: &str) -> Option<i64> {
         self.read(name, "a number", decode)
     }
 
-    /// A value that is left at its default, with a warning, if it cannot be read.
+    /// Parses a property with `read`. An invalid value gives `None` and a warning.
     pub fn read<T>(
         &mut self,
         name: &str,
@@ -208,8 +211,8 @@ impl Settings {
         value
     }
 
-    /// A number of which less than the minimum counts as the minimum, with a warning where the
-    /// minimum is not 0 (many owners write -1 for 0).
+    /// Reads a number and raises it to `minimum`. Warns about that unless the minimum is 0, because
+    /// operators often write -1 for 0.
     pub fn at_least(&mut self, minimum: u32, name: &str, default: u32) -> u32 {
         let Some(number) = self.number(name) else {
             return default;
@@ -223,24 +226,24 @@ impl Settings {
         value.max(minimum)
     }
 
-    /// A number of which 0 and less mean off.
+    /// Reads a number for which zero or a negative value means disabled.
     pub fn above_zero(&mut self, name: &str, default: Option<u32>) -> Option<u32> {
         let number = self.number(name);
         number.map_or(default, |number| u32::try_from(number).ok().filter(|value| *value > 0))
     }
 
-    /// A long number of which 0 and less mean off.
+    /// Reads a 64-bit number for which zero or a negative value means disabled.
     pub fn long_above_zero(&mut self, name: &str, default: Option<u64>) -> Option<u64> {
         let number = self.long(name);
         number.map_or(default, |number| u64::try_from(number).ok().filter(|value| *value > 0))
     }
 
-    /// Adds a line to those that are logged at start.
+    /// Adds a notice to log at startup.
     pub fn add_notice(&mut self, notice: Notice) {
         self.notices.push(notice);
     }
 
-    /// The lines to log at start.
+    /// Returns the notices to log at startup.
     #[must_use]
     pub fn into_notices(self) -> Vec<Notice> {
         self.notices
@@ -281,7 +284,7 @@ fn check_kind(kind: Kind, setting: &Setting) -> Result<(), ConfigError> {
     if fits { Ok(()) } else { Err(setting.invalid(remedy)) }
 }
 
-/// The most common reason why a value is not what it should be.
+/// An inline comment is the most common cause of an invalid value.
 fn comment_hint(value: &str) -> &'static str {
     if value.contains('#') { "; a comment needs a line of its own" } else { "" }
 }

@@ -1,56 +1,56 @@
-//! System properties: the `-Dname=value` of a JVM, from the command line and from the variables
-//! that the users of `zkServer.sh` set.
+//! System properties: JVM-style `-Dname=value` arguments, from the command line and from the
+//! variables of `zkServer.sh`.
 
 use std::collections::BTreeMap;
 
 use super::origin::Origin;
 
-/// A system property and where it was given.
+/// A system property's value and origin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Property {
-    /// The value, as it was given.
+    /// The raw value.
     pub value: String,
-    /// Where it was given.
+    /// Where the property was set.
     pub origin: Origin,
 }
 
-/// All system properties by name; of one given twice the later counts.
+/// All system properties by name. The last definition of a name wins.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SystemProperties {
     by_name: BTreeMap<String, Property>,
 }
 
 impl SystemProperties {
-    /// Sets a property, in the place of an earlier one of that name.
+    /// Sets a property, replacing any earlier value.
     pub fn set(&mut self, name: impl Into<String>, value: impl Into<String>, origin: Origin) {
         self.by_name.insert(name.into(), Property { value: value.into(), origin });
     }
 
-    /// The property of that full name (`zookeeper.snapCount`).
+    /// Looks up a property by its full name, such as `zookeeper.snapCount`.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&Property> {
         self.by_name.get(name)
     }
 
-    /// All of them in the order of their names.
+    /// Iterates over all properties in name order.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Property)> {
         self.by_name.iter().map(|(name, property)| (name.as_str(), property))
     }
 }
 
-/// What one word of a JVM's command line is.
+/// One argument of a JVM command line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JvmArg<'a> {
-    /// `-Dname=value`; `-Dname` alone sets the empty text.
+    /// `-Dname=value`. `-Dname` alone sets an empty value.
     Define {
         /// The name.
         name: &'a str,
         /// The value.
         value: &'a str,
     },
-    /// A flag of the virtual machine, complete in one word.
+    /// A JVM flag that is a single argument.
     Flag(&'a str),
-    /// A flag of the virtual machine whose value is the next word.
+    /// A JVM flag whose value is the next argument.
     FlagWithValue(&'a str),
     /// Anything else that begins with a dash.
     Unknown(&'a str),
@@ -58,7 +58,7 @@ pub enum JvmArg<'a> {
     Operand(&'a str),
 }
 
-/// Flags that are complete in one word, by how they begin.
+/// Prefixes of single-argument flags.
 const FLAGS: [&str; 13] = [
     "-X",
     "-ea",
@@ -75,7 +75,7 @@ const FLAGS: [&str; 13] = [
     "-client",
 ];
 
-/// Flags that take the next word, unless they hold a `=`.
+/// Flags that take the next argument as their value, unless they contain `=`.
 const FLAGS_WITH_VALUE: [&str; 11] = [
     "-cp",
     "-classpath",
@@ -90,7 +90,7 @@ const FLAGS_WITH_VALUE: [&str; 11] = [
     "--limit-modules",
 ];
 
-/// Says what a word is.
+/// Classifies one argument.
 #[must_use]
 pub fn parse_jvm_arg(word: &str) -> JvmArg<'_> {
     if let Some(definition) = word.strip_prefix("-D") {
@@ -108,7 +108,7 @@ pub fn parse_jvm_arg(word: &str) -> JvmArg<'_> {
     {
         return JvmArg::Flag(word);
     }
-    // A lone number is an argument that went wrong: its own message is the better one.
+    // A negative number is an invalid operand, which gets a better error than an unknown option.
     if word.starts_with('-') && word.parse::<i64>().is_err() {
         JvmArg::Unknown(word)
     } else {
@@ -116,7 +116,7 @@ pub fn parse_jvm_arg(word: &str) -> JvmArg<'_> {
     }
 }
 
-/// Whether a property belongs to the Java platform or to its logging, and so means nothing here.
+/// True if a property belongs to the Java platform or its logging, and so has no effect here.
 #[must_use]
 pub fn is_jvm_property(name: &str) -> bool {
     const PREFIXES: [&str; 17] = [

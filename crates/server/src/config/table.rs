@@ -1,62 +1,62 @@
-//! The one table of every key that a ZooKeeper server knows, and of what this server does with it.
+//! Every key that a ZooKeeper server knows, and this server's support for it.
 //!
-//! `docs/compat/configuration.md` prints this table, and a test holds the two together. A key whose
-//! state changes (a later version opens the TLS port, say) changes here and there at once.
+//! `docs/compat/configuration.md` is generated from this table, and a test checks that the two
+//! match.
 
 use Kind::{Bool, Int, Long, Text};
 use Support::{Client, Ensemble, Ignored, Implemented, Refused, Unsupported};
 
-/// A key and what is made of it.
+/// A configuration key and this server's support for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Key {
-    /// As in `zoo.cfg`, or as after `-D` where it can be given only there; a final `*` stands for any
-    /// ending.
+    /// The name in `zoo.cfg`, or after `-D` for a key that can be set only there. A trailing `*`
+    /// matches any suffix.
     pub name: &'static str,
-    /// How it is given.
+    /// Where the key can be set.
     pub scope: Scope,
-    /// What this server does with it.
+    /// How this server treats the key.
     pub support: Support,
 }
 
-/// How a key is given.
+/// Where a key can be set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scope {
     /// In `zoo.cfg` only, where its value is checked.
     File(Kind),
-    /// In `zoo.cfg`, or as `-Dzookeeper.<name>`; the file counts when both are there.
+    /// In `zoo.cfg`, or as `-Dzookeeper.<name>`. The file wins if both are set.
     Property,
     /// As `-D<name>` only.
     Define,
 }
 
-/// What a value in `zoo.cfg` must be for the server to start, as in ZooKeeper.
+/// The type that a value in `zoo.cfg` must have for the server to start, as in ZooKeeper.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// A decimal number of 32 bits.
+    /// A 32-bit decimal integer.
     Int,
-    /// A decimal number of 64 bits.
+    /// A 64-bit decimal integer.
     Long,
     /// `true` or `false` in any case.
     Bool,
-    /// Anything, or checked where it is used.
+    /// Any text; it may be validated where it is used.
     Text,
 }
 
-/// What this server does with a key.
+/// How this server treats a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Support {
-    /// As in ZooKeeper.
+    /// Works as in ZooKeeper.
     Implemented,
-    /// As in ZooKeeper, where it matters to the members of an ensemble only.
+    /// Works as in ZooKeeper, and applies only to ensemble members.
     Ensemble,
     /// Read by clients and tools, never by a server.
     Client,
-    /// No effect here, for this reason; a line at start says so.
+    /// Has no effect, for the given reason. The server logs a note at startup.
     Ignored(&'static str),
-    /// No effect here, for this reason, although it changes what Java does. The start logs a
-    /// warning, unless the value is a boolean that asks for what this server does anyway.
+    /// Has no effect, for the given reason, although it changes Java's behavior. The server logs a
+    /// warning at startup, unless the value is a boolean that matches this server's behavior.
     Unsupported(&'static str),
-    /// Anything but `false` keeps the server from starting, for this reason.
+    /// Any value but `false` prevents startup, for the given reason.
     Refused(&'static str),
 }
 
@@ -119,9 +119,9 @@ const GROUP_COMMIT: Support = Ignored(
 );
 const TESTS: Support = Ignored("it belongs to ZooKeeper's own tests");
 
-/// Every key. Order: as ZooKeeper's administrators meet them.
+/// All known keys, grouped by topic with the most common first.
 pub const KEYS: &[Key] = &[
-    // What zoo.cfg alone may hold.
+    // Keys that only zoo.cfg can set.
     file("dataDir", Text, Implemented),
     file("dataLogDir", Text, Implemented),
     file("tickTime", Int, Implemented),

@@ -16,10 +16,10 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-/// How long a connection waits for a lookup if addresses are already known.
+/// How long a connection attempt waits for a lookup if addresses are already known.
 const LOOKUP_GRACE: Duration = Duration::from_millis(50);
 
-/// How long an attempt runs alone before the next address is tried beside it.
+/// Delay before the next address is tried in parallel.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(200);
 
 /// Keepalive probes keep an idle link in a firewall's table, and detect a link that is gone.
@@ -35,18 +35,18 @@ pub(super) fn configure(socket: &TcpStream) -> io::Result<()> {
     Ok(set_tcp_keepintvl(socket, KEEPALIVE_INTERVAL)?)
 }
 
-/// A host as the resolver takes it: an IPv6 address has no brackets.
+/// Strips the brackets from an IPv6 address, as the resolver requires.
 pub(super) fn unbracketed(host: &str) -> &str {
     host.trim_start_matches('[').trim_end_matches(']')
 }
 
-/// A member's host, with the addresses that it last had.
+/// A member's host name, with its last known addresses.
 pub(crate) struct Host {
     name: String,
     connect_timeout: Duration,
     /// In the order in which to try them. The ports are not set.
     addresses: RefCell<Vec<SocketAddr>>,
-    /// Why the last lookup failed, if it did.
+    /// The error of the last lookup, if it failed.
     lookup_error: RefCell<Option<String>>,
     /// At most one lookup runs, because each occupies a thread until the resolver gives up.
     is_looking_up: Cell<bool>,
@@ -65,7 +65,7 @@ impl Host {
         })
     }
 
-    /// `host:port`, for the log and for the election greeting.
+    /// `host:port`, for the log and for the election handshake.
     pub(super) fn with_port(&self, port: u16) -> String {
         format!("{}:{port}", self.name)
     }
@@ -115,7 +115,7 @@ impl Host {
         let is_unknown = self.addresses.borrow().is_empty();
         if is_unknown || is_new_lookup {
             let limit = if is_unknown { self.connect_timeout } else { LOOKUP_GRACE };
-            // Either way, whatever addresses there are by then are tried.
+            // After a timeout too, the addresses known by then are tried.
             let _ = timeout(limit, lookup_ended).await;
         }
         let addresses = self.addresses.borrow().clone();
@@ -174,7 +174,7 @@ mod tests {
 
     const LONG: Duration = Duration::from_secs(3600);
 
-    /// A port whose accept queue is full drops packets, as a machine does that is gone.
+    /// A port whose accept queue is full drops packets, like a machine that is down.
     async fn black_hole() -> (TcpListener, Vec<TcpStream>) {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();

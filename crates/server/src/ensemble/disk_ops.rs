@@ -1,4 +1,7 @@
-//! What the disk of a member does besides adding to the log.
+//! Disk operations of an ensemble member other than appends: epoch files, truncation, reloading the
+//! tree, installing a staged snapshot, and quarantine.
+//!
+//! They run on the disk thread, in order with the appends.
 
 use base::Zxid;
 use node::zab::{Input, LogPosition};
@@ -10,27 +13,28 @@ use crate::inbox::Message;
 use crate::recovery::quarantine_notice;
 use crate::server::random_seed;
 
-/// What a member's disk thread has besides the log.
+/// The disk thread's additional state in an ensemble member.
 #[derive(Default)]
 pub(crate) struct MemberDisk {
-    /// A state that was taken, and what was logged behind it.
+    /// The staged snapshot in use, with the transactions logged after it.
     pub(crate) staged: Option<StagedSnapshot>,
-    /// Whether the tree is not what the files hold: no snapshot may be taken of it.
+    /// True if the tree may not match the files, so that no snapshot of it may be written.
     pub(crate) tree_may_differ: bool,
-    /// The last transaction that was logged since the start, if any, and was not taken back.
+    /// The last zxid logged since startup and not truncated; 0 if there is none.
     pub(crate) last: Zxid,
-    /// What becomes of the files when a state takes their place.
+    /// What happens to the current files when a snapshot is installed.
     pub(crate) old_files: OldFiles,
-    /// How the tree is made again.
+    /// Options for reloading the tree.
     pub(crate) recovery: RecoveryOptions,
 }
 
 impl DiskThread {
     /// # Errors
-    /// When the disk fails: nobody knows then what this server holds, and it must not say anything any more.
+    /// Returns an error if the disk fails or the membership has changed. After a disk failure the
+    /// durable state is unknown, so the server must send nothing more.
     pub(crate) fn run_disk_op(&mut self, op: DiskOp) -> Result<(), Error> {
         match op {
-            // The log's own business.
+            // The log queue delivers appends as batches, never as operations.
             DiskOp::Append(_) => {}
             DiskOp::Truncate(to, reread) => self.truncate(to, reread)?,
             DiskOp::Reload => {
@@ -44,7 +48,7 @@ impl DiskThread {
                 self.report(Input::AcceptedEpochSaved(epoch));
             }
             DiskOp::SaveCurrentEpoch(epoch) => {
-                // Whoever takes part in an epoch has the tree that belongs to its files.
+                // A server that joins an epoch has a tree that matches its files.
                 self.member.tree_may_differ = false;
                 self.directory.save_epoch(EpochFile::Current, epoch)?;
                 self.report(Input::CurrentEpochSaved(epoch));
@@ -103,10 +107,12 @@ impl DiskThread {
         Ok(())
     }
 
-    /// Removes the transactions after `to` from the log, and reloads the tree if it had applied any.
+    /// Removes the transactions after `to` from the log, and reloads the tree if it had applied
+    /// any.
     fn truncate(&mut self, to: LogPosition, reread: Reload) -> Result<(), Error> {
         if reread == Reload::Required {
-            // The one under way may hold what is taken back; else it may go on.
+            // The snapshot in progress may contain truncated transactions. Without a reload it
+            // cannot.
             self.finish_snapshot();
         }
         self.log.roll()?;
@@ -124,7 +130,7 @@ impl DiskThread {
         if let Some(links) = &self.driver.links {
             drop(links.transfer.blocking_lock());
         }
-        // Each tree has a seed of its own.
+        // Each tree gets its own hash seed.
         self.member.recovery.tree.hash_seed = random_seed();
         self.member.tree_may_differ = true;
         let recovered = self.directory.recover(&self.member.recovery, &mut |_| {})?;

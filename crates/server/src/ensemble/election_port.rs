@@ -1,7 +1,8 @@
-//! The election port: how members tell each other whom they vote for.
+//! The election port, on which members exchange votes. The counterpart of `QuorumCnxManager`.
 //!
-//! Of two servers the one with the greater id keeps the connections that it has opened. The other one calls, says who it is, and is
-//! called back. (`QuorumCnxManager`)
+//! Each pair of servers keeps one connection: the one opened by the server with the greater id. The
+//! other server connects only to identify itself, which requests a callback. Only the latest vote
+//! is sent, and it is resent on each new connection.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -31,50 +32,51 @@ use crate::inbox::Message;
 use crate::server::Stage;
 use crate::wrong_protocol::WrongProtocol;
 
-/// How long a caller may take to say so.
+/// Timeout for an inbound handshake, and for writing a vote.
 const HANDSHAKE_TIMEOUT_MS: u64 = 5_000;
 
-/// How long what was said may stay without a sign that it has come. After an outage of minutes the system would try again minutes later
-/// only; on a new connection it is said at once.
+/// How long sent data may remain unacknowledged before the connection is closed. After a long
+/// outage TCP would retransmit only minutes later; a new connection delivers the vote at once.
 const TCP_USER_TIMEOUT_MS: u32 = 10_000;
 
-/// A callback request this soon after a connection was made is older than that connection.
+/// A callback request that arrives this soon after a connection was made predates that connection.
 const CALLBACK_RACE_WINDOW: Duration = Duration::from_millis(100);
 
 /// A connection that ends sooner doubles the backoff. A proxy in front of a dead member accepts
 /// each connection and closes it.
 const SHORT_LIVED: Duration = Duration::from_secs(1);
 
-/// The first backoff. A process that ends still accepts connections for a moment, and the member
-/// with the greater id dials again within it.
+/// The first backoff. An exiting process still accepts connections for a moment, and the member
+/// with the greater id redials within it.
 const BACKOFF_MIN: Duration = Duration::from_millis(10);
 
-/// The longest backoff. A new vote or a call from the member ends it early.
+/// The longest backoff. A new vote or an inbound connection from the member ends it early.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
-/// The shortest time between two votes for an unlisted server. If both servers are looking, each
+/// The minimum interval between votes sent to an unlisted server. If both servers are looking, each
 /// answers every vote of the other: this one because it ignores them, that one to correct it.
 const UNLISTED_VOTE_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Calls that wait for a peer's task.
+/// Capacity of the queue of inbound connections for a peer's task.
 const INBOUND_MAX: usize = 4;
 
 type Votes = watch::Receiver<Option<Notification>>;
 
-/// A member calls.
+/// An inbound connection from a peer.
 pub(super) enum Inbound {
-    /// On a connection that is to be kept; with what it has said behind its greeting.
+    /// The peer has the greater id, so its connection is kept. Includes the bytes received after
+    /// the handshake.
     Established(TcpStream, Vec<u8>),
-    /// It wants to be called.
+    /// The peer has the smaller id, and asks this server to connect to it.
     CallbackRequest,
 }
 
-/// What the tasks of the election port share.
+/// The state that the tasks of the election port share.
 pub(super) struct ElectionPort {
     pub(super) driver: Arc<Driver>,
     pub(super) me: ServerId,
     pub(super) own_address: String,
-    /// The ensemble as text.
+    /// The ensemble configuration as text, sent with each vote.
     pub(super) config: String,
     /// True if servers that no `server.N` line names are refused.
     pub(super) is_strict: bool,
@@ -125,7 +127,7 @@ impl ElectionPort {
         };
         tokio::task::spawn_local(async move {
             tokio::select! {
-                // The last vote, which says that this server abstains, goes out before the end.
+                // Send the last vote, which announces that this server abstains, before stopping.
                 biased;
                 () = link.run() => {}
                 _ = stage.wait_for(|stage| *stage >= Stage::Closing) => {}
@@ -162,7 +164,7 @@ impl ElectionPort {
         }
     }
 
-    /// Hands a connection to the task of the server that has opened it.
+    /// Passes an inbound connection to the task of the peer that opened it.
     fn admit(
         self: &Rc<Self>,
         greeting: &ElectionGreeting,
@@ -182,13 +184,14 @@ impl ElectionPort {
             Inbound::CallbackRequest
         };
         if let Some((task, _)) = self.peers.borrow().get(&initiator) {
-            // A full queue already holds a call from this server.
+            // A full queue already holds a connection from this peer.
             let _ = task.try_send(call);
         }
         Ok(())
     }
 
-    /// A new server is told who leads, so that it can follow without a vote.
+    /// Starts a task for an unlisted server, so that it can find the leader and follow without a
+    /// vote.
     fn start_unlisted_peer(self: &Rc<Self>, greeting: &ElectionGreeting) -> Result<(), String> {
         let id = greeting.server;
         let unlisted = self.peers.borrow().values().filter(|(_, is_listed)| !is_listed).count();
@@ -265,12 +268,14 @@ impl ElectionLink {
 
     async fn handle_inbound(&mut self, call: Inbound) -> Option<Connection> {
         let Inbound::Established(socket, received) = call else { return self.connect().await };
-        // The name may resolve only now that the peer runs, and may not when it is needed.
+        // The name may resolve only now that the peer runs, and may fail later, so cache its
+        // addresses.
         self.host.refresh();
         Some((socket, received))
     }
 
-    /// Calls the member. The connection is kept if this server's id is the greater one; otherwise the member calls back.
+    /// Connects to the peer. The connection is kept if this server has the greater id; otherwise
+    /// the peer connects back.
     async fn connect(&mut self) -> Option<Connection> {
         match self.try_connect().await {
             Ok(socket) => {
@@ -305,7 +310,8 @@ impl ElectionLink {
         self.port.driver.submit([Message::Peer(PeerInput::Zab(input))]);
     }
 
-    /// Says and hears whatever comes. Returns the next connection, if there is one at once.
+    /// Exchanges votes until the connection ends, then redials with backoff. Returns the next
+    /// connection, if there is one.
     async fn run_connection(
         &mut self,
         mut socket: TcpStream,
@@ -317,7 +323,7 @@ impl ElectionLink {
             Err(error) if error.kind() == io::ErrorKind::Other => {
                 tracing::warn!(server = self.peer.0, %error, "what it says about elections cannot be read");
             }
-            // It is gone, or has called anew.
+            // The peer is down or has reconnected.
             Err(_) => {}
         }
         if !self.is_listed {
@@ -338,7 +344,7 @@ impl ElectionLink {
             Ok(()) = self.vote.changed(), if is_long => {}
             () = sleep(self.backoff) => {}
         }
-        // If the peer is gone, this tells the election not to wait for it.
+        // If the peer is down, the failed attempt keeps the election from waiting for it.
         self.connect().await
     }
 
@@ -349,7 +355,7 @@ impl ElectionLink {
     ) -> io::Result<Option<Connection>> {
         configure(socket)?;
         set_tcp_user_timeout(&*socket, TCP_USER_TIMEOUT_MS)?;
-        // It may have forgotten what it was told on the last connection.
+        // Resend the vote: the peer may have restarted or missed it.
         self.vote.mark_changed();
         let started = Instant::now();
         loop {
@@ -358,7 +364,8 @@ impl ElectionLink {
                 biased;
                 call = self.inbound.recv() => match call {
                     Some(call @ Inbound::Established(..)) => return Ok(self.handle_inbound(call).await),
-                    // It has lost its end of this connection, unless it called before that was made.
+                    // The peer has lost its end of this connection, unless its request predates the
+                    // connection.
                     Some(Inbound::CallbackRequest) if started.elapsed() > CALLBACK_RACE_WINDOW => return Ok(self.connect().await),
                     Some(Inbound::CallbackRequest) => {}
                     None => return Ok(None),
@@ -398,7 +405,7 @@ impl ElectionLink {
         timeout(write_timeout, socket.write_all(&frame)).await.map_err(io::Error::other)?
     }
 
-    /// Takes the notifications that have come.
+    /// Decodes the complete notifications in `received` and submits them to the core.
     fn receive_votes(&self, received: &mut Vec<u8>) -> io::Result<()> {
         let mut frames = Frames::new(received, Limits::new(NOTIFICATION_BYTES_MAX, 0));
         let unreadable = |error| {

@@ -1,3 +1,8 @@
+//! The sending side of a connection between a leader and a learner.
+//!
+//! The send buffer is bounded: a link that exceeds its budget is closed. While a `SyncWriter`
+//! streams a DIFF or a snapshot, all other packets are deferred until it finishes.
+
 use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,30 +18,29 @@ use tokio::sync::Notify;
 use crate::memory::MemoryBudget;
 use crate::send_buffer::SendBuffer;
 
-/// So much of a state is under way at most, in bytes.
+/// Buffered bytes above which a sync transfer blocks.
 const SNAPSHOT_BUFFER_BYTES: usize = 1 << 20;
 
-/// Who takes nothing of a state for so long will not take the rest.
+/// A sync transfer that makes no progress for this long closes the link.
 const SNAPSHOT_WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The connection between a leader and one who learns from it.
+/// A connection between a leader and a learner.
 ///
-/// Whoever has something to say appends it, and whoever drives the brain sends, as with clients.
+/// As with clients, packets are appended to a buffer, and the thread that ran the core flushes it.
 #[derive(Debug)]
 pub(crate) struct Link {
-    /// Who is at the other end.
     pub(crate) peer: ServerId,
     pub(crate) socket: TcpStream,
-    /// True once the peer has announced that it knows the extension packets.
+    /// True once the peer has announced support for the extension packets.
     has_extensions: AtomicBool,
-    /// True if the peer has introduced itself with FOLLOWERINFO.
+    /// True if the peer identified itself with FOLLOWERINFO.
     is_to_follower: AtomicBool,
     outbox: Mutex<Outbox>,
-    /// There is more to be sent than the socket takes.
+    /// Notified when the socket is full and data remains, or the link closes.
     blocked: Notify,
-    /// Some of it was sent, or there is nobody to send it to.
+    /// Notified when data was sent or the link closes.
     drained: Condvar,
-    /// What is to be done with the state that comes next.
+    /// The log position that the core has assigned to the incoming snapshot.
     snapshot_request: Mutex<Option<LogPosition>>,
     snapshot_requested: Notify,
 }
@@ -44,9 +48,10 @@ pub(crate) struct Link {
 #[derive(Debug, Default)]
 struct Outbox {
     buffer: SendBuffer,
-    /// What comes behind a state that is being sent.
+    /// Packets deferred until the sync transfer in progress finishes.
     deferred: Option<Vec<u8>>,
-    /// Bytes of the longest packet so far: `jute.maxbuffer` may allow more than a link is meant to hold.
+    /// Size of the largest packet so far. `jute.maxbuffer` may allow packets larger than the link's
+    /// budget.
     longest: usize,
     is_closed: bool,
 }
@@ -82,7 +87,7 @@ impl Link {
         self.has_extensions.load(Ordering::Acquire)
     }
 
-    /// Appends something to be said.
+    /// Appends packets to the send buffer. Closes the link if the buffer exceeds its budget.
     pub(crate) fn append(&self, write: impl FnOnce(&mut Vec<u8>)) {
         let mut outbox = self.outbox.lock();
         let Outbox { buffer, deferred, longest, is_closed } = &mut *outbox;
@@ -93,7 +98,7 @@ impl Link {
         let before = out.len();
         write(out);
         *longest = (out.len() - before).max(*longest);
-        // While it takes a state it cannot take what follows.
+        // Deferred packets count too: the peer cannot receive them during a sync transfer.
         if buffer.len().max(deferred.as_ref().map_or(0, Vec::len))
             > MemoryBudget::LINK.bytes() + *longest
         {
@@ -102,7 +107,7 @@ impl Link {
         }
     }
 
-    /// Sends what the socket takes.
+    /// Writes as much as the socket accepts.
     pub(crate) fn flush(&self) {
         self.send(&mut self.outbox.lock());
     }
@@ -126,7 +131,7 @@ impl Link {
         outbox.buffer.shrink(2 * SNAPSHOT_BUFFER_BYTES);
     }
 
-    /// Sends the rest whenever the socket takes more, as long as there is a link.
+    /// Flushes whenever the full socket becomes writable again, until the link closes.
     pub(crate) async fn run_writer(&self) {
         loop {
             self.blocked.notified().await;
@@ -141,7 +146,8 @@ impl Link {
         self.outbox.lock().is_closed
     }
 
-    /// Ends it from our side, behind what the socket still takes: the last words of a leader that hands over are commits.
+    /// Writes what the socket still accepts, then closes the link. The last packets of a leader
+    /// that hands over are commits.
     pub(crate) fn close(&self) {
         let mut outbox = self.outbox.lock();
         self.send(&mut outbox);
@@ -153,25 +159,25 @@ impl Link {
         outbox.buffer = SendBuffer::default();
         self.drained.notify_all();
         self.blocked.notify_one();
-        // Whoever reads from it finds its end. It may be over already.
+        // This gives the reader an EOF. It fails if the socket is already closed.
         let _ = shutdown(&self.socket, Shutdown::Both);
     }
 
-    // --- states
+    // --- sync transfers
 
-    /// A state comes next: what is appended from now on is sent behind it.
+    /// Starts a sync transfer. Packets appended from now on are sent after it.
     pub(crate) fn begin_sync(self: &Arc<Link>) -> SyncWriter {
         self.outbox.lock().deferred.get_or_insert_default();
         SyncWriter(self.clone())
     }
 
-    /// The brain wants the state that comes next.
+    /// Signals that the core is ready for the incoming snapshot.
     pub(crate) fn request_snapshot(&self, position: LogPosition) {
         *self.snapshot_request.lock() = Some(position);
         self.snapshot_requested.notify_one();
     }
 
-    /// Waits until the brain wants it.
+    /// Waits until the core is ready for the incoming snapshot.
     pub(crate) async fn wait_for_snapshot_request(&self) -> LogPosition {
         loop {
             self.snapshot_requested.notified().await;
@@ -182,8 +188,9 @@ impl Link {
     }
 }
 
-/// Sends a state on a link, no faster than that takes it. Unless it is [finished](StateWriter::finish), the link ends with it: what waits
-/// behind the state could not be told from it.
+/// Streams a DIFF or a snapshot to a link, blocking while the send buffer is full. Dropping it
+/// before [`finish`](SyncWriter::finish) closes the link, because the peer would read the deferred
+/// packets as part of the transfer.
 pub(crate) struct SyncWriter(Arc<Link>);
 
 impl SyncWriter {
@@ -191,7 +198,7 @@ impl SyncWriter {
         &self.0
     }
 
-    /// All of the state is written: what waits behind it comes next.
+    /// Ends the transfer and sends the deferred packets.
     pub(crate) fn finish(self) {
         let mut outbox = self.0.outbox.lock();
         let deferred = outbox.deferred.take().unwrap_or_default();

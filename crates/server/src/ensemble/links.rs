@@ -1,3 +1,6 @@
+//! The table of links to other members. Executes the core's effects on the links, and passes their
+//! input to the inbox.
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,38 +16,40 @@ use tree::{Tree, View};
 use super::link::{Link, SyncWriter};
 use crate::inbox::{Inbox, Message};
 
-/// What takes longer than a turn at the brain may.
+/// Work that takes too long to run under the driver's lock.
 pub(crate) enum BackgroundJob {
-    /// Opens a link to a leader.
+    /// Connect to a leader.
     Connect(ServerId, Attempt),
-    /// Brings a learner up to a state, or only lets go of that if there is nobody to take it.
+    /// Synchronize a learner up to `view`. If the link is gone, only release the view.
     SyncLearner {
         to: Option<SyncWriter>,
-        /// The last transaction that it has, perhaps.
+        /// The learner's last zxid, if a DIFF from the log may be possible.
         since: Option<Zxid>,
         view: View,
     },
-    /// Frees a tree, which may be large.
+    /// Free a tree, which may be large.
     DropTree(Box<Tree>),
 }
 
-/// Which of the attempts to reach a leader it is: only the last counts.
+/// Numbers the attempts to connect to a leader. Only the latest one is valid.
 pub(crate) type Attempt = u64;
 
-/// The connections to other members, and how the brain's orders reach them.
+/// The connections to other members.
 ///
 /// # Invariant
-/// Of a link that another between the same two has replaced, or that was ended from here, the brain hears nothing more.
+/// The core receives no more input from a link that was closed locally, or replaced by a newer link
+/// to the same peer.
 pub(crate) struct PeerLinks {
     pub(crate) me: PeerIdentity,
     table: Mutex<LinkTable>,
-    /// Rung when the server has left.
+    /// Notified when the server has left the ensemble.
     left: Condvar,
-    /// What each member is told of this server's vote: the last word counts.
+    /// The vote to send to each member. A newer vote replaces an unsent one.
     votes: Mutex<BTreeMap<ServerId, watch::Sender<Option<Notification>>>>,
-    /// Bounded by what they are for: a link has one state on its way, and one attempt counts.
+    /// Bounded in practice: each link has one sync transfer, and only one connection attempt is
+    /// valid.
     jobs: mpsc::UnboundedSender<BackgroundJob>,
-    /// States that were taken, for the log's thread to go on with.
+    /// Staged snapshots, for the disk thread to use or discard.
     pub(crate) staging: Mutex<StagingArea<LogPosition>>,
     /// Held while a snapshot is received. The number names its staged files.
     pub(super) transfer: Arc<tokio::sync::Mutex<u64>>,
@@ -53,10 +58,11 @@ pub(crate) struct PeerLinks {
 #[derive(Default)]
 struct LinkTable {
     links: BTreeMap<ServerId, Arc<Link>>,
-    /// Learners whose first word the brain has not taken in: what it says to them until then is for their last link.
+    /// Links whose first packet the core has not handled yet. Until it has, its packets for that
+    /// learner belong to the previous link.
     pending: BTreeMap<ServerId, Arc<Link>>,
     attempt: Attempt,
-    /// Whether the server ends, and has no connections any more.
+    /// True once the server has left the ensemble and accepts no more links.
     is_shut_down: bool,
 }
 
@@ -102,7 +108,7 @@ impl PeerLinks {
         self.link_to(server).is_some_and(|link| link.is_to_follower())
     }
 
-    /// Does what the brain wants of others. What concerns the disk is handed back.
+    /// Executes an effect of the core. A disk operation is returned to the caller instead.
     pub(crate) fn execute(&self, effect: MemberEffect) -> Option<node::DiskOp> {
         match effect {
             MemberEffect::Notify(to, peer_message) => {
@@ -152,7 +158,7 @@ impl PeerLinks {
     }
 
     fn spawn_job(&self, job: BackgroundJob) {
-        // Nobody runs errands any more when the server ends.
+        // The receiver is gone during shutdown.
         let _ = self.jobs.send(job);
     }
 
@@ -187,7 +193,7 @@ impl PeerLinks {
         self.table.lock().links.get(&server).cloned()
     }
 
-    /// Sends what was appended.
+    /// Flushes all links.
     pub(crate) fn flush(&self) {
         let links: Vec<Arc<Link>> = self.table.lock().links.values().cloned().collect();
         links.iter().for_each(|link| link.flush());
@@ -199,13 +205,13 @@ impl PeerLinks {
         std::mem::take(&mut table.links).into_values().for_each(|link| link.close());
     }
 
-    /// Waits until the brain has left the ensemble, and leaves without it if that takes longer than so.
+    /// Waits until the core has left the ensemble or the timeout passes, then closes all links.
     pub(crate) fn wait_until_left(&self, timeout: Duration) {
         self.left.wait_while_for(&mut self.table.lock(), |table| !table.is_shut_down, timeout);
         self.leave();
     }
 
-    /// The server ends: the others are to do without it from now on.
+    /// Closes all links for shutdown and refuses new ones.
     fn leave(&self) {
         self.close_all();
         let mut table = self.table.lock();
@@ -214,9 +220,9 @@ impl PeerLinks {
         self.left.notify_all();
     }
 
-    // --- what the brain hears
+    // --- input to the core
 
-    /// A learner has come. What it said first is the brain's to hear.
+    /// Registers a new learner's link as pending, and queues its first packet for the core.
     pub(crate) fn add_pending(&self, link: &Arc<Link>, peer_message: PeerMessage, inbox: &Inbox) {
         let mut table = self.table.lock();
         if table.is_shut_down {
@@ -228,7 +234,8 @@ impl PeerLinks {
         inbox.put([Message::LearnerConnected(link.clone(), peer_message)]);
     }
 
-    /// The brain is to take in a learner's first word now; false if the learner has come anew since, or has gone.
+    /// Makes a pending link current, just before the core handles its first packet. Returns false
+    /// if the learner has since reconnected or disconnected.
     pub(crate) fn admit(&self, link: &Arc<Link>) -> bool {
         let mut table = self.table.lock();
         let last = table.pending.get(&link.peer);
@@ -242,7 +249,7 @@ impl PeerLinks {
         is_last
     }
 
-    /// A leader was reached, if that is still wanted.
+    /// Registers a link to the leader. Returns false if the attempt is obsolete.
     pub(crate) fn on_connected(&self, link: &Arc<Link>, attempt: Attempt, inbox: &Inbox) -> bool {
         let mut table = self.table.lock();
         let is_wanted = table.attempt == attempt && !table.is_shut_down;
@@ -256,7 +263,7 @@ impl PeerLinks {
         is_wanted
     }
 
-    /// A leader cannot be reached.
+    /// Reports that the leader is unreachable, unless the attempt is obsolete.
     pub(crate) fn on_connect_failed(&self, leader: ServerId, attempt: Attempt, inbox: &Inbox) {
         if self.table.lock().attempt == attempt {
             let disconnected = Input::Disconnected(leader);
@@ -268,7 +275,8 @@ impl PeerLinks {
         self.table.lock().attempt == attempt
     }
 
-    /// Something has come on a link; false if nobody wants to hear of that link any more.
+    /// Queues input from a link. Returns false, and queues nothing, if the link is no longer
+    /// current.
     pub(crate) fn submit(
         &self,
         link: &Arc<Link>,
@@ -283,7 +291,7 @@ impl PeerLinks {
         is_current
     }
 
-    /// A link has ended from the other side.
+    /// Reports that a link has ended, if it is still current.
     pub(crate) fn on_closed(&self, link: &Arc<Link>, inbox: &Inbox) {
         let mut table = self.table.lock();
         if table.is_current(link) {
@@ -300,7 +308,7 @@ impl PeerLinks {
 }
 
 impl LinkTable {
-    /// Whether the link is the last one of the two ends.
+    /// True if this is the newest link to its peer.
     fn is_current(&self, link: &Arc<Link>) -> bool {
         let known = [&self.links, &self.pending].map(|links| links.get(&link.peer));
         known.into_iter().flatten().next_back().is_some_and(|known| Arc::ptr_eq(known, link))

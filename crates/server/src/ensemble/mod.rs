@@ -1,5 +1,5 @@
-//! What a member of an ensemble has besides a server that stands alone: connections to the others, and a disk that does more than
-//! append.
+//! The I/O that only an ensemble member needs: the election and quorum ports, learner
+//! synchronization, and disk operations other than appends.
 
 mod dialer;
 mod disk_ops;

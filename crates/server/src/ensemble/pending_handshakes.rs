@@ -1,30 +1,33 @@
+//! Bounds the inbound peer connections that have not identified themselves yet.
+
 use std::collections::VecDeque;
 use std::io;
 
 use tokio::task::{AbortHandle, JoinHandle};
 
-/// How many there may be on one port.
+/// Maximum pending handshakes per port.
 const PENDING_MAX: usize = 64;
 
-/// Callers that have not said yet who they are. When there are too many, the one who has been silent for longest has to go: members
-/// say it at once.
+/// The most recent handshake tasks of a port. Beyond the limit the oldest is aborted: real members
+/// identify themselves immediately.
 #[derive(Default)]
 pub(super) struct PendingHandshakes(VecDeque<AbortHandle>);
 
 impl PendingHandshakes {
-    /// Lets in another, whom this task greets.
+    /// Adds the handshake task of a new connection.
     pub(super) fn push(&mut self, handshake: &JoinHandle<()>) {
         self.0.push_back(handshake.abort_handle());
         if self.0.len() > PENDING_MAX
             && let Some(oldest) = self.0.pop_front()
         {
-            // If it has said who it is, this does nothing.
+            // This does nothing if the handshake has completed.
             oldest.abort();
         }
     }
 }
 
-/// Whether a greeting has failed because the caller has hung up, as probes do all day long: that is not worth a line.
+/// True if a handshake failed because the peer disconnected. Health probes do that constantly, so
+/// it is not logged.
 pub(super) fn is_disconnect(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset)
 }

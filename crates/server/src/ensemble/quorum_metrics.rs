@@ -1,3 +1,5 @@
+//! Derives the election, synchronization and proposal metrics from the core's effects and inputs.
+
 use std::collections::VecDeque;
 
 use base::Zxid;
@@ -6,20 +8,20 @@ use node::{DiskOp, MemberEffect, PeerInput, PeerMessage, ServerMode};
 
 use crate::metrics::{Counter, Recorder, Summary};
 
-/// So many groups of proposals at most are timed.
+/// Maximum number of proposal batches that are timed at once.
 const PROPOSED_MAX: usize = 4096;
 
-/// How long a member looks for a leader, and what it does for the others: for the metrics, from what the brain orders and hears.
+/// The timestamps needed for a member's quorum metrics.
 #[derive(Default)]
 pub(crate) struct QuorumMetrics {
-    /// Since when there is no leader, in milliseconds.
+    /// When the election started.
     looking_since_ms: Option<i64>,
-    /// Since when it makes its log another's, or has others make it theirs.
+    /// When the election ended and synchronization started.
     syncing_since_ms: Option<i64>,
     is_leader: bool,
-    /// The last that was told to be decided.
+    /// The last zxid announced as committed.
     committed: Zxid,
-    /// Groups of proposals that are not decided, and since when.
+    /// The last zxid and the proposal time of each uncommitted batch.
     proposed: VecDeque<(Zxid, i64)>,
 }
 
@@ -36,7 +38,8 @@ impl QuorumMetrics {
                 *self =
                     QuorumMetrics { looking_since_ms: Some(now_ms), ..QuorumMetrics::default() };
             }
-            // The first that anybody does who was elected, or has heard who was.
+            // The first effect after an election: `Connect` in a learner, `SaveAcceptedEpoch` in
+            // the leader.
             MemberEffect::Connect(_) | MemberEffect::Disk(DiskOp::SaveAcceptedEpoch(_))
                 if self.syncing_since_ms.is_none() =>
             {
@@ -68,7 +71,7 @@ impl QuorumMetrics {
             }
             MemberEffect::Disk(DiskOp::Append(append)) if self.is_leader => {
                 recorder.add(Counter::ProposalCount, append.entries.len() as u64);
-                // Where there is no learner, nobody is ever told what is decided.
+                // A leader without learners sends no commits, so the queue needs a bound.
                 if self.proposed.len() == PROPOSED_MAX {
                     self.proposed.pop_front();
                 }
@@ -85,7 +88,7 @@ impl QuorumMetrics {
         match packet {
             Packet::Diff(_) | Packet::Trunc(_) => recorder.add(Counter::DiffCount, 1),
             Packet::Snap(_) => recorder.add(Counter::SnapCount, 1),
-            // All learners are told: the first of them counts.
+            // A commit is sent to every learner; count it once.
             Packet::Commit(zxid) | Packet::Inform(zxid, _)
                 if self.is_leader && *zxid > self.committed =>
             {

@@ -1,4 +1,7 @@
-//! The quorum port, where learners call, and how this server calls a leader.
+//! The quorum port: accepts learners, connects to the leader, and reads packets from both.
+//!
+//! A link's task decodes packets and submits them to the driver. After SNAP it hands the stream to
+//! the `SnapshotReceiver`. A learner stops reading from its leader while its log queue is full.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -26,20 +29,21 @@ use crate::driver::Driver;
 use crate::server::Stage;
 use crate::wrong_protocol::WrongProtocol;
 
-/// How long a caller may take to say so.
+/// How long an inbound connection may take to identify itself.
 const HANDSHAKE_TIMEOUT_MS: u64 = 5_000;
 
-/// How much is read at once, in bytes.
+/// Buffer space reserved for each socket read.
 const READ_BYTES: usize = 64 << 10;
 
-/// How long a leader that refuses is left alone: it may not know yet that it was elected. Java's wait 200 ms for a better one, and open
-/// their port then.
+/// Backoff after each failed attempt to connect to the leader, which may not know yet that it was
+/// elected. Java servers wait 200 ms for a better vote before they open their quorum port.
 const RETRIES_MS: [u64; 9] = [5, 20, 50, 100, 100, 100, 200, 400, 800];
 
-/// How long a link is read on that takes nothing more. A leader that has handed over has hung up right behind its last commits.
+/// How long a link is still read after writing to it has ended. A leader that hands over
+/// disconnects right after its last commits.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(10);
 
-/// Who is at the other end of a link.
+/// The role of the server at the other end of a link.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PeerRole {
     Learner,
@@ -55,7 +59,7 @@ impl PeerRole {
     }
 }
 
-/// What the tasks of all links share.
+/// The state that the tasks of all links share.
 pub(crate) struct QuorumContext {
     pub(crate) driver: Arc<Driver>,
     pub(crate) me: ServerId,
@@ -65,7 +69,7 @@ pub(crate) struct QuorumContext {
     pub(super) endpoints: BTreeMap<ServerId, Endpoint>,
     pub(crate) limits: Limits,
     pub(crate) receiver: Arc<SnapshotReceiver>,
-    /// See [`Source`].
+    /// See [`SyncSource`].
     pub(crate) log_share: Option<u32>,
 }
 
@@ -76,7 +80,7 @@ impl QuorumContext {
         !self.is_strict && self.driver.links.as_ref().is_some_and(has_room)
     }
 
-    /// Whether a caller can be who it says.
+    /// Validates the id and role that a connecting learner claims.
     fn check_learner(&self, peer: ServerId, is_observer: bool) -> Result<(), String> {
         let id = peer.0;
         if peer == self.me {
@@ -84,7 +88,8 @@ impl QuorumContext {
         } else if !self.ensemble.contains(peer) && !self.has_room_for_unlisted(peer) {
             Err(format!("there is no line server.{id} here"))
         } else if is_observer && self.ensemble.quorum.is_voter(peer) {
-            // Its promises would be counted, and it does not keep them.
+            // Its acknowledgments would count toward a quorum, but an observer gives no such
+            // guarantee.
             Err(format!("it observes, and the line server.{id} here says that it votes"))
         } else {
             Ok(())
@@ -92,7 +97,7 @@ impl QuorumContext {
     }
 }
 
-/// Lets learners in until the server ends.
+/// Accepts learners until shutdown.
 pub(crate) async fn accept_learners(
     listener: TcpListener,
     quorum: Rc<QuorumContext>,
@@ -147,7 +152,7 @@ async fn serve_learner(quorum: Rc<QuorumContext>, socket: TcpStream, handshake: 
     serve(&quorum, link, PeerRole::Learner, remainder).await;
 }
 
-/// Who calls, and the first thing that it says; with what has come behind that.
+/// A learner's FOLLOWERINFO or OBSERVERINFO, and the bytes received after it.
 struct LearnerHandshake {
     learner: ServerId,
     message: PeerMessage,
@@ -211,7 +216,7 @@ async fn read_more(socket: &TcpStream, received: &mut BytesMut) -> io::Result<()
     }
 }
 
-/// Reads from a link, and sends what it did not take at once, until it ends.
+/// Runs a link's reader and writer until the link ends.
 async fn serve(quorum: &QuorumContext, link: Arc<Link>, role: PeerRole, remainder: BytesMut) {
     let sending = async {
         link.run_writer().await;
@@ -237,7 +242,7 @@ async fn serve(quorum: &QuorumContext, link: Arc<Link>, role: PeerRole, remainde
     }
 }
 
-/// Says what to do about a packet that is too long for this server alone.
+/// Converts a decode error, adding the remedy if a field exceeds this server's `jute.maxbuffer`.
 fn decode_error(error: DecodeError) -> io::Error {
     match error {
         DecodeError::UnreasonableLength(length) => io::Error::other(format!(
@@ -281,7 +286,8 @@ async fn read(
             received.extend_from_slice(&remainder);
         }
         if role == PeerRole::Leader {
-            // Learners' acknowledgements have to be heard while this server's own disk is slow; what they pass on they bound themselves.
+            // Only learners apply backpressure. A leader must read acknowledgments even while its
+            // own disk is slow, and learners limit the requests that they forward.
             wait_for_disk(&quorum.driver, link).await;
         }
         let more = read_more(&link.socket, &mut received).await;
@@ -289,7 +295,8 @@ async fn read(
     }
 }
 
-/// Waits until the log has room. Meanwhile the core is told that the leader's pings go unread.
+/// Waits until the log queue has room. Meanwhile it reports to the core that the leader's pings are
+/// unread.
 async fn wait_for_disk(driver: &Driver, link: &Arc<Link>) {
     while !driver.log.has_room() && driver.submit_from_link(link, [PeerInput::Backpressure]) {
         // A timeout only repeats the report.
@@ -297,7 +304,7 @@ async fn wait_for_disk(driver: &Driver, link: &Arc<Link>) {
     }
 }
 
-/// Does what the brain has ordered and what takes longer.
+/// Starts each background job that the core requests.
 pub(crate) async fn run_jobs(
     quorum: Rc<QuorumContext>,
     mut jobs: mpsc::UnboundedReceiver<BackgroundJob>,
@@ -309,7 +316,7 @@ pub(crate) async fn run_jobs(
                 Ok(())
             }
             BackgroundJob::SyncLearner { to, since, view } => {
-                // Its view ends with it, even if there is no thread.
+                // Dropping this releases the view, even if the thread cannot be spawned.
                 let state = LiveSnapshot::from_view(&quorum.driver, view);
                 let (directory, log_share) = (quorum.receiver.directory.clone(), quorum.log_share);
                 in_background(move || {
@@ -328,7 +335,7 @@ fn in_background(work: impl FnOnce() + Send + 'static) -> io::Result<()> {
     std::thread::Builder::new().name("state".into()).spawn(work).map(|_| ())
 }
 
-/// Calls a leader, and learns from it until the link ends.
+/// Connects to the leader, with retries, and runs the link until it ends.
 async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
     let driver = &quorum.driver;
     let (Some(links), Some(endpoint)) = (&driver.links, quorum.endpoints.get(&leader)) else {

@@ -1,4 +1,4 @@
-//! What a member of an ensemble is made of, and the tasks that connect it.
+//! Sets up an ensemble member: its quorum settings, its two ports, and their tasks.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -29,10 +29,11 @@ use crate::driver::Driver;
 use crate::memory::MemoryBudget;
 use crate::server::Stage;
 
-/// The longest rest after attempts in vain to lead or to learn, in milliseconds.
+/// The longest backoff after failed attempts to lead or follow.
 const BACKOFF_MS_MAX: i64 = 1_000;
 
-/// A server does not show its state to clients that only read before it was without a leader for so long, in milliseconds, or a tick.
+/// A server enters read-only mode only after it has had no leader for this long, or for one tick if
+/// that is longer.
 const READ_ONLY_DELAY_MS_MIN: i64 = 2_000;
 
 /// Length of the accept queue of each port.
@@ -59,7 +60,7 @@ fn endpoints(ensemble: &Ensemble) -> BTreeMap<ServerId, Endpoint> {
     ensemble.servers.iter().map(|(id, peer)| (ServerId(*id), endpoint(&peer.address))).collect()
 }
 
-/// Where other members call this server.
+/// The listeners for other members.
 pub(crate) struct Ports {
     election: TcpListener,
     quorum: TcpListener,
@@ -84,7 +85,7 @@ pub(crate) async fn open_ports(ensemble: &Ensemble) -> Result<Ports, (String, io
     Ok(Ports { election, quorum: open(me.address.quorum_port).await? })
 }
 
-/// Of a name with several addresses Java's members call the first of IPv4.
+/// Prefers IPv4, because Java members connect to the first IPv4 address of a name.
 async fn listen_at(host: &str, port: u16) -> io::Result<TcpListener> {
     let mut addresses: Vec<SocketAddr> = lookup_host((host, port)).await?.collect();
     addresses.sort_by_key(SocketAddr::is_ipv6);
@@ -112,14 +113,14 @@ fn quorum_config(ensemble: &Ensemble) -> zab::QuorumConfig {
     }
 }
 
-/// Whether the others can decide without this server.
+/// Returns true if the other voters can form a quorum without this server.
 #[must_use]
 pub fn has_quorum_without_me(ensemble: &Ensemble) -> bool {
     let me = ServerId(ensemble.my_id);
     quorum_config(ensemble).quorum.is_met(|server| server != me)
 }
 
-/// What the brain of a member is told at its birth.
+/// Builds the core's quorum settings from the configuration and the recovered data.
 pub(crate) fn quorum_settings(
     ensemble: &Ensemble,
     config: &ServerConfig,
@@ -167,7 +168,7 @@ pub(crate) fn quorum_settings(
     }
 }
 
-/// The ends of all that connects the hub with the tasks of the ensemble.
+/// The ports and channel receivers that the ensemble's tasks start with.
 pub(crate) struct QuorumTasks {
     ensemble: Ensemble,
     ports: Ports,
@@ -175,7 +176,7 @@ pub(crate) struct QuorumTasks {
     jobs: mpsc::UnboundedReceiver<BackgroundJob>,
 }
 
-/// What a state is taken with.
+/// Options for receiving packets and snapshots from other members.
 pub(crate) struct ReceiverOptions {
     pub(crate) directory: Arc<DataDirectory>,
     pub(crate) snapshot: SnapshotOptions,
@@ -184,7 +185,7 @@ pub(crate) struct ReceiverOptions {
 }
 
 impl QuorumTasks {
-    /// What the hub needs of them, and what they begin with.
+    /// Creates the channels, and returns the driver's ends and the tasks' ends.
     pub(crate) fn new(ensemble: &Ensemble, ports: Ports) -> (PeerLinks, QuorumTasks) {
         let me = ServerId(ensemble.my_id);
         let votes = ensemble.servers.get(&ensemble.my_id).is_some_and(|peer| peer.votes);
@@ -204,7 +205,7 @@ impl QuorumTasks {
         )
     }
 
-    /// Starts them, on the present thread's local set.
+    /// Spawns the tasks on the current thread's `LocalSet`.
     pub(crate) async fn spawn(
         self,
         driver: Arc<Driver>,

@@ -1,4 +1,7 @@
-//! The state as it is read while the server goes on, and how a learner takes that of its leader.
+//! Reads a snapshot of the live tree, and receives the leader's snapshot in a learner.
+//!
+//! A received snapshot is loaded into a new tree and staged on disk before the core sees it. Only
+//! one transfer runs at a time.
 
 use std::io::{self, Read};
 use std::pin::pin;
@@ -20,7 +23,8 @@ use super::link::Link;
 use crate::driver::Driver;
 use crate::server::random_seed;
 
-/// The state of the hub's tree, which goes on meanwhile. It is given up when the server ends.
+/// A point-in-time view of the replica's tree, readable while writes continue. Reading is aborted
+/// at shutdown, or if the tree is replaced.
 pub(crate) struct LiveSnapshot {
     pub(super) driver: Arc<Driver>,
     view: View,
@@ -28,7 +32,7 @@ pub(crate) struct LiveSnapshot {
 }
 
 impl LiveSnapshot {
-    /// Nodes shown within one shared section: the writer waits for its end.
+    /// Znodes visited per hold of the read lock, which blocks writes.
     const BATCH: usize = 64;
 
     pub(crate) fn capture(driver: &Arc<Driver>) -> LiveSnapshot {
@@ -72,17 +76,17 @@ impl Drop for LiveSnapshot {
     }
 }
 
-/// Pieces that are read ahead of what is taken.
+/// Chunks that may be read from the socket ahead of the loading thread.
 const CHUNKS_MAX: usize = 16;
 
-/// How often it is told that more has come.
+/// Interval between progress reports to the core.
 pub(super) const REPORT_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A stream that others fill piece by piece.
+/// A blocking reader over a channel of chunks.
 struct ChunkReader {
     first: Bytes,
     rest: mpsc::Receiver<Bytes>,
-    /// Whether there is nothing to be done before more comes.
+    /// True while the reader is blocked waiting for a chunk.
     is_starved: Arc<AtomicBool>,
 }
 
@@ -103,7 +107,7 @@ impl Read for ChunkReader {
     }
 }
 
-/// How a state is taken.
+/// Receives snapshots from the leader.
 pub(crate) struct SnapshotReceiver {
     pub(crate) driver: Arc<Driver>,
     pub(crate) directory: Arc<DataDirectory>,
@@ -111,11 +115,12 @@ pub(crate) struct SnapshotReceiver {
     pub(crate) tree: tree::Options,
 }
 
-/// What is left when a state was taken: what was read behind it, and what comes.
+/// The input after a snapshot: the bytes already read, and the channel with further chunks.
 type Remainder = (Vec<u8>, mpsc::Receiver<Bytes>);
 
 impl SnapshotReceiver {
-    /// Reads a whole state from the link, of which `begun` has come already, and lays it aside. Returns what has come behind it.
+    /// Receives and stages a snapshot whose first bytes are `prefix`. Returns the bytes received
+    /// after the snapshot.
     pub(super) async fn receive(
         self: Arc<SnapshotReceiver>,
         link: &Arc<Link>,
@@ -130,7 +135,7 @@ impl SnapshotReceiver {
         let mut time = tokio::time::interval(REPORT_INTERVAL);
         loop {
             let readable = async {
-                // A leader that is seen to have hung up does not wait for the answer, whatever is left to be read.
+                // Abort once the leader has disconnected, even if unread data remains.
                 if link.socket.ready(Interest::READABLE).await?.is_read_closed() {
                     return Err(io::ErrorKind::UnexpectedEof.into());
                 }
@@ -140,7 +145,8 @@ impl SnapshotReceiver {
                 taken = &mut taken => return Ok(remainder(taken?)),
                 permit = readable => permit?,
                 _ = time.tick() => {
-                    // What has come may take its time to be made a tree of, and to be written. A leader of whom nothing comes is silent.
+                    // Loading and writing received data counts as progress. If the loader is only
+                    // waiting for the leader, report nothing, so that the timeout can expire.
                     if std::mem::take(&mut has_progress) || !is_starved.load(Ordering::Relaxed) {
                         self.driver.submit_from_link(link, [PeerInput::Zab(Input::SnapshotReceiving)]);
                     }
@@ -159,7 +165,8 @@ impl SnapshotReceiver {
         }
     }
 
-    /// Waits until nobody else takes a state: whoever was hung up on meanwhile may still have to let go of what there is.
+    /// Loads the snapshot on a new thread, once no other transfer runs. An aborted transfer may
+    /// still be freeing its tree.
     async fn spawn_exclusive(
         self: Arc<SnapshotReceiver>,
         link: Arc<Link>,
@@ -180,13 +187,13 @@ impl SnapshotReceiver {
                     Vec::new()
                 });
             remainder.extend_from_slice(&chunks.first);
-            // Whoever waited for it may be gone.
+            // The link's task may have ended.
             let _ = done.send((remainder, chunks.rest));
         })?;
         is_done.await.map_err(io::Error::other)
     }
 
-    /// Makes a tree of what comes, and writes it beside the other files.
+    /// Loads the snapshot into a new tree, stages it on disk, and passes the tree to the core.
     fn load_and_stage(
         &self,
         link: &Arc<Link>,
@@ -217,7 +224,7 @@ impl SnapshotReceiver {
     }
 }
 
-/// A state that is wanted as long as the link is there on which it came.
+/// A snapshot source that aborts once the link that delivered it is closed.
 struct CancelableSnapshot<'t> {
     state: FrozenTree<'t>,
     link: &'t Link,
@@ -237,7 +244,7 @@ impl SnapshotSource for CancelableSnapshot<'_> {
     }
 }
 
-/// What was read behind the state, with what has come since.
+/// Concatenates all bytes received after the snapshot.
 fn remainder((mut remainder, mut rest): Remainder) -> Vec<u8> {
     while let Ok(chunk) = rest.try_recv() {
         remainder.extend_from_slice(&chunk);

@@ -1,4 +1,5 @@
-//! How a learner gets on that lacks more than its leader remembers: from the log, or with the whole state.
+//! Synchronizes a learner that lags beyond the leader's in-memory history: by DIFF from the log
+//! files if that is small enough, otherwise by SNAP.
 
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
@@ -15,21 +16,23 @@ use crate::driver::Driver;
 use crate::memory::MemoryBudget;
 use crate::metrics::Counter;
 
-/// So much is passed on at once, in bytes.
+/// Size of each write of a DIFF.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// How long the log's thread may take to write what is applied already.
+/// How long to wait for the disk thread to write transactions that are already applied.
 const LOG_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Where what a learner lacks comes from.
+/// The files and the threshold for synchronizing a learner.
 pub(super) struct SyncSource<'d> {
     pub(super) directory: &'d DataDirectory,
-    /// The greatest part of a snapshot that is worth reading in the log, in thousandths; 0 is as much as is ever sent, none is nothing.
+    /// `snapshotSizeFactor` in thousandths: the largest DIFF read from the log, relative to the
+    /// snapshot size. With 0 only the history budget applies; `None` disables DIFF from the log.
     pub(super) log_share: Option<u32>,
 }
 
 impl SyncSource<'_> {
-    /// Brings a learner whose last transaction may be `since` up to the state, or lets go of that.
+    /// Sends a learner everything up to `state`, as a DIFF after `since` if possible. Without a
+    /// writer it only releases `state`.
     pub(super) fn sync_learner(
         &self,
         state: LiveSnapshot,
@@ -55,7 +58,8 @@ impl SyncSource<'_> {
         }
     }
 
-    /// What the log still has of this, if it is worth it.
+    /// Reads the transactions after `since` up to `upto`, if the log has them and they are small
+    /// enough.
     fn missing(&self, driver: &Driver, since: Zxid, upto: Zxid) -> Option<LogRange> {
         let share = u64::from(self.log_share?);
         driver.log.wait_until_written(LOG_WRITE_TIMEOUT);
@@ -113,7 +117,8 @@ impl SyncSource<'_> {
     }
 }
 
-/// Tells the brain that the learner takes what it is sent: it says nothing itself before it has all.
+/// Reports transfer progress to the core, because the learner sends nothing until it has received
+/// everything.
 struct ProgressWriter<'h> {
     driver: &'h Driver,
     me: PeerIdentity,

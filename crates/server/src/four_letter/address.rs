@@ -1,7 +1,9 @@
+//! Formats socket addresses as Java does.
+
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr, SocketAddrV6};
 
-/// Shows an address as Java shows one that it never looked up: `/127.0.0.1:2181`,
+/// Formats an address as Java does one without a host name: `/127.0.0.1:2181`,
 /// `/[0:0:0:0:0:0:0:1]:2181`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JavaAddress(pub SocketAddr);

@@ -1,3 +1,5 @@
+//! The output of `cons` and `stat`.
+
 use std::fmt::{self, Write};
 use std::net::SocketAddr;
 
@@ -11,10 +13,9 @@ use super::text::BoundedText;
 /// What `cons` and `stat` show of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConnectionView {
-    /// The client.
+    /// The client's address.
     pub remote: SocketAddr,
-    /// What the server waits for on the socket: 1 to read, 4 to write, 0 for nothing (the
-    /// connection that asks).
+    /// Java NIO interest flags: 1 for read, 4 for write. It is 0 for the requesting connection.
     pub interest_ops: u32,
     /// Requests received and not yet answered.
     pub queued: u64,
@@ -22,41 +23,41 @@ pub struct ConnectionView {
     pub received: u64,
     /// Packets sent.
     pub sent: u64,
-    /// None before the handshake.
+    /// The session; `None` before the handshake.
     pub session: Option<SessionView>,
 }
 
 /// What `cons` shows of a connection that has a session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionView {
-    /// The session.
+    /// The session id.
     pub id: SessionId,
-    /// The last request; none before the first.
+    /// The last operation; `None` before the first.
     pub last_operation: Option<OpCode>,
-    /// When the connection came, in ms since 1970.
+    /// When the connection was accepted, in milliseconds since the Unix epoch.
     pub established_ms: i64,
-    /// The negotiated timeout in ms.
+    /// The negotiated session timeout.
     pub timeout_ms: i64,
-    /// The client's number of the last request; none before the first.
+    /// The xid of the last request; `None` before the first.
     pub last_cxid: Option<i64>,
-    /// The last transaction that the client was told of; -1 before the first.
+    /// The zxid in the last response; -1 before the first.
     pub last_zxid: Zxid,
-    /// When the last response was sent, in ms of the clock that never jumps.
+    /// When the last response was sent, on the monotonic clock.
     pub last_response_ms: i64,
-    /// Of the last request.
+    /// Latency of the last request.
     pub last_latency_ms: u64,
-    /// The least.
+    /// Minimum latency.
     pub min_latency_ms: u64,
-    /// The average, rounded down.
+    /// Average latency, rounded down.
     pub avg_latency_ms: u64,
-    /// The greatest.
+    /// Maximum latency.
     pub max_latency_ms: u64,
 }
 
-/// `cons`: all connections, plain and TLS.
+/// Writes the output of `cons`: all connections with their statistics.
 ///
 /// # Errors
-/// The text is full.
+/// Returns an error if `out` is full.
 pub fn cons(
     out: &mut BoundedText,
     connections: impl IntoIterator<Item = ConnectionView>,
@@ -69,10 +70,10 @@ pub fn cons(
     writeln!(out)
 }
 
-/// `stat`: the state of the server, and its connections in short.
+/// Writes the output of `stat`: the server's status and a brief list of connections.
 ///
 /// # Errors
-/// The text is full.
+/// Returns an error if `out` is full.
 pub fn stat(
     out: &mut BoundedText,
     server: &ServerView<'_>,

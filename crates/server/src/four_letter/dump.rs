@@ -1,3 +1,5 @@
+//! The output of `dump`.
+
 use std::fmt::{self, Display, Write};
 use std::net::SocketAddr;
 
@@ -7,21 +9,21 @@ use super::address::JavaAddress;
 use super::text::BoundedText;
 use crate::calendar::Utc;
 
-/// Sessions or connections by the moment at which they expire unless they are heard of.
+/// Sessions or connections, grouped by the time at which they expire without further activity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpirySets<T> {
     /// The sets, earliest first.
     pub sets: Vec<ExpirySet<T>>,
-    /// All members together.
+    /// The total number of members in all sets.
     pub member_count: usize,
 }
 
-/// What expires at one moment.
+/// The sessions or connections that expire at the same time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpirySet<T> {
-    /// The moment, in ms since 1970.
+    /// The expiry time, in milliseconds since the Unix epoch.
     pub expires_ms: i64,
-    /// The members.
+    /// The sessions or connections.
     pub members: Vec<T>,
 }
 
@@ -32,9 +34,9 @@ pub struct SessionEntry(pub SessionId);
 /// A connection in a `dump`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConnectionEntry {
-    /// The client.
+    /// The client's address.
     pub remote: SocketAddr,
-    /// [`SessionId::NONE`] before the handshake.
+    /// The session id; [`SessionId::NONE`] before the handshake.
     pub session: SessionId,
 }
 
@@ -50,19 +52,20 @@ impl Display for ConnectionEntry {
     }
 }
 
-/// The sessions that the ensemble knows.
+/// The global sessions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Sessions {
-    /// By the moments at which they expire: a server that leads, or is alone, ends them.
+    /// Grouped by expiry time, on a leader or standalone server, which expires them.
     ByExpiry(ExpirySets<SessionEntry>),
-    /// With their timeouts in milliseconds, in the order of their ids: others only know them.
+    /// Sorted by id, with their timeouts in milliseconds, on a follower or observer.
     Known(Vec<(SessionId, i32)>),
 }
 
-/// `dump`: sessions, first those that only this server knows, the ephemeral nodes of each, connections.
+/// Writes the output of `dump`: local sessions, global sessions, ephemeral znodes by session, and
+/// connections.
 ///
 /// # Errors
-/// The text is full.
+/// Returns an error if `out` is full.
 pub fn dump<Path: AsRef<str>, Paths: IntoIterator<Item = Path>>(
     out: &mut BoundedText,
     sessions: &Sessions,

@@ -1,17 +1,19 @@
+//! The output of `envi`.
+
 use std::env;
 use std::fmt::{self, Write};
 use std::fs;
 
 use super::text::BoundedText;
 
-/// What Java answers where there is nothing to say.
+/// Java's placeholder for a missing property.
 const NONE: &str = "<NA>";
 
-/// The keys and values of `envi`, as they were at the start.
+/// The keys and values of `envi`, captured at startup.
 ///
-/// All keys of Apache ZooKeeper are there, for scripts that look for them; those of the Java machine
-/// have the value that Java gives a property it does not have. The three numbers under `os.memory`
-/// are the machine's memory: free, and (twice) all of it.
+/// All of Apache ZooKeeper's keys are present, for scripts that expect them. JVM properties have
+/// the value `<NA>`. `os.memory.free` is the machine's available memory; `os.memory.max` and
+/// `os.memory.total` are both its total memory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Environment(Vec<(&'static str, String)>);
 
@@ -52,17 +54,18 @@ impl Environment {
         &self.0
     }
 
-    /// `envi`.
+    /// Writes the output of `envi`.
     ///
     /// # Errors
-    /// The text is full.
+    /// Returns an error if `out` is full.
     pub fn write(&self, out: &mut BoundedText) -> fmt::Result {
         writeln!(out, "Environment:")?;
         self.0.iter().try_for_each(|(key, value)| writeln!(out, "{key}={value}"))
     }
 }
 
-/// Who runs the process, by the list of users: the environment says who once logged in, if anything.
+/// The name of the process's user. `/etc/passwd` takes precedence, because `USER` may be unset or
+/// name the login user.
 fn user_name() -> Option<String> {
     let users = fs::read_to_string("/etc/passwd").ok()?;
     name_in(&users, rustix::process::getuid().as_raw()).or_else(|| env::var("USER").ok())
@@ -83,7 +86,7 @@ fn arch(name: &str) -> &str {
     }
 }
 
-/// The machine's memory in MiB; zero where the system does not tell.
+/// The machine's memory in MiB; zero if unavailable.
 #[derive(Debug, PartialEq, Eq)]
 struct Memory {
     free_mib: u64,

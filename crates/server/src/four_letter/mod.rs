@@ -1,7 +1,8 @@
-//! The four-letter words: what an operator types at the client port, and what dashboards poll.
+//! The four-letter words: the commands that operators and monitoring tools send to the client port.
 //!
-//! Pure text. A word comes in as the first four bytes of a connection, where a client would send the
-//! length of its first frame; the server gathers a view, a function here writes the answer.
+//! This module only formats text. A word arrives as the first four bytes of a connection, in place
+//! of a frame length. The `StatusCollector` gathers a view of the server, and a function here
+//! writes the response.
 
 mod address;
 mod connections;
@@ -34,16 +35,17 @@ pub const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving 
 pub const CONNECTION_STATS_RESET: &str = "Connection stats reset.\n";
 /// The answer to `srst`.
 pub const SERVER_STATS_RESET: &str = "Server stats reset.\n";
-/// What `gtmk` answers (in decimal, without a newline) until `stmk` sets another mask.
+/// The initial trace mask, which `gtmk` returns in decimal without a newline until `stmk` changes
+/// it.
 pub const TRACE_MASK: i64 = 306;
 
-/// The mask in the bytes that follow `stmk`; none (and so no answer) if they are not all there.
+/// Parses the mask that follows `stmk`. Returns `None` if fewer than eight bytes are given.
 #[must_use]
 pub fn trace_mask(after_word: &[u8]) -> Option<i64> {
     after_word.first_chunk().copied().map(i64::from_be_bytes)
 }
 
-/// The answer to `isro`, for a server that serves in a mode or does not serve.
+/// Returns the answer to `isro`. `mode` is `None` if the server is not serving.
 #[must_use]
 pub const fn isro(mode: Option<Mode>) -> &'static str {
     match mode {

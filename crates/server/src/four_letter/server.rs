@@ -1,3 +1,5 @@
+//! The output of `srvr`, `mntr`, `conf`, `dirs` and `hash`.
+
 use std::fmt::{self, Display, Write};
 use std::path::PathBuf;
 
@@ -6,23 +8,23 @@ use base::{ServerId, Zxid};
 use super::text::BoundedText;
 use crate::metrics::{Entry, JavaDouble};
 
-/// How a server serves.
+/// The mode of a server that is serving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// Alone.
+    /// Not part of an ensemble.
     Standalone,
     /// Leading an ensemble.
     Leader,
     /// Following and voting.
     Follower,
-    /// Following without a vote.
+    /// Following as an observer, without a vote.
     Observer,
-    /// Cut off from its quorum, for reads only.
+    /// Partitioned from the quorum, and serving only reads.
     ReadOnly,
 }
 
 impl Mode {
-    /// What a member of an ensemble does, as `mntr` says it; while it does anything else it serves nobody.
+    /// The value of `zk_peer_state` in `mntr`. A member serves only in the broadcast phase.
     fn peer_state(self) -> Option<&'static str> {
         match self {
             Mode::Leader => Some("leading - broadcast"),
@@ -50,52 +52,52 @@ impl Display for Mode {
 pub struct ServerView<'a> {
     /// See [`crate::version::full_version`].
     pub version: &'a str,
-    /// How it serves.
+    /// The server's mode.
     pub mode: Mode,
-    /// Of all requests since the last reset.
+    /// Request latency since the last reset.
     pub latency: LatencyView,
     /// Packets received.
     pub received: u64,
     /// Packets sent.
     pub sent: u64,
-    /// Open connections, the asking one too.
+    /// Open connections, including the requesting one.
     pub connections: u64,
     /// Requests received and not yet answered.
     pub outstanding: u64,
     /// The last transaction applied.
     pub zxid: Zxid,
-    /// Nodes in the tree.
+    /// Number of znodes.
     pub node_count: u64,
-    /// Of a leader.
+    /// Proposal sizes; `None` unless this server leads.
     pub proposal_sizes: Option<ProposalSizes>,
 }
 
-/// Latency of requests in ms.
+/// Request latency in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct LatencyView {
-    /// The least.
+    /// The minimum.
     pub min: u64,
     /// The average, to four decimals.
     pub avg: f64,
-    /// The greatest.
+    /// The maximum.
     pub max: u64,
 }
 
 /// Sizes of proposals in bytes, -1 before the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProposalSizes {
-    /// Of the last one.
+    /// The size of the last proposal.
     pub last: i64,
-    /// The least.
+    /// The minimum size.
     pub min: i64,
-    /// The greatest.
+    /// The maximum size.
     pub max: i64,
 }
 
-/// `srvr`: the state of the server.
+/// Writes the output of `srvr`: the server's status.
 ///
 /// # Errors
-/// The text is full.
+/// Returns an error if `out` is full.
 pub fn srvr(out: &mut BoundedText, server: &ServerView<'_>) -> fmt::Result {
     write_head(out, server)?;
     write_state(out, server)
@@ -125,10 +127,11 @@ pub(super) fn write_state(out: &mut BoundedText, server: &ServerView<'_>) -> fmt
     Ok(())
 }
 
-/// `mntr`: version, mode, whom an observer learns from, and the entries of a [`crate::metrics::Snapshot`].
+/// Writes the output of `mntr`: the version, the mode, an observer's leader, and the entries of a
+/// [`crate::metrics::Snapshot`].
 ///
 /// # Errors
-/// The text is full.
+/// Returns an error if `out` is full.
 pub fn mntr(
     out: &mut BoundedText,
     version: &str,
@@ -147,65 +150,65 @@ pub fn mntr(
     entries.iter().try_for_each(|Entry { key, value }| writeln!(out, "zk_{key}\t{value}"))
 }
 
-/// What `conf` shows.
+/// The configuration that `conf` shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfView {
-    /// Port of plain clients, -1 for none.
+    /// The plaintext client port; -1 if there is none.
     pub client_port: i32,
-    /// Port of TLS clients, -1 for none.
+    /// The TLS client port; -1 if there is none.
     pub secure_client_port: i32,
     /// Directory of the snapshots, `version-2` included.
     pub data_dir: PathBuf,
     /// Directory of the transaction log, `version-2` included.
     pub data_log_dir: PathBuf,
-    /// Sizes of both.
+    /// The sizes of both directories.
     pub sizes: DirsView,
-    /// Length of a tick in ms.
+    /// `tickTime`.
     pub tick_time_ms: i64,
-    /// Connections allowed per client address, 0 for any number.
+    /// Connections allowed per client address; 0 if unlimited.
     pub max_client_cnxns: i64,
-    /// Shortest session timeout in ms.
+    /// `minSessionTimeout`.
     pub min_session_timeout_ms: i64,
-    /// Longest session timeout in ms.
+    /// `maxSessionTimeout`.
     pub max_session_timeout_ms: i64,
-    /// Length of the queue of unaccepted connections, -1 for the system's.
+    /// The listen backlog; -1 for the default.
     pub client_port_listen_backlog: i64,
-    /// The own id, 0 if standalone.
+    /// This server's id; 0 if standalone.
     pub server_id: i64,
-    /// Of a member of an ensemble.
+    /// The ensemble settings; `None` if standalone.
     pub quorum: Option<QuorumConf>,
 }
 
-/// What `conf` shows of an ensemble.
+/// The ensemble settings that `conf` shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumConf {
-    /// Ticks until a learner must be up to date.
+    /// `initLimit`: ticks within which a learner must synchronize.
     pub init_limit: u32,
-    /// Ticks that a leader and a learner may not hear of each other.
+    /// `syncLimit`: ticks without contact after which a leader and a learner disconnect.
     pub sync_limit: u32,
-    /// Where votes are told.
+    /// The port for leader election.
     pub election_port: u16,
-    /// Where learners call.
+    /// The port that learners connect to.
     pub quorum_port: u16,
-    /// Whether this server votes.
+    /// True unless this server is an observer.
     pub votes: bool,
-    /// The members, as the servers tell each other.
+    /// The member list, in the format that the servers exchange.
     pub membership: String,
 }
 
 /// Sizes in bytes of all files in the two directories.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DirsView {
-    /// Snapshots.
+    /// Size of the snapshot directory.
     pub data_dir_bytes: u64,
-    /// Transaction log.
+    /// Size of the transaction log directory.
     pub log_dir_bytes: u64,
 }
 
-/// `conf`: the configuration in force.
+/// Writes the output of `conf`: the effective configuration.
 ///
 /// # Errors
-/// The text is full.
+/// Returns an error if `out` is full.
 pub fn conf(out: &mut BoundedText, conf: &ConfView) -> fmt::Result {
     writeln!(out, "clientPort={}", conf.client_port)?;
     writeln!(out, "secureClientPort={}", conf.secure_client_port)?;
@@ -229,19 +232,19 @@ pub fn conf(out: &mut BoundedText, conf: &ConfView) -> fmt::Result {
     write!(out, "membership: \n{}", quorum.membership)
 }
 
-/// `dirs`: sizes of the directories.
+/// Writes the output of `dirs`: the sizes of the directories.
 ///
 /// # Errors
-/// The text is full.
+/// Returns an error if `out` is full.
 pub fn dirs(out: &mut BoundedText, sizes: DirsView) -> fmt::Result {
     writeln!(out, "datadir_size: {}", sizes.data_dir_bytes)?;
     writeln!(out, "logdir_size: {}", sizes.log_dir_bytes)
 }
 
-/// `hash`: the logged digests of the tree, oldest first.
+/// Writes the output of `hash`: the recorded tree digests, oldest first.
 ///
 /// # Errors
-/// The text is full.
+/// Returns an error if `out` is full.
 pub fn hash(out: &mut BoundedText, digests: impl IntoIterator<Item = (Zxid, i64)>) -> fmt::Result {
     let mut digests = digests.into_iter();
     digests.try_for_each(|(zxid, digest)| writeln!(out, "{:x}: {digest}", zxid.0))

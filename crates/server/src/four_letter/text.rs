@@ -1,19 +1,20 @@
+//! A size-limited buffer for the responses to four-letter words.
+
 use std::fmt;
 
-/// An answer under way, which never grows beyond a bound.
+/// A response buffer with a size limit.
 ///
-/// What would pass the bound is an error for the one who writes, so that a loop over a million
-/// watches ends with `?` once there is enough.
+/// A write beyond the limit fails, so that a loop over a million watches ends early through `?`.
 pub struct BoundedText {
     text: String,
     bytes_max: usize,
     is_full: bool,
 }
 
-/// Writes an answer of at most `bytes_max` bytes (and a last line that says so if it was cut).
+/// Builds a response of at most `bytes_max` bytes, plus a final notice if it was truncated.
 pub fn answer(bytes_max: usize, write: impl FnOnce(&mut BoundedText) -> fmt::Result) -> String {
     let mut text = BoundedText { text: String::new(), bytes_max, is_full: false };
-    // The only error is a full text, and that is noted in it.
+    // The only error is a full buffer, which `is_full` records.
     let _ = write(&mut text);
     text.finish()
 }

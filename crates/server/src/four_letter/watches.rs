@@ -1,34 +1,36 @@
+//! The output of `wchs`, `wchc` and `wchp`.
+
 use std::fmt::{self, Display, Write};
 
 use base::SessionId;
 
 use super::text::BoundedText;
 
-/// Numbers of watches on data (those on children are not counted, as in Apache ZooKeeper).
+/// Counts of data watches. As in Apache ZooKeeper, child watches are not counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WatchSummary {
-    /// Connections that watch.
+    /// Connections with at least one watch.
     pub connections: u64,
     /// Paths that are watched.
     pub paths: u64,
-    /// Watches.
+    /// The total number of watches.
     pub watches: u64,
 }
 
-/// `wchs`: the number of watches.
+/// Writes the output of `wchs`: the watch counts.
 ///
 /// # Errors
-/// The text is full.
+/// Returns an error if `out` is full.
 pub fn wchs(out: &mut BoundedText, summary: WatchSummary) -> fmt::Result {
     let WatchSummary { connections, paths, watches } = summary;
     writeln!(out, "{connections} connections watching {paths} paths")?;
     writeln!(out, "Total watches:{watches}")
 }
 
-/// `wchc`: the watched paths of each session, on data only.
+/// Writes the output of `wchc`: the paths with data watches, by session.
 ///
 /// # Errors
-/// The text is full.
+/// Returns an error if `out` is full.
 pub fn wchc<Path: Display, Paths: IntoIterator<Item = Path>>(
     out: &mut BoundedText,
     sessions: impl IntoIterator<Item = (SessionId, Paths)>,
@@ -36,10 +38,10 @@ pub fn wchc<Path: Display, Paths: IntoIterator<Item = Path>>(
     write_groups(out, sessions)
 }
 
-/// `wchp`: the watching sessions of each path, on data only.
+/// Writes the output of `wchp`: the sessions with data watches, by path.
 ///
 /// # Errors
-/// The text is full.
+/// Returns an error if `out` is full.
 pub fn wchp<Path: Display, Sessions: IntoIterator<Item = SessionId>>(
     out: &mut BoundedText,
     paths: impl IntoIterator<Item = (Path, Sessions)>,

@@ -1,18 +1,21 @@
+//! The whitelist of four-letter words.
+
 use super::word::Word;
 
-/// The words that are answered (`4lw.commands.whitelist`).
+/// The set of enabled words (`4lw.commands.whitelist`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Whitelist(u32);
 
 impl Whitelist {
-    /// Takes a comma list of names or `*`; `srvr` is always in it (`zkServer.sh status` needs it),
-    /// and `isro` where the read-only mode is on (clients look for writable servers by it).
+    /// Parses a comma-separated list of names, or `*`. `srvr` is always enabled, because
+    /// `zkServer.sh status` needs it. `isro` is enabled along with read-only mode, because clients
+    /// use it to find a writable server.
     #[must_use]
     pub fn parse(value: Option<&str>, read_only_enabled: bool) -> Self {
         Self::from_names(value.unwrap_or_default().split(','), read_only_enabled)
     }
 
-    /// As [`Whitelist::parse`], from names that are already apart. Unknown names are ignored.
+    /// Like [`Whitelist::parse`], for names that are already split. Unknown names are ignored.
     pub fn from_names<'a>(
         names: impl IntoIterator<Item = &'a str>,
         read_only_enabled: bool,
@@ -22,7 +25,7 @@ impl Whitelist {
         Self(names.into_iter().fold(always, |list, name| list | Self::named(name.trim())))
     }
 
-    /// Whether the word is answered.
+    /// Returns true if the word is enabled.
     #[must_use]
     pub const fn allows(self, word: Word) -> bool {
         self.0 & Self::of(word) != 0

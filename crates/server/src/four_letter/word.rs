@@ -1,3 +1,5 @@
+//! The four-letter words and their codes.
+
 macro_rules! words {
     ($($(#[doc = $doc:literal])+ $variant:ident = $code:literal, $name:literal;)*) => {
         /// A four-letter word.
@@ -7,10 +9,10 @@ macro_rules! words {
         }
 
         impl Word {
-            /// Every word, by its letters.
+            /// All words, in alphabetical order, followed by `TelnetClose`.
             pub const ALL: &'static [Word] = &[$(Word::$variant,)*];
 
-            /// The word that four bytes spell.
+            /// Returns the word with these four bytes, if there is one.
             #[must_use]
             pub const fn from_code(code: [u8; 4]) -> Option<Word> {
                 match &code {
@@ -19,7 +21,7 @@ macro_rules! words {
                 }
             }
 
-            /// Its name, as in the whitelist.
+            /// Returns the word's name, as used in the whitelist.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {
@@ -31,60 +33,61 @@ macro_rules! words {
 }
 
 words! {
-    /// The configuration.
+    /// Shows the configuration.
     Conf = b"conf", "conf";
-    /// The connections.
+    /// Lists the connections.
     Cons = b"cons", "cons";
-    /// Reset the statistics of the connections.
+    /// Resets the connection statistics.
     Crst = b"crst", "crst";
-    /// Sizes of the directories.
+    /// Shows the sizes of the data directories.
     Dirs = b"dirs", "dirs";
-    /// Sessions, ephemeral nodes, connections.
+    /// Lists sessions, ephemeral znodes and connections.
     Dump = b"dump", "dump";
-    /// The environment.
+    /// Shows the environment.
     Envi = b"envi", "envi";
-    /// The trace mask.
+    /// Shows the trace mask.
     Gtmk = b"gtmk", "gtmk";
-    /// Digests of the tree.
+    /// Lists recent digests of the tree.
     Hash = b"hash", "hash";
-    /// Whether the server serves reads only.
+    /// Shows whether the server is in read-only mode.
     Isro = b"isro", "isro";
-    /// The metrics.
+    /// Lists the metrics.
     Mntr = b"mntr", "mntr";
-    /// Whether the process is there.
+    /// Tests whether the process is running.
     Ruok = b"ruok", "ruok";
-    /// Reset the statistics of the server.
+    /// Resets the server statistics.
     Srst = b"srst", "srst";
-    /// The state of the server.
+    /// Shows the server's status.
     Srvr = b"srvr", "srvr";
-    /// The state of the server and its connections, in short.
+    /// Shows the server's status and a brief list of connections.
     Stat = b"stat", "stat";
-    /// Set the trace mask.
+    /// Sets the trace mask.
     Stmk = b"stmk", "stmk";
-    /// Watches by session.
+    /// Lists watches by session.
     Wchc = b"wchc", "wchc";
-    /// Watches by path.
+    /// Lists watches by path.
     Wchp = b"wchp", "wchp";
-    /// The number of watches.
+    /// Shows the watch counts.
     Wchs = b"wchs", "wchs";
-    /// What telnet sends at Ctrl-C; the connection is closed without an answer.
+    /// The bytes that telnet sends for Ctrl-C. The connection is closed without a response.
     TelnetClose = b"\xff\xf4\xff\xfd", "telnet close";
 }
 
 impl Word {
-    /// The word that a frame length spells; such a length is no frame's.
+    /// Returns the word whose bytes equal this frame length. No valid frame has such a length.
     #[must_use]
     pub const fn from_frame_len(len: i32) -> Option<Word> {
         Word::from_code(len.to_be_bytes())
     }
 
-    /// The answer where the word is not in the whitelist.
+    /// Returns the response for a word that is not whitelisted.
     #[must_use]
     pub fn not_in_whitelist(self) -> String {
         format!("{} is not executed because it is not in the whitelist.\n", self.name())
     }
 
-    /// The answer of a server that does not serve; none where the word is answered all the same.
+    /// Returns the response of a server that is not serving, or `None` if the word is answered
+    /// anyway.
     #[must_use]
     pub const fn not_serving(self) -> Option<&'static str> {
         match self {

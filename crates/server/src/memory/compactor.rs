@@ -1,4 +1,4 @@
-//! Decides when the tree is defragmented, and does it in the background.
+//! Decides when to defragment the tree, and runs the compaction in the background.
 
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
@@ -9,10 +9,10 @@ use tree::{Compaction, Tree};
 use super::MemoryBudget;
 use crate::driver::Driver;
 
-/// About what a znode takes apart from its path and data, in bytes.
+/// Approximate size of a znode without its path and data.
 const ZNODE_BYTES: usize = 64;
 
-/// The pause between two steps, in which requests get the lock.
+/// The pause between two steps, in which requests can take the lock.
 const PAUSE: Duration = Duration::from_millis(2);
 
 /// Starts a compaction when memory is short and the tree has shrunk since the last one.
@@ -28,7 +28,7 @@ impl Compactor {
         Compactor { peak_bytes: usize::MAX, running: None }
     }
 
-    /// Call it regularly, with no lock held.
+    /// Starts a compaction if one is due. Call it periodically, with no lock held.
     pub(crate) fn check(&mut self, driver: &Arc<Driver>) {
         let bytes = size(&driver.replica.read().tree);
         self.peak_bytes = self.peak_bytes.max(bytes);

@@ -1,4 +1,4 @@
-//! Who is cut off when a part of the memory is used up.
+//! Disconnects clients when a memory budget is exhausted.
 
 use node::WatchLock;
 
@@ -7,7 +7,7 @@ use crate::connection_handle::ConnectionHandle;
 use crate::driver::Driver;
 
 impl Driver {
-    /// Looks how much memory is used, and cuts off who takes too much of it. No lock may be held.
+    /// Measures memory usage and disconnects clients that exceed a budget. No lock may be held.
     pub(crate) fn enforce_memory_limits(&self) {
         self.memory.measure();
         self.enforce_output_limit();
@@ -18,13 +18,15 @@ impl Driver {
             .with(|it| it.largest_watchers(MemoryBudget::MISSING_PATH_WATCHES.bytes()));
         for conn in largest_watchers {
             let Some(client) = self.lock().clients.get(&conn).cloned() else { continue };
-            // In this order: it is shown nothing of which it was not told.
+            // Disconnect first, so that the client cannot read a change whose watch event it
+            // missed.
             evict(&client, "client watches too many paths that are not there");
             self.replica.read().watches.with(|watches| watches.remove_conn(conn));
         }
     }
 
-    /// Where many are a little behind, those go who have been so for longest: whoever listens has caught up since. No lock may be held.
+    /// If the total unsent output exceeds its budget, disconnects the clients that have lagged
+    /// longest; a client that reads its replies has caught up more recently. No lock may be held.
     pub(crate) fn enforce_output_limit(&self) {
         let (output, bytes_max) = (&self.memory.output, MemoryBudget::TOTAL_OUTPUT.bytes());
         if output.bytes() <= bytes_max {

@@ -1,4 +1,5 @@
-//! Room for long requests while they come in. Ten thousand who send all of one but its last byte would have ten gigabytes.
+//! Bounds the memory of partially received large requests. Otherwise 10,000 clients that each
+//! withhold a request's last byte would pin 10 GB.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -8,22 +9,23 @@ use std::time::Duration;
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep, sleep};
 
-/// While others wait for room, who has some sends so many bytes in this time, or loses it. A lost packet takes 200 ms.
+/// While others wait for a permit, a holder must send this many bytes per interval or is
+/// disconnected. Retransmitting a lost packet takes 200 ms.
 const MIN_PROGRESS: (usize, Duration) = (32 << 10, Duration::from_millis(400));
 
-/// The room, which is given in the order of asking.
+/// The memory for partial requests, granted in FIFO order.
 #[derive(Debug)]
 pub(crate) struct InputBudget {
     free: Arc<Semaphore>,
     bytes_max: u32,
 }
 
-/// Room for the whole of one request: whoever has begun can finish.
+/// A reservation for one whole request, so that a request that has started can always finish.
 pub(crate) enum InputPermit {
     Waiting(Pin<Box<dyn Future<Output = Result<OwnedSemaphorePermit, AcquireError>>>>),
     Granted {
         _permit: Option<OwnedSemaphorePermit>,
-        /// When it is looked next how far the request has come, and how far it had the last time.
+        /// The timer for the next progress check, and the bytes received at the last one.
         check_timer: Pin<Box<Sleep>>,
         last_bytes: usize,
     },
@@ -35,24 +37,25 @@ impl InputBudget {
         InputBudget { free, bytes_max: u32::try_from(bytes_max).unwrap_or(u32::MAX) }
     }
 
-    /// For a frame of this length.
+    /// Queues a reservation for a frame of this length.
     pub(crate) fn acquire(&self, bytes: u32) -> InputPermit {
         InputPermit::Waiting(Box::pin(
             self.free.clone().acquire_many_owned(bytes.min(self.bytes_max)),
         ))
     }
 
-    /// Whether anybody may be waiting: the first who does is given all that is left.
+    /// True if a connection may be waiting: the semaphore assigns all remaining permits to the
+    /// first waiter.
     pub(crate) fn is_full(&self) -> bool {
         self.free.available_permits() == 0
     }
 }
 
 impl InputPermit {
-    /// So many bytes have come.
+    /// Ready once the reservation is granted. `bytes` is the amount received so far.
     pub(crate) fn poll_granted(&mut self, cx: &mut Context<'_>, bytes: usize) -> Poll<()> {
         if let InputPermit::Waiting(acquiring) = self {
-            // Nobody closes it.
+            // The semaphore is never closed.
             let _permit = ready!(acquiring.as_mut().poll(cx)).ok();
             *self = InputPermit::Granted {
                 _permit,
@@ -63,7 +66,8 @@ impl InputPermit {
         Poll::Ready(())
     }
 
-    /// So many bytes have come, and no more can be read. Ready once the client keeps others waiting.
+    /// Called when no more than `bytes` can be read. Ready once the client is too slow while others
+    /// wait.
     pub(crate) fn poll_stalled(
         &mut self,
         cx: &mut Context<'_>,

@@ -1,4 +1,4 @@
-//! How much memory the system lets this process have, and how much it has.
+//! Reads the process's memory limit and its current usage.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -7,13 +7,14 @@ use std::sync::{LazyLock, OnceLock};
 
 use rustix::process::{Resource, getrlimit};
 
-/// The least of all limits, in bytes: of the machine, of each control group that the process is in, and of `ulimit`.
+/// The smallest of all limits: machine memory, each of the process's cgroups, `ulimit`, and the
+/// configured limit.
 pub(super) static LIMIT_BYTES: LazyLock<usize> = LazyLock::new(process_limit);
 
 /// `rookeeper.memoryLimit`, in bytes.
 static CONFIGURED_BYTES: OnceLock<usize> = OnceLock::new();
 
-/// Adds a limit from the configuration. It counts only if it is set before the first use.
+/// Sets the configured limit. It takes effect only if it is set before the limit is first read.
 pub(crate) fn configure(limit_bytes: usize) {
     CONFIGURED_BYTES.get_or_init(|| limit_bytes);
 }
@@ -29,7 +30,8 @@ fn machine_bytes() -> Option<usize> {
 
 fn process_limit() -> usize {
     let read = |path: &Path| fs::read_to_string(path).ok();
-    // Linux does nothing about the first: it says what is wanted. The others count addresses, which allocators take well ahead.
+    // Linux does not enforce `RLIMIT_RSS`, but it states the intent. The other two limit address
+    // space, which allocators reserve well ahead, so only half counts.
     let own = [(Resource::Rss, 1), (Resource::Data, 2), (Resource::As, 2)];
     let own = own.map(|(resource, part)| usize::try_from(getrlimit(resource).current? / part).ok());
     [machine_bytes(), cgroup_limit(read), CONFIGURED_BYTES.get().copied()]
@@ -40,7 +42,8 @@ fn process_limit() -> usize {
         .unwrap_or(usize::MAX)
 }
 
-/// Of both versions. In a container the path is the host's, and the limit stands at the root.
+/// Reads cgroup v1 and v2 limits. In a container the path is the host's and the limit is at the
+/// root, so all ancestors are checked.
 fn cgroup_limit(read: impl Fn(&Path) -> Option<String>) -> Option<usize> {
     let groups = read(Path::new("/proc/self/cgroup"))?;
     let limits = groups.lines().filter_map(|line| {
@@ -58,13 +61,13 @@ fn cgroup_limit(read: impl Fn(&Path) -> Option<String>) -> Option<usize> {
     limits.min()
 }
 
-/// A size in one of the kernel's tables, in bytes.
+/// Parses a size from a `/proc` table, in bytes.
 fn size(table: &str, name: &str) -> Option<usize> {
     let (kilobytes, _) = table.split_once(name)?.1.split_once(" kB")?;
     kilobytes.trim().parse::<usize>().ok()?.checked_mul(1024)
 }
 
-/// Tells what the process has. It keeps its file open: there may be none to be had when it is asked.
+/// Reads the process's memory usage. The file stays open, because no descriptor may be free later.
 #[derive(Debug)]
 pub(super) struct RssGauge(Option<File>);
 
@@ -73,7 +76,7 @@ impl RssGauge {
         RssGauge(File::open("/proc/self/statm").ok())
     }
 
-    /// Resident bytes that the system cannot take back, as it can those of files; none where it does not tell.
+    /// Resident bytes that are not file-backed and so cannot be reclaimed. `None` if unavailable.
     pub(super) fn used_bytes(&self) -> Option<usize> {
         let mut text = [0; 128];
         let len = self.0.as_ref()?.read_at(&mut text, 0).ok()?;

@@ -1,8 +1,10 @@
-//! What clients may make a server hold, and what happens when its memory runs out all the same (C-042).
+//! Limits on the memory that clients can make the server hold, and the behavior when memory runs
+//! low anyway (C-042).
 //!
-//! Whatever a client can pile up by itself has its [`Part`] of the limit, and past that whoever is to blame loses its connection:
-//! nobody else notices. Znodes are everybody's: when they have filled the memory, writes that add to them are refused, and all else goes
-//! on. The alternative is the system's, which kills the process, and every other member for the same znodes.
+//! Everything that a single client can accumulate has a [`MemoryBudget`]. Beyond it the responsible
+//! client is disconnected, and others are unaffected. Znodes are shared: when they fill the memory,
+//! writes that grow the tree are rejected and everything else continues. Otherwise the OOM killer
+//! would end this process, and every other member because of the same znodes.
 
 mod budget;
 mod compactor;
@@ -25,15 +27,17 @@ pub(crate) use self::output::{OutputBudget, OutputUsage};
 
 const MIB: usize = 1 << 20;
 
-/// So much of requests, and of replies, a connection holds without being counted: most never touch what all threads share.
+/// Input or output up to this size per connection is not accounted, so most connections never touch
+/// the shared counters.
 pub(crate) const UNCOUNTED_BYTES: usize = 16 << 10;
 
-/// Memory is short past so many hundredths of the limit: the rest is for what is under way, for snapshots and for sockets.
+/// Memory is short above this percentage of the limit. The rest is for in-flight requests,
+/// snapshots and sockets.
 const HIGH_WATER_PERCENT: usize = 80;
-/// It is so until no more than this is used.
+/// Memory stays short until usage falls to this percentage.
 const LOW_WATER_PERCENT: usize = 75;
 
-/// A server's memory.
+/// The server's memory limit, usage and budgets.
 #[derive(Debug)]
 pub(crate) struct Memory {
     limit_bytes: usize,
@@ -44,7 +48,7 @@ pub(crate) struct Memory {
 }
 
 impl Memory {
-    /// With the limit that the system sets.
+    /// Uses the process's memory limit.
     pub(crate) fn of_process() -> Memory {
         Memory::with_limit(*LIMIT_BYTES)
     }
@@ -63,7 +67,7 @@ impl Memory {
         self.is_short.load(Ordering::Relaxed)
     }
 
-    /// Looks how much is used.
+    /// Reads the current usage and updates the low-memory state.
     fn measure(&self) {
         if let Some(used_bytes) = self.gauge.used_bytes() {
             self.record_usage(used_bytes);
@@ -87,9 +91,9 @@ impl Memory {
         }
     }
 
-    /// Whether a request is refused for want of memory.
+    /// True if a request must be rejected because memory is short.
     pub(crate) fn should_reject(&self, op: OpCode, body: &[u8], tree: &Tree) -> bool {
-        // Its frame has bounded it; whether its fields are too long the brain says.
+        // The frame already bounds the size. The core checks the field lengths.
         let limits = || Limits::new(u32::try_from(body.len()).unwrap_or(u32::MAX), 0);
         self.is_short()
             && op.is_write()
@@ -97,17 +101,18 @@ impl Memory {
     }
 }
 
-/// Whether the tree may be larger once a write is carried out.
+/// True if the write may make the tree larger.
 fn may_grow(tree: &Tree, write: &WriteRequest<'_>) -> bool {
     let len = |data: Option<&[u8]>| data.map_or(0, <[u8]>::len);
     let is_larger =
         |path: &str, data| tree.node(path).is_none_or(|node| len(data) > len(node.data()));
     match write {
-        // Programs see to it that their folders are there before they do anything, and are told so as ever.
+        // Applications create their parent znodes at startup, and must still get `NodeExists`.
         WriteRequest::Create(create) => {
             let is_sequential =
                 CreateMode::from_code(create.flags).is_some_and(CreateMode::is_sequential);
-            // The node may be deleted first.
+            // The node may be deleted first, so a create with another ACL or more data can still
+            // add memory.
             let has_same_acl = tree
                 .node(&create.path)
                 .is_some_and(|node| Some(&node.acl()[..]) == create.acl.as_deref());

@@ -1,31 +1,36 @@
+//! Accounts for replies and events that clients have not read yet, and decides when a slow client
+//! is disconnected.
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use super::{MIB, UNCOUNTED_BYTES};
 
-/// Past this many unsent bytes a client is far behind: the reply that has taken it past the point where it is not read any more is below it.
+/// Unsent bytes above which a client is slow. A client that only exceeded the pause threshold by
+/// one reply stays below it.
 const SLOW_CLIENT_BYTES: usize = 3 * MIB;
 
-/// Past this many nothing more is appended for it and it is cut off: its events cannot be dropped, and memory is everybody's.
+/// Unsent bytes above which a client is always disconnected. Its watch events cannot be dropped,
+/// and memory is shared.
 const CLIENT_BYTES_MAX: usize = 160 * MIB;
 
-/// What clients have not taken.
+/// The unsent output of all clients.
 #[derive(Clone, Debug)]
 pub(crate) struct OutputBudget(Arc<Totals>);
 
 #[derive(Debug, Default)]
 struct Totals {
     bytes: AtomicUsize,
-    /// The longest reply or request so far.
+    /// Size of the largest reply or request so far.
     longest: AtomicUsize,
-    /// Of those who are far behind.
+    /// The limit and the totals for slow clients.
     slow_bytes_max: usize,
     slow_bytes: AtomicUsize,
     slow_clients: AtomicUsize,
 }
 
-/// One client's share of it.
+/// One client's part of the unsent output.
 #[derive(Debug)]
 pub(crate) struct OutputUsage {
     total: OutputBudget,
@@ -34,7 +39,7 @@ pub(crate) struct OutputUsage {
 }
 
 impl OutputBudget {
-    /// Those who are far behind may have so many bytes together.
+    /// Creates a budget in which all slow clients together may have `slow_bytes_max` unsent.
     pub(super) fn new(slow_bytes_max: usize) -> OutputBudget {
         OutputBudget(Arc::new(Totals { slow_bytes_max, ..Totals::default() }))
     }
@@ -43,14 +48,15 @@ impl OutputBudget {
         OutputUsage { total: self.clone(), bytes: 0, since: None }
     }
 
-    /// A reply may be so long.
+    /// Records a size that future replies may reach.
     pub(crate) fn record_length(&self, bytes: usize) {
         if bytes > UNCOUNTED_BYTES && bytes > self.0.longest.load(Ordering::Relaxed) {
             self.0.longest.fetch_max(bytes, Ordering::Relaxed);
         }
     }
 
-    /// Whether a client can be given so many replies at once without being cut off for them, if they are as long as znodes are here.
+    /// True if this many replies of the largest size seen could be sent at once without getting the
+    /// client disconnected.
     pub(crate) fn has_room_for(&self, replies: usize) -> bool {
         replies * self.0.longest.load(Ordering::Relaxed).min(MIB) <= self.0.slow_bytes_max / 2
     }
@@ -65,7 +71,7 @@ fn beyond(floor: usize, bytes: usize) -> usize {
 }
 
 impl OutputUsage {
-    /// Notes how much the client is behind.
+    /// Updates the client's unsent bytes.
     pub(crate) fn set(&mut self, bytes: usize) {
         let (old, new) = (self.bytes, beyond(UNCOUNTED_BYTES, bytes));
         if new == old {
@@ -86,13 +92,14 @@ impl OutputUsage {
         &self.total
     }
 
-    /// Since when it is behind, if it is.
+    /// When the client began to lag, if it does.
     pub(crate) fn since(&self) -> Option<Instant> {
         self.since
     }
 
-    /// Whether the client is to be cut off: it has too much by itself, or more than its part of what those may have who are far behind. If
-    /// that does not help, it may be any of them.
+    /// True if a slow client must be disconnected: it exceeds the per-client limit, or the slow
+    /// clients exceed their budget and it has more than an equal share, or they exceed twice their
+    /// budget.
     pub(crate) fn is_over_limit(&self) -> bool {
         if self.bytes <= SLOW_CLIENT_BYTES {
             return false;
@@ -135,9 +142,9 @@ mod tests {
         assert!(!shares.iter().any(OutputUsage::is_over_limit));
         let mut more = budget.register();
         more.set(SLOW_CLIENT_BYTES + 1);
-        // Who has least does not suffer for the others.
+        // The client with the least output is spared.
         assert!(shares.iter().all(OutputUsage::is_over_limit) && !more.is_over_limit());
-        // Who takes everything that comes has nothing to do with it.
+        // A client that keeps up is unaffected.
         assert!(!budget.register().is_over_limit());
         shares.pop();
         assert!(!shares.iter().any(OutputUsage::is_over_limit));

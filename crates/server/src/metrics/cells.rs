@@ -1,5 +1,5 @@
-//! Cells with one writer: a plain load and store instead of an atomic addition, which would cost
-//! twice as much even where no other core touches the line.
+//! Single-writer metric cells. They use a plain load and store, because an atomic addition costs
+//! twice as much even without contention.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -18,7 +18,7 @@ pub(super) fn zero(cell: &AtomicU64) {
     cell.store(0, Relaxed);
 }
 
-/// Count, sum, least and greatest of what one thread sampled.
+/// Count, sum, minimum and maximum of one thread's samples.
 pub(super) struct Cells {
     pub(super) count: AtomicU64,
     pub(super) sum: AtomicU64,
@@ -36,7 +36,7 @@ impl Cells {
         }
     }
 
-    /// Counts one value. Only the one writer may call it.
+    /// Records a value. Only the owning thread may call this.
     #[inline]
     pub(super) fn record(&self, value: u64) {
         bump(&self.count, 1);

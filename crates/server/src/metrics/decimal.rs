@@ -1,6 +1,9 @@
+//! Rounds and formats decimals as Java does.
+
 use std::fmt;
 
-/// An average as ZooKeeper shows it: rounded half up to four decimals, 0 without samples.
+/// Returns an average as ZooKeeper reports it: rounded half up to four decimals, or 0 without
+/// samples.
 #[must_use]
 pub fn average(sum: u64, count: u64) -> f64 {
     if count == 0 {
@@ -22,7 +25,7 @@ const fn approximate(value: u64) -> f64 {
     value as f64
 }
 
-/// Shows a double the way Java does: `0.0`, `12.3456`, `1.0E-4`, `1.2345678E7`.
+/// Formats a double as Java does: `0.0`, `12.3456`, `1.0E-4`, `1.2345678E7`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct JavaDouble(pub f64);
 
@@ -60,7 +63,7 @@ mod tests {
         assert_eq!(JavaDouble(average(sum, count)).to_string(), expect, "{sum}/{count}");
     }
 
-    /// Each line was printed by a Java 17 that averages and rounds as ZooKeeper does.
+    /// The expected values were printed by Java 17, averaging and rounding as ZooKeeper does.
     #[test]
     fn averages_match_java() {
         check(0, 0, "0.0");

@@ -1,52 +1,54 @@
+//! Gauges: the metrics that are read from the server's state on request.
+
 use super::snapshot::{Sampled, ServerStats};
 use super::value::{Entry, Value};
 
-/// What the server reads from its own state when it is asked for its metrics.
+/// The current values of all gauges.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GaugeValues {
     /// Requests received and not yet answered.
     pub outstanding_requests: u64,
-    /// Time in ms since the server began to serve.
+    /// Milliseconds since the server started.
     pub uptime_ms: u64,
-    /// The tree.
+    /// Tree gauges.
     pub tree: TreeGauges,
-    /// The sessions.
+    /// Session gauges.
     pub sessions: SessionGauges,
-    /// The connections of clients.
+    /// Client connection gauges.
     pub connections: ConnectionGauges,
-    /// The process's files.
+    /// File descriptor gauges.
     pub files: FileDescriptors,
-    /// The quotas in force.
+    /// The configured quotas.
     pub quotas: Vec<NamespaceQuota>,
-    /// The ensemble, of a member.
+    /// Quorum gauges; `None` if standalone.
     pub quorum: Option<QuorumGauges>,
 }
 
-/// What a member tells of its ensemble.
+/// The gauges of an ensemble member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QuorumGauges {
-    /// Servers that vote.
+    /// Number of voting servers.
     pub size: u64,
-    /// What a leader alone knows.
+    /// Leader gauges; `None` unless this server leads.
     pub leader: Option<LeaderGauges>,
 }
 
-/// What a leader knows of its learners; not of each by itself (C-043).
+/// The gauges of a leader. There are none per learner (C-043).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LeaderGauges {
-    /// Servers that learn from it.
+    /// Connected learners.
     pub learners: u64,
-    /// Voters among them that are up to date.
+    /// Synchronized voting followers.
     pub synced_followers: u64,
-    /// Followers without a vote among them that are.
+    /// Synchronized followers without a vote.
     pub synced_non_voting_followers: u64,
-    /// Observers among them that are.
+    /// Synchronized observers.
     pub synced_observers: u64,
-    /// Syncs that are not answered yet.
+    /// Unanswered `sync` requests.
     pub pending_syncs: u64,
-    /// Time in ms since it began to lead.
+    /// Milliseconds since this server became leader.
     pub uptime_ms: u64,
-    /// Bytes of the proposals: the last, the least and the greatest; none before the first.
+    /// The last, minimum and maximum proposal size; `None` before the first proposal.
     pub proposal_bytes: Option<[u64; 3]>,
 }
 
@@ -77,73 +79,73 @@ impl QuorumGauges {
 /// Sizes of the tree.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TreeGauges {
-    /// Nodes.
+    /// Number of znodes.
     pub znode_count: u64,
-    /// Watches set.
+    /// Number of watches.
     pub watch_count: u64,
-    /// Ephemeral nodes.
+    /// Number of ephemeral znodes.
     pub ephemerals_count: u64,
     /// Bytes of all paths and data.
     pub approximate_data_size: u64,
 }
 
-/// Numbers of sessions.
+/// Session counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SessionGauges {
-    /// Sessions that every member knows.
+    /// Global sessions, which every member knows.
     pub global: u64,
-    /// Sessions that this server alone knows.
+    /// Local sessions, which only this server knows.
     pub local: u64,
 }
 
-/// The state of the connections.
+/// Client connection gauges.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ConnectionGauges {
-    /// Open ones.
+    /// Open connections.
     pub alive: u64,
-    /// Probability with which the connection throttle drops the next one.
+    /// Probability that the connection throttle drops the next connection.
     pub drop_probability: f64,
-    /// TLS handshakes under way.
+    /// TLS handshakes in progress.
     pub outstanding_tls_handshake: u64,
     /// Failed authentications; `srst` does not reset them.
     pub auth_failed_count: u64,
-    /// Connections without a client certificate, from elsewhere.
+    /// Remote connections without a client certificate.
     pub non_mtls_remote_count: u64,
-    /// Connections without a client certificate, from this host.
+    /// Local connections without a client certificate.
     pub non_mtls_local_count: u64,
 }
 
-/// Numbers of file descriptors.
+/// File descriptor counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FileDescriptors {
-    /// Open ones.
+    /// Open descriptors.
     pub open: u64,
-    /// The most that may be open.
+    /// The limit on open descriptors.
     pub max: u64,
 }
 
-/// The quota on a node and what is used of it. A namespace has several if quotas are set below its
-/// top node; the last one given is shown.
+/// The quota on a znode and its usage. A namespace has several if quotas are set below its top
+/// znode; the last one given is shown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NamespaceQuota {
     /// First component of the path.
     pub namespace: String,
-    /// Nodes allowed, -1 for any number.
+    /// Maximum number of znodes; -1 if unlimited.
     pub count_limit: i64,
-    /// Bytes allowed, -1 for any number.
+    /// Maximum bytes; -1 if unlimited.
     pub bytes_limit: i64,
-    /// Nodes there.
+    /// Current number of znodes.
     pub count_usage: i64,
-    /// Bytes there.
+    /// Current bytes.
     pub bytes_usage: i64,
 }
 
 impl FileDescriptors {
-    /// Those of this process now; zero where the system does not tell.
+    /// Reads the counts for this process. `open` is 0 if it cannot be determined.
     #[must_use]
     pub fn of_process() -> Self {
         let open = std::fs::read_dir("/dev/fd").map_or(0, |entries| {
-            // The directory that is being read holds one itself.
+            // Reading the directory uses one descriptor itself.
             u64::try_from(entries.count().saturating_sub(1)).unwrap_or(u64::MAX)
         });
         let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
@@ -152,7 +154,7 @@ impl FileDescriptors {
 }
 
 impl GaugeValues {
-    /// In the order in which Apache ZooKeeper prints them.
+    /// Returns the entries in the order in which Apache ZooKeeper prints them.
     pub(super) fn entries(&self, server: &ServerStats) -> Vec<Entry> {
         let latency = &server.request_latency;
         let responses = ResponseSizes::of(server);
@@ -200,7 +202,7 @@ impl NamespaceQuota {
     }
 }
 
-/// Sizes of responses, -1 before the first.
+/// Response sizes; -1 before the first response.
 struct ResponseSizes {
     last: Value,
     min: Value,

@@ -1,8 +1,10 @@
+//! A log-linear histogram for percentiles.
+
 use std::sync::atomic::AtomicU64;
 
 use super::cells::{bump, read, zero};
 
-/// Values below this have a bucket each; above, every power of two has half as many buckets.
+/// Values below this have a bucket each. Above it, each power of two has half that many buckets.
 const EXACT: u64 = 32;
 const STEPS: usize = 16;
 const STEP_BITS: u32 = 4;
@@ -10,10 +12,10 @@ const STEP_BITS: u32 = 4;
 const BITS_MAX: u32 = 36;
 const BUCKETS: usize = 32 + (BITS_MAX as usize - 5) * STEPS;
 
-/// Counts of values by size, written by one thread and read by any.
+/// Bucket counts, written by one thread and read by any.
 ///
-/// A percentile is exact below 32 and at most 1/32 off above, however many values there were (C-021).
-/// (Apache ZooKeeper takes its percentiles from a random sample of 4,096 values.)
+/// Percentiles are exact below 32 and off by at most 1/32 above, for any number of values (C-021).
+/// Apache ZooKeeper instead computes them from a random sample of 4,096 values.
 pub(super) struct Histogram {
     buckets: Box<[AtomicU64]>,
 }
@@ -23,7 +25,7 @@ impl Histogram {
         Self { buckets: (0..BUCKETS).map(|_| AtomicU64::new(0)).collect() }
     }
 
-    /// Counts one value. Only the one writer may call it.
+    /// Records a value. Only the owning thread may call this.
     #[inline]
     pub(super) fn record(&self, value: u64) {
         bump(&self.buckets[bucket(value)], 1);
@@ -50,7 +52,8 @@ impl Distribution {
         }
     }
 
-    /// The least value that at least `permille` of all values do not exceed; 0 without values.
+    /// The smallest value that at least `permille` thousandths of all values do not exceed; 0 if
+    /// empty.
     pub(super) fn percentile(&self, permille: u64) -> u64 {
         let total: u64 = self.counts.iter().sum();
         let rank = u128::from(total) * u128::from(permille);

@@ -1,4 +1,4 @@
-//! One registry of metrics under ZooKeeper's names.
+//! The metrics registry, with ZooKeeper's metric names.
 //!
 //! ```text
 //! thread ── Recorder ──► its own cells ─┐
@@ -6,8 +6,9 @@
 //! GaugeValues (read from the server) ───┘
 //! ```
 //!
-//! Counting costs about a nanosecond and a sample a few, and neither touches a cache line that
-//! another core writes, so that the work per request does not grow with the number of threads.
+//! Metrics are sharded per thread. An increment costs about a nanosecond and a sample a few.
+//! Neither touches a cache line that another core writes, so the cost per request does not grow
+//! with the number of threads.
 
 mod cells;
 mod decimal;

@@ -1,7 +1,7 @@
-//! The tables of names. Their order is the order in which Apache ZooKeeper 3.9.5 happens to print
-//! its hash tables, so that two `mntr` answers line up in a diff.
+//! The metric names, in the order in which Apache ZooKeeper 3.9.5 happens to print its hash tables,
+//! so that the `mntr` output of both servers lines up in a diff.
 //!
-//! Times are milliseconds, sizes are bytes, all else are counts.
+//! Times are in milliseconds and sizes in bytes. All other values are counts.
 
 macro_rules! metrics {
     ($(#[$meta:meta])* $enum:ident { $($(#[doc = $doc:literal])+ $variant:ident = $name:literal,)* }) => {
@@ -12,10 +12,10 @@ macro_rules! metrics {
         }
 
         impl $enum {
-            /// Every one, in the order of the table.
+            /// All variants, in output order.
             pub const ALL: &'static [$enum] = &[$($enum::$variant,)*];
 
-            /// The name that dashboards know, without the prefix `zk_`.
+            /// Returns ZooKeeper's name for the metric, without the prefix `zk_`.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {
@@ -31,51 +31,51 @@ macro_rules! metrics {
 }
 
 metrics! {
-    /// What only grows, until `srst`.
+    /// A value that only increases, until `srst` resets it.
     Counter {
         /// Bytes of watch events sent.
         WatchBytes = "watch_bytes",
-        /// Requests dropped because their connection had gone or their time was over.
+        /// Requests dropped because their connection had closed or they had timed out.
         StaleRequestsDropped = "stale_requests_dropped",
-        /// Requests refused with ZooKeeper's throttling error.
+        /// Requests rejected with ZooKeeper's throttling error.
         ThrottledOps = "throttled_ops",
-        /// Admin requests that came without TLS.
+        /// Admin requests received without TLS.
         InsecureAdminCount = "insecure_admin_count",
         /// Connections refused at the handshake or by a limit.
         ConnectionRejected = "connection_rejected",
         /// Connections closed because no session was set up in time.
         SessionlessConnectionsExpired = "sessionless_connections_expired",
-        /// Dead watchers handed to the cleaner.
+        /// Dead watchers queued for cleanup.
         DeadWatchersQueued = "dead_watchers_queued",
-        /// Requests whose connection had gone or whose time was over.
+        /// Requests whose connection had closed or that had timed out.
         StaleRequests = "stale_requests",
-        /// Connections that ended, for whatever reason.
+        /// Connections that the client closed.
         ConnectionDropCount = "connection_drop_count",
-        /// Reads answered from a kept response.
+        /// Reads served from the response cache.
         ResponsePacketCacheHits = "response_packet_cache_hits",
         /// Bytes read from clients.
         BytesReceivedCount = "bytes_received_count",
-        /// Time spent waiting for room at the cleaner of dead watchers.
+        /// Time spent waiting to queue dead watchers for cleanup.
         AddDeadWatcherStallTime = "add_dead_watcher_stall_time",
         /// Times that a request waited for the throttle.
         RequestThrottleWaitCount = "request_throttle_wait_count",
         /// Requests that skipped the commit stage.
         RequestsNotForwardedToCommitProcessor = "requests_not_forwarded_to_commit_processor",
-        /// Reads for which no response was kept.
+        /// Reads that missed the response cache.
         ResponsePacketCacheMisses = "response_packet_cache_misses",
-        /// Requests handed to the prepare stage.
+        /// Requests passed to the prepare stage.
         PrepProcessorRequestQueued = "prep_processor_request_queued",
-        /// Replies whose connection had gone.
+        /// Replies whose connection had closed.
         StaleReplies = "stale_replies",
         /// Bytes of replies sent.
         ResponseBytes = "response_bytes",
-        /// Ensemble names that did not match.
+        /// Connections that named another ensemble.
         EnsembleAuthFail = "ensemble_auth_fail",
-        /// Learners brought up to date by a diff.
+        /// Learners synchronized by DIFF or TRUNC.
         DiffCount = "diff_count",
-        /// Sessions that moved here from another server.
+        /// Handshakes that resumed an existing session.
         ConnectionRevalidateCount = "connection_revalidate_count",
-        /// Times that leadership was given up because too few voters followed.
+        /// Times that the leader stepped down because too few voters followed.
         QuitLeadingDueToDisloyalVoter = "quit_leading_due_to_disloyal_voter",
         /// Faults that stopped the server.
         UnrecoverableErrorCount = "unrecoverable_error_count",
@@ -85,15 +85,15 @@ metrics! {
         CommitCount = "commit_count",
         /// Pending changes added by the prepare stage.
         OutstandingChangesQueued = "outstanding_changes_queued",
-        /// Requests handed to the commit stage.
+        /// Requests passed to the commit stage.
         RequestCommitQueued = "request_commit_queued",
-        /// Connections that named no ensemble.
+        /// Ensemble name checks that were skipped.
         EnsembleAuthSkip = "ensemble_auth_skip",
-        /// Requests of learners that were passed on.
+        /// Learner requests that skipped the next processor.
         SkipLearnerRequestToNextProcessorCount = "skip_learner_request_to_next_processor_count",
         /// Transactions proposed as leader.
         ProposalCount = "proposal_count",
-        /// Requests refused because too many bytes were in flight.
+        /// Large requests rejected because too many bytes were in flight.
         LargeRequestsRejected = "large_requests_rejected",
         /// Pending changes that were applied.
         OutstandingChangesRemoved = "outstanding_changes_removed",
@@ -103,35 +103,35 @@ metrics! {
         CnxnClosedWithoutZkServerRunning = "cnxn_closed_without_zk_server_running",
         /// Elections entered.
         LookingCount = "looking_count",
-        /// Snapshot commands refused by their rate limit.
+        /// Snapshot commands rejected by their rate limit.
         SnapshotRateLimitedCount = "snapshot_rate_limited_count",
         /// Proposals received as learner.
         LearnerProposalReceivedCount = "learner_proposal_received_count",
-        /// Transactions whose digest did not fit the tree.
+        /// Digest mismatches detected.
         DigestMismatchesCount = "digest_mismatches_count",
-        /// Dead watchers cleaned away.
+        /// Dead watchers cleaned up.
         DeadWatchersCleared = "dead_watchers_cleared",
-        /// Ensemble names that matched.
+        /// Connections that named this ensemble.
         EnsembleAuthSuccess = "ensemble_auth_success",
         /// Commits received as learner.
         LearnerCommitReceivedCount = "learner_commit_received_count",
         /// Snapshots that failed.
         SnapshotErrorCount = "snapshot_error_count",
-        /// Handshakes begun by clients.
+        /// Handshakes started by clients.
         ConnectionRequestCount = "connection_request_count",
-        /// Lists of children for which no response was kept.
+        /// `getChildren` requests that missed the response cache.
         ResponsePacketGetChildrenCacheMisses = "response_packet_get_children_cache_misses",
-        /// Learners brought up to date by a snapshot.
+        /// Learners synchronized by SNAP.
         SnapCount = "snap_count",
         /// Sessions that expired.
         StaleSessionsExpired = "stale_sessions_expired",
-        /// Restore commands refused by their rate limit.
+        /// Restore commands rejected by their rate limit.
         RestoreRateLimitedCount = "restore_rate_limited_count",
-        /// Lists of children answered from a kept response.
+        /// `getChildren` requests served from the response cache.
         ResponsePacketGetChildrenCacheHits = "response_packet_get_children_cache_hits",
-        /// Requests handed to the log.
+        /// Transactions queued for the log.
         SyncProcessorRequestQueued = "sync_processor_request_queued",
-        /// TLS handshakes refused because too many were under way.
+        /// TLS handshakes rejected because too many were in progress.
         TlsHandshakeExceeded = "tls_handshake_exceeded",
         /// Sessions revalidated by the leader.
         RevalidateCount = "revalidate_count",
@@ -139,14 +139,14 @@ metrics! {
 }
 
 metrics! {
-    /// What is sampled: average, least, greatest, count and sum. From
-    /// [`Summary::PrepProcessorQueueTimeMs`] on percentiles too (ZooKeeper's level ADVANCED).
+    /// A sampled value, reported as average, minimum, maximum, count and sum. The variants from
+    /// [`Summary::PrepProcessorQueueTimeMs`] on also have percentiles (ZooKeeper's level ADVANCED).
     Summary {
-        /// Closing one socket.
+        /// Time to close a socket.
         SocketClosingTime = "socket_closing_time",
-        /// Handing one request from the proposal stage to the next.
+        /// Time to pass a request from the proposal stage to the next.
         ProposalProcessTime = "proposal_process_time",
-        /// From losing the leader until a new one serves.
+        /// Time from losing the leader until a new one serves.
         LeaderUnavailableTime = "leader_unavailable_time",
         /// Watches fired by one creation.
         NodeCreatedWatchCount = "node_created_watch_count",
@@ -160,52 +160,52 @@ metrics! {
         ReadCommitProcReqQueued = "read_commit_proc_req_queued",
         /// Watches fired by one deletion.
         NodeDeletedWatchCount = "node_deleted_watch_count",
-        /// Replaying the log at the start.
+        /// Time to replay the log at startup.
         StartupTxnsLoadTime = "startup_txns_load_time",
         /// Requests waiting for the log.
         SyncProcessorQueueSize = "sync_processor_queue_size",
-        /// Synchronising as follower.
+        /// Time to synchronize as a follower.
         FollowerSyncTime = "follower_sync_time",
         /// Requests waiting to be prepared.
         PrepProcessorQueueSize = "prep_processor_queue_size",
-        /// One fsync of the log.
+        /// Time of one fsync of the log.
         FsyncTime = "fsynctime",
-        /// Snapshots on their way to learners.
+        /// Snapshots being sent to learners.
         InflightSnapCount = "inflight_snap_count",
         /// Reads released from a session's queue at once.
         ReadsIssuedFromSessionQueue = "reads_issued_from_session_queue",
-        /// Restoring the database from a snapshot.
+        /// Time to restore the database from a snapshot.
         RestoreTime = "restore_time",
-        /// Learners' requests waiting.
+        /// Learner requests queued.
         LearnerRequestProcessorQueueSize = "learner_request_processor_queue_size",
-        /// Writing one snapshot.
+        /// Time to write a snapshot.
         SnapshotTime = "snapshottime",
-        /// From losing the quorum until serving again.
+        /// Time from losing the quorum until serving again.
         UnavailableTime = "unavailable_time",
-        /// Transactions replayed at the start.
+        /// Transactions replayed at startup.
         StartupTxnsLoaded = "startup_txns_loaded",
-        /// Reads that waited behind one write of their session.
+        /// Reads queued after one write of their session.
         ReadsAfterWriteInSessionQueue = "reads_after_write_in_session_queue",
         /// Requests in a session's queue.
         RequestsInSessionQueue = "requests_in_session_queue",
         /// Writes released by the commit stage.
         WriteCommitProcIssued = "write_commit_proc_issued",
-        /// Preparing one request.
+        /// Time to prepare a batch of requests.
         PrepProcessTime = "prep_process_time",
         /// Sessions with requests in their queue.
         PendingSessionQueueSize = "pending_session_queue_size",
-        /// Waiting for reads to end before a write.
+        /// Time that a write waits for reads to finish.
         TimeWaitingEmptyPoolInCommitProcessorReadMs =
             "time_waiting_empty_pool_in_commit_processor_read_ms",
-        /// One round of the commit stage.
+        /// Time of one round of the commit stage.
         CommitProcessTime = "commit_process_time",
-        /// Loading the database at the start.
+        /// Time to load the database at startup.
         DbInitTime = "dbinittime",
-        /// Diffs on their way to learners.
+        /// DIFFs being sent to learners.
         InflightDiffCount = "inflight_diff_count",
         /// Bytes queued for a client.
         NettyQueuedBufferCapacity = "netty_queued_buffer_capacity",
-        /// One election.
+        /// Duration of an election.
         ElectionTime = "election_time",
         /// Commits waiting at the commit stage.
         CommitCommitProcReqQueued = "commit_commit_proc_req_queued",
@@ -213,66 +213,66 @@ metrics! {
         SyncProcessorBatchSize = "sync_processor_batch_size",
         /// Child watches fired by one change.
         NodeChildrenWatchCount = "node_children_watch_count",
-        /// Applying one run of writes.
+        /// Time to apply a batch of writes.
         WriteBatchTimeInCommitProcessor = "write_batch_time_in_commit_processor",
         /// Reads released by the commit stage.
         ReadCommitProcIssued = "read_commit_proc_issued",
-        /// Requests worked on at the same time.
+        /// Requests processed concurrently.
         ConcurrentRequestProcessingInCommitProcessor =
             "concurrent_request_processing_in_commit_processor",
-        /// Synchronising as observer.
+        /// Time to synchronize as an observer.
         ObserverSyncTime = "observer_sync_time",
         /// Watches fired by one change of data.
         NodeChangedWatchCount = "node_changed_watch_count",
-        /// Writing one request to the log.
+        /// Time to write and fsync a batch of transactions.
         SyncProcessTime = "sync_process_time",
-        /// Loading the snapshot at the start.
+        /// Time to load the snapshot at startup.
         StartupSnapLoadTime = "startup_snap_load_time",
-        /// From receiving a request to queueing it for the prepare stage's turn.
+        /// Time from receiving a request until it is prepared.
         PrepProcessorQueueTimeMs = "prep_processor_queue_time_ms",
-        /// Pauses of the whole process.
+        /// Duration of pauses of the whole process.
         JvmPauseTimeMs = "jvm_pause_time_ms",
-        /// Preparing the close of one session.
+        /// Time to prepare a session close.
         CloseSessionPrepTime = "close_session_prep_time",
-        /// A read's time at the commit stage.
+        /// Time that a read spends in the commit stage.
         ReadCommitProcTimeMs = "read_commitproc_time_ms",
-        /// From receiving a write to answering it.
+        /// Time from receiving a write to answering it.
         UpdateLatency = "updatelatency",
-        /// From receiving a write of an own client to its commit.
+        /// Time from receiving a local client's write to its commit.
         LocalWriteCommittedTimeMs = "local_write_committed_time_ms",
-        /// Waiting for the request throttle.
+        /// Time spent waiting for the request throttle.
         RequestThrottleQueueTimeMs = "request_throttle_queue_time_ms",
-        /// From receiving a read to answering it.
+        /// Time from receiving a read to answering it.
         ReadLatency = "readlatency",
-        /// From a proposal to its quorum.
+        /// Time from a proposal until a quorum has acknowledged it.
         QuorumAckLatency = "quorum_ack_latency",
-        /// Forwarding one commit to observers.
+        /// Time to forward a commit to observers.
         OmCommitProcessTimeMs = "om_commit_process_time_ms",
-        /// Answering one read.
+        /// Time to answer a read.
         ReadFinalProcTimeMs = "read_final_proc_time_ms",
-        /// From the leader's commit to its arrival here.
+        /// Time from the leader's commit to its arrival at this server.
         CommitPropagationLatency = "commit_propagation_latency",
-        /// One round of the cleaner of dead watchers.
+        /// Time of one round of dead watcher cleanup.
         DeadWatchersCleanerLatency = "dead_watchers_cleaner_latency",
-        /// Applying and answering one write.
+        /// Time to apply and answer a write.
         WriteFinalProcTimeMs = "write_final_proc_time_ms",
-        /// From receiving a request to acknowledging its proposal.
+        /// Time from receiving a request to acknowledging its proposal.
         ProposalAckCreationLatency = "proposal_ack_creation_latency",
-        /// From receiving a request to proposing it.
+        /// Time from receiving a request to proposing it.
         ProposalLatency = "proposal_latency",
-        /// Forwarding one proposal to observers.
+        /// Time to forward a proposal to observers.
         OmProposalProcessTimeMs = "om_proposal_process_time_ms",
-        /// Waiting for the log and its fsync.
+        /// Time from queuing a batch for the log until it is durable.
         SyncProcessorQueueAndFlushTimeMs = "sync_processor_queue_and_flush_time_ms",
-        /// From stamping a transaction to applying it here.
+        /// Time from a transaction's timestamp until this server applies it.
         PropagationLatency = "propagation_latency",
-        /// From receiving any write to its commit.
+        /// Time from receiving any write to its commit.
         ServerWriteCommittedTimeMs = "server_write_committed_time_ms",
-        /// Waiting for the log.
+        /// Time that a batch waits in the log queue.
         SyncProcessorQueueTimeMs = "sync_processor_queue_time_ms",
-        /// Waiting for the log's fsync.
+        /// Time spent waiting for the log's fsync.
         SyncProcessorQueueFlushTimeMs = "sync_processor_queue_flush_time_ms",
-        /// A write's time at the commit stage.
+        /// Time that a write spends in the commit stage.
         WriteCommitProcTimeMs = "write_commitproc_time_ms",
     }
 }
@@ -281,12 +281,12 @@ impl Summary {
     const FIRST_WITH_PERCENTILES: usize = Summary::PrepProcessorQueueTimeMs as usize;
     pub(super) const WITH_PERCENTILES: usize = Summary::ALL.len() - Self::FIRST_WITH_PERCENTILES;
 
-    /// The place among the summaries with percentiles, if it is one.
+    /// The index among the summaries with percentiles, if this is one of them.
     pub(super) const fn percentile_index(self) -> Option<usize> {
         self.index().checked_sub(Self::FIRST_WITH_PERCENTILES)
     }
 
-    /// Whether percentiles are kept (ZooKeeper's level ADVANCED).
+    /// Returns true if the summary has percentiles (ZooKeeper's level ADVANCED).
     #[must_use]
     pub const fn has_percentiles(self) -> bool {
         self.percentile_index().is_some()
@@ -294,7 +294,7 @@ impl Summary {
 }
 
 metrics! {
-    /// What is sampled per key. The key is the first component of a path, or a server id.
+    /// A summary per key. The key is the first component of a path, or a server id.
     SummarySet {
         /// Bytes read (path, data and stat).
         ReadPerNamespace = "read_per_namespace",
@@ -304,13 +304,13 @@ metrics! {
         LearnerHandlerQpSize = "learner_handler_qp_size",
         /// Time of a packet in the queue of one learner.
         LearnerHandlerQpTimeMs = "learner_handler_qp_time_ms",
-        /// From a proposal to the acknowledgement by one server.
+        /// Time from a proposal to one server's acknowledgment.
         AckLatency = "ack_latency",
     }
 }
 
 impl SummarySet {
-    /// Whether percentiles are kept (ZooKeeper's level ADVANCED).
+    /// Returns true if the set has percentiles (ZooKeeper's level ADVANCED).
     #[must_use]
     pub const fn has_percentiles(self) -> bool {
         matches!(self, Self::LearnerHandlerQpTimeMs | Self::AckLatency)
@@ -318,14 +318,15 @@ impl SummarySet {
 }
 
 metrics! {
-    /// What grows per key, until `srst`.
+    /// A counter per key, until `srst` resets it.
     CounterSet {
-        /// Writes refused by a hard quota.
+        /// Writes rejected by a hard quota.
         QuotaExceededErrorPerNamespace = "quota_exceeded_error_per_namespace",
     }
 }
 
-/// The first component of a path, the key of the sets per namespace; none for the root.
+/// Returns the first component of a path, which is the key of the per-namespace sets, or `None` for
+/// the root.
 #[must_use]
 pub fn namespace(path: &str) -> Option<&str> {
     let namespace = path.strip_prefix('/')?.split('/').next()?;

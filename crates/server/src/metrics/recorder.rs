@@ -1,3 +1,5 @@
+//! The write side of the metrics: one shard per recorder, with a single writer per cell.
+
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::atomic::{
@@ -11,16 +13,16 @@ use super::histogram::Histogram;
 use super::names::{Counter, CounterSet, Summary, SummarySet};
 use super::registry::Registry;
 
-/// Keys that one thread keeps per set. Clients choose the names of nodes, so that without a bound
-/// they would choose our memory too; what comes under further keys is not counted.
+/// Maximum keys per set and thread. Clients choose znode names, so the number must be bounded.
+/// Values under further keys are not recorded.
 pub const SET_KEYS_MAX: usize = 1000;
 
 const SETS: usize = SummarySet::ALL.len() + CounterSet::ALL.len();
 
-/// The cells of one recorder: written by it alone, read by any snapshot.
+/// The cells of one recorder. Only that recorder writes them; any snapshot reads them.
 ///
-/// A reset raises the registry's generation; the writer clears its own cells when it notices, and
-/// until then a snapshot takes them for zero. So no cell ever has two writers.
+/// A reset increments the registry's generation. The writer clears its cells when it sees the new
+/// generation, and until then snapshots treat them as zero. So no cell ever has two writers.
 #[repr(align(128))]
 pub(super) struct Shard {
     generation: AtomicU64,
@@ -31,7 +33,7 @@ pub(super) struct Shard {
     keyed: Mutex<Vec<Arc<Keyed>>>,
 }
 
-/// What `srvr` shows and `mntr` lists among the gauges.
+/// The statistics that `srvr` shows and `mntr` lists among the gauges.
 pub(super) struct ServerCells {
     pub(super) packets_received: AtomicU64,
     pub(super) packets_sent: AtomicU64,
@@ -80,7 +82,7 @@ impl Shard {
         }
     }
 
-    /// Whether what it holds was written since the last reset.
+    /// True if the shard's values belong to this generation.
     pub(super) fn has_generation(&self, generation: u64) -> bool {
         self.generation.load(Acquire) == generation
     }
@@ -134,8 +136,8 @@ impl Keyed {
 
 type Keys = HashMap<Box<str>, Arc<Keyed>, foldhash::fast::RandomState>;
 
-/// One thread's pen: counts and samples go to cells that no other thread writes, without a lock and
-/// without an atomic addition. What it wrote stays when it is dropped.
+/// One thread's handle for recording metrics. It writes cells that no other thread writes, without
+/// locks or atomic additions. Its values remain after it is dropped.
 pub struct Recorder {
     registry: Arc<Registry>,
     shard: Arc<Shard>,
@@ -156,13 +158,13 @@ impl Recorder {
         Arc::ptr_eq(&self.registry, registry)
     }
 
-    /// Counts `n` more.
+    /// Adds `n` to a counter.
     #[inline]
     pub fn add(&self, counter: Counter, n: u64) {
         bump(&self.shard().counters[counter.index()], n);
     }
 
-    /// Takes one sample, in the unit of the summary.
+    /// Records a sample, in the unit of the summary.
     #[inline]
     pub fn sample(&self, summary: Summary, value: u64) {
         let shard = self.shard();
@@ -172,7 +174,7 @@ impl Recorder {
         }
     }
 
-    /// Takes one sample under a key of a set.
+    /// Records a sample under a key of a set.
     pub fn sample_set(&self, set: SummarySet, key: &str, value: u64) {
         self.with_key(Set::Summary(set), key, |keyed| {
             keyed.cells.record(value);
@@ -180,31 +182,30 @@ impl Recorder {
         });
     }
 
-    /// Counts `n` more under a key of a set.
+    /// Adds `n` to the counter under a key of a set.
     pub fn add_set(&self, set: CounterSet, key: &str, n: u64) {
         self.with_key(Set::Counter(set), key, |keyed| bump(&keyed.cells.sum, n));
     }
 
-    /// A packet came from a client.
+    /// Counts a packet received from a client.
     #[inline]
     pub fn packet_received(&self) {
         bump(&self.shard().server.packets_received, 1);
     }
 
-    /// A packet went to a client.
+    /// Counts a packet sent to a client.
     #[inline]
     pub fn packet_sent(&self) {
         bump(&self.shard().server.packets_sent, 1);
     }
 
-    /// A request was answered this long after it came; reads and writes have their own summaries
-    /// besides.
+    /// Records the latency of any request. Reads and writes also have separate summaries.
     #[inline]
     pub fn request_answered(&self, latency_ms: u64) {
         self.shard().server.request_latency.record(latency_ms);
     }
 
-    /// A response of this size was encoded.
+    /// Records the size of an encoded response.
     #[inline]
     pub fn response_encoded(&self, bytes: u64) {
         let server = &self.shard().server;
@@ -212,7 +213,7 @@ impl Recorder {
         server.last_response_bytes.store(bytes, Relaxed);
     }
 
-    /// The own cells, cleared first if there was a reset.
+    /// Returns this recorder's shard, cleared first if there was a reset.
     #[inline]
     fn shard(&self) -> &Shard {
         let generation = self.registry.generation();

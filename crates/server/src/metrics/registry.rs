@@ -1,3 +1,5 @@
+//! The registry, which owns the shards of all recorders.
+
 use std::cell::RefCell;
 use std::sync::atomic::{
     AtomicU64,
@@ -9,11 +11,10 @@ use super::names::{Counter, CounterSet, Summary, SummarySet};
 use super::recorder::{Recorder, Shard};
 use super::snapshot::Snapshot;
 
-/// The registry: one for a server, cheap to clone.
+/// A handle to a server's metrics registry; cheap to clone.
 ///
-/// Any thread may count and sample; each writes cells of its own, which a [`Snapshot`] sums up. A
-/// loop that counts much takes a [`Recorder`] for itself and saves the look into thread-local
-/// storage.
+/// Any thread may record metrics. Each writes its own cells, and a [`Snapshot`] sums them. A hot
+/// loop should hold its own [`Recorder`], which avoids the thread-local lookup.
 #[derive(Clone, Default)]
 pub struct Metrics(Arc<Registry>);
 
@@ -26,7 +27,7 @@ pub(super) struct Registry {
 #[derive(Default)]
 struct Shards {
     all: Vec<Arc<Shard>>,
-    /// Those whose recorder is gone, for the next one.
+    /// Shards of dropped recorders, available for reuse.
     free: Vec<Arc<Shard>>,
 }
 
@@ -36,46 +37,46 @@ thread_local! {
 }
 
 impl Metrics {
-    /// An empty registry.
+    /// Creates an empty registry.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// A recorder for one thread. As many sets of cells are kept as recorders ever lived at once
-    /// (about 100 KiB each), so take them per thread, not per connection.
+    /// Creates a recorder for one thread. The registry keeps one shard of about 100 KiB for each
+    /// recorder that was alive at the same time, so create them per thread, not per connection.
     #[must_use]
     pub fn recorder(&self) -> Recorder {
         Recorder::new(Arc::clone(&self.0))
     }
 
-    /// Counts `n` more.
+    /// Adds `n` to a counter.
     #[inline]
     pub fn add(&self, counter: Counter, n: u64) {
         self.local(|recorder| recorder.add(counter, n));
     }
 
-    /// Takes one sample, in the unit of the summary.
+    /// Records a sample, in the unit of the summary.
     #[inline]
     pub fn sample(&self, summary: Summary, value: u64) {
         self.local(|recorder| recorder.sample(summary, value));
     }
 
-    /// Takes one sample under a key of a set.
+    /// Records a sample under a key of a set.
     pub fn sample_set(&self, set: SummarySet, key: &str, value: u64) {
         self.local(|recorder| recorder.sample_set(set, key, value));
     }
 
-    /// Counts `n` more under a key of a set.
+    /// Adds `n` to the counter under a key of a set.
     pub fn add_set(&self, set: CounterSet, key: &str, n: u64) {
         self.local(|recorder| recorder.add_set(set, key, n));
     }
 
-    /// Hands the thread's recorder to `record`; worth it where a request counts several things.
-    /// Within `record` the methods of [`Metrics`] do nothing.
+    /// Calls `record` with the thread's recorder, so that several updates need one lookup. Within
+    /// `record` the recording methods of [`Metrics`] do nothing.
     #[inline]
     pub fn local(&self, record: impl FnOnce(&Recorder)) {
-        // A thread that is being torn down has no storage any more; then nothing is counted.
+        // An exiting thread has no thread-local storage, and records nothing.
         let _ = LOCAL.try_with(|local| {
             let Ok(mut local) = local.try_borrow_mut() else {
                 return;
@@ -87,7 +88,7 @@ impl Metrics {
         });
     }
 
-    /// The sums over all threads since the last reset. Threads go on counting meanwhile.
+    /// Returns the sums over all threads since the last reset, without blocking them.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
         let generation = self.0.generation();
@@ -95,7 +96,7 @@ impl Metrics {
         Snapshot::of(&shards, generation)
     }
 
-    /// Everything back to zero, as `srst` asks. The keys of sets stay.
+    /// Resets all values to zero, for `srst`. The keys of sets remain.
     pub fn reset(&self) {
         self.0.generation.fetch_add(1, Release);
     }

@@ -1,3 +1,5 @@
+//! The read side of the metrics: sums the shards and lists the entries for `mntr`.
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -12,7 +14,7 @@ use super::value::{Entry, Value};
 
 type ByKey<T> = BTreeMap<Box<str>, T>;
 
-/// What all threads counted and sampled since the last reset.
+/// The metrics of all threads since the last reset.
 pub struct Snapshot {
     counters: Vec<u64>,
     summaries: Vec<Sampled>,
@@ -21,33 +23,33 @@ pub struct Snapshot {
     server: ServerStats,
 }
 
-/// What `srvr` shows and `mntr` lists among the gauges.
+/// The statistics that `srvr` shows and `mntr` lists among the gauges.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServerStats {
-    /// Packets that came from clients, four-letter words too.
+    /// Packets received from clients, including four-letter words.
     pub packets_received: u64,
-    /// Packets that went to clients.
+    /// Packets sent to clients.
     pub packets_sent: u64,
-    /// From receiving a request to answering it, in ms.
+    /// Time from receiving a request to answering it, in milliseconds.
     pub request_latency: Sampled,
     /// Sizes of encoded responses, in bytes.
     pub response_bytes: Sampled,
-    /// Size in bytes of a response that was the last one of its thread; none if there was none.
+    /// Size of the last response of one of the threads; `None` before the first response.
     pub last_response_bytes: Option<u64>,
 }
 
-/// The summary of some samples; all zero without any.
+/// A summary of samples. All fields are zero if there are none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sampled {
-    /// How many.
+    /// Number of samples.
     pub count: u64,
-    /// Their sum.
+    /// Sum of the samples.
     pub sum: u64,
-    /// The least.
+    /// The smallest sample.
     pub min: u64,
-    /// The greatest.
+    /// The largest sample.
     pub max: u64,
-    /// The 50th, 95th, 99th and 99.9th percentile, where they are kept.
+    /// The 50th, 95th, 99th and 99.9th percentiles, if the metric has them.
     pub percentiles: Option<[u64; 4]>,
 }
 
@@ -99,8 +101,8 @@ impl Snapshot {
         &self.server
     }
 
-    /// All metrics as ZooKeeper's default provider names and orders them, without the prefix `zk_`:
-    /// gauges, counters, summaries, and each kind's sets after it (those of summaries at the end).
+    /// Returns all metrics with the names and order of ZooKeeper's default provider, without the
+    /// prefix `zk_`: gauges, counters, counter sets, summaries, summary sets.
     #[must_use]
     pub fn entries(&self, gauges: &GaugeValues) -> Vec<Entry> {
         let mut entries = gauges.entries(&self.server);
@@ -164,7 +166,7 @@ impl Sampled {
         self.sum = self.sum.wrapping_add(read(&cells.sum));
     }
 
-    /// A percentile cannot lie outside of what was sampled, however coarse its bucket.
+    /// Clamps each percentile to the sampled range, which a bucket's midpoint may exceed.
     fn set_percentiles(&mut self, distribution: &Distribution) {
         let within = |permille| distribution.percentile(permille).max(self.min).min(self.max);
         self.percentiles = Some([500, 950, 990, 999].map(within));
@@ -199,7 +201,7 @@ fn sampled(shards: &[&Shard], summary: Summary) -> Sampled {
     sum.finish()
 }
 
-/// A summary while its cells are added up.
+/// Accumulates one summary over the shards.
 struct Sum {
     sampled: Sampled,
     distribution: Option<Distribution>,
@@ -224,7 +226,7 @@ impl Sum {
     }
 }
 
-/// The sets while their cells are added up.
+/// Accumulates the sets over the shards.
 struct KeyedSums {
     counters: Vec<ByKey<u64>>,
     summaries: Vec<ByKey<Sum>>,
@@ -244,7 +246,7 @@ impl KeyedSums {
         self.add_cells(keyed, &keyed.cells, keyed.percentiles.as_ref());
     }
 
-    /// Adds the key of cells that were written before the reset, as if nothing were in them.
+    /// Adds only the key of cells that predate the last reset.
     fn add_empty(&mut self, keyed: &Keyed) {
         self.add_cells(keyed, &Cells::new(), None);
     }

@@ -1,6 +1,8 @@
+//! Tests of the metrics registry and its `mntr` entries.
+
 use super::*;
 
-/// The keys that `mntr` of a standalone Apache ZooKeeper 3.9.5 prints, sets without keys.
+/// The `mntr` keys of a standalone Apache ZooKeeper 3.9.5 whose sets are empty.
 const JAVA_KEYS: &str = include_str!("fixtures/standalone-mntr-keys.txt");
 
 fn entries(metrics: &Metrics, gauges: &GaugeValues) -> Vec<String> {

@@ -1,3 +1,5 @@
+//! The name and value of a reported metric.
+
 use std::borrow::Cow;
 use std::fmt;
 
@@ -6,7 +8,7 @@ use super::decimal::JavaDouble;
 /// The value of a metric.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Value {
-    /// A count, a size in bytes, a time in ms.
+    /// A count, a size in bytes, or a time in milliseconds.
     Integer(i64),
     /// An average or a probability.
     Decimal(f64),
@@ -44,7 +46,7 @@ impl From<f64> for Value {
 pub struct Entry {
     /// ZooKeeper's name, without the prefix `zk_`.
     pub key: Cow<'static, str>,
-    /// What it is at.
+    /// The metric's value.
     pub value: Value,
 }
 

@@ -1,4 +1,4 @@
-//! A server of the test's own, and a client that sends what the test says.
+//! An in-process server and a raw protocol client for the tests.
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -13,10 +13,11 @@ use wire::{
     RequestHeader, SetDataRequest, WatchRequest,
 };
 
-/// How long anything may take that the test waits for.
+/// The timeout for anything that a test waits for.
 pub const DEADLINE: Duration = Duration::from_secs(30);
 
-/// A running server with its data; both go with it.
+/// A running server with a temporary data directory. Dropping it stops the server and removes the
+/// data.
 pub struct TestServer {
     server: Option<Server>,
     pub address: SocketAddr,
@@ -24,7 +25,7 @@ pub struct TestServer {
 }
 
 impl TestServer {
-    /// Starts a server, its configuration changed as the test likes.
+    /// Starts a server whose default configuration is modified by `change`.
     pub fn new(change: impl FnOnce(&mut ServerConfig)) -> TestServer {
         let data = tempfile::tempdir().unwrap();
         let ip = Ipv4Addr::LOCALHOST.into();
@@ -36,7 +37,7 @@ impl TestServer {
         TestServer { address: server.address(), server: Some(server), _data: data }
     }
 
-    /// A client that has said nothing yet.
+    /// Opens a connection without a handshake.
     pub fn open(&self) -> Client {
         let socket = TcpStream::connect(self.address).unwrap();
         socket.set_read_timeout(Some(DEADLINE)).unwrap();
@@ -44,14 +45,14 @@ impl TestServer {
         Client { socket, out: Vec::new(), xid: 0 }
     }
 
-    /// A client with a session.
+    /// Opens a connection with a new session.
     pub fn client(&self) -> Client {
         let mut client = self.open();
         assert!(client.handshake(), "no session");
         client
     }
 
-    /// The answer to a four-letter word.
+    /// Sends a four-letter word and returns the response.
     pub fn word(&self, word: &str) -> String {
         let mut client = self.open();
         client.socket.write_all(word.as_bytes()).unwrap();
@@ -68,7 +69,7 @@ impl TestServer {
         lines.find(|(key, _)| *key == name).unwrap().1.parse().unwrap()
     }
 
-    /// Waits until something shows in the answer to a word.
+    /// Repeats a four-letter word until `find` matches the response.
     pub fn wait_for_word<T>(&self, word: &str, find: impl Fn(&str) -> Option<T>) -> T {
         let end = Instant::now() + DEADLINE;
         loop {
@@ -87,7 +88,7 @@ impl Drop for TestServer {
     }
 }
 
-/// A reply, or an event.
+/// A reply or a watch event.
 #[derive(Debug)]
 pub struct Reply {
     pub header: ReplyHeader,
@@ -95,14 +96,14 @@ pub struct Reply {
 }
 
 impl Reply {
-    /// The data of an answer to getData.
+    /// The data of a `getData` reply.
     pub fn data(&self) -> &[u8] {
         let len = u32::from_be_bytes(*self.body.first_chunk().unwrap()) as usize;
         &self.body[4..4 + len]
     }
 }
 
-/// A client's socket, with requests to be sent at once.
+/// A client socket with a buffer of requests to send together.
 pub struct Client {
     pub socket: TcpStream,
     out: Vec<u8>,
@@ -110,7 +111,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Asks for a session; whether there is an answer.
+    /// Requests a session. Returns true if the server responds.
     pub fn handshake(&mut self) -> bool {
         let request = ConnectRequest {
             protocol_version: 0,
@@ -127,12 +128,12 @@ impl Client {
         self.frame().is_some()
     }
 
-    /// The same connection, for another thread.
+    /// Clones the socket, for use by another thread.
     pub fn duplicate(&self) -> Client {
         Client { socket: self.socket.try_clone().unwrap(), out: Vec::new(), xid: 0 }
     }
 
-    /// Adds a request to those to be sent.
+    /// Buffers a request and returns its xid.
     pub fn queue(&mut self, op: OpCode, body: impl FnOnce(&mut Vec<u8>)) -> i32 {
         self.xid += 1;
         let start = wire::begin_frame(&mut self.out);
@@ -166,21 +167,21 @@ impl Client {
         self.queue(OpCode::Auth, |out| packet.write(out));
     }
 
-    /// Sends what was asked.
+    /// Sends the buffered requests.
     pub fn flush(&mut self) {
-        // The server may have ended the connection: that shows in what comes back.
+        // If the server has closed the connection, the next read shows it.
         let _ = self.socket.write_all(&self.out);
         self.out.clear();
     }
 
-    /// The next reply; none if the server has ended the connection.
+    /// Reads the next reply. Returns `None` if the server has closed the connection.
     pub fn reply(&mut self) -> Option<Reply> {
         let frame = self.frame()?;
         let mut input = Reader::new(&frame, Limits::default());
         Some(Reply { header: input.read().unwrap(), body: input.rest().to_vec() })
     }
 
-    /// Sends, and expects one reply without an error.
+    /// Sends the buffered requests and asserts that the next reply is a success.
     pub fn expect_ok(&mut self) -> Reply {
         self.flush();
         let reply = self.reply().unwrap();
@@ -196,7 +197,7 @@ impl Client {
         Some(payload)
     }
 
-    /// None when the connection has ended; a server that neither answers nor ends it is a failure.
+    /// Returns `None` if the connection has closed. Panics on a read timeout.
     fn fill(&mut self, bytes: &mut [u8]) -> Option<()> {
         match self.socket.read_exact(bytes) {
             Ok(()) => Some(()),

@@ -1,4 +1,4 @@
-//! What a server does when there is too much of something: connections, requests, bytes.
+//! Tests of the limits on connections, requests and bytes.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod harness;
@@ -38,7 +38,7 @@ fn connection_without_handshake_times_out() {
     let mut silent = world.open();
     assert!(silent.reply().is_none());
     assert_eq!(world.metric("sessionless_connections_expired"), 1);
-    // A session is another matter.
+    // The timeout does not apply to a connection with a session.
     served.queue(OpCode::Ping, |_| {});
     served.expect_ok();
 }
@@ -120,7 +120,7 @@ fn exceeding_large_request_budget_closes_connection() {
     let mut client = world.client();
     client.queue_create("/a", b"");
     client.expect_ok();
-    // One after the other they all fit.
+    // Sent one at a time, they all fit.
     for _ in 0..3 {
         client.queue_set("/a", &[1; 4_000]);
         client.expect_ok();
@@ -146,7 +146,7 @@ fn client_that_does_not_read_is_backpressured() {
         client.queue_get("/a");
     });
     client.flush();
-    // It is not read any more, and what it asked for is not built.
+    // The server stops reading the client, and does not build the remaining replies.
     let received: i32 = world.wait_for_word("cons", |answer| {
         let line = answer.lines().find(|line| line.contains("[4]"))?;
         line.split_once("recved=")?.1.split_once(',')?.0.parse().ok()
@@ -230,7 +230,7 @@ fn multi_read_with_oversized_reply_is_rejected() {
     assert_eq!(client.expect_ok().data().len(), 1_000_000);
 }
 
-/// What stands before each part of a multi.
+/// Writes the header that precedes each operation of a multi.
 trait WriteHeader {
     fn write_header(self, out: &mut Vec<u8>);
 }
@@ -251,12 +251,12 @@ fn closing_connection_does_not_wait_for_stalled_client() {
     let mut stalled = world.client();
     stalled.queue_create("/a", &[7; 1_000_000]);
     stalled.expect_ok();
-    // A write, and reads behind it: all replies come at once, and nobody takes them.
+    // Reads queued after a write: all replies are produced at once, and the client reads none.
     stalled.queue_set("/a", &[8; 1_000_000]);
     (0..100).for_each(|_| {
         stalled.queue_get("/a");
     });
     stalled.flush();
-    // Its session ends, and so does the connection: what remains is the one that asks.
+    // The session expires and the connection closes. Only the `srvr` connection remains.
     world.wait_for_word("srvr", |answer| answer.contains("Connections: 1\n").then_some(()));
 }

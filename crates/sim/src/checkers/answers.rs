@@ -1,4 +1,5 @@
-//! Every answer is true of the state that its zxid names; a write is answered as of itself.
+//! Checks each reply against the model at the reply's zxid. The reply to a write must carry the
+//! zxid and the result of that write's own transaction.
 
 use std::collections::BTreeMap;
 
@@ -14,14 +15,14 @@ use super::model::{Model, Node, WriteResult, parent};
 use crate::history::{History, SessionEvent, SessionHistory};
 use crate::operation::Operation;
 
-/// An answer, with what it answers.
+/// A reply, with its request and session.
 struct Exchange<'h> {
     session_history: &'h SessionHistory,
     operation: &'h Operation,
     reply: &'h Reply,
 }
 
-/// The answers of a life, in their order.
+/// The replies of a session, in the order received.
 fn seen(session_history: &SessionHistory) -> Vec<Exchange<'_>> {
     let mut pending: BTreeMap<RequestId, &Operation> = BTreeMap::new();
     let mut seen = Vec::new();
@@ -46,7 +47,7 @@ fn seen(session_history: &SessionHistory) -> Vec<Exchange<'_>> {
     seen
 }
 
-/// The number of answers, and what the log has made.
+/// Replays the log and checks all replies. Returns their number and the final model.
 pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(usize, Model), Violation> {
     let mut replies: Vec<Exchange<'_>> = history.sessions.iter().flat_map(seen).collect();
     replies.sort_by_cached_key(|seen| (seen.reply.zxid, !seen.operation.is_write()));
@@ -64,7 +65,7 @@ pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(usize, M
         }
         last = next;
         let zxid = next.0;
-        // The write that is this transaction comes first: see above.
+        // The sort above puts this transaction's write before the reads at the same zxid.
         let write =
             replies.peek().filter(|seen| seen.reply.zxid.0 == zxid && seen.operation.is_write());
         let expected_error = write.and_then(|seen| {
@@ -120,13 +121,13 @@ fn decode_write_result(seen: &Exchange<'_>) -> Option<WriteResult> {
     })
 }
 
-/// The names of a node's children, in order.
+/// The sorted names of a node's children.
 fn names<'m>(model: &'m Model, path: &str) -> Vec<&'m str> {
     let below = model.descendants(path).filter(|below| parent(below) == path);
     below.filter_map(|below| Some(below.rsplit_once('/')?.1)).collect()
 }
 
-/// What a part of a multiRead must be answered.
+/// The expected result of one operation of a multiRead.
 fn part<'m>(model: &'m Model, operation: &Operation) -> MultiResult<'m> {
     let found = match operation {
         Operation::GetData { path, .. } => {
@@ -160,7 +161,7 @@ fn check_multi_read(
     Err(mismatch(seen, &format!("{expected:?}")))
 }
 
-/// The session's own, in any order.
+/// The reply must list exactly the session's ephemerals with the prefix, in any order.
 fn check_ephemerals(model: &Model, seen: &Exchange<'_>, prefix: &str) -> Result<(), Violation> {
     let session = seen.session_history.session();
     let is_own =

@@ -1,4 +1,7 @@
-//! A watch fires once, at the first change, and before any answer that shows it; one that stays fires at each.
+//! Checks watch notifications.
+//!
+//! A one-shot watch fires once, at the first change, and before any reply that reflects that
+//! change. A persistent watch fires at every change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +13,7 @@ use super::model::Change;
 use crate::history::{History, SessionEvent, SessionHistory};
 use crate::operation::Operation;
 
-/// What a watch is on: a node itself, or its children.
+/// The kind of a one-shot watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Table {
     Data,
@@ -19,10 +22,10 @@ enum Table {
 
 type WatchTarget<'c> = (Table, &'c str);
 
-/// The changes of each subject, in order.
+/// The changes of each watch target, in zxid order.
 type Changes<'c> = BTreeMap<WatchTarget<'c>, Vec<(i64, EventType)>>;
 
-/// The subjects that a change concerns.
+/// The watch targets that a change triggers.
 fn targets(kind: EventType, path: &str) -> impl Iterator<Item = WatchTarget<'_>> {
     let tables: &[Table] = match kind {
         EventType::NodeCreated | EventType::NodeDataChanged => &[Table::Data],
@@ -47,36 +50,37 @@ pub(super) fn check(history: &History, changes: &[Change]) -> Result<(), Violati
 /// When a watch must fire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Due {
-    /// At this change; never if there is none.
+    /// At the change with this zxid, or never if `None`.
     At(Option<i64>),
-    /// The node was absent when the connection was lost: it may have come and gone meanwhile.
+    /// The node was absent when the connection was lost. It may have been created and deleted
+    /// since.
     Unknown,
 }
 
-/// One session's watches.
+/// Tracks and checks the watches of one session.
 struct WatchChecker<'c> {
     changes: &'c Changes<'c>,
     watched: BTreeMap<WatchTarget<'c>, (Due, bool)>,
-    /// The same by when they are due.
+    /// The entries of `watched` that must fire, ordered by zxid.
     due: BTreeSet<(i64, WatchTarget<'c>)>,
-    /// Whether some may be due and may be not.
+    /// True if some watches may be `Due::Unknown`.
     has_unknown_due: bool,
-    /// The latest change that was told after a reconnect: the next answer must not be older.
+    /// The latest change that was notified on a reconnect. The next reply must not be older.
     caught_up: i64,
     persistent: PersistentWatches<'c>,
 }
 
-/// The watches of a session that stay.
+/// The persistent watches of one session.
 struct PersistentWatches<'c> {
-    /// All changes.
+    /// All changes in the log, in zxid order.
     changes: &'c [Change],
-    /// How many of them were shown.
+    /// The number of changes that replies have reflected so far.
     observed: usize,
-    /// The node, whether all below it is watched too, and since which transaction.
+    /// Maps (path, is recursive) to the zxid at which the watch was set.
     watches: BTreeMap<(&'c str, bool), i64>,
-    /// What was told of changes that are not shown yet.
+    /// Changes that were notified but that no reply has reflected yet.
     notified: Vec<Change>,
-    /// Whether there was a time without a server: what happened then is not told.
+    /// True after a reconnect. Changes made while the client was disconnected are not notified.
     was_disconnected: bool,
 }
 
@@ -91,13 +95,14 @@ impl PersistentWatches<'_> {
         })
     }
 
-    /// An answer shows a state: each change up to it was told, and once.
+    /// Handles a reply at `zxid`: each watched change up to it must have been notified exactly
+    /// once.
     fn on_reply(&mut self, zxid: i64) -> Result<(), Violation> {
         let before = self.observed;
         self.observed += self.changes[before..].partition_point(|change| change.zxid <= zxid);
         let was_disconnected = std::mem::take(&mut self.was_disconnected);
         if self.watches.is_empty() {
-            // Told before the last one ended.
+            // These were notified before the last watch was removed.
             self.notified.retain(|told| told.zxid > zxid);
             return Ok(());
         }
@@ -154,7 +159,8 @@ impl<'c> WatchChecker<'c> {
                 SessionEvent::Completed(request_id, outcome) => {
                     let operation =
                         pending.remove(request_id).filter(|_| *outcome == Outcome::ConnectionLost);
-                    // The server has forgotten it with the connection, and is not told of it again.
+                    // The server drops the watch with the connection, and the client does not set
+                    // it again.
                     if let Some(operation @ Operation::RemoveWatches { .. }) = operation {
                         self.watch(operation, 0, 0);
                     }
@@ -167,7 +173,7 @@ impl<'c> WatchChecker<'c> {
         Ok(())
     }
 
-    /// An answer shows a state: what is due by then must have been told.
+    /// Handles a reply at `zxid`: each watch that is due by then must have fired.
     fn on_reply(&mut self, zxid: i64) -> Result<(), Violation> {
         self.persistent.on_reply(zxid)?;
         self.resolve_absent_nodes(zxid)?;
@@ -185,7 +191,8 @@ impl<'c> WatchChecker<'c> {
         }
     }
 
-    /// Whoever waits for a node, and was away, has heard by now if it is there: then the wait goes on as before.
+    /// Resolves the watches on absent nodes after a reconnect. If the node exists at `zxid`, the
+    /// watch must have fired. Otherwise it is due at the next change.
     fn resolve_absent_nodes(&mut self, zxid: i64) -> Result<(), Violation> {
         if !std::mem::take(&mut self.has_unknown_due) {
             return Ok(());
@@ -265,7 +272,7 @@ impl<'c> WatchChecker<'c> {
         let is_persistent = if zxid.0 > 0 {
             self.persistent.is_watched(&change)
         } else {
-            // A watch that ends may tell on behalf of one that stays.
+            // A one-shot watch restored on a reconnect may deliver an event to a persistent watch.
             self.persistent.is_watched(&Change { zxid: i64::MAX, ..change.clone() })
         };
         if dues.is_empty() && !is_persistent {
@@ -276,7 +283,7 @@ impl<'c> WatchChecker<'c> {
         }
         let is_late = |due: &Due| *due != Due::Unknown && *due != Due::At(Some(zxid.0));
         match zxid.0 {
-            // Told after a reconnect: some change was missed.
+            // Sent on a reconnect, so the client must have missed a change.
             -1 if dues.contains(&Due::At(None)) => violation("nothing has changed"),
             -1 if *kind == EventType::NodeDeleted && dues == [Due::Unknown] && !is_persistent => {
                 violation("it was not there")

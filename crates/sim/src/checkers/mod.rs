@@ -1,5 +1,7 @@
-//! What must hold of every history, a file each. They know nothing of the server: only what clients
-//! saw, and the order that the log gave to the writes.
+//! History checkers, one file per property.
+//!
+//! The checkers are independent of the server's code. They use only what clients observed, the
+//! order of writes in the log, and the final tree.
 
 mod answers;
 mod events;
@@ -15,12 +17,12 @@ use wire::{Limits, LogEntry};
 
 use crate::history::History;
 
-/// Something that must not happen.
+/// A violated safety or liveness property.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// What was broken, in a word.
+    /// The short name of the property.
     pub rule: &'static str,
-    /// How.
+    /// A description of the violation.
     pub what: String,
 }
 
@@ -36,10 +38,10 @@ impl fmt::Display for Violation {
     }
 }
 
-/// Judges a history; the number of answers that were looked at.
+/// Runs all checkers on a history, and returns the number of replies checked.
 ///
 /// # Errors
-/// The first violation that is found.
+/// Returns the first violation found.
 pub fn check(history: &History) -> Result<usize, Violation> {
     let log = history.log.iter().map(|payload| LogEntry::decode(payload, Limits::default()));
     let log: Result<Vec<_>, _> = log.collect();

@@ -1,4 +1,4 @@
-//! A tree too simple to be wrong, made of the log's transactions one by one.
+//! The reference model: a minimal tree that applies the log's transactions one by one.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Bound;
@@ -12,10 +12,10 @@ use wire::{
 use super::Violation;
 use crate::operation::{Operation, Permissions};
 
-/// What a part of a multi is told that another has failed behind it.
+/// The result code of a multi operation that is rolled back because a later one failed.
 const ROLLED_BACK: i32 = 0;
 
-/// What the writer of a transaction is told.
+/// The result that the client must receive for a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum WriteResult {
     Created(String, Stat),
@@ -28,7 +28,7 @@ pub(crate) enum WriteResult {
 }
 
 impl WriteResult {
-    /// The error that came instead; of a multi that of its first part.
+    /// The error code, or 0 on success. For a multi, the code of its first operation.
     pub(crate) fn error_code(&self) -> i32 {
         match self {
             WriteResult::Failed(code) => *code,
@@ -37,7 +37,7 @@ impl WriteResult {
         }
     }
 
-    /// A part of the answer to a multi.
+    /// Converts one result of a multi reply.
     pub(crate) fn from_multi_result(result: &MultiResult<'_>) -> WriteResult {
         match result {
             MultiResult::Create2(path, stat) => WriteResult::Created(path.to_string(), *stat),
@@ -50,7 +50,7 @@ impl WriteResult {
     }
 }
 
-/// A change that somebody may watch.
+/// A change that can trigger a watch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Change {
     pub(crate) zxid: i64,
@@ -58,15 +58,15 @@ pub(crate) struct Change {
     pub(crate) path: String,
 }
 
-/// What a node lasts for.
+/// How long a node lives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lifetime {
     Always,
-    /// As long as its session.
+    /// An ephemeral node: until its session ends.
     Session,
-    /// Until its last child has gone.
+    /// A container: until its last child is deleted.
     Children,
-    /// So many milliseconds after the last change, unless it has children.
+    /// A TTL node: this many milliseconds after its last change, unless it has children.
     Ttl(i64),
 }
 
@@ -78,11 +78,11 @@ pub(crate) struct Node {
     lifetime: Lifetime,
 }
 
-/// The tree after some transactions.
+/// The tree after a prefix of the log.
 pub(crate) struct Model {
     pub(crate) nodes: BTreeMap<String, Node>,
     sessions: BTreeSet<SessionId>,
-    /// All data ever written: each is like no other.
+    /// Every value written so far. Clients write each value only once.
     written: HashSet<Vec<u8>>,
     pub(crate) changes: Vec<Change>,
 }
@@ -95,10 +95,11 @@ pub(crate) fn parent(path: &str) -> &str {
 }
 
 impl Model {
-    /// A fresh tree as a server has it.
+    /// Creates the initial tree of a server.
     pub(crate) fn new() -> Model {
         let node = |children| {
-            // What clients see counts from before the children that were always there.
+            // Built-in children are not counted as creations, so the visible cversion starts
+            // negative.
             let stat = Stat { num_children: children, cversion: -children, ..Stat::default() };
             Node {
                 data: Vec::new(),
@@ -114,18 +115,18 @@ impl Model {
         Model { nodes, sessions: BTreeSet::new(), written: HashSet::new(), changes: Vec::new() }
     }
 
-    /// Carries out the next entry of the log.
+    /// Applies the next log entry.
     pub(crate) fn apply(&mut self, entry: &LogEntry<'_>) -> Result<WriteResult, Violation> {
         self.apply_txn(&entry.header, &entry.txn)
     }
 
-    /// The nodes whose paths begin so, in order.
+    /// The nodes whose paths start with `prefix`, sorted.
     pub(crate) fn with_prefix(&self, prefix: String) -> impl Iterator<Item = (&String, &Node)> {
         let from = self.nodes.range::<str, _>((Bound::Included(&*prefix), Bound::Unbounded));
         from.take_while(move |(path, _)| path.starts_with(&prefix))
     }
 
-    /// The paths of all that is below a node, in order.
+    /// The sorted paths of a node's descendants.
     pub(crate) fn descendants<'m>(&'m self, path: &str) -> impl Iterator<Item = &'m str> + use<'m> {
         let below = self.with_prefix([path.trim_end_matches('/'), "/"].concat());
         below.map(|(path, _)| path.as_str()).filter(|path| *path != "/")
@@ -190,7 +191,8 @@ impl Model {
         })
     }
 
-    /// Notes that data is written, which happens once, whatever became of its writer's connection.
+    /// Records a written value. Each is written at most once, even if the writer lost its
+    /// connection.
     fn record_write(&mut self, zxid: Zxid, data: Option<&[u8]>) -> Result<(), Violation> {
         let data = data.unwrap_or_default();
         if self.written.insert(data.to_vec()) {
@@ -236,7 +238,7 @@ impl Model {
         Ok(WriteResult::Created(path.into(), stat))
     }
 
-    /// The server removes of its own accord what nobody needs, and nothing else.
+    /// Checks that the reaper deletes only used containers and expired TTL nodes.
     fn check_reaped(&self, header: &TxnHeader, path: &str) -> Result<(), Violation> {
         let node = self.nodes.get(path).ok_or_else(|| missing(header.zxid, path))?;
         let is_due = match node.lifetime {
@@ -251,8 +253,8 @@ impl Model {
         Err(Violation::new("reaper", what))
     }
 
-    /// The error with which a write must be answered now, or the first part of a multi; 0 if it must be carried out.
-    /// None of what is no write. Friends may do more than others.
+    /// The error code that a write must get in the current state, or 0 if it must succeed. For a
+    /// multi, the code of its first operation. Returns `None` for a read.
     pub(crate) fn expected_error(
         &self,
         operation: &Operation,
@@ -261,7 +263,7 @@ impl Model {
         let demand = |path: &str, perms: i32| self.check_access(path, perms, is_authenticated);
         let refused = match operation {
             Operation::Create { path, mode, .. } => {
-                // Names with a number are new.
+                // A sequential name never collides.
                 let is_new = mode.is_sequential() || !self.nodes.contains_key(path);
                 demand(parent(path), Perms::CREATE).and_then(|parent_node| {
                     match parent_node.lifetime {
@@ -373,7 +375,7 @@ impl Model {
     }
 }
 
-/// Whether a version is the one that the writer expects; -1 is any.
+/// Checks a version against the one that the request expects; -1 matches any.
 fn check_version(expected: i32, version: i32) -> Result<(), ErrorCode> {
     if expected == -1 || expected == version { Ok(()) } else { Err(ErrorCode::BadVersion) }
 }

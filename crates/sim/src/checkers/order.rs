@@ -1,5 +1,9 @@
-//! Time goes one way: a session never sees an older state than before, nor one from before a write that it had
-//! asked for; and whoever asks for a sync sees whatever anybody saw before. Of one server everybody does, sync or not.
+//! Checks the ordering guarantees.
+//!
+//! - A session never sees an older state than it saw before.
+//! - A session's requests take effect in FIFO order.
+//! - A `sync` reflects everything that any client saw before it was issued. On a standalone server,
+//!   every request does.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -27,11 +31,12 @@ pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(), Viola
     check_acknowledged(history)
 }
 
-/// A write may be carried out although its answer was lost; then it comes before all that was asked for later.
+/// A write may be applied although its reply was lost. It must then precede all later requests of
+/// its session.
 fn check_fifo(history: &History, written: &HashMap<&[u8], i64>) -> Result<(), Violation> {
     for session in &history.sessions {
         let mut pending: BTreeMap<RequestId, &Operation> = BTreeMap::new();
-        // Of each lost write that was carried out: its ticket, and its transaction.
+        // The request id and zxid of each write that was applied but whose reply was lost.
         let mut lost: Vec<(RequestId, i64)> = Vec::new();
         for (_, event) in &session.events {
             match event {
@@ -45,7 +50,7 @@ fn check_fifo(history: &History, written: &HashMap<&[u8], i64>) -> Result<(), Vi
                 }
                 SessionEvent::Completed(request_id, Outcome::Answered(reply)) => {
                     pending.remove(request_id);
-                    // Later answers show no less.
+                    // zxids only grow, so writes that this reply reflects need no further check.
                     lost.retain(|(_, at)| *at > reply.zxid.0);
                     let earlier = lost.iter().find(|(lost, _)| lost < request_id);
                     if let Some((lost, at)) = earlier {
@@ -65,7 +70,7 @@ fn check_fifo(history: &History, written: &HashMap<&[u8], i64>) -> Result<(), Vi
     Ok(())
 }
 
-/// In which transaction all data was written; each is like no other.
+/// Maps each written value, which is unique, to the zxid that wrote it.
 fn written<'l>(log: &[LogEntry<'l>]) -> HashMap<&'l [u8], i64> {
     let entries = log.iter().filter_map(|entry| {
         let data = match &entry.txn {
@@ -88,7 +93,7 @@ fn check_acknowledged(history: &History) -> Result<(), Violation> {
         })
         .collect();
     facts.sort_by_key(|(at, ..)| *at);
-    // The newest state that anybody had seen when each request was made.
+    // For each request, the newest zxid that any client had seen when it was issued.
     let mut floors: BTreeMap<(usize, RequestId), i64> = BTreeMap::new();
     let (mut newest, mut newest_at) = (0, 0);
     let mut before = 0;

@@ -1,5 +1,5 @@
-//! Histories that are wrong, each in one way: the checkers must reject them all. They are made from
-//! a true one, by hand.
+//! Tests of the checkers. Each case corrupts a valid history in one way, and the checkers must
+//! reject it.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -14,20 +14,20 @@ use crate::operation::Operation;
 use crate::plan::Plan;
 use crate::simulation;
 
-/// A history without faults in which everything happens.
+/// A valid history without faults that contains every kind of operation.
 fn history() -> History {
     let history = simulation::history(&Plan { faults: vec![], clients: 4, ..Plan::from_seed(11) });
     assert!(check(&history).expect("it is true") > 1000);
     history
 }
 
-/// The first thing that clients saw of which `find` makes something.
+/// Calls `find` at each client event, and returns its first result.
 fn first<T>(
     history: &mut History,
     find: impl Fn(&mut Vec<(u64, SessionEvent)>, usize) -> Option<T>,
 ) -> T {
     for session_history in &mut history.sessions {
-        // Not at the very beginning, where there is nothing before it.
+        // Skip the first events, which have no history before them.
         for index in 20..session_history.events.len() {
             if let Some(found) = find(&mut session_history.events, index) {
                 return found;
@@ -37,7 +37,7 @@ fn first<T>(
     panic!("the history has nothing of that kind");
 }
 
-/// The first answer to a request that `is_it`, for `change`.
+/// Applies `change` to the first successful reply to a matching request.
 fn corrupt_reply(history: &mut History, is_match: fn(&Operation) -> bool, change: fn(&mut Reply)) {
     first(history, |facts, index| {
         let SessionEvent::Completed(request_id, Outcome::Answered(reply)) = facts[index].1.clone()
@@ -60,7 +60,7 @@ fn corrupt_reply(history: &mut History, is_match: fn(&Operation) -> bool, change
     });
 }
 
-/// The first event of a change that was seen as it happened, with its place.
+/// Applies `change` to the first watch notification that has a zxid, passing its index.
 fn event(history: &mut History, change: fn(&mut Vec<(u64, SessionEvent)>, usize, WatchEvent)) {
     first(history, |facts, index| match facts[index].1.clone() {
         SessionEvent::WatchFired(event) if event.zxid.0 > 0 => {
@@ -71,7 +71,7 @@ fn event(history: &mut History, change: fn(&mut Vec<(u64, SessionEvent)>, usize,
     });
 }
 
-/// Rewrites an entry of the log that `change` makes another of.
+/// Replaces the first log entry for which `change` returns a replacement.
 fn entry(
     history: &mut History,
     change: impl for<'a> Fn(&LogEntry<'a>) -> Option<(TxnHeader, Txn<'a>)>,
@@ -88,7 +88,7 @@ fn entry(
     history.log[index] = payload;
 }
 
-/// The answer at this place, if it is to a setData that was carried out.
+/// The reply at this index, if it is for a successful setData.
 fn successful_set_data(facts: &[(u64, SessionEvent)], index: usize) -> Option<(RequestId, Reply)> {
     let SessionEvent::Completed(request_id, Outcome::Answered(reply)) = &facts[index].1 else {
         return None;
@@ -111,7 +111,7 @@ fn is_create(operation: &Operation) -> bool {
     matches!(operation, Operation::Create { .. })
 }
 
-/// A request alone in a session of its own, after everything else; its answer shows a very old state.
+/// Adds a last session with a single request, whose reply has a very old zxid.
 fn add_stale_reply(history: &mut History, operation: Operation, err: i32) {
     let reply = Reply { zxid: Zxid(1), err, body: vec![] };
     let facts = vec![
@@ -153,7 +153,7 @@ const CORRUPTIONS: &[Corruption] = &[
     }),
     ("answers", "one of several reads shows what never was", |history| {
         let several = |operation: &Operation| matches!(operation, Operation::MultiRead(parts) if !parts.is_empty());
-        // Behind the first header: a length, or an error.
+        // The field after the first header is a length or an error code.
         corrupt_reply(history, several, |reply| reply.body[12] ^= 1);
     }),
     ("answers", "a write fails that was carried out", |history| {
@@ -265,7 +265,7 @@ const CORRUPTIONS: &[Corruption] = &[
     ("ephemerals", "a session ends and a node of its stays", |history| {
         let owners = RefCell::new(BTreeSet::new());
         entry(history, |entry| match &entry.txn {
-            // Whoever has one already.
+            // Pick a session that already owns an ephemeral node.
             Txn::Create2(create)
                 if create.ephemeral && !owners.borrow_mut().insert(entry.header.session) =>
             {

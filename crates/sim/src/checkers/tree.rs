@@ -1,4 +1,4 @@
-//! In the end the server has the tree that the log makes.
+//! Checks that the server's final tree equals the model, and that its quota counts are correct.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ pub(super) fn check(history: &History, model: &Model) -> Result<(), Violation> {
     check_quota(&history.tree, "/a")
 }
 
-/// What the server counts below a path is what is there.
+/// Checks that the quota statistics of `top` match its subtree.
 fn check_quota(tree: &Tree, top: &str) -> Result<(), Violation> {
     let part = |name| tree.get(&format!("/zookeeper/quota{top}/{name}"));
     let (Some((_, limits)), Some((counted, stats))) =
@@ -34,8 +34,8 @@ fn check_quota(tree: &Tree, top: &str) -> Result<(), Violation> {
         return Ok(());
     };
     if limits.czxid >= stats.czxid {
-        // As in Java: what happened without limits was not counted, and nobody counts anew. One transaction may have made both, and
-        // changed something in between.
+        // As in Java, changes made while there is no limits node are not counted, and there is no
+        // recount. A single multi may create both nodes with a change in between.
         return Ok(());
     }
     let is_below = |path: &String| {

@@ -1,4 +1,4 @@
-//! What a member of an ensemble does besides serving its clients.
+//! The ensemble part of a simulated process: its topology, disk operations and snapshot transfer.
 
 use base::{Now, Prng, ServerId, Zxid};
 use bytes::Bytes;
@@ -16,22 +16,23 @@ use storage::{
 
 use super::{CoreInput, HostEffect, LOG, Process, RETAINED_ENTRIES, settings};
 
-/// A server's place in its ensemble.
+/// The ensemble's configuration, and this server's id in it.
 #[derive(Clone, Debug)]
 pub(crate) struct Topology {
     pub(crate) me: ServerId,
     pub(crate) voters: i64,
     pub(crate) observers: i64,
     pub(crate) epoch_txns_max: u32,
-    /// The weights of the voters, group by group; none if a majority decides.
+    /// The voters' weights by group. Empty for a majority quorum.
     pub(crate) groups: &'static [&'static [u32]],
 }
 
-/// Bytes of transactions that a server keeps for others.
+/// Bytes of log entries that a server retains in memory for learners.
 const RETAINED_BYTES: usize = 1 << 20;
 
 impl Topology {
-    /// Whether these voters are enough, by their numbers. `zab` is not asked.
+    /// True if the voters whose indices satisfy `agrees` form a quorum. Computed independently of
+    /// `zab`.
     pub(crate) fn is_quorum(&self, agrees: impl Fn(usize) -> bool) -> bool {
         let voters = usize::try_from(self.voters).unwrap_or(0);
         let mut votes = (0..voters).map(agrees);
@@ -98,23 +99,23 @@ impl Topology {
     }
 }
 
-/// What a member's disk has besides log and snapshots.
+/// A member's storage state, apart from the log and snapshots.
 #[derive(Default)]
 pub(crate) struct MemberDisk {
     pub(super) recovery: RecoveryOptions,
-    /// States that were taken, and the one that the log continues.
+    /// Snapshots that were received and staged. `staged` is the one to which the log is appended.
     pub(super) staging: StagingArea<LogPosition>,
     pub(super) staged: Option<StagedSnapshot>,
     pub(super) snapshots_received: u64,
-    /// Whether its files were damaged, and no leader's state has taken their place yet.
+    /// True if the files were damaged, and no snapshot from a leader has replaced them yet.
     pub(super) is_lost: bool,
     /// True if a quarantine is recorded in its files.
     pub(crate) is_quarantined: bool,
-    /// Whether one has just done so.
+    /// Set when a leader's snapshot has just replaced damaged files.
     pub(crate) is_repaired: bool,
-    /// Whether the tree is not what the files hold.
+    /// True if the tree in memory may not match the files.
     pub(super) has_other_tree: bool,
-    /// What the brain wants to have of the state that comes next.
+    /// The position of the snapshot that the core waits to receive.
     pub(crate) expected_snapshot: Option<LogPosition>,
 }
 
@@ -149,15 +150,16 @@ impl Process {
         }));
     }
 
-    /// What the log still has of this, if the disk can say so.
+    /// Reads the log entries after `since` up to `upto`. Returns `None` if they are unavailable or
+    /// the disk fails.
     pub(crate) fn logged_since(&self, since: Zxid, upto: Zxid) -> Option<LogRange> {
         self.directory.read_log_range(since, upto, u64::MAX).ok().flatten()
     }
 
-    /// A whole state has come.
+    /// Stages a snapshot received from the leader, and passes its tree to the core.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Returns an error if the snapshot is invalid or the disk fails.
     pub(crate) fn on_snapshot_received(
         &mut self,
         bytes: &[u8],
@@ -179,7 +181,7 @@ impl Process {
         Ok(())
     }
 
-    /// As `server`'s thread of the log does it.
+    /// Runs a disk operation, like the log thread of `server`.
     pub(super) fn run_disk_op(
         &mut self,
         disk_op: DiskOp,
@@ -223,7 +225,7 @@ impl Process {
                 self.directory.quarantine("ahead of the leader")?;
                 self.member.is_quarantined = true;
             }
-            // Only strangers here say that there are other members.
+            // Only the fuzzer announces a different membership.
             DiskOp::Halt => {
                 let (path, what) = ("/data".into(), "there are other members".to_owned());
                 return Err(Error::Directory { path, what, remedy: "" });

@@ -1,4 +1,4 @@
-//! What only some may have at a time.
+//! Programs for mutual exclusion: locks, semaphores, leader election and shards.
 
 use rookeeper_client::Runtime;
 use rookeeper_recipes::{
@@ -8,10 +8,10 @@ use rookeeper_recipes::{
 use super::{AccessMode, Participant, Tree};
 use crate::checkers::Violation;
 
-/// Everything that is held stands for itself below this.
+/// The parent of all locked resources.
 const ROOT: &str = "/held";
 
-/// Does something with what is held, and gives it back in one way or the other.
+/// Works while holding the lock, and then drops or explicitly releases it.
 async fn hold_and_release(
     participant: &Participant,
     guard: LockGuard,
@@ -29,7 +29,7 @@ async fn hold_and_release(
     if participant.one_in(4) {
         drop(guard);
     } else {
-        // What is not known to be given back is given back later.
+        // If the release fails, the recipe retries it in the background.
         let _ = guard.release().await;
     }
 }
@@ -85,7 +85,7 @@ pub(super) async fn semaphore(participant: Participant) {
 pub(super) async fn election(participant: Participant) {
     let path = format!("{ROOT}/office");
     let id = participant.number.to_string();
-    // Both kinds, but not on one path: they do not see each other.
+    // Test both recipes, on separate paths because they do not exclude each other.
     if participant.number.is_multiple_of(2) {
         let selector = LeaderSelector::new(&participant.sessions, &format!("{path}/a"), &id);
         while participant.has_time_left() {
@@ -133,7 +133,7 @@ pub(super) async fn shards(participant: Participant) {
             &id,
             &["a", "b", "c", "d", "e", "f", "g", "h"],
         );
-        // Workers come and go.
+        // Workers leave and rejoin at random.
         let leave_at = participant.runtime.now()
             + std::time::Duration::from_millis(participant.runtime.random() % 8000);
         while participant.has_time_left() && participant.runtime.now() < leave_at {
@@ -157,7 +157,7 @@ pub(super) async fn shards(participant: Participant) {
     }
 }
 
-/// Nobody holds anything in the end, and nobody waits.
+/// Checks that no holder or waiter node remains at the end.
 pub(super) fn check(tree: &Tree) -> Result<(), Violation> {
     let left =
         tree.iter().find(|(path, (_, stat))| path.starts_with(ROOT) && stat.ephemeral_owner != 0);

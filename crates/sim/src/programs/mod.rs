@@ -1,7 +1,7 @@
-//! Programs that use recipes together, on the client library.
+//! Client programs that exercise the recipes on the real client library.
 //!
-//! They tell the [`Truth`] what they believe, and it sees at once when two of them cannot both be right: it is told by all of them in the same moment,
-//! as nobody is in the real world.
+//! Each program reports what it believes, such as holding a lock, to the [`Oracle`]. The oracle has
+//! an instantaneous global view, so it detects conflicting beliefs at once.
 
 mod exclusion;
 mod numbers;
@@ -27,38 +27,38 @@ use crate::plan::Plan;
 use crate::sim_client::{ClientAction, ClientEvent, SimClient};
 use crate::simulation::WALL_START_MS;
 
-/// So long before the end programs begin nothing new, and what they leave behind goes.
+/// For this long before the end, programs start no new work, so that their nodes are cleaned up.
 const CLEANUP_PERIOD: Duration = Duration::from_secs(15);
 
-/// So long it may take in quiet times until everybody has had its turn.
+/// Every program must make progress within this time before it stops.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// What programs do together.
+/// The recipe that the programs exercise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Recipe {
-    /// Hold a lock.
+    /// Mutex.
     Lock,
-    /// Hold a lock for reading or for writing.
+    /// Read-write lock.
     ReadWriteLock,
-    /// Hold one of two leases.
+    /// Semaphore with two leases.
     Semaphore,
-    /// Lead.
+    /// Leader election.
     Election,
-    /// Put items, and take them.
+    /// Queue.
     Queue,
-    /// Add to a number.
+    /// Shared counter.
     Counter,
-    /// Begin and end together.
+    /// Double barrier.
     DoubleBarrier,
-    /// Create znodes that only one create has created.
+    /// Protected create, which must not leave duplicate znodes.
     Protected,
-    /// Keep a part of the tree in memory while others change it.
+    /// Tree cache under concurrent changes.
     Cache,
-    /// Share the parts of some work.
+    /// Shard assignment.
     Shards,
-    /// Hand out jobs, and do them.
+    /// Job queue.
     Jobs,
-    /// Belong to a group.
+    /// Group membership.
     Members,
 }
 
@@ -81,14 +81,14 @@ impl Recipe {
     }
 }
 
-/// A tree in the end: data and stat by path.
+/// The final tree: data and stat by path.
 type Tree = BTreeMap<String, (Vec<u8>, Stat)>;
 
-/// Where programs say what they believe.
+/// Collects the programs' reports and checks that they are consistent.
 pub(crate) struct Oracle {
     recipe: Recipe,
     programs: usize,
-    /// When programs stop.
+    /// The time at which programs stop.
     until: Duration,
     state: Mutex<OracleState>,
 }
@@ -97,15 +97,15 @@ pub(crate) struct Oracle {
 struct OracleState {
     lines: Vec<String>,
     violation: Option<Violation>,
-    /// When each program wakes up.
+    /// The end of each program's pause.
     paused_until_us: BTreeMap<usize, u64>,
-    /// Whether one may have been taken for dead.
+    /// True if a program was paused or partitioned, so that its session may have expired.
     has_unresponsive_client: bool,
-    /// When each has last come to an end with something.
+    /// The last time at which each program completed an operation.
     progress: BTreeMap<usize, Duration>,
-    /// Who is where, and how many may be there.
+    /// The programs that currently believe they hold a resource.
     holders: Vec<Holder>,
-    /// What was said about things by name: how often.
+    /// How often each claim was made about each name.
     counts: BTreeMap<(Claim, String), u64>,
 }
 
@@ -117,29 +117,29 @@ struct Holder {
     fencing_token: Zxid,
 }
 
-/// How many may be in a place.
+/// How a resource is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AccessMode {
-    /// One.
+    /// Exclusively.
     Alone,
-    /// All who read.
+    /// Shared with other readers.
     Reading,
-    /// So many.
+    /// As one of at most this many holders.
     OneOf(usize),
 }
 
-/// What programs say about things.
+/// A program's report about a named item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Claim {
-    /// It was certainly done.
+    /// The operation succeeded.
     Done,
-    /// Nobody knows whether it was done.
+    /// The operation's outcome is unknown.
     Perhaps,
-    /// It was finished, which happens once.
+    /// The item was completed, which may happen only once.
     Finished,
-    /// Somebody has come here.
+    /// A program arrived at, consumed or observed the item.
     Came,
-    /// Somebody has gone from here.
+    /// A program left the barrier or session.
     Went,
 }
 
@@ -153,12 +153,12 @@ impl Oracle {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What has happened since this was asked last, for a person to read.
+    /// Takes the trace lines recorded since the last call.
     pub(crate) fn take_lines(&self) -> Vec<String> {
         std::mem::take(&mut self.state().lines)
     }
 
-    /// Whether all that programs believed fits together, and the tree in the end.
+    /// Checks that the programs' reports are consistent with each other and with the final tree.
     pub(crate) fn check(&self, tree: &Tree) -> Result<(), Violation> {
         let state = self.state();
         if let Some(violation) = &state.violation {
@@ -195,13 +195,13 @@ impl OracleState {
         self.counts.get(&(claim, name.to_owned())).copied().unwrap_or(0)
     }
 
-    /// All names of which something was claimed.
+    /// The names for which `claim` was made.
     fn names(&self, claim: Claim) -> impl Iterator<Item = &str> {
         self.counts.keys().filter(move |(it, _)| *it == claim).map(|(_, name)| name.as_str())
     }
 }
 
-/// A program's part in what is done together.
+/// The context of one program: its session, runtime and oracle.
 #[derive(Clone)]
 struct Participant {
     number: usize,
@@ -211,18 +211,18 @@ struct Participant {
 }
 
 impl Participant {
-    /// Whether there is time for more.
+    /// True until the programs must stop.
     fn has_time_left(&self) -> bool {
         self.runtime.now() < self.oracle.until
     }
 
-    /// Does nothing for up to so long.
+    /// Sleeps for a random time of up to `upto_ms`.
     async fn sleep_random(&self, upto_ms: u64) {
         let ms = self.runtime.random() % upto_ms.max(1);
         self.runtime.sleep(Duration::from_millis(ms + 1)).await;
     }
 
-    /// Whether something happens that happens one time in so many.
+    /// Returns true with probability 1/`count`.
     fn one_in(&self, count: u64) -> bool {
         self.runtime.random().is_multiple_of(count)
     }
@@ -235,7 +235,7 @@ impl Participant {
         self.oracle.state().lines.push(format!("program {} {what}", self.number));
     }
 
-    /// It has come to an end with something.
+    /// Records that the program completed an operation.
     fn record_progress(&self) {
         let now = self.runtime.now();
         self.oracle.state().progress.insert(self.number, now);
@@ -251,7 +251,7 @@ impl Participant {
         }
     }
 
-    /// It believes to be in a place, until what is returned is dropped.
+    /// Reports that the program believes it holds `resource`, until the guard is dropped.
     fn enter(&self, resource: &str, mode: AccessMode, fencing_token: Zxid) -> HolderGuard {
         self.log(&format!("enters {resource}, {mode:?}, {fencing_token}"));
         let me =
@@ -278,7 +278,8 @@ impl Participant {
         } else {
             later.map(|later| ("fence", format!("{me:?} behind {later:?}")))
         };
-        // Whoever wakes up at this very moment need not know yet what it has lost, but has to find out before any time passes.
+        // A program that resumes at this instant may not know of its loss yet. It must find out
+        // before any time passes.
         let deferred_violation =
             wrong.clone().filter(|_| has_just_woken).map(|wrong| (now_us, wrong));
         if let Some((rule, what)) = wrong.filter(|_| !has_just_woken) {
@@ -294,12 +295,13 @@ impl Participant {
     }
 }
 
-/// Somebody believes to be in a place.
+/// Registers a holder with the oracle until it is dropped.
 struct HolderGuard {
     oracle: Arc<Oracle>,
     runtime: Handle,
     me: Holder,
-    /// What is wrong with it unless it ends at the moment at which it has begun, in microseconds.
+    /// The acquisition time in microseconds, and a violation to report unless the guard is dropped
+    /// at that same instant.
     deferred_violation: Option<(u64, (&'static str, String))>,
 }
 
@@ -320,7 +322,7 @@ impl Drop for HolderGuard {
     }
 }
 
-/// A program on the client library.
+/// A simulated client that runs a recipe program on the client library.
 pub(crate) struct Program {
     number: usize,
     executor: Arc<Executor>,
@@ -335,7 +337,7 @@ impl Program {
         let connect = Client::connect(&names.join(","))
             .session_timeout(Duration::from_millis(TIMEOUT_MS.unsigned_abs().into()))
             .runtime(Arc::new(runtime.clone()));
-        // Numbers are names of hosts.
+        // Server indices are valid host names, so this succeeds.
         if let Ok(sessions) = Sessions::start(connect) {
             let sessions = sessions.named(&format!("program {number}"));
             let participant =

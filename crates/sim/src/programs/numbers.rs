@@ -1,4 +1,4 @@
-//! Numbers, and people who are counted.
+//! Programs for the counter and the double barrier.
 
 use rookeeper_client::RequestError;
 use rookeeper_recipes::{Counter, DoubleBarrier, Error};
@@ -12,7 +12,7 @@ pub(super) async fn counter(participant: Participant) {
     let counter = Counter::long(&participant.sessions, COUNTER);
     while participant.has_time_left() {
         match counter.add(1).await {
-            // Nobody else may have got this number.
+            // No other increment may return this value.
             Ok(number) => {
                 participant.claim(Claim::Finished, &number.to_string());
                 participant.claim(Claim::Done, COUNTER);
@@ -27,7 +27,7 @@ pub(super) async fn counter(participant: Participant) {
     }
 }
 
-/// What was added is there, and nothing else but what may have been.
+/// Checks that the counter includes every acknowledged increment, plus at most the uncertain ones.
 pub(super) fn check(state: &OracleState, tree: &Tree) -> Result<(), Violation> {
     let data = tree.get(COUNTER).and_then(|(data, _)| data.first_chunk());
     let value = data.map_or(0, |bytes| u64::from_be_bytes(*bytes));
@@ -54,7 +54,7 @@ pub(super) async fn double_barrier(participant: Participant) {
                 Ok(guard) => break Some(guard),
                 Err(error) => participant.log(&format!("does not enter: {error}")),
             }
-            // It was counted, and then taken for dead: the others have gone on.
+            // This program was counted and then its session expired, so the others have moved on.
             if participant.oracle.state().count(Claim::Went, &path) > 0 {
                 break None;
             }
@@ -62,7 +62,7 @@ pub(super) async fn double_barrier(participant: Participant) {
         };
         let Some(guard) = guard else { continue };
         expect_all(&participant, Claim::Came, &path);
-        // The others are right to go on without one that they do not hear any more.
+        // The others may correctly proceed without a program whose session is lost.
         tokio::select! {
             biased;
             () = guard.lost() => {}
@@ -79,7 +79,7 @@ pub(super) async fn double_barrier(participant: Participant) {
 
 fn expect_all(participant: &Participant, claim: Claim, path: &str) {
     let mut state = participant.oracle.state();
-    // Whoever was given up need not know it yet.
+    // A program whose session has expired may not know it yet.
     let is_excused = state.has_unresponsive_client && claim == Claim::Went;
     let count = state.count(claim, path);
     if count < participant.oracle.programs as u64 && !is_excused {

@@ -1,4 +1,4 @@
-//! Items that are put and taken, and jobs that are handed out and done.
+//! Programs for the queue and the job queue.
 
 use rookeeper_client::RequestError;
 use rookeeper_recipes::{Error, Jobs, Queue};
@@ -9,7 +9,7 @@ use crate::checkers::Violation;
 pub(super) async fn queue(participant: Participant) {
     let queue = Queue::new(&participant.sessions, "/queue");
     let mut count = 0;
-    // Some go on taking until all is taken.
+    // Program 0 keeps consuming, so that the queue drains.
     while participant.has_time_left() || participant.number == 0 {
         if participant.has_time_left() && participant.one_in(3) {
             count += 1;
@@ -39,7 +39,7 @@ async fn take(participant: &Participant, queue: &Queue) {
     record_done(participant, &path, &item, taken.done().await);
 }
 
-/// Something was handed out, or may have been.
+/// Records a put that succeeded or whose outcome is unknown.
 fn record_put(participant: &Participant, item: &str, put: Result<(), Error>) {
     match put {
         Ok(()) => participant.claim(Claim::Done, item),
@@ -50,7 +50,8 @@ fn record_put(participant: &Participant, item: &str, put: Result<(), Error>) {
     }
 }
 
-/// An item was taken out, or may have been; `name` is that of one time that it was put.
+/// Records a completion that succeeded or whose outcome is unknown. `name` identifies one put of
+/// the item.
 fn record_done(participant: &Participant, name: &str, item: &str, done: Result<(), Error>) {
     match done {
         Ok(()) => participant.claim(Claim::Finished, name),
@@ -96,7 +97,7 @@ async fn work(participant: &Participant, jobs: &Jobs) {
     record_done(participant, &id, &id, job.done("").await);
 }
 
-/// What was put was done, once for each time that it was put.
+/// Checks that no item remains, and that every acknowledged item was consumed.
 pub(super) fn check(state: &OracleState, tree: &Tree) -> Result<(), Violation> {
     let folders = ["/queue/", "/queue-claims/", "/jobs/waiting/", "/jobs/taken/"];
     if let Some(left) = tree.keys().find(|path| folders.iter().any(|it| path.starts_with(it))) {

@@ -1,4 +1,4 @@
-//! Znodes that exist once, and caches that show what is there.
+//! Programs for protected creates, the tree cache and group membership.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,7 +9,7 @@ use rookeeper_recipes::{Cache, Member};
 use super::{Claim, OracleState, Participant, Tree};
 use crate::checkers::Violation;
 
-/// So long after the last change everybody knows it.
+/// All views must converge within this time after the last change.
 const CONVERGENCE_TIME: Duration = Duration::from_secs(10);
 
 pub(super) async fn protected(participant: Participant) {
@@ -17,7 +17,7 @@ pub(super) async fn protected(participant: Participant) {
     while participant.has_time_left() {
         let client = participant.client();
         if last.status().session != client.status().session {
-            // Whatever it has left behind nobody could delete any more.
+            // The old session can no longer clean up a create that was in flight.
             participant.claim(Claim::Went, &session(&last));
         }
         last = client.clone();
@@ -27,7 +27,7 @@ pub(super) async fn protected(participant: Participant) {
         let created = tokio::select! {
             biased;
             created = create => created,
-            // Now and then nobody waits for it.
+            // Sometimes the future is canceled.
             () = participant.sleep_random(5000) => continue,
         };
         if let Ok(created) = created {
@@ -42,7 +42,8 @@ fn session(client: &Client) -> String {
     format!("{:?}", client.status().session)
 }
 
-/// There is what was created, and nothing else but what was under way when a session ended.
+/// Checks that every acknowledged create exists. Any other node must come from a session that ended
+/// with a create in flight.
 pub(super) fn check(state: &OracleState, tree: &Tree) -> Result<(), Violation> {
     let existing: BTreeSet<&str> =
         tree.keys().map(String::as_str).filter(|path| path.starts_with("/made/")).collect();
@@ -64,7 +65,7 @@ pub(super) async fn cache(participant: Participant) {
     let cache = Cache::tree(&participant.sessions, "/seen");
     while participant.has_time_left() {
         let client = participant.client();
-        // What was changed while nobody told of it is not changed again later.
+        // Use new paths in each period, so that later changes do not hide a missed notification.
         let period = participant.runtime.now().as_secs() / 4;
         let path = format!("/seen/{period}-{}", participant.runtime.random() % 3);
         let below = format!("{path}/{}", participant.runtime.random() % 3);
@@ -80,7 +81,7 @@ pub(super) async fn cache(participant: Participant) {
         participant.record_progress();
         participant.sleep_random(300).await;
     }
-    // Now that nothing changes any more, all see the same.
+    // Once changes have stopped, all caches must converge.
     participant.runtime.sleep(CONVERGENCE_TIME).await;
     let seen: BTreeMap<String, Vec<u8>> =
         cache.entries().iter().map(|entry| (entry.path.clone(), entry.data.clone())).collect();
@@ -91,7 +92,7 @@ pub(super) async fn members(participant: Participant) {
     let id = participant.number.to_string();
     let mut member = None;
     while participant.has_time_left() {
-        // It leaves, and comes back at once.
+        // Leave the group and rejoin, sometimes immediately.
         drop(member.take());
         if participant.one_in(2) {
             participant.sleep_random(300).await;
@@ -120,7 +121,7 @@ pub(super) async fn members(participant: Participant) {
     participant.runtime.sleep(CONVERGENCE_TIME).await;
 }
 
-/// In the end all see the same.
+/// Checks that all programs end with the same view.
 fn expect_one_view(participant: &Participant, view: &str) {
     participant.claim(Claim::Came, view);
     let mut state = participant.oracle.state();

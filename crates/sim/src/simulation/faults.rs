@@ -1,4 +1,4 @@
-//! What goes wrong.
+//! Fault injection: applies each `Fault` to the simulation.
 
 use base::Prng;
 use node::PeerInput;
@@ -16,7 +16,8 @@ use crate::protocol_checker::SyncStep;
 impl Simulation {
     pub(super) fn inject(&mut self, server: usize, fault: Fault) {
         self.trace.line(self.now_us, || format!("FAULT at server {server}: {fault}"));
-        // Of two servers that lose what they knew each may be the only one who knew it.
+        // Corrupt only one disk at a time, because two servers may hold the only copies of a
+        // transaction.
         let are_disks_intact = self.hosts.iter().all(|host| host.disk.is_healthy());
         let host = &mut self.hosts[server];
         match fault {
@@ -83,7 +84,7 @@ impl Simulation {
         }
     }
 
-    /// What goes wrong between servers.
+    /// Injects a fault that applies only to ensembles.
     fn inject_ensemble_fault(&mut self, server: usize, fault: Fault) {
         match fault {
             Fault::Partition { shape, for_us } => {
@@ -116,7 +117,8 @@ impl Simulation {
                 let leader = self.hosts.iter().position(leads).unwrap_or(server);
                 self.peers.partition(leader, PartitionShape::NoInbound, self.now_us + for_us);
                 self.reset_peers(leader);
-                // Until there is a successor: else all would gather at the one server that serves.
+                // Pause the clients until there is a new leader, or all would move to the old one,
+                // which still serves.
                 for client in 0..self.clients.len() {
                     self.inject(leader, Fault::ClientPause { client, for_us: 300_000 });
                 }
@@ -128,7 +130,8 @@ impl Simulation {
         }
     }
 
-    /// A word has arrived that an ambush may wait for: that strikes before, while or just after something is done about it.
+    /// Fires a trigger that waits for this packet. The fault lands just before, while or just after
+    /// the receiver handles it.
     pub(super) fn fire_trigger(&mut self, sync_step: SyncStep, sender: usize, receiver: usize) {
         self.triggered_faults.retain(|(_, until_us)| self.now_us < *until_us);
         if let Some(entry) =
@@ -141,8 +144,8 @@ impl Simulation {
         }
     }
 
-    /// The process is told to end. One that stands still, or whose disk does, hears of it later. If there are other voters it takes its
-    /// leave of them first.
+    /// Requests a graceful shutdown, which is deferred during a pause or a disk stall. If there are
+    /// other voters, the server leaves the ensemble first.
     fn request_shutdown(&mut self, server: usize) {
         let host = &mut self.hosts[server];
         let blocked_until_us = host.paused_until_us.max(host.disk_stalled_until_us);
@@ -158,7 +161,7 @@ impl Simulation {
         }
     }
 
-    /// The others are to do without the process from now on. What is on its way to the log is written before it ends.
+    /// Disconnects the process from its peers, finishes its pending log writes, and stops it.
     pub(super) fn shut_down(&mut self, server: usize) {
         self.leave_peers(server);
         while self.hosts[server].process.as_ref().is_some_and(Process::is_busy) {
@@ -169,7 +172,7 @@ impl Simulation {
             }
             self.server_step(server, Step::Apply);
         }
-        // Its disk may have ended it, or the power that was to go then.
+        // A disk error or an armed power cut may have stopped it already.
         if self.hosts[server].process.is_some() {
             self.hosts[server].sync_watermark();
             self.hosts[server].disk.kill();
@@ -193,10 +196,10 @@ impl Simulation {
 }
 
 impl Host {
-    /// Damage to what was written last is told from a write that was cut short only once it is durable how
-    /// much is durable: that much luck a server needs.
+    /// Fsyncs the watermark before corruption is injected. Without it, recovery cannot distinguish
+    /// a corrupt log tail from a torn write.
     fn sync_watermark(&mut self) {
-        // If the disk fails now, the power cut comes to the same.
+        // An error is harmless, because the process is about to stop.
         let _ = self.process.as_mut().map(Process::sync_watermark);
     }
 }

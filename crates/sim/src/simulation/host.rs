@@ -1,3 +1,5 @@
+//! A simulated host: its disk, clock, server process and active faults.
+
 use base::Zxid;
 use storage::FakeDisk;
 
@@ -5,37 +7,37 @@ use super::{Event, Step, WALL_START_MS};
 use crate::client::ms;
 use crate::process::{Process, Topology};
 
-/// A server's machine, and the process that runs on it.
+/// A host, and the server process that runs on it.
 pub(super) struct Host {
-    /// The server's place in an ensemble; none if it is alone.
+    /// The ensemble's configuration, or `None` for a standalone server.
     pub(super) topology: Option<Topology>,
     pub(super) disk: FakeDisk,
     pub(super) backup: Option<FakeDisk>,
-    /// True if it kept its files when a majority was restored.
+    /// True if the host kept its files when a majority was restored.
     pub(super) is_stale: bool,
-    /// True while the operator does not start it.
+    /// True while the operator keeps the server stopped.
     pub(super) is_held_down: bool,
     pub(super) process: Option<Process>,
-    /// The last transaction that its disk keeps, whatever happens to the process.
+    /// The last transaction that is durable on the disk.
     pub(super) durable: Zxid,
-    /// Number of the present process.
+    /// Incremented at each start and stop, which invalidates the scheduled steps.
     pub(super) generation: u64,
-    /// Steps that are planned.
+    /// For each `Step`, whether it is in the event queue.
     pub(super) scheduled: [bool; Step::COUNT],
-    /// How much longer syncs take, and until when, in microseconds.
+    /// The extra fsync latency and the time at which it ends, in microseconds.
     pub(super) slow_disk: (u64, u64),
-    /// Until when the disk does nothing.
+    /// The end of the disk stall.
     pub(super) disk_stalled_until_us: u64,
-    /// The last transaction that it had committed when that was looked at last, if it led.
+    /// The last applied zxid at the previous check, if the server was leading.
     pub(super) last_committed: Option<Zxid>,
-    /// Whether power goes with the next write.
+    /// True if the power is cut after the next write.
     pub(super) power_cut_before_fsync: bool,
-    /// Whether it goes before this server next takes part in an epoch.
+    /// True if the power is cut before the server next saves `currentEpoch`.
     pub(super) power_cut_before_epoch: bool,
     pub(super) wall_offset_ms: i64,
-    /// By how many thousandths its clock is fast.
+    /// The clock drift, in parts per thousand.
     drift: i64,
-    /// Until when the process does nothing, and what it has not noticed for that.
+    /// The end of the process's pause. Events until then go to `deferred`.
     pub(super) paused_until_us: u64,
     pub(super) deferred: Vec<Event>,
 }
@@ -64,7 +66,7 @@ impl Host {
         }
     }
 
-    /// What its clock shows that knows no jumps.
+    /// The host's monotonic clock, including drift.
     pub(super) fn mono_ms(&self, now_us: u64) -> i64 {
         ms(now_us) + ms(now_us) * self.drift / 1000
     }

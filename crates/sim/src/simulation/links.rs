@@ -1,4 +1,4 @@
-//! Clients, and their connections to servers.
+//! Client scheduling, and the delivery of data between clients and servers.
 
 use tree::ConnId;
 
@@ -14,7 +14,7 @@ impl Simulation {
         self.drive_client(number);
     }
 
-    /// Does what a client wants, and sees that it looks at its clock in time.
+    /// Executes a client's pending actions, and schedules its next timer.
     pub(super) fn drive_client(&mut self, number: usize) {
         while let Some(action) = self.clients[number].user.poll_action(self.now_us) {
             match action {
@@ -36,7 +36,7 @@ impl Simulation {
         }
         if let Some(due_us) = self.clients[number].user.due_us() {
             let due_us = due_us.max(self.now_us + 1000);
-            // One look is enough: it finds out when the next is due.
+            // Schedule only the earliest timer. The next one is scheduled when it fires.
             let next_us = &mut self.clients[number].next_timer_us;
             if next_us.is_none_or(|next_us| due_us < next_us) {
                 *next_us = Some(due_us);
@@ -47,7 +47,7 @@ impl Simulation {
 
     pub(super) fn send(&mut self, link: LinkId, client: usize, to: End, mut bytes: Vec<u8>) {
         if self.prng.one_in(16) {
-            // It comes in two pieces, if the second comes at all.
+            // Split the data in two. The connection may break between the parts.
             let rest =
                 bytes.split_off(usize::try_from(self.prng.below(bytes.len() as u64)).unwrap_or(0));
             self.send_whole(link, client, to, bytes);
@@ -63,7 +63,7 @@ impl Simulation {
         }
     }
 
-    /// Ends a connection; these ends will be told.
+    /// Breaks a connection, and notifies the given ends.
     pub(super) fn cut(&mut self, link: LinkId, client: usize, notified_ends: &[End]) {
         if self.network.cut(link) {
             for to in notified_ends {
@@ -101,7 +101,7 @@ impl Simulation {
             End::Server => {
                 if let Some(process) = &mut self.hosts[server].process {
                     let session = process.receive(ConnId(link.0), bytes, now);
-                    // Whom the leader must have heard of, too.
+                    // Count the contact only if no partition can hide it from the leader.
                     let session = session.filter(|_| self.peers.is_fully_connected(self.now_us));
                     if let Some(session) = session {
                         self.checker.contacts.entry(session).or_default().record(self.now_us);
@@ -135,7 +135,7 @@ impl Simulation {
         self.clients.iter().position(|client| client.user.has_link(link))
     }
 
-    /// One end gets what was sent before, and then hears of the end.
+    /// Closes a connection. The end `to` is notified after the data in flight has arrived.
     pub(super) fn close_gracefully(&mut self, link: LinkId, client: usize, to: End) {
         let arrival = self.network.arrival_us(link, to, self.now_us, &mut self.prng);
         if let Some(at_us) = arrival {

@@ -16,7 +16,7 @@ use crate::process::open_directory;
 /// The longest time from a restore until the stale members return, in microseconds.
 pub(crate) const RETURN_US_MAX: u64 = 15_000_000;
 
-/// The shortest one. By then the restored members have started and have a leader.
+/// The shortest time until the stale members return. By then the restored members have a leader.
 const RETURN_US_MIN: u64 = 9_000_000;
 
 /// An operator's action.
@@ -62,7 +62,7 @@ impl Simulation {
         }
     }
 
-    /// The majority begins at the voter `first`.
+    /// Restores a majority of the voters. `first` selects which ones.
     fn restore(&mut self, first: usize) {
         let voters = self.hosts.iter().filter(|host| host.is_voter()).count();
         for server in 0..self.hosts.len() {

@@ -1,4 +1,5 @@
-//! What servers say to each other, and what becomes of it on the way.
+//! The simulated network between servers: votes, quorum links, snapshot transfer and partitions.
+//! Also holds the quorum and agreement checks.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -17,17 +18,17 @@ use crate::partition::PartitionShape;
 use crate::process::{HostEffect, Process};
 use crate::protocol_checker::SyncStep;
 
-/// A connection between a learner and its leader.
+/// Identifies a connection between a learner and its leader.
 type PeerLink = u64;
 
-/// The one who does something, and the other.
+/// A pair of server indices: the sender or owner, and its peer.
 type Ends = (usize, usize);
 
-/// Something that a server is told.
+/// A network event that a server receives.
 pub(super) enum PeerEvent {
     Vote(usize, Notification),
     Unreachable(usize),
-    /// Its attempt to reach a leader has succeeded, or has not.
+    /// The result of an attempt to connect to a leader. `link` is `None` if it failed.
     ConnectResult {
         leader: usize,
         attempt: u64,
@@ -38,29 +39,30 @@ pub(super) enum PeerEvent {
     Closed(usize, PeerLink),
 }
 
-/// The connections between servers. What is on its way while one of them cannot be reached comes later.
+/// The connections between servers. Data sent during a partition arrives after it ends.
 ///
-/// Each end has an idea of its own which connection counts, as `server`'s `Links` has it.
+/// Each end tracks its current connection separately, as the real server does.
 pub(super) struct Peers {
     prng: Prng,
     count: PeerLink,
-    /// By who has it, and to whom.
+    /// The current link, by owner and peer.
     links: BTreeMap<Ends, PeerLink>,
-    /// Of learners whose first word the brain has not taken in.
+    /// Links of learners whose first packet the core has not processed yet.
     arriving: BTreeMap<Ends, PeerLink>,
-    /// What has come from a leader and is not read before its state is wanted, by who is to read it.
+    /// By receiver: a snapshot and the events after it, held until the core asks for the snapshot.
     unread: BTreeMap<usize, VecDeque<PeerEvent>>,
-    /// When what was sent last comes, by sender and receiver.
+    /// The arrival time of the last message, by sender and receiver.
     last_us: BTreeMap<Ends, u64>,
-    /// What each has told each other of its vote.
+    /// The last vote sent, by sender and receiver.
     votes: BTreeMap<Ends, Notification>,
-    /// How many servers there are.
+    /// The number of servers.
     servers: usize,
-    /// Until when the one is not heard by the other, in microseconds.
+    /// The end of the partition in microseconds, by sender and receiver.
     blocked_until_us: BTreeMap<Ends, u64>,
-    /// How much longer the others wait for what a server says, and until when.
+    /// By sender: the maximum extra delay and the time at which it ends.
     slow_us: BTreeMap<usize, (u64, u64)>,
-    /// The last attempt of each to reach a leader.
+    /// The number of each server's latest connection attempt. Results of older attempts are
+    /// ignored.
     attempts: BTreeMap<usize, u64>,
 }
 
@@ -104,12 +106,12 @@ impl Peers {
         self.slow_us.insert(server, (by_us, until_us));
     }
 
-    /// Whether all servers hear each other.
+    /// True if no partition is active.
     pub(super) fn is_fully_connected(&self, now_us: u64) -> bool {
         self.blocked_until_us.values().all(|until_us| *until_us <= now_us)
     }
 
-    /// From when on something gets from one to the other.
+    /// The time from which `from` can reach `to`.
     fn reachable_at_us(&self, from: usize, to: usize) -> u64 {
         self.blocked_until_us.get(&(from, to)).copied().unwrap_or(0)
     }
@@ -127,7 +129,7 @@ impl Peers {
         *last_us
     }
 
-    /// Whether a server still listens to what comes on this connection.
+    /// True if `link` is the connection that `server` currently reads from `to`.
     fn is_current_link(&self, server: usize, to: usize, link: PeerLink) -> bool {
         let ends = (server, to);
         self.arriving.get(&ends).or_else(|| self.links.get(&ends)) == Some(&link)
@@ -144,7 +146,7 @@ impl Simulation {
         self.queue.schedule(at_us, Event::Peer(to, event.into()));
     }
 
-    /// Who cannot be reached answers at once that nobody listens, or not at all.
+    /// Notifies `to` shortly that `server` refuses connections.
     fn schedule_unreachable(&mut self, server: usize, to: usize) {
         let at_us = self.now_us + 200 + self.peers.prng.below(2000);
         self.queue.schedule(at_us, Event::Peer(to, PeerEvent::Unreachable(server).into()));
@@ -245,7 +247,7 @@ impl Simulation {
                     .line(self.now_us, || format!("server {server} serves: {mode:?} {epoch}"));
                 self.on_serving(server, mode, epoch);
             }
-            // Done by the process itself.
+            // The process handles these itself.
             MemberEffect::Disk(_)
             | MemberEffect::ReceiveSnapshot(_)
             | MemberEffect::DropTree(_) => {}
@@ -268,7 +270,7 @@ impl Simulation {
         }
     }
 
-    /// A learner gets what it lacks from the log, or the whole state.
+    /// Sends a learner the missing transactions from the log, or else a snapshot.
     fn sync_learner(&mut self, server: usize, to: usize, since: Option<Zxid>, view: View) {
         let Some(process) = &mut self.hosts[server].process else { return };
         if !view.is_of(&process.replica.tree) {
@@ -289,7 +291,7 @@ impl Simulation {
         } else if is_sent {
             tell(message(Packet::Snap(at)));
             tell(PeerEvent::Snapshot(server, link, bytes));
-            // It has filled the link: what follows comes later.
+            // The transfer occupies the link, which delays later messages.
             *self.peers.last_us.entry((server, to)).or_default() += self.peers.prng.below(20_000);
         }
     }
@@ -315,14 +317,14 @@ impl Simulation {
         );
     }
 
-    /// A server ends its connection to another, which finds out.
+    /// Closes a server's link to a peer, and notifies the peer.
     fn disconnect(&mut self, server: usize, on: usize) {
         if let Some(link) = self.peers.links.remove(&(server, on)) {
             self.send_to_peer(server, on, PeerEvent::Closed(server, link));
         }
     }
 
-    /// Both ends of all its connections are told that they are no more.
+    /// Resets all peer connections of a server, and notifies both ends.
     pub(super) fn reset_peers(&mut self, server: usize) {
         let ends = self.peers.links.iter().chain(&self.peers.arriving);
         let mine = ends.filter(|((a, b), _)| *a == server || *b == server);
@@ -331,7 +333,7 @@ impl Simulation {
             let ended = PeerEvent::Closed(other, link);
             if self.peers.prng.one_in(2) && self.peers.reachable_at_us(other, owner) <= self.now_us
             {
-                // Ahead of what is on its way, which is lost.
+                // The reset overtakes the data in flight, which is lost.
                 self.queue.schedule(self.now_us + 30, Event::Peer(owner, ended.into()));
             } else {
                 self.send_to_peer(other, owner, ended);
@@ -339,7 +341,7 @@ impl Simulation {
         }
     }
 
-    /// A process is gone.
+    /// Removes a stopped process from the network, and notifies its peers.
     pub(super) fn leave_peers(&mut self, server: usize) {
         self.reset_peers(server);
         self.peers.links.retain(|(owner, _), _| *owner != server);
@@ -354,7 +356,7 @@ impl Simulation {
         }
     }
 
-    /// A process has begun: the others say again how they vote.
+    /// Resends the peers' current votes to a server that has just started.
     pub(super) fn resend_votes(&mut self, server: usize) {
         let votes = self.peers.votes.iter().filter(|((_, to), _)| *to == server);
         let votes: Vec<(usize, Notification)> =
@@ -364,7 +366,7 @@ impl Simulation {
         }
     }
 
-    /// Reads what has come behind a state that is wanted by now.
+    /// Delivers a held snapshot and the events after it, once the core asks for the snapshot.
     fn drain_unread(&mut self, server: usize) {
         let process = self.hosts[server].process.as_ref();
         if process.is_some_and(|process| process.member.expected_snapshot.is_some())
@@ -400,7 +402,7 @@ impl Simulation {
                 if self.peers.attempts.get(&server) != Some(&attempt) {
                     return;
                 }
-                // The process that it was made with may be gone by now: then its end is on its way.
+                // The leader's process may have stopped since the connection was accepted.
                 PeerInput::Zab(match link.filter(|_| self.hosts[leader].process.is_some()) {
                     Some(link) => {
                         self.peers.links.insert((server, leader), link);
@@ -453,13 +455,14 @@ impl Simulation {
         }
     }
 
-    /// Remembers what the disk keeps when the process is gone.
+    /// Records the durable zxid on the host, where it outlives the process.
     pub(super) fn record_durable(&mut self, server: usize) {
         let host = &mut self.hosts[server];
         host.durable = host.process.as_ref().map_or(host.durable, |process| process.durable);
     }
 
-    /// What a leader commits most disks keep, before anybody learns of it. Later one of them may lose it.
+    /// Checks that a transaction is durable on a quorum when the leader applies it. This is checked
+    /// only then, because a disk may lose it later.
     pub(super) fn check_committed(&mut self, server: usize) {
         let host = &mut self.hosts[server];
         let leader = host.process.as_ref().filter(|it| it.mode() == ServerMode::Leading);
@@ -475,7 +478,8 @@ impl Simulation {
         }
     }
 
-    /// In the end all serve that are not quarantined, and wherever two trees can be compared they are equal.
+    /// Checks that every member outside quarantine serves at the end, and that digests at equal
+    /// zxids match.
     pub(super) fn check_agreement(&self) -> Result<(), Violation> {
         let mut digests: BTreeMap<Zxid, BTreeSet<u64>> = BTreeMap::new();
         let hosts = self.hosts.iter().enumerate();

@@ -1,5 +1,5 @@
-//! Whether a live Java server uses a directory. It takes no lock, so its traces must do: the pid
-//! file of its script, the files that it holds open for writing, and its command line.
+//! Detects a running Java server that uses a data directory. Java takes no lock, so the evidence is
+//! the pid file of `zkServer.sh`, files that are open for writing, and command lines.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,13 +9,13 @@ use crate::error::Error;
 
 /// Written by `zkServer.sh` into dataDir.
 const PID_FILE: &str = "zookeeper_server.pid";
-/// In the command line of every Java server.
+/// Appears in the command line of every Java server.
 const JAVA_PACKAGE: &str = "org.apache.zookeeper.server.";
-/// Bits of `flags` in fdinfo that say how a file is open; 0 is for reading.
+/// The access mode bits of `flags` in fdinfo. 0 means read-only.
 const ACCESS_MODE: u32 = 0o3;
 
-/// Refuses directories that a live server of Java's uses. A process that may not be looked into
-/// (another user's) is not seen.
+/// Fails if a running Java server uses the directories. Processes that cannot be inspected, such as
+/// another user's, are not detected.
 pub(super) fn check_not_in_use(layout: &Layout, options: &DirectoryOptions) -> Result<(), Error> {
     let dirs: Vec<PathBuf> = layout.dirs().filter_map(|d| d.canonicalize().ok()).collect();
     check_pid_file(options, &dirs)?;
@@ -41,8 +41,8 @@ fn check_pid_file(options: &DirectoryOptions, dirs: &[PathBuf]) -> Result<(), Er
     let Ok(pid) = text.trim().parse() else {
         return Ok(());
     };
-    // The number may be another process's by now, of a server with another directory, say; or this one's, which a script has
-    // just written down.
+    // The process id may have been reused, for example by a server with another directory. It may
+    // also be this process's own, just written by a start script.
     let is_elsewhere = !data_dirs(pid).is_empty() && !uses_dirs(pid, dirs);
     if own_pids().contains(&pid) || !is_java_server(&arguments(pid)) || is_elsewhere {
         return Ok(());
@@ -53,7 +53,7 @@ fn check_pid_file(options: &DirectoryOptions, dirs: &[PathBuf]) -> Result<(), Er
     })
 }
 
-/// This process and those that it descends from: a script that started it may show a command line that looks like a server's.
+/// This process and its ancestors. A start script's command line may look like a Java server's.
 fn own_pids() -> Vec<u32> {
     let mut own_pids = vec![std::process::id()];
     while let Some(parent) = own_pids.last().and_then(|pid| parent(*pid)) {
@@ -62,7 +62,7 @@ fn own_pids() -> Vec<u32> {
     own_pids
 }
 
-/// All others.
+/// All processes except this one and its ancestors.
 fn other_pids() -> impl Iterator<Item = u32> {
     let own_pids = own_pids();
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
@@ -86,7 +86,7 @@ fn has_file_open_for_writing(pid: u32, dirs: &[PathBuf]) -> bool {
     })
 }
 
-/// Somebody who only reads, such as a backup, is no reason to refuse.
+/// A reader, such as a backup tool, is no reason to refuse the start.
 fn is_open_for_writing(pid: u32, fd: &str) -> bool {
     let info = fs::read_to_string(format!("/proc/{pid}/fdinfo/{fd}")).unwrap_or_default();
     let flags = info.lines().find_map(|line| line.strip_prefix("flags:"));
@@ -94,8 +94,8 @@ fn is_open_for_writing(pid: u32, fd: &str) -> bool {
     flags.is_some_and(|flags| flags & ACCESS_MODE != 0)
 }
 
-/// Whether the process is a Java server whose arguments or configuration name one of `dirs`. An
-/// idle one has no file open: this is all that there is to see of it.
+/// True if the process is a Java server whose arguments or configuration name one of `dirs`. An
+/// idle server has no file open, so this is the only evidence of it.
 fn uses_dirs(pid: u32, dirs: &[PathBuf]) -> bool {
     data_dirs(pid).iter().any(|data_dir| {
         let layout = Layout::new(data_dir, Path::new(""));
@@ -103,7 +103,7 @@ fn uses_dirs(pid: u32, dirs: &[PathBuf]) -> bool {
     })
 }
 
-/// What the arguments or the configuration of a Java server name.
+/// The data directories that a Java server's arguments or configuration name.
 fn data_dirs(pid: u32) -> Vec<PathBuf> {
     let arguments = arguments(pid);
     let Some(main) = arguments.iter().position(|a| a.starts_with(JAVA_PACKAGE)) else {
@@ -118,7 +118,7 @@ fn data_dirs(pid: u32) -> Vec<PathBuf> {
     data_dirs.iter().map(|data_dir| cwd.join(data_dir)).collect()
 }
 
-/// `dataDir` and `dataLogDir` of a zoo.cfg, as far as they are plainly written.
+/// `dataDir` and `dataLogDir` of a zoo.cfg. Only plain `key=value` lines are recognized.
 fn configured_dirs(path: &Path) -> Vec<PathBuf> {
     let text = fs::read_to_string(path).unwrap_or_default();
     let value = |line: &str| {

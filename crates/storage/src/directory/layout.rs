@@ -1,3 +1,5 @@
+//! The paths of a server's snapshot and log directories, and the checks that they are usable.
+
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -8,15 +10,15 @@ use crate::error::Error;
 use crate::file_name::FileName;
 use crate::log::{list_logs, record_log_name, remove_watermark};
 
-/// Every file of the formats that this crate writes lies in a directory of this name.
+/// The subdirectory that holds all data files, as in ZooKeeper.
 const VERSION_DIR: &str = "version-2";
 
-/// Where a server's files are.
+/// The location of a server's files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Layout {
     /// Snapshots and epoch files: `dataDir/version-2`.
     pub snap_dir: PathBuf,
-    /// Logs: `dataLogDir/version-2`, mostly the same.
+    /// Logs: `dataLogDir/version-2`. Usually equal to `snap_dir`.
     pub log_dir: PathBuf,
 }
 
@@ -27,19 +29,19 @@ impl Layout {
         Layout { snap_dir: data_dir.join(VERSION_DIR), log_dir: data_log_dir.join(VERSION_DIR) }
     }
 
-    /// The log file that begins with `first`.
+    /// The path of the log file whose first zxid is `first`.
     #[must_use]
     pub fn log(&self, first: Zxid) -> PathBuf {
         self.log_dir.join(FileName::Log(first).to_string())
     }
 
-    /// The directories, each once.
+    /// The distinct directories.
     pub(crate) fn dirs(&self) -> impl Iterator<Item = &Path> {
         let logs = (self.log_dir != self.snap_dir).then_some(self.log_dir.as_path());
         std::iter::once(self.snap_dir.as_path()).chain(logs)
     }
 
-    /// Makes what is missing, if that is allowed, and checks that the two were not exchanged.
+    /// Creates missing directories if `autocreate` is set, and checks that the two are not swapped.
     pub(crate) fn prepare(&self, disk: &dyn Disk, autocreate: bool) -> Result<(), Error> {
         for dir in self.dirs() {
             match disk.list(dir) {
@@ -53,7 +55,7 @@ impl Layout {
         self.check_not_swapped(disk)
     }
 
-    /// A log where snapshots belong would be missed by recovery, and the other way round.
+    /// Recovery would miss a log in the snapshot directory, or a snapshot in the log directory.
     fn check_not_swapped(&self, disk: &dyn Disk) -> Result<(), Error> {
         if self.snap_dir == self.log_dir {
             return Ok(());
@@ -79,13 +81,14 @@ impl Layout {
         Ok(())
     }
 
-    /// Takes away what tells how much of the log is durable, before that is no longer so.
+    /// Removes the watermark files. Call this before any change that would make them false.
     pub(crate) fn remove_watermarks(&self, disk: &dyn Disk) -> Result<(), Error> {
         self.dirs().try_for_each(|dir| remove_watermark(disk, dir))
     }
 
-    /// Where logs have a directory of their own, the newest is named beside the snapshots: see [`name_log`]. Nothing depends on that but
-    /// that somebody who forgets to mount a disk is told.
+    /// With a separate `dataLogDir`, records the name of the newest log in the snapshot directory:
+    /// see [`record_log_name`]. This only serves to detect an unmounted log disk, so errors are
+    /// ignored.
     pub(crate) fn record_newest_log(&self, disk: &dyn Disk) {
         if self.log_dir != self.snap_dir {
             let newest = list_logs(disk, &self.log_dir).map(|names| names.last().copied());
@@ -103,7 +106,7 @@ impl Layout {
             let path = dir.join(&entry.name);
             match disk.open(&path, Access::Read) {
                 Ok(file) => total += file.length().map_err(Error::io("read", &path))?,
-                // Purged meanwhile.
+                // Purged since the listing.
                 Err(e) if e.kind() == io::ErrorKind::NotFound => {}
                 Err(e) => return Err(Error::io("open", &path)(e)),
             }

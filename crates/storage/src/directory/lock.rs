@@ -1,3 +1,5 @@
+//! Advisory locks (`flock`) that keep two Rookeeper servers out of the same directory.
+
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::MetadataExt;
@@ -6,24 +8,23 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::error::Error;
 
-/// The file that our servers lock. Java takes no notice of it: it is called neither `log.*` nor
-/// `snapshot.*`.
+/// The lock file. Java ignores it, because its name matches neither `log.*` nor `snapshot.*`.
 pub(crate) const LOCK_FILE: &str = "rookeeper.lock";
 
-/// A directory held by this process. The system releases it when the process ends, however it does.
+/// A directory locked by this process. The kernel releases the lock when the process ends.
 ///
-/// The file stays once the directory is known to be ours. A start that comes to nothing takes back
-/// the one that it made: it may have looked into somebody else's directory.
+/// The lock file stays once recovery has succeeded. A failed start removes the file if it created
+/// it, because the directory may not be a server's at all.
 ///
-/// A lock needs no more than Java needs. Another user's file is locked without being written, and
-/// a filesystem without locks is used without one. The directory is locked as well, which still
-/// works if the file cannot even be read.
+/// Locking needs no more permissions than Java does. Another user's lock file is locked without
+/// being written, and a filesystem without locks is used unlocked. The directory itself is locked
+/// too, which works even if the file is unreadable.
 #[derive(Debug)]
 pub(super) struct Lock {
     file: Option<File>,
     directory: Option<File>,
     path: PathBuf,
-    /// Whether this start made the file, and has not found yet that the directory is ours.
+    /// True if this start created the file and recovery has not succeeded yet.
     is_tentative: AtomicBool,
 }
 
@@ -36,7 +37,7 @@ impl Lock {
             match directory.try_lock() {
                 Ok(()) => lock.directory = Some(directory),
                 Err(TryLockError::WouldBlock) => return Err(in_use_error(dir, None)),
-                // NFS locks only what is open for writing.
+                // NFS locks only files that are open for writing.
                 Err(TryLockError::Error(_)) => {}
             }
         }
@@ -47,12 +48,12 @@ impl Lock {
         Ok(lock)
     }
 
-    /// False if the file is not locked. The lock on the directory may not reach other hosts.
+    /// False if the file could not be locked. The lock on the directory may not reach other hosts.
     pub(super) fn is_effective(&self) -> bool {
         self.file.is_some()
     }
 
-    /// The directory is ours.
+    /// Keeps the lock file after the lock is dropped.
     pub(super) fn keep_file(&self) {
         self.is_tentative.store(false, Ordering::Relaxed);
     }
@@ -61,21 +62,22 @@ impl Lock {
 impl Drop for Lock {
     fn drop(&mut self) {
         if *self.is_tentative.get_mut() {
-            // If it stays, it does no harm.
+            // A leftover file is harmless.
             let _ = fs::remove_file(&self.path);
         } else if let Some(file) = &self.file {
-            // Another process may have the number soon. Who holds the directory is told by the lock alone.
+            // Clear the process id, which may be reused. Only the lock decides who holds the
+            // directory.
             let _ = file.set_len(0);
         }
     }
 }
 
-/// The locked file, unless it cannot be locked, and whether it was not there before.
+/// Returns the locked file (`None` if locking is impossible), and whether this call created it.
 fn lock_file(dir: &Path, path: &Path) -> Result<(Option<File>, bool), Error> {
     loop {
         let (file, is_new) = match open(path) {
             Err(e) if e.kind() == io::ErrorKind::PermissionDenied && path.exists() => {
-                // An older server locks only the file.
+                // Older versions lock only the file, not the directory.
                 return if is_in_lock_table(path) {
                     Err(in_use_error(dir, None))
                 } else {
@@ -113,7 +115,7 @@ fn is_in_lock_table(path: &Path) -> bool {
     table.contains(&format!(" {major:02x}:{minor:02x}:{} ", file.ino()))
 }
 
-/// The file, and whether it was not there before.
+/// Returns the file, and whether this call created it.
 fn open(path: &Path) -> io::Result<(File, bool)> {
     let mut options = OpenOptions::new();
     options.read(true).write(true);
@@ -128,7 +130,7 @@ fn open(path: &Path) -> io::Result<(File, bool)> {
     .map(|file| (file, false))
 }
 
-/// Whether the path still names the file.
+/// True if `path` still refers to `file`.
 fn is_at(file: &File, path: &Path) -> io::Result<bool> {
     let opened = file.metadata()?;
     match fs::metadata(path) {
@@ -140,7 +142,7 @@ fn is_at(file: &File, path: &Path) -> io::Result<bool> {
 
 fn in_use_error(dir: &Path, file: Option<&File>) -> Error {
     let mut text = String::new();
-    // Only to name the holder; without it the message is still right.
+    // The process id only improves the message.
     let _ = file.map(|mut file| file.read_to_string(&mut text));
     let process = text.trim().parse::<u32>().map(|pid| format!(", process {pid}"));
     Error::InUse {

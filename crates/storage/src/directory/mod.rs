@@ -1,5 +1,5 @@
-//! The directories of a server: where they are, that they are fit for use, and that nobody else
-//! uses them.
+//! A server's data directories: their location, validation and locking, and the entry point to all
+//! storage operations on them.
 
 mod java_process;
 mod layout;
@@ -28,19 +28,19 @@ use crate::snapshot::{
 };
 use crate::staging::{StagedSnapshot, remove_if_exists};
 
-/// Which directories, and whether they may be made.
+/// The directories to open.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DirectoryOptions {
-    /// For snapshots (`dataDir`).
+    /// The directory for snapshots (`dataDir`).
     pub data_dir: PathBuf,
-    /// For logs (`dataLogDir`); the same unless configured.
+    /// The directory for logs (`dataLogDir`). Equal to `data_dir` unless configured.
     pub data_log_dir: PathBuf,
-    /// Whether missing ones are made (`datadir.autocreate`).
+    /// Whether missing directories are created (`datadir.autocreate`).
     pub autocreate: bool,
 }
 
-/// The directories of one server, held against all others as long as this lives. All that storage
-/// does for a server starts here.
+/// The directories of one server, locked for the lifetime of this value. All storage operations of
+/// a server start here.
 #[derive(Debug)]
 pub struct DataDirectory {
     disk: Arc<dyn Disk>,
@@ -49,11 +49,12 @@ pub struct DataDirectory {
 }
 
 impl DataDirectory {
-    /// Opens the directories: makes or checks them, sees that no live server of Java's uses them,
-    /// and takes our own lock.
+    /// Opens the directories: checks that no running Java server uses them, creates or validates
+    /// them, and locks them.
     ///
     /// # Errors
-    /// When they are missing, not writable, mixed up, or in use. Nothing in them was changed then.
+    /// Returns an error if they are missing, not writable, swapped or in use. No data file is
+    /// changed in that case.
     pub fn open(options: &DirectoryOptions) -> Result<DataDirectory, Error> {
         let layout = Layout::new(&options.data_dir, &options.data_log_dir);
         java_process::check_not_in_use(&layout, options)?;
@@ -63,10 +64,10 @@ impl DataDirectory {
         Ok(DataDirectory { disk: Arc::new(RealDisk), layout, locks })
     }
 
-    /// Opens directories on a disk of the caller's, which nobody else can reach: no lock is taken.
+    /// Opens the directories on the caller's private disk, without locking.
     ///
     /// # Errors
-    /// When they are missing or mixed up.
+    /// Returns an error if they are missing or swapped.
     pub fn open_on(
         disk: Arc<dyn Disk>,
         options: &DirectoryOptions,
@@ -82,16 +83,16 @@ impl DataDirectory {
         self.locks.iter().all(Lock::is_effective)
     }
 
-    /// Where the files are.
+    /// The location of the files.
     #[must_use]
     pub fn layout(&self) -> &Layout {
         &self.layout
     }
 
-    /// [`recover`] from these directories.
+    /// Runs [`recover`] on these directories.
     ///
     /// # Errors
-    /// As [`recover`].
+    /// See [`recover`].
     pub fn recover(
         &self,
         options: &RecoveryOptions,
@@ -102,18 +103,19 @@ impl DataDirectory {
         Ok(recovered)
     }
 
-    /// The same for a member of an ensemble whose files cannot be trusted: it begins with its epochs and nothing else
-    /// ([`Origin::Unformatted`](crate::Origin)), and what is there stays until a leader's state takes its place.
+    /// Starts an ensemble member whose files cannot be trusted with its epochs and an empty tree
+    /// ([`Origin::Unformatted`](crate::Origin)). The files stay until a leader's snapshot replaces
+    /// them.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Returns an error if the disk fails.
     pub fn start_empty(&self, tree: tree::Options) -> Result<Recovered, Error> {
         let begun = start_empty(&*self.disk, &self.layout, tree)?;
         self.locks.iter().for_each(Lock::keep_file);
         Ok(begun)
     }
 
-    /// A writer of the log. There must never be two at once.
+    /// Creates a log writer. At most one may exist at a time.
     #[must_use]
     pub fn log_writer(&self, options: LogOptions) -> LogWriter {
         let Layout { snap_dir, log_dir } = &self.layout;
@@ -121,10 +123,10 @@ impl DataDirectory {
         if snap_dir == log_dir { writer } else { writer.record_name_in(snap_dir) }
     }
 
-    /// [`write_snapshot`] into these directories; any thread may do it, one at a time.
+    /// Runs [`write_snapshot`] in the snapshot directory. Any thread may call this, one at a time.
     ///
     /// # Errors
-    /// As [`write_snapshot`].
+    /// See [`write_snapshot`].
     pub fn write_snapshot(
         &self,
         source: &mut dyn SnapshotSource,
@@ -134,19 +136,21 @@ impl DataDirectory {
         write_snapshot(&*self.disk, &self.layout.snap_dir, source, options, throttle)
     }
 
-    /// [`purge`] of these directories.
+    /// Runs [`purge`] on these directories.
     ///
     /// # Errors
-    /// As [`purge`].
+    /// See [`purge`].
     pub fn purge(&self, retain: usize) -> Result<Vec<PathBuf>, Error> {
         purge(&*self.disk, &self.layout, retain, &mut |_| {})
     }
 
-    /// What was logged behind `since` up to `upto`, for somebody whose log ends with `since`; none if the log here does
-    /// not go back as far, or if that is more than `bytes_max`. Any thread may ask. What Java has left out at the end of an epoch does not show.
+    /// Reads the entries after `since` up to `upto`, for a learner whose log ends at `since`.
+    /// Returns `None` if the log does not reach back that far, or if the entries exceed
+    /// `bytes_max`. Any thread may call this. Entries that Java omitted at the end of an epoch are
+    /// not detected.
     ///
     /// # Errors
-    /// When the log cannot be read.
+    /// Returns an error if the log cannot be read.
     pub fn read_log_range(
         &self,
         since: Zxid,
@@ -156,20 +160,20 @@ impl DataDirectory {
         read_range(&*self.disk, &self.layout.log_dir, since, upto, bytes_max)
     }
 
-    /// The length of the newest snapshot, in bytes; 0 if there is none.
+    /// The size of the newest snapshot in bytes, or 0 if there is none.
     ///
     /// # Errors
-    /// When the directory cannot be read.
+    /// Returns an error if the directory cannot be read.
     pub fn snapshot_bytes(&self) -> Result<u64, Error> {
         let newest = valid_snapshots(&*self.disk, &self.layout.snap_dir, 1)?;
         Ok(newest.first().map_or(0, |snapshot| snapshot.bytes))
     }
 
-    /// Takes back every transaction above `upto`, with no writer open: first the snapshots that hold such, then as
-    /// [`truncate_log`].
+    /// Removes every transaction after `upto`: first the later snapshots, then the log suffix, with
+    /// [`truncate_log`]. No log writer may be open.
     ///
     /// # Errors
-    /// As [`truncate_log`], and when no snapshot would be left.
+    /// See [`truncate_log`]. Also returns an error if no snapshot would remain.
     pub fn truncate(&self, upto: Zxid) -> Result<Vec<PathBuf>, Error> {
         let dir = &self.layout.snap_dir;
         let (later, earlier): (Vec<Candidate>, Vec<Candidate>) = candidates(&*self.disk, dir)?
@@ -196,23 +200,24 @@ impl DataDirectory {
         Ok(removed)
     }
 
-    /// Has an epoch file say `epoch`, durably.
+    /// Writes `epoch` to an epoch file, durably.
     ///
     /// # Errors
-    /// When the disk refuses.
+    /// Returns an error if the disk fails.
     pub fn save_epoch(&self, file: EpochFile, epoch: i64) -> Result<(), Error> {
         file.write(&*self.disk, &self.layout, epoch)
     }
 
-    /// Has the epoch files that are there name no earlier epoch than the log's last transaction: a stop while this server catches up with a
-    /// leader leaves that, and Java's servers refuse to start on it.
+    /// Raises the existing epoch files to the epoch of `last`, the last logged transaction. A
+    /// server that stops while it syncs with a leader leaves them lower, and Java refuses to start
+    /// on that.
     ///
     /// # Errors
-    /// When the disk refuses.
+    /// Returns an error if the disk fails.
     pub fn advance_epochs(&self, last: Zxid) -> Result<(), Error> {
         let epoch = i64::from(last.epoch().0);
         for file in [EpochFile::Accepted, EpochFile::Current] {
-            // One that cannot be read is for the next start to judge.
+            // An unreadable file is left for the next recovery to report.
             let known = file.read(&*self.disk, &self.layout).ok().flatten();
             if known.is_some_and(|known| known < epoch) {
                 self.save_epoch(file, epoch)?;
@@ -221,10 +226,11 @@ impl DataDirectory {
         Ok(())
     }
 
-    /// Writes a state that has come from a leader beside the files that are there, durably. `number` tells it from others.
+    /// Stages a snapshot received from a leader next to the existing files, durably. `number` must
+    /// be unique.
     ///
     /// # Errors
-    /// When the disk refuses. The other files are untouched.
+    /// Returns an error if the disk fails. The existing files are untouched.
     pub fn stage_snapshot(
         &self,
         number: u64,
@@ -234,11 +240,11 @@ impl DataDirectory {
         StagedSnapshot::write(self.disk.clone(), &self.layout, number, source, options)
     }
 
-    /// Total length of the files with a snapshot's or a log's name, in bytes, as `mntr` and `dirs`
-    /// report it: snapshots, then logs.
+    /// The total size in bytes of the data files in the snapshot directory and in the log
+    /// directory, as `mntr` and `dirs` report them.
     ///
     /// # Errors
-    /// When the directories cannot be read.
+    /// Returns an error if the directories cannot be read.
     pub fn sizes(&self) -> Result<(u64, u64), Error> {
         let size = |dir: &Path| self.layout.size(&*self.disk, dir);
         Ok((size(&self.layout.snap_dir)?, size(&self.layout.log_dir)?))

@@ -19,7 +19,7 @@ pub(crate) const QUARANTINE_FILE: &str = "rookeeper.quarantine";
 const REASON_BYTES_MAX: usize = 1024;
 
 impl DataDirectory {
-    /// The reason for the quarantine while [`DataDirectory::set_data_aside`] is unfinished.
+    /// The reason for the quarantine while [`DataDirectory::archive_data`] is unfinished.
     pub const RESYNC_INTERRUPTED: &str = "`rookeeper recover resync` was interrupted";
 
     fn quarantine_path(&self) -> PathBuf {

@@ -1,4 +1,5 @@
-//! A disk in memory that fails, tears and forgets on order.
+//! An in-memory disk with fault injection: failed calls, torn writes, power cuts and silent
+//! corruption.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,33 +10,33 @@ use base::Prng;
 
 use super::{Access, Disk, DiskFile, Entry};
 
-/// What happens at a chosen call.
+/// A fault injected into one call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The call fails with EIO and does nothing. What a failed sync should have made durable never
-    /// becomes so: the system takes the pages for written.
+    /// The call fails with EIO and has no effect. After a failed fsync the data never becomes
+    /// durable, because the kernel marks the pages clean.
     Io,
-    /// The call fails with ENOSPC and does nothing.
+    /// The call fails with ENOSPC and has no effect.
     Full,
-    /// A write does its first half, any other call nothing; then it fails with EIO.
+    /// The call fails with EIO. A write stores its first half; other calls have no effect.
     Torn,
     /// The machine stops: this call and all later ones fail until [`FakeDisk::power_cut`].
     Stop,
 }
 
-/// What really becomes of a write that a disk says it has done.
+/// What happens to a write that the disk wrongly reports as successful.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SilentFault {
-    /// Nothing.
+    /// The write is lost.
     Lost,
-    /// It lands so many bytes further on.
+    /// The write lands this many bytes after its offset.
     Misdirected(usize),
 }
 
-/// A disk in memory. Clones share it.
+/// An in-memory disk. Clones share the same disk.
 ///
 /// It keeps two images: what processes see, and what is durable. A [power cut](Self::power_cut)
-/// leaves the durable one, with any part of what was written since.
+/// leaves the durable image plus any subset of the later writes.
 #[derive(Clone, Debug, Default)]
 pub struct FakeDisk(Arc<Mutex<State>>);
 
@@ -47,9 +48,9 @@ struct State {
     /// Names that survive a power cut.
     durable: BTreeMap<PathBuf, usize>,
     dirs: Vec<PathBuf>,
-    /// Files that may only be read.
+    /// Paths that cannot be opened for writing.
     read_only: Vec<PathBuf>,
-    /// What becomes of the next write, if the disk lies about it.
+    /// The silent fault that hits the next write.
     silent_fault: Option<SilentFault>,
     calls: u64,
     faults: BTreeMap<u64, Fault>,
@@ -60,9 +61,10 @@ struct State {
 struct Content {
     live: Vec<u8>,
     durable: Vec<u8>,
-    /// What was done to `live` since the last sync, in order.
+    /// Changes to `live` since the last fsync, in order.
     unsynced: Vec<Change>,
-    /// What an honest disk would hold, once this one has lied or lost a bit.
+    /// The content that a healthy disk would hold. Set once a silent fault or bit flip has hit the
+    /// file.
     intact: Option<Vec<u8>>,
 }
 
@@ -83,7 +85,7 @@ impl Content {
         }
     }
 
-    /// Of a change that was not synced each sector is there or not.
+    /// Persists each sector of a change that was not fsynced with probability 1/2.
     fn persist_random_sectors(&mut self, change: &Change, prng: &mut Prng) {
         let Change::Write { offset, bytes } = change else {
             if prng.one_in(2) {
@@ -93,7 +95,7 @@ impl Content {
         };
         let mut from = 0;
         while from < bytes.len() {
-            // Up to the next sector's edge.
+            // Up to the next sector boundary.
             let upto = bytes.len().min(from + SECTOR - (offset + from) % SECTOR);
             if prng.one_in(2) {
                 let (offset, bytes) = (offset + from, bytes[from..upto].to_vec());
@@ -124,7 +126,7 @@ impl Change {
     }
 }
 
-/// What a disk writes as a whole, in bytes.
+/// The unit of atomic writes, in bytes.
 const SECTOR: usize = 512;
 
 impl FakeDisk {
@@ -134,28 +136,28 @@ impl FakeDisk {
         FakeDisk::default()
     }
 
-    /// How many calls were made so far. Reads count too.
+    /// The number of calls so far, including reads.
     #[must_use]
     pub fn calls(&self) -> u64 {
         self.state().calls
     }
 
-    /// Lets the `nth` call from now, counted from 0, meet a fault.
+    /// Injects `fault` into the `nth` call from now, counted from 0.
     pub fn fail(&self, nth: u64, fault: Fault) {
         let mut state = self.state();
         let call = state.calls + nth;
         state.faults.insert(call, fault);
     }
 
-    /// The process ends and the machine goes on: all that was done is there.
+    /// Simulates a process crash. The machine keeps running, so all writes survive.
     pub fn kill(&self) {
         let mut state = self.state();
         state.stopped = false;
         state.faults.clear();
     }
 
-    /// Power goes and comes back. What was synced is there; of what was not, each sector of each
-    /// write is there or not, as `prng` says. Without one, none is.
+    /// Simulates a power cut. Fsynced data survives. Of the other writes, `prng` decides for each
+    /// sector whether it survives; without `prng`, none does.
     pub fn power_cut(&self, mut prng: Option<&mut Prng>) {
         let mut state = self.state();
         for file in &mut state.files {
@@ -165,8 +167,8 @@ impl FakeDisk {
             }
             file.live.clone_from(&file.durable);
         }
-        // Names: a directory's journal keeps all changes of names up to some point; none is the
-        // harshest, all the mildest.
+        // A filesystem journal keeps a prefix of the directory changes. Model the two extremes: all
+        // or none.
         if prng.is_some_and(|prng| prng.one_in(2)) {
             state.durable = state.live.clone();
         } else {
@@ -184,7 +186,7 @@ impl FakeDisk {
         Some(state.files[*file].live.clone())
     }
 
-    /// Puts a file there, durably, as if it had been there before the test began.
+    /// Creates a durable file, as if it had existed before the test.
     pub fn put(&self, path: &Path, content: &[u8]) {
         let mut state = self.state();
         let file = state.add(path);
@@ -196,13 +198,13 @@ impl FakeDisk {
         }
     }
 
-    /// The disk will say that the next write is done, and do something else.
+    /// Makes the next write report success and suffer the given fault.
     pub fn inject_silent_fault(&self, lie: SilentFault) {
         self.state().silent_fault = Some(lie);
     }
 
-    /// A bit turns where nobody looks. Processes see it after a power cut. The smallest files are spared: an epoch is a
-    /// digit or two, of which any is as good as another.
+    /// Flips a random bit of the durable image (bit rot). Processes see it after a power cut. Tiny
+    /// files are spared: an epoch file has no checksum, so a changed digit is undetectable.
     pub fn flip_random_bit(&self, prng: &mut Prng) {
         let mut state = self.state();
         let is_small = |file: &usize| state.files[*file].durable.len() < 32;
@@ -222,20 +224,20 @@ impl FakeDisk {
         }
     }
 
-    /// Whether the disk holds anything else than it was told to.
+    /// True if a silent fault or a bit flip has corrupted a file.
     #[must_use]
     pub fn is_damaged(&self) -> bool {
         self.state().files.iter().any(|content| content.intact.is_some())
     }
 
-    /// Whether the disk holds what it was told to, and will hold what it is told next.
+    /// True if no file is corrupt and no silent fault is pending.
     #[must_use]
     pub fn is_healthy(&self) -> bool {
         let state = self.state();
         state.silent_fault.is_none() && state.files.iter().all(|content| content.intact.is_none())
     }
 
-    /// Brings back what the disk should hold, as from a copy of it.
+    /// Restores the content of corrupt files, as if from a backup.
     pub fn repair(&self) {
         for content in &mut self.state().files {
             if let Some(honest) = content.intact.take() {
@@ -245,7 +247,7 @@ impl FakeDisk {
         }
     }
 
-    /// From now on the file may only be read.
+    /// Makes the file read-only.
     pub fn set_read_only(&self, path: &Path) {
         self.state().read_only.push(path.to_owned());
     }
@@ -262,7 +264,7 @@ impl FakeDisk {
 }
 
 impl State {
-    /// Counts a call; the fault that is due at it, if any.
+    /// Counts a call and returns the fault that is due at it, if any.
     fn call(&mut self) -> io::Result<Option<Fault>> {
         let fault = self.faults.remove(&self.calls);
         self.calls += 1;
@@ -279,7 +281,7 @@ impl State {
         }
     }
 
-    /// Counts a call that cannot be done by half.
+    /// Counts a call that cannot be torn.
     fn atomic_call(&mut self) -> io::Result<()> {
         match self.call()? {
             None => Ok(()),
@@ -308,7 +310,6 @@ impl State {
     }
 }
 
-/// What a broken disk answers.
 fn eio() -> io::Error {
     const EIO: i32 = 5;
     io::Error::from_raw_os_error(EIO)
@@ -450,8 +451,8 @@ impl DiskFile for FakeFile {
         let mut state = self.disk.state();
         let called = state.atomic_call();
         let content = &mut state.files[self.file];
-        // After a failure too: the system takes the pages for written, and processes still see them.
-        // No later sync brings them to the disk, unless they are written again.
+        // Dropped on failure too: the kernel marks the pages clean, while processes still see them.
+        // No later fsync persists them unless they are rewritten.
         let unsynced = std::mem::take(&mut content.unsynced);
         called?;
         unsynced.iter().for_each(|change| content.make_durable(change));

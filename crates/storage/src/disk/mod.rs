@@ -1,4 +1,5 @@
-//! The seam below which files live: the real file system, or one in memory that fails on order.
+//! The filesystem abstraction: the real filesystem, a read-only overlay of it, or an in-memory fake
+//! with fault injection.
 
 use std::fmt;
 use std::io;
@@ -16,103 +17,104 @@ pub use overlay::OverlayDisk;
 pub use real::RealDisk;
 pub(crate) use stream::{FileSink, FileSource};
 
-/// One name in a directory.
+/// A directory entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Its name. What is not UTF-8 is shown with U+FFFD: such a name is never one of ours.
+    /// The name. Invalid UTF-8 is replaced with U+FFFD; no data file has such a name.
     pub name: String,
-    /// Whether it is a plain file.
+    /// Whether it is a regular file.
     pub is_file: bool,
 }
 
-/// What an opened file is wanted for. Reading asks for no more rights than that.
+/// The mode in which a file is opened. Reading needs no write permission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// To read it.
+    /// Read only.
     Read,
-    /// To read and change it.
+    /// Read and write.
     Write,
 }
 
-/// Directories and the names in them. A name is durable once [`sync_dir`](Disk::sync_dir) has
-/// returned, and not before.
+/// Directory operations. A change of names is durable only after [`sync_dir`](Disk::sync_dir)
+/// returns.
 pub trait Disk: fmt::Debug + Send + Sync {
-    /// The names in a directory, in any order.
+    /// Lists a directory, in any order.
     ///
     /// # Errors
-    /// Whatever the system answers; `NotFound` when there is no such directory.
+    /// Returns the I/O error; `NotFound` if the directory does not exist.
     fn list(&self, dir: &Path) -> io::Result<Vec<Entry>>;
 
-    /// Makes the directory and those above it, durably. One that is there is left alone.
+    /// Creates the directory and its ancestors, durably. Succeeds if it exists.
     ///
     /// # Errors
-    /// Whatever the system answers.
+    /// Returns the I/O error.
     fn create_dir(&self, dir: &Path) -> io::Result<()>;
 
-    /// Opens a file that is there.
+    /// Opens an existing file.
     ///
     /// # Errors
-    /// Whatever the system answers; `NotFound` when there is no such file.
+    /// Returns the I/O error; `NotFound` if the file does not exist.
     fn open(&self, path: &Path, access: Access) -> io::Result<Box<dyn DiskFile>>;
 
-    /// Makes an empty file; one of that name is emptied.
+    /// Creates an empty file, or truncates an existing one.
     ///
     /// # Errors
-    /// Whatever the system answers.
+    /// Returns the I/O error.
     fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
 
-    /// Gives a file another name; what had that name is gone. At no time do both or neither exist.
+    /// Renames a file atomically, replacing any file at `to`.
     ///
     /// # Errors
-    /// Whatever the system answers.
+    /// Returns the I/O error.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
     /// Removes a file.
     ///
     /// # Errors
-    /// Whatever the system answers.
+    /// Returns the I/O error.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
-    /// Makes the names in a directory durable.
+    /// Makes the entries of a directory durable.
     ///
     /// # Errors
-    /// Whatever the system answers.
+    /// Returns the I/O error.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
 }
 
-/// The content of one open file. It is durable once [`sync_data`](DiskFile::sync_data) has
-/// returned; until then a crash may leave any part of it, in any mixture.
+/// An open file. Writes are durable once [`sync_data`](DiskFile::sync_data) returns; until then a
+/// crash may keep any subset of them.
 pub trait DiskFile: fmt::Debug + Send {
     /// The file's length in bytes.
     ///
     /// # Errors
-    /// Whatever the system answers.
+    /// Returns the I/O error.
     fn length(&self) -> io::Result<u64>;
 
-    /// Reads what is there at `offset`, at most `into.len()` bytes; 0 only at the end.
+    /// Reads up to `into.len()` bytes at `offset`. Returns 0 only at the end of the file.
     ///
     /// # Errors
-    /// Whatever the system answers.
+    /// Returns the I/O error.
     fn read_at(&self, into: &mut [u8], offset: u64) -> io::Result<usize>;
 
-    /// Writes all the bytes at `offset`; the file grows as needed.
+    /// Writes all of `bytes` at `offset`, extending the file if needed.
     ///
     /// # Errors
-    /// Whatever the system answers. Any part of the bytes may then have been written.
+    /// Returns the I/O error. Any part of the bytes may have been written.
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
 
-    /// Cuts the file or extends it with zeros, which take no room until written.
+    /// Truncates the file, or extends it with sparse zeros.
     ///
     /// # Errors
-    /// Whatever the system answers.
+    /// Returns the I/O error.
     fn set_len(&self, len: u64) -> io::Result<()>;
 
-    /// Lets the disk begin with what was written, and does not wait for it. It promises nothing: it leaves less for the next sync.
+    /// Starts writeback of dirty pages without waiting. This guarantees nothing; it only shortens
+    /// the next fsync.
     fn begin_writeback(&self) {}
 
-    /// Makes content and length durable.
+    /// Makes content and length durable (`fdatasync`).
     ///
     /// # Errors
-    /// Whatever the system answers. What the disk holds is then unknown: never try again.
+    /// Returns the I/O error. The content on disk is then unknown, so never retry.
     fn sync_data(&self) -> io::Result<()>;
 }

@@ -1,6 +1,6 @@
-//! The file system of the machine, which is read and never changed: whatever is done to it is remembered and done to nothing.
+//! A copy-on-write overlay of the real filesystem: reads pass through, and changes stay in memory.
 //!
-//! So it can be told what a start would find, and do, in the directory of a server that runs.
+//! This allows a dry run of recovery, even in the directory of a running server.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,22 +9,22 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::{Access, Disk, DiskFile, Entry, RealDisk};
 
-/// See the module's documentation.
+/// A view of the real filesystem that keeps all changes in memory.
 #[derive(Debug, Default)]
 pub struct OverlayDisk {
-    /// What has become of names: another file has each, or none.
+    /// Changed paths, with their new content or `None` if no file is there.
     changed: Mutex<BTreeMap<PathBuf, Option<Arc<Mutex<Content>>>>>,
 }
 
-/// A file as it would be.
+/// A file's content in the overlay.
 #[derive(Debug)]
 struct Content {
-    /// What it was made of.
+    /// The real file underneath, if any.
     base: Option<Box<dyn DiskFile>>,
-    /// How much of that is left, and its length by now, in bytes.
+    /// The number of bytes of `base` that were not truncated.
     base_len: u64,
     len: u64,
-    /// What was written since, the latest last.
+    /// Writes on top of `base` with their offsets, oldest first.
     written: Vec<(u64, Vec<u8>)>,
 }
 
@@ -40,7 +40,7 @@ impl OverlayDisk {
         lock(&self.changed).insert(path.to_owned(), to);
     }
 
-    /// The file of that name, to be changed.
+    /// The content at `path`: from the overlay, or else wrapping the real file.
     fn content(&self, path: &Path) -> io::Result<Arc<Mutex<Content>>> {
         if let Some(changed) = lock(&self.changed).get(path) {
             return changed.clone().ok_or_else(|| io::ErrorKind::NotFound.into());

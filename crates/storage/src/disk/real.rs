@@ -1,3 +1,5 @@
+//! The `Disk` implementation for the real filesystem.
+
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -6,7 +8,7 @@ use std::path::Path;
 use super::{Access, Disk, DiskFile, Entry};
 use crate::file_name::FileName;
 
-/// The file system of the machine.
+/// The real filesystem.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RealDisk;
 
@@ -55,10 +57,10 @@ impl Disk for RealDisk {
 }
 
 fn entry(found: &fs::DirEntry) -> io::Result<Entry> {
-    // A link to a file counts as the file: operators move logs to other disks that way.
+    // Follow symlinks: operators use them to move logs to other disks.
     let name = found.file_name().to_string_lossy().into_owned();
     let target = fs::metadata(found.path());
-    // Without what it holds the server would go on from an older state.
+    // Skipping a dangling link to a data file would start the server from an older state.
     if target.is_err() && found.file_type()?.is_symlink() && FileName::parse(&name).is_some() {
         return Err(io::Error::other(format!("{name} is a link to nothing: mount its disk")));
     }

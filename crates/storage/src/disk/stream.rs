@@ -1,9 +1,11 @@
+//! `Read` and `Write` adapters for sequential access to a `DiskFile`.
+
 use std::io::{self, Read, Write};
 
 use super::DiskFile;
 use crate::snapshot::Throttle;
 
-/// A file read from its front.
+/// Reads a file sequentially from its start.
 #[derive(Debug)]
 pub(crate) struct FileSource {
     file: Box<dyn DiskFile>,
@@ -24,16 +26,16 @@ impl Read for FileSource {
     }
 }
 
-/// Within a piece the disk is set to work after so many bytes, so that it writes while the rest is made.
+/// Within a chunk, writeback starts after this many bytes, so that disk I/O overlaps serialization.
 const WRITEBACK_BYTES: u64 = 512 << 10;
 
-/// A file written from its front, and synced in pieces.
+/// Writes a file sequentially, with an fsync after each chunk. The throttle sets the chunk size.
 pub(crate) struct FileSink<'p> {
     file: Box<dyn DiskFile>,
     position: u64,
-    /// Where the piece ends that is being written.
+    /// The offset at which the current chunk ends.
     chunk_end: u64,
-    /// Up to where the disk was set to work.
+    /// The offset up to which writeback was started.
     writeback_upto: u64,
     throttle: &'p mut dyn Throttle,
 }
@@ -44,12 +46,12 @@ impl<'p> FileSink<'p> {
         FileSink { file, position: 0, chunk_end: piece_end, writeback_upto: 0, throttle }
     }
 
-    /// How many bytes were written.
+    /// The number of bytes written.
     pub(crate) fn position(&self) -> u64 {
         self.position
     }
 
-    /// Makes all of it durable.
+    /// Makes all written bytes durable.
     pub(crate) fn sync(&self) -> io::Result<()> {
         self.file.sync_data()
     }

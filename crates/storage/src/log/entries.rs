@@ -1,8 +1,10 @@
+//! Reads log entries in batches on a read-ahead thread.
+
 use super::{LogEntryBytes, LogReader, LogStep};
 use crate::error::Error;
 use crate::read_ahead::{ReadAhead, read_ahead};
 
-/// Some entries that follow each other in a file: their payloads one behind the other, and what of them is whose.
+/// Consecutive entries of one log file: their concatenated payloads, and the metadata of each.
 #[derive(Default)]
 pub(crate) struct EntryBatch {
     payloads: Vec<u8>,
@@ -16,10 +18,10 @@ struct ReadEntry {
 }
 
 impl EntryBatch {
-    /// Enough that passing them on costs nothing beside reading them, in bytes.
+    /// The batch size in bytes: large enough that the handover between threads is negligible.
     const BYTES_MAX: usize = 256 << 10;
 
-    /// Reads some; false if no whole one follows them.
+    /// Fills the batch. Returns false if no complete entry follows it.
     fn fill(&mut self, reader: &mut LogReader) -> bool {
         while self.payloads.len() < Self::BYTES_MAX {
             let Ok(LogStep::Entry(entry)) = reader.step() else {
@@ -43,8 +45,8 @@ impl EntryBatch {
 }
 
 impl LogReader {
-    /// Reads entries in a thread of its own and gives them to `take`, up to where there is no whole one: what is there,
-    /// [`step`](Self::step) tells.
+    /// Reads entries on a separate thread and passes them to `consume` in batches. Stops where no
+    /// complete entry follows; [`step`](Self::step) then reports why.
     pub(crate) fn read_batches(
         &mut self,
         consume: impl FnMut(&EntryBatch) -> Result<(), Error>,

@@ -1,13 +1,14 @@
-//! The transaction log: `log.<first zxid>`, one after the other.
+//! The transaction log: a sequence of files named `log.<first zxid>`.
 //!
 //! ```text
-//! file   = "ZKLG", int 2, long before | entry ... | zeros up to the preallocated size
+//! file   = "ZKLG", int 2, long prev_zxid | entry ... | zeros up to the preallocated size
 //! entry  = long Adler32 of payload, int length of payload, payload, 'B'
 //! ```
-//! `before` is 0, but where a file begins with a new epoch: then it is the last transaction before, since nothing else tells how the
-//! epoch before has ended. Java writes a database id there that is always 0, and does not look at it.
+//! `prev_zxid` is 0 unless the file starts a new epoch. It is then the last transaction before the
+//! file, because nothing else records where the previous epoch ended. Java uses the field for a
+//! database id that is always 0, and never reads it.
 //!
-//! The payload is a header, a transaction and mostly a digest ([`wire::LogEntry`]).
+//! The payload is a header, a transaction and usually a digest ([`wire::LogEntry`]).
 
 mod entries;
 mod range;
@@ -33,24 +34,24 @@ use base::Zxid;
 
 /// `ZKLG`
 pub(crate) const MAGIC: [u8; 4] = *b"ZKLG";
-/// The only version there ever was.
+/// The only version of the format.
 pub(crate) const VERSION: [u8; 4] = 2i32.to_be_bytes();
-/// Magic, version, and what came before.
+/// The length of the header: magic, version and previous zxid.
 pub(crate) const HEADER_LEN: u64 = 16;
 /// Bytes of an entry before its payload.
 pub(crate) const PREFIX_LEN: usize = 12;
-/// Closes an entry; where it is missing, the write was cut short.
+/// The end marker of an entry. A missing marker means a torn write.
 pub(crate) const END_OF_ENTRY: u8 = b'B';
 
-/// So much is written between two syncs at most, in bytes.
+/// The maximum number of bytes written between two fsyncs.
 pub(crate) const UNSYNCED_BYTES_MAX: usize = 4 << 20;
 
-/// The first bytes of every log file.
+/// The header of a log file that records no previous zxid.
 pub(crate) fn header() -> [u8; 16] {
     header_after(Zxid::ZERO)
 }
 
-/// The same of one that begins with a new epoch, behind `last` (C-041).
+/// The header of a log file that starts a new epoch after the transaction `last` (C-041).
 pub(crate) fn header_after(last: Zxid) -> [u8; 16] {
     let mut bytes = [0; 16];
     bytes[..4].copy_from_slice(&MAGIC);
@@ -59,11 +60,11 @@ pub(crate) fn header_after(last: Zxid) -> [u8; 16] {
     bytes
 }
 
-/// Appends `payload` to `out` as an entry of the log. Done where the transaction is encoded, so
-/// that a whole group reaches the disk as one run of bytes.
+/// Appends `payload` to `out` as a log entry. Entries are framed where the transaction is encoded,
+/// so that a whole batch reaches the disk as one buffer.
 ///
 /// # Panics
-/// If the payload is 2 GiB or more: its length could not be written.
+/// Panics if the payload is 2 GiB or longer, because its length cannot be encoded.
 pub fn frame_entry(payload: &[u8], out: &mut Vec<u8>) {
     let length = i32::try_from(payload.len()).expect("an entry is shorter than 2 GiB");
     out.reserve(payload.len() + PREFIX_LEN + 1);
@@ -73,9 +74,9 @@ pub fn frame_entry(payload: &[u8], out: &mut Vec<u8>) {
     out.push(END_OF_ENTRY);
 }
 
-/// The transaction's id; `None` when the payload is too short to have one.
+/// The zxid in a payload, or `None` if the payload is too short.
 fn zxid_of(payload: &[u8]) -> Option<Zxid> {
-    // Behind the session's id (8 bytes) and the cxid (4).
+    // After the session id (8 bytes) and the cxid (4).
     let bytes = payload.get(12..)?.first_chunk::<8>()?;
     Some(Zxid(i64::from_be_bytes(*bytes)))
 }

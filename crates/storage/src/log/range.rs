@@ -1,3 +1,5 @@
+//! Reads a range of log entries from disk, to synchronize a learner with DIFF.
+
 use std::path::Path;
 
 use base::Zxid;
@@ -7,13 +9,15 @@ use crate::disk::Disk;
 use crate::error::Error;
 use crate::file_name::FileName;
 
-/// Entries with their zxids, in order.
+/// Log entries with their zxids, in order.
 pub type LogRange = Vec<(Zxid, Vec<u8>)>;
 
-/// What was logged behind `since` up to `upto`, both of which are there; none if the log does not go back as far, has a hole, or if it is
-/// more than `bytes_max`. The writer may go on meanwhile.
+/// Reads the entries after `since` up to `upto`. Both must be in the log. Returns `None` if the log
+/// does not reach back that far, has a gap, or if the entries exceed `bytes_max`. The writer may
+/// append concurrently.
 ///
-/// Where an epoch ends within a file the caller must know that nothing was left out; where it ends with one, the next has to say so.
+/// If an epoch ends within a file, the caller must know that its end is complete. If it ends with a
+/// file, the header of the next file must confirm that.
 pub(crate) fn read_range(
     disk: &dyn Disk,
     dir: &Path,

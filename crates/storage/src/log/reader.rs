@@ -1,3 +1,5 @@
+//! Reads and verifies the entries of one log file, and classifies how the file ends.
+
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -8,18 +10,18 @@ use crate::disk::{Access, Disk, DiskFile};
 use crate::error::Error;
 use crate::recovery::{Case, Finding};
 
-/// Read at once, in bytes.
+/// The size of one read, in bytes.
 const WINDOW_BYTES: u64 = 1 << 20;
 
-/// A claimed length above this is damage even where the file ends before it: no request comes near
-/// it. Below it the write was cut short by the end of the file.
+/// An entry that extends past the end of the file is a torn write up to this length. Above it, the
+/// length field is corrupt: no request is nearly that long.
 const PLAUSIBLE_LENGTH_MAX: u64 = 64 << 20;
 
-/// How far behind the end of a log its padding is looked through: more than a group is long, less
-/// than the padding, which would take long.
+/// How much of the padding after the last entry is scanned for data. This covers a batch; scanning
+/// all padding would be slow.
 const TAIL_SCAN_BYTES: u64 = 4 << 20;
 
-/// One whole entry, its checksum verified.
+/// A complete entry with a verified checksum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogEntryBytes<'a> {
     /// Where the entry starts in its file, in bytes.
@@ -31,33 +33,33 @@ pub struct LogEntryBytes<'a> {
 }
 
 impl LogEntryBytes<'_> {
-    /// The transaction's id; `None` when the payload is too short to have one.
+    /// The transaction's zxid, or `None` if the payload is too short.
     #[must_use]
     pub fn zxid(&self) -> Option<Zxid> {
         zxid_of(self.payload)
     }
 }
 
-/// Why a file has no more entries. Java takes each of these for the end of the file and goes on
-/// with the next one.
+/// Why a file has no more entries. Java treats each of these as the end of the file and continues
+/// with the next file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogEnd {
-    /// The file ends behind an entry.
+    /// The file ends right after an entry.
     Boundary,
-    /// Length 0: what is preallocated begins here.
+    /// The length is 0: preallocated space starts here.
     Padding,
     /// The file ends within an entry.
     Truncated,
-    /// The entry's closing mark is missing: it was not written as a whole.
+    /// The entry's end marker is missing, so the write was torn.
     NoEndMarker,
 }
 
-/// What comes next in a file.
+/// The next item in a log file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogStep<'a> {
     /// An entry.
     Entry(LogEntryBytes<'a>),
-    /// No more of them.
+    /// The end of the entries.
     End {
         /// Where the next entry would have started, in bytes.
         offset: u64,
@@ -66,11 +68,10 @@ pub enum LogStep<'a> {
     },
 }
 
-/// Reads one log file from its front. Holds a window of it in memory, never more than the window
-/// and one entry.
+/// Reads one log file sequentially. Holds at most one window and one entry in memory.
 ///
-/// There is no limit on an entry's length but the file's: whatever a writer wrote can be read
-/// (Java's reader refuses what its own writer wrote above `jute.maxbuffer`, ZOOKEEPER-4306).
+/// Only the file's length limits the length of an entry, so every written entry can be read. Java's
+/// reader rejects entries above `jute.maxbuffer` that its own writer wrote (ZOOKEEPER-4306).
 #[derive(Debug)]
 pub struct LogReader {
     file: Box<dyn DiskFile>,
@@ -87,7 +88,8 @@ impl LogReader {
     /// Opens a log file and checks its header.
     ///
     /// # Errors
-    /// [`Error::Refused`] with the [`Case`] of the header when it is none, else [`Error::Io`].
+    /// Returns [`Error::Refused`] with the matching [`Case`] if the header is invalid, or
+    /// [`Error::Io`] if the file cannot be read.
     pub fn open(disk: &dyn Disk, path: &Path) -> Result<LogReader, Error> {
         let file = disk.open(path, Access::Read).map_err(Error::io("open", path))?;
         let len = file.length().map_err(Error::io("read", path))?;
@@ -105,13 +107,14 @@ impl LogReader {
         Ok(reader)
     }
 
-    /// The file.
+    /// The path of the file.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The last transaction before this file, if it begins with a new epoch and says so; else 0.
+    /// The last transaction before this file, if the header records it, or else 0. Only a file that
+    /// starts a new epoch records it.
     #[must_use]
     pub fn prev_zxid(&self) -> Zxid {
         self.prev_zxid
@@ -123,10 +126,11 @@ impl LogReader {
         self.len
     }
 
-    /// The next entry, or why there is none. After the end it answers the same again.
+    /// Returns the next entry, or why there is none. Calls after the end return the same end.
     ///
     /// # Errors
-    /// [`Error::Refused`] when an entry is damaged, [`Error::Io`] when the file cannot be read.
+    /// Returns [`Error::Refused`] if an entry is corrupt, or [`Error::Io`] if the file cannot be
+    /// read.
     pub fn step(&mut self) -> Result<LogStep<'_>, Error> {
         let offset = self.next;
         let length = match self.claimed_length(offset)? {
@@ -156,7 +160,8 @@ impl LogReader {
         Ok(LogStep::Entry(LogEntryBytes { offset, payload, sum }))
     }
 
-    /// Goes on to the first entry behind `zxid`, or to where there is no whole one: what is there, [`step`](Self::step) tells.
+    /// Skips the entries up to and including `zxid`. Also stops where no complete entry follows;
+    /// [`step`](Self::step) then reports why.
     pub(crate) fn skip_through(&mut self, zxid: Zxid) {
         let is_skipped = |entry: LogEntryBytes<'_>| entry.zxid().is_some_and(|own| own <= zxid);
         let mut saved = (self.next, self.last);
@@ -166,18 +171,17 @@ impl LogReader {
         (self.next, self.last) = saved;
     }
 
-    /// Where the first byte other than zero lies behind the end that [`step`](Self::step) found;
-    /// `None` when there is nothing within the length of a group. What is there was written, but not
-    /// all of it.
+    /// Returns the offset of the first nonzero byte after the end that [`step`](Self::step) found,
+    /// or `None` if there is none within the length of a batch. Such bytes come from a torn write.
     ///
     /// # Errors
-    /// [`Error::Io`] when the file cannot be read.
+    /// Returns [`Error::Io`] if the file cannot be read.
     pub fn find_data_after_end(&mut self) -> Result<Option<u64>, Error> {
         let upto = self.len.min(self.next + TAIL_SCAN_BYTES);
         self.first_data(self.next, upto)
     }
 
-    /// Where the first byte other than zero lies from `offset` up to `upto`, which the file has.
+    /// The offset of the first nonzero byte in `offset..upto`, which must be within the file.
     fn first_data(&mut self, mut offset: u64, upto: u64) -> Result<Option<u64>, Error> {
         while offset < upto {
             let chunk_len = (upto - offset).min(WINDOW_BYTES);
@@ -220,7 +224,7 @@ impl LogReader {
         })
     }
 
-    /// The length that the entry at `offset` claims to have, or the end that stands there instead.
+    /// The length field of the entry at `offset`, or the kind of end found there instead.
     fn claimed_length(&mut self, offset: u64) -> Result<Result<u64, LogEnd>, Error> {
         let rest = self.len - offset;
         if rest < PREFIX_LEN as u64 {
@@ -256,7 +260,7 @@ impl LogReader {
         Ok(LogStep::End { offset, end })
     }
 
-    /// Brings `bytes` at `offset`, which the file has, into the window.
+    /// Loads `bytes` bytes at `offset` into the window. The range must be within the file.
     fn load(&mut self, offset: u64, bytes: u64) -> Result<(), Error> {
         let end = self.window_at + self.window.len() as u64;
         if offset >= self.window_at && offset + bytes <= end {
@@ -274,7 +278,7 @@ impl LogReader {
                 Err(e) => read = Err(e),
             }
         }
-        // What could not be read is not there, whoever asks again.
+        // Drop the unread part, so that a later call does not take it for file content.
         self.window.truncate(filled);
         read.map_err(Error::io("read", &self.path))
     }
@@ -290,7 +294,7 @@ impl LogReader {
     }
 }
 
-/// Padding is long and mostly all there is: compared block by block, which is one call each.
+/// Padding is long and usually all zero, so it is compared in blocks, with one `memcmp` each.
 fn first_nonzero(bytes: &[u8]) -> Option<usize> {
     const ZEROS: [u8; 4096] = [0; 4096];
     let mut blocks = bytes.chunks(ZEROS.len()).enumerate();
@@ -299,7 +303,7 @@ fn first_nonzero(bytes: &[u8]) -> Option<usize> {
     Some(number * ZEROS.len() + within)
 }
 
-/// A length that is known to fit a buffer, since the buffer was made by it.
+/// Converts a length that is known to fit in memory.
 fn bytes_len(bytes: u64) -> usize {
     usize::try_from(bytes).unwrap_or(usize::MAX)
 }

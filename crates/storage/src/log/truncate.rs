@@ -1,3 +1,5 @@
+//! Truncation of the log (TRUNC), and the listing of log files.
+
 use std::path::{Path, PathBuf};
 
 use base::{Mutant, Zxid, is_planted};
@@ -8,15 +10,15 @@ use crate::disk::{Access, Disk};
 use crate::error::Error;
 use crate::file_name::FileName;
 
-/// Takes back every entry above `upto`. Returns the files removed.
+/// Removes every entry after `upto`, and returns the removed files.
 ///
-/// Later files go first, the newest first of all: wherever a crash stops this, what is left is a
-/// beginning of the history without a hole, and doing it again completes it. A writer must be
-/// dropped before and made anew after.
+/// Files are removed newest first, so a crash leaves a prefix of the history without gaps, and
+/// repeating the call completes it. Drop the log writer before this call, and create a new one
+/// after it.
 ///
 /// # Errors
-/// When a file cannot be read, removed or cut. The server must stop: a truncation half done and
-/// reported as done is how two leaders come to disagree (ZOOKEEPER-3701).
+/// Returns an error if a file cannot be read, removed or truncated. The server must then stop:
+/// reporting a partial truncation as complete makes servers diverge (ZOOKEEPER-3701).
 pub fn truncate_log(disk: &dyn Disk, dir: &Path, upto: Zxid) -> Result<Vec<PathBuf>, Error> {
     remove_watermark(disk, dir)?;
     let mut names = list_logs(disk, dir)?;
@@ -34,7 +36,7 @@ pub fn truncate_log(disk: &dyn Disk, dir: &Path, upto: Zxid) -> Result<Vec<PathB
     Ok(removed)
 }
 
-/// The first zxids of the log files there are, ascending.
+/// The first zxids of all log files, ascending.
 pub(crate) fn list_logs(disk: &dyn Disk, dir: &Path) -> Result<Vec<Zxid>, Error> {
     let entries = disk.list(dir).map_err(Error::io("list", dir))?;
     let mut names: Vec<Zxid> = entries

@@ -1,23 +1,26 @@
-//! Up to where the log is durable, in a small file beside it.
+//! The durability watermark: a small file next to the log that records how much of it is durable.
 //!
-//! Java's log does not tell where its last sync ended, so nobody can say whether a damaged entry was ever
-//! acknowledged. This file does, and Java does not look at it (C-029):
+//! Java's log does not record where the last fsync ended, so a corrupt entry cannot be told from a
+//! torn write that was never acknowledged. The watermark makes that possible, and Java ignores the
+//! file (C-029):
 //!
 //! ```text
 //! file = two slots of 4096 bytes
-//! slot = "RKSY", int 1, long number, long first zxid of the log, long bytes, long last zxid, int opening, int CRC-32, zeros
+//! slot = "RKSY", int 1, long sequence number, long first zxid of the log, long bytes,
+//!        long last zxid, int fingerprint, int CRC-32, zeros
 //! ```
-//! Where logs have a directory of their own (`dataLogDir`), a mark beside the snapshots names the newest of them and says nothing else
-//! ([`name_log`]).
+//! The fingerprint is the CRC-32 of the log's first bytes after its header. It distinguishes the
+//! log from one of the same name that another server wrote.
 //!
-//! The opening is the CRC-32 of the log's first bytes behind its header: a log of the same name that somebody else wrote has
-//! another.
+//! With a separate `dataLogDir`, a second watermark file in the snapshot directory records only the
+//! name of the newest log ([`record_log_name`]).
 //!
 //! # Invariants
-//! - What a mark says was durable before the mark was written. It may be old, never wrong.
-//! - What was synced last is not written over: of a write that is cut short the other slot is left, and the higher
-//!   number counts.
-//! - No log holds an entry before a durable mark names that log.
+//! - The data that a watermark covers was durable before the watermark was written. A watermark may
+//!   be stale, but never wrong.
+//! - The slot that was fsynced last is never overwritten, so it survives a torn write of the other.
+//!   The slot with the higher sequence number wins.
+//! - No log holds an entry before a durable watermark names that log.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -28,78 +31,79 @@ use super::HEADER_LEN;
 use crate::disk::{Access, Disk, DiskFile};
 use crate::error::Error;
 
-/// The file's name. Java looks for `log.` and `snapshot.` only.
+/// The file name. Java only looks for `log.*` and `snapshot.*`.
 pub(crate) const WATERMARK_FILE: &str = "rookeeper.synced";
 
-/// "RKSY", and the only version there is.
+/// "RKSY" and version 1.
 const MAGIC: [u8; 8] = *b"RKSY\0\0\0\x01";
 
-/// As far apart as disks and file systems write at once.
+/// The distance between the slots: one disk block, so that a write to one cannot damage the other.
 const SLOT_BYTES: usize = 4096;
 
-/// Bytes of a slot that tell something, its checksum included.
+/// The used bytes of a slot, including the checksum.
 const RECORD_BYTES: usize = 48;
 
-/// How many bytes of its first entry tell a log from another: checksum, length, session, cxid and zxid.
+/// The bytes of the first entry that identify a log: checksum, length, session, cxid and zxid.
 const FINGERPRINT_BYTES: usize = 32;
 
-/// What tells a log from others that begins with these entries; 0 if there is nothing yet.
+/// The fingerprint of a log that starts with `entries`, or 0 if it has no entry yet.
 pub(crate) fn fingerprint(entries: &[u8]) -> u32 {
     let first =
         entries.get(..FINGERPRINT_BYTES).filter(|first| first.iter().any(|byte| *byte != 0));
     first.map_or(0, crc32fast::hash)
 }
 
-/// The same of a log's file.
+/// Reads the fingerprint of a log file.
 pub(crate) fn read_fingerprint(log: &dyn DiskFile) -> io::Result<u32> {
     let mut bytes = [0; FINGERPRINT_BYTES];
     let read = log.read_at(&mut bytes, HEADER_LEN)?;
     Ok(fingerprint(&bytes[..read]))
 }
 
-/// What is known to be durable.
+/// The recorded end of the durable log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Watermark {
-    /// The newest log, by its first zxid.
+    /// The first zxid of the newest log file.
     pub(crate) log: Zxid,
-    /// So many bytes of it.
+    /// The durable length of that file, in bytes.
     pub(crate) bytes: u64,
-    /// The last transaction in them, or in an earlier log.
+    /// The last durable transaction, in that file or an earlier one.
     pub(crate) last: Zxid,
-    /// What the log begins with.
+    /// The fingerprint of that file.
     pub(crate) fingerprint: u32,
 }
 
 impl Watermark {
-    /// What the mark in `dir` says; `None` if there is none, or none that can be read.
+    /// Reads the watermark in `dir`. Returns `None` if it is missing or unreadable.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Returns an error if the disk fails.
     pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Watermark>, Error> {
         let path = dir.join(WATERMARK_FILE);
         match disk.open(&path, Access::Read) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
-            // Another user's file. Java needs none, and the next write replaces it.
+            // Another user's file. The watermark is optional, and the next write replaces the file.
             Err(e) if e.kind() == io::ErrorKind::PermissionDenied => Ok(None),
             Err(e) => Err(Error::io("open", &path)(e)),
             Ok(file) => Ok(newest(&*file, &path)?.map(|(_, synced)| synced)),
         }
     }
 
-    /// Whether this is the log at `path`, and not one that somebody else wrote under its name.
+    /// True if the watermark describes the log at `path`, and not a log of the same name that
+    /// another server wrote.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Returns an error if the disk fails.
     pub(crate) fn matches_log(&self, disk: &dyn Disk, path: &Path) -> Result<bool, Error> {
         let fingerprint = disk.open(path, Access::Read).and_then(|file| read_fingerprint(&*file));
         let fingerprint = fingerprint.map_err(Error::io("read", path))?;
         Ok(self.fingerprint != 0 && self.fingerprint == fingerprint)
     }
 
-    /// Writes it down in `dir`, durably.
+    /// Writes the watermark in `dir`, durably.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Returns an error if the disk fails.
     pub(crate) fn save(self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
         let mut mark = WatermarkFile::open(disk, dir)?;
         mark.write(self)?;
@@ -107,7 +111,7 @@ impl Watermark {
         disk.sync_dir(dir).map_err(Error::io("sync", dir))
     }
 
-    /// The slot that says so, `number` being one more than the other slot's.
+    /// Encodes a slot. `number` is one more than the sequence number of the other slot.
     pub(crate) fn to_slot(self, number: u64) -> [u8; RECORD_BYTES] {
         let mut slot = [0; RECORD_BYTES];
         let words = [number, self.log.0.cast_unsigned(), self.bytes, self.last.0.cast_unsigned()];
@@ -135,7 +139,7 @@ impl Watermark {
     }
 }
 
-/// The newer of the slots, and its number.
+/// Returns the valid slot with the higher sequence number, and that number.
 fn newest(file: &dyn DiskFile, path: &Path) -> Result<Option<(u64, Watermark)>, Error> {
     let mut bytes = vec![0; 2 * SLOT_BYTES];
     let read = file.read_at(&mut bytes, 0).map_err(Error::io("read", path))?;
@@ -143,24 +147,26 @@ fn newest(file: &dyn DiskFile, path: &Path) -> Result<Option<(u64, Watermark)>, 
     Ok(slots.max_by_key(|(number, _)| *number))
 }
 
-/// The mark, as the writer of the log keeps it.
+/// The open watermark file of a log writer.
 #[derive(Debug)]
 pub(super) struct WatermarkFile {
     file: Box<dyn DiskFile>,
     path: PathBuf,
-    /// The number of the last mark that is durable; the next has one more, in the other slot, until it is durable too.
+    /// The sequence number of the last durable slot. Writes go to the other slot, with the next
+    /// number, until they are fsynced.
     durable_seq: u64,
     watermark: Watermark,
     is_synced: bool,
 }
 
 impl WatermarkFile {
-    /// Opens the mark in `dir`, or makes it. Its name lasts once the directory is synced.
+    /// Opens or creates the watermark file in `dir`. A new name is durable once the directory is
+    /// fsynced.
     pub(super) fn open(disk: &dyn Disk, dir: &Path) -> Result<WatermarkFile, Error> {
         let path = dir.join(WATERMARK_FILE);
         let file = match disk.open(&path, Access::Write) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => disk.create(&path),
-            // A copy that somebody else made.
+            // Another user's copy.
             Err(e) if e.kind() == io::ErrorKind::PermissionDenied => {
                 disk.remove(&path).and_then(|()| disk.create(&path))
             }
@@ -169,25 +175,26 @@ impl WatermarkFile {
         let file = file.map_err(Error::io("open", &path))?;
         let nothing = Watermark { log: Zxid::ZERO, bytes: 0, last: Zxid::ZERO, fingerprint: 0 };
         let (durable, synced) = newest(&*file, &path)?.unwrap_or((0, nothing));
-        // A process that was killed may have left it unsynced, and the other slot is written over next.
+        // A killed process may not have fsynced the newer slot, and the next write overwrites the
+        // other one.
         file.sync_data().map_err(Error::io("sync", &path))?;
         Ok(WatermarkFile { file, path, durable_seq: durable, watermark: synced, is_synced: true })
     }
 
-    /// A log has begun: its header and its name are durable, and `entries` come next. The mark is durable when
-    /// this returns.
+    /// Durably records a new log file. Its header and name must be durable, and `entries` are
+    /// appended next.
     pub(super) fn begin_log(&mut self, log: Zxid, entries: &[u8]) -> Result<(), Error> {
         let fingerprint = fingerprint(entries);
         self.write(Watermark { log, bytes: HEADER_LEN, fingerprint, ..self.watermark })?;
         self.sync()
     }
 
-    /// The log is durable up to here.
+    /// Records that the log is durable up to `bytes` and `last`. Does not fsync the watermark.
     pub(super) fn advance(&mut self, bytes: u64, last: Zxid) -> Result<(), Error> {
         self.write(Watermark { bytes, last, ..self.watermark })
     }
 
-    /// Makes the mark durable, if it is not.
+    /// Fsyncs the watermark if it has changed.
     pub(super) fn sync_if_dirty(&mut self) -> Result<(), Error> {
         if self.is_synced { Ok(()) } else { self.sync() }
     }
@@ -211,11 +218,12 @@ impl WatermarkFile {
     }
 }
 
-/// Has the mark in `dir`, which is not where the logs are, name the newest of them, or none: without it a disk that is not mounted would
-/// look like a log that has nothing to add. Should the mark ever lie beside that log, it tells nothing of it.
+/// Records the name of the newest log in the watermark file of `dir`, the snapshot directory, or
+/// removes that file if there is no log. Without it, an unmounted log disk would look like an empty
+/// log. The record has no fingerprint, so it never matches a log file.
 ///
 /// # Errors
-/// When the disk fails.
+/// Returns an error if the disk fails.
 pub(crate) fn record_log_name(
     disk: &dyn Disk,
     dir: &Path,
@@ -226,7 +234,7 @@ pub(crate) fn record_log_name(
     if Watermark::read(disk, dir)? == Some(named) { Ok(()) } else { named.save(disk, dir) }
 }
 
-/// Takes the mark away, durably, before what it says is no longer so.
+/// Removes the watermark file, durably. Call this before any change that would make it false.
 pub(crate) fn remove_watermark(disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
     let path = dir.join(WATERMARK_FILE);
     match disk.remove(&path) {

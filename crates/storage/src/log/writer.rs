@@ -1,3 +1,8 @@
+//! Appends to the transaction log: preallocation, fsync, file rolling and the watermark.
+//!
+//! The caller appends any number of batches and then fsyncs once (group commit). A file's header,
+//! its name and a watermark that names it are durable before its first entry is written.
+
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,13 +15,14 @@ use crate::disk::{Disk, DiskFile};
 use crate::error::Error;
 use crate::file_name::FileName;
 
-/// How a log is written.
+/// Options for writing the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogOptions {
-    /// By how many bytes a file grows ahead of what is written (`preAllocSize`); 0 is off.
+    /// The step in bytes by which a file is preallocated (`preAllocSize`). 0 disables
+    /// preallocation.
     pub preallocate_bytes: u64,
-    /// Whether [`LogWriter::sync`] waits for the disk (`forceSync`). Without it a power cut takes
-    /// acknowledged writes away.
+    /// Whether [`LogWriter::sync`] fsyncs (`forceSync`). Without it, a power cut loses acknowledged
+    /// writes.
     pub force_sync: bool,
 }
 
@@ -29,31 +35,31 @@ impl Default for LogOptions {
 /// Java grows the file when fewer than this many bytes are left of it.
 const PREALLOCATE_MARGIN: u64 = 4096;
 
-/// How far ahead zeros are really written. Java only sets the length; the blocks are then found
-/// and entered in the file system's journal at each sync. Written zeros move that out of the way of
-/// small groups (4 KiB groups: 8.9k instead of 6.6k syncs a second on ext4).
+/// How far ahead real zeros are written. Java only sets the file length, so each fsync must
+/// allocate blocks and commit the filesystem journal. Writing zeros ahead spares small batches that
+/// cost (4 KiB batches on ext4: 8.9k instead of 6.6k fsyncs per second).
 const ZERO_FILL_BYTES: u64 = 256 << 10;
 
-/// Groups larger than this gain nothing from zeros: they would only write everything twice.
+/// Larger batches gain nothing from zero filling, which would only write everything twice.
 const SMALL_BATCH_BYTES: usize = 32 << 10;
 
 /// Appends to the log. Owned by the one thread that writes it.
 ///
 /// # Invariants
-/// - The first append after [`new`](LogWriter::new) and after [`roll`](LogWriter::roll) opens a
-///   new file: nothing is ever written behind a tail that recovery found.
-/// - After an error nothing more is written, ever.
+/// - The first append after [`new`](LogWriter::new) and after [`roll`](LogWriter::roll) opens a new
+///   file, so nothing is ever appended to a tail that recovery found.
+/// - After an error, nothing more is written.
 #[derive(Debug)]
 pub struct LogWriter {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
-    /// Where else the first log is named ([`name_log`]).
+    /// The directory in which to record the name of the first log file ([`record_log_name`]).
     record_name_in: Option<PathBuf>,
     options: LogOptions,
-    /// The last transaction logged so far; 0 if that is not known.
+    /// The last logged transaction, or 0 if unknown.
     last: Zxid,
     open: Option<OpenLog>,
-    /// Tells what is durable of the open log; none before there is one.
+    /// The watermark file. `None` until the first log file is opened, and without `force_sync`.
     watermark: Option<WatermarkFile>,
     failed: Option<PathBuf>,
 }
@@ -62,20 +68,20 @@ pub struct LogWriter {
 struct OpenLog {
     file: Box<dyn DiskFile>,
     path: PathBuf,
-    /// Where the next entry goes.
+    /// The offset of the next entry.
     position: u64,
     /// The file's length.
     allocated: u64,
-    /// Up to where the file is known to hold written zeros.
+    /// The offset up to which the file holds written data or written zeros.
     zeroed: u64,
-    /// Bytes written since the last sync.
+    /// Bytes written since the last fsync.
     unsynced: usize,
-    /// The last transaction written as a whole.
+    /// The last completely written transaction.
     last: Zxid,
 }
 
 impl LogWriter {
-    /// A writer into `dir`, which holds nothing yet: the first append names the first file.
+    /// Creates a writer for `dir`. No file is created until the first append, which names it.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, dir: &Path, options: LogOptions) -> LogWriter {
         let (dir, record_name_in, open, watermark, failed) =
@@ -83,24 +89,25 @@ impl LogWriter {
         LogWriter { disk, dir, record_name_in, options, last: Zxid::ZERO, open, watermark, failed }
     }
 
-    /// The same for a directory in which the log ends with `last`.
+    /// Sets the last transaction that the log in the directory already holds.
     #[must_use]
     pub fn with_last_zxid(self, last: Zxid) -> LogWriter {
         LogWriter { last, ..self }
     }
 
-    /// The same for logs that have a directory of their own: the first that is written is named in `dir`, so that it is missed where its
-    /// disk is.
+    /// For a separate `dataLogDir`: records the name of the first new log file in `dir`, so that
+    /// recovery detects an unmounted log disk.
     #[must_use]
     pub fn record_name_in(self, dir: &Path) -> LogWriter {
         LogWriter { record_name_in: Some(dir.to_owned()), ..self }
     }
 
-    /// Writes a run of entries, each made by [`frame_entry`](super::frame_entry), with the zxids of the
-    /// first and the last. It is durable only once [`sync`](LogWriter::sync) has returned.
+    /// Appends a batch of entries framed by [`frame_entry`](super::frame_entry). `zxids` are those
+    /// of the first and the last entry. The batch is durable only after [`sync`](LogWriter::sync)
+    /// returns.
     ///
     /// # Errors
-    /// When the disk refuses. The writer is then of no more use.
+    /// Returns an error if the disk fails. The writer is then unusable.
     pub fn append(&mut self, zxids: RangeInclusive<Zxid>, entries: &[u8]) -> Result<(), Error> {
         self.check_usable()?;
         if entries.is_empty() {
@@ -110,11 +117,11 @@ impl LogWriter {
         self.record_failure(result)
     }
 
-    /// Makes durable what was appended.
+    /// Makes the appended entries durable, and advances the watermark.
     ///
     /// # Errors
-    /// When the disk refuses. The writer is then of no more use: after a failed sync the system
-    /// may count lost pages as written.
+    /// Returns an error if the disk fails. The writer is then unusable, because after a failed
+    /// fsync the kernel may mark lost pages clean.
     pub fn sync(&mut self) -> Result<(), Error> {
         self.check_usable()?;
         let result = match (&mut self.open, &mut self.watermark) {
@@ -126,27 +133,27 @@ impl LogWriter {
         self.record_failure(result)
     }
 
-    /// Whether it is also durable how much is durable.
+    /// True if the latest watermark is durable.
     #[must_use]
     pub fn is_watermark_synced(&self) -> bool {
         self.watermark.as_ref().is_none_or(WatermarkFile::is_synced)
     }
 
-    /// Makes durable how much is durable, for damage to it to be told from a write that was cut short. It
-    /// costs a sync; to be called now and then, and whenever there is nothing else to do.
+    /// Makes the watermark durable, so that recovery can tell corruption from a torn write. This
+    /// costs an fsync; call it periodically and when the log is idle.
     ///
     /// # Errors
-    /// As [`sync`](LogWriter::sync).
+    /// See [`sync`](LogWriter::sync).
     pub fn sync_watermark(&mut self) -> Result<(), Error> {
         self.check_usable()?;
         let result = self.watermark.as_mut().map_or(Ok(()), WatermarkFile::sync_if_dirty);
         self.record_failure(result)
     }
 
-    /// Ends the file: what was appended is made durable, and the next append opens a new one.
+    /// Makes the current file durable and closes it. The next append opens a new one.
     ///
     /// # Errors
-    /// As [`sync`](LogWriter::sync).
+    /// See [`sync`](LogWriter::sync).
     pub fn roll(&mut self) -> Result<(), Error> {
         self.sync()?;
         self.sync_watermark()?;
@@ -154,13 +161,13 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Bytes written to the present file, its header included; 0 when none is open.
+    /// Bytes written to the current file, including its header. 0 if no file is open.
     #[must_use]
     pub fn file_bytes(&self) -> u64 {
         self.open.as_ref().map_or(0, |log| log.position)
     }
 
-    /// The present file, if one is open.
+    /// The current file, if one is open.
     #[must_use]
     pub fn path(&self) -> Option<&Path> {
         self.open.as_ref().map(|log| log.path.as_path())
@@ -190,10 +197,11 @@ impl LogWriter {
         }
     }
 
-    /// A new file, and the mark that speaks of it.
+    /// Creates a log file and records it in the watermark.
     fn start_file(&mut self, first: Zxid, entries: &[u8]) -> Result<OpenLog, Error> {
         let path = self.dir.join(FileName::Log(first).to_string());
-        // Within an epoch the name says it already, and the begin of one is no transaction.
+        // Within an epoch, the file name implies the previous zxid. A zxid with counter 0 is not a
+        // transaction.
         let is_implied = first == self.last.next() || self.last.counter() == 0;
         let before = if is_implied { Zxid::ZERO } else { self.last };
         let log = OpenLog::create(&*self.disk, path, before, self.options.preallocate_bytes)?;
@@ -205,7 +213,7 @@ impl LogWriter {
             log.sync_header(&*self.disk, &self.dir)?;
             watermark.begin_log(first, entries)?;
             if let Some(dir) = self.record_name_in.take() {
-                // It may be full of snapshots, and the log goes on without them.
+                // The snapshot disk may be full, which must not stop the log.
                 let _ = record_log_name(&*self.disk, &dir, Some(first));
             }
         }
@@ -241,8 +249,8 @@ impl OpenLog {
         Ok(log)
     }
 
-    /// Makes header, length and name durable before anything is appended: a file that holds entries
-    /// but no header was damaged, not cut short.
+    /// Makes header, length and name durable before the first append. A file with entries but no
+    /// header is therefore corrupt, not torn.
     fn sync_header(&self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
         let synced = self.file.sync_data();
         synced.map_err(Error::io("sync", &self.path))?;
@@ -252,8 +260,8 @@ impl OpenLog {
         disk.sync_dir(dir).map_err(Error::io("sync", dir))
     }
 
-    /// Java's rule: grow by the whole step as soon as fewer than 4096 bytes are left. Here the step
-    /// is taken before the group is written, so that a torn write always lies among zeros.
+    /// Follows Java's rule: grow by a whole step once fewer than 4096 bytes are left. The file
+    /// grows before the batch is written, so that a torn write is always followed by zeros.
     fn preallocate(&mut self, bytes: u64, step: u64) -> Result<(), Error> {
         let wanted = self.position + bytes + PREALLOCATE_MARGIN;
         if step == 0 || wanted < self.allocated {

@@ -1,23 +1,25 @@
+//! The decision table of recovery: each state of the files, its label, its verdict and its remedy.
+
 use std::fmt;
 use std::path::PathBuf;
 
 use base::Zxid;
 
-/// What a state of the files leads to.
+/// What recovery does about a state of the files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The server starts; there is nothing to say.
+    /// The server starts silently.
     Start,
-    /// The server starts and says what it found.
+    /// The server starts and logs a warning.
     Warn,
-    /// The server does not start: what was committed is in doubt.
+    /// The server refuses to start, because committed transactions may be lost.
     Refuse,
 }
 
 macro_rules! cases {
     ($($name:ident $label:literal $verdict:ident $what:literal; $remedy:literal)*) => {
-        /// Every state in which the files of a data directory can be found, and what follows: the
-        /// decision table of recovery. Several may apply to one directory; one refusal decides.
+        /// The decision table of recovery: every state that the files of a data directory can be
+        /// in. Several cases may apply to one directory, and any refusal stops the start.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[non_exhaustive]
         pub enum Case {
@@ -28,33 +30,34 @@ macro_rules! cases {
             /// All rows of the table.
             pub const ALL: &[Case] = &[$(Case::$name,)*];
 
-            /// The row's label, by which documents and log lines name it.
+            /// The label that identifies the case in the manual and in log lines.
             #[must_use]
             pub const fn label(self) -> &'static str {
                 match self { $(Case::$name => $label,)* }
             }
 
-            /// What follows from it.
+            /// What recovery does in this case.
             #[must_use]
             pub const fn verdict(self) -> Verdict {
                 match self { $(Case::$name => Verdict::$verdict,)* }
             }
 
-            /// Whether a member of an ensemble may do without these files: they are damaged or missing, and a leader's state is
-            /// as good. What another version wrote is none the better for being copied.
+            /// True if files are corrupt or missing, so that an ensemble member may replace them
+            /// with a leader's snapshot. False for files of another format version, which a resync
+            /// would not fix.
             #[must_use]
             pub const fn is_loss(self) -> bool {
                 matches!(self.verdict(), Verdict::Refuse)
                     && !matches!(self, Case::LogVersion | Case::LogUndecodable)
             }
 
-            /// The state in words.
+            /// A description of the state.
             #[must_use]
             pub const fn what(self) -> &'static str {
                 match self { $(Case::$name => $what,)* }
             }
 
-            /// What was done about it, or what the operator can do.
+            /// What recovery did, or what the operator can do.
             #[must_use]
             pub const fn remedy(self) -> &'static str {
                 match self { $(Case::$name => $remedy,)* }
@@ -64,7 +67,7 @@ macro_rules! cases {
 }
 
 cases! {
-    // A database that has no history.
+    // A database without history.
     FirstStart "first-start" Start
         "neither snapshot nor log: a new database"; "snapshot.0 was written"
     FirstStartMarked "first-start-marked" Start
@@ -80,7 +83,7 @@ cases! {
         "if the others are no quorum without it, copy `version-2` from one that has everything; \
          for the whole ensemble to begin anew, make the file `initialize` in every dataDir"
 
-    // The snapshot to begin with.
+    // The snapshot to start from.
     SnapshotOnly "snapshot-only" Start
         "a snapshot, and no later transaction in the log"; "the snapshot was loaded"
     SnapshotAndLog "snapshot-and-log" Start
@@ -104,7 +107,7 @@ cases! {
         "there is a log, but no snapshot, and snapshot.trust.empty is set";
         "the log was replayed from an empty tree; unset snapshot.trust.empty now"
 
-    // How a log file begins (C-015).
+    // Log file headers (C-015).
     LogHeaderShort "log-header-short" Warn
         "the newest log file is shorter than its header: nothing in it was ever acknowledged";
         "it was removed"
@@ -118,7 +121,7 @@ cases! {
     LogVersion "log-version" Refuse
         "the log's format is of another version"; "restore it, or start the server that wrote it"
 
-    // How a log file ends.
+    // The end of the log.
     TornTail "torn-tail" Warn
         "the last write was cut short; it was never acknowledged"; "it was left out"
     DataBehindEnd "data-behind-end" Warn
@@ -135,7 +138,7 @@ cases! {
         "mount the disk of dataLogDir, or restore the log; if it was taken away on purpose, and no other server is to keep \
          what it held, remove the file `rookeeper.synced` beside the snapshots"
 
-    // What stands in it (C-016).
+    // The content of the log (C-016).
     LogChecksum "log-checksum" Refuse
         "an entry is damaged"; "restore the file from a backup, or the data from another server"
     LogLength "log-length" Refuse
@@ -163,7 +166,7 @@ cases! {
         "znodes have a time to live, and this server is not told that there is such a thing: they stay, and look like ephemerals";
         "set zookeeper.extendedTypesEnabled=true, as on the server that created them, and start again"
 
-    // Digests. Java writes some that do not fit, so they never stop a start.
+    // Digests. Java writes some that do not match, so a mismatch never stops a start.
     LogDigest "log-digest" Warn
         "the tree does not have the digest that the log says";
         "compare this server's data with another's; servers before 3.9.5 are known to log such"
@@ -171,7 +174,7 @@ cases! {
         "the tree does not have the digest that the snapshot says";
         "compare this server's data with another's"
 
-    // What else lies in the directory.
+    // Other files in the directory.
     ForeignName "foreign-name" Warn
         "this file is none of the server's"; "it was left alone"
     Unfinished "unfinished" Warn
@@ -190,18 +193,18 @@ cases! {
         "a member of an ensemble goes by the greatest of them"
 }
 
-/// A row of the table, met in a directory.
+/// A case that recovery found in a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// The row.
+    /// The case.
     pub case: Case,
-    /// Where.
+    /// The file or directory concerned.
     pub file: PathBuf,
-    /// Where in the file, in bytes.
+    /// The offset in the file, in bytes.
     pub offset: Option<u64>,
-    /// The last transaction known to be good before it.
+    /// The last transaction known to be intact before the finding.
     pub zxid: Option<Zxid>,
-    /// What exactly was found; may be empty.
+    /// Details of the finding. May be empty.
     pub detail: String,
 }
 

@@ -1,13 +1,14 @@
-//! From files to a tree: the newest snapshot that can be loaded, then the log behind it.
+//! Crash recovery: loads the newest usable snapshot, then replays the log after it.
 //!
-//! What each state of the files means is the table in [`case`]; the steps below only recognise the
-//! states. Doubt refuses: a server that does not start can be repaired, a committed transaction
-//! silently dropped cannot.
+//! The table in [`case`] defines what each state of the files means; this module only recognizes
+//! the states. When in doubt it refuses to start: a stopped server can be repaired, but a silently
+//! dropped committed transaction cannot.
 //!
-//! Java's log does not tell where the last sync ended; a mark beside it does ([`Synced`]). What is damaged
-//! or missing before that place was acknowledged, and refuses the start; what is behind it was not, and is
-//! cut off. Where there is no mark, because Java wrote the log, a missing end counts as a write that was
-//! cut short, and a damaged entry as damage, as in Java.
+//! Java's log does not record where the last fsync ended, but the [`Watermark`] does. Entries
+//! before the watermark may have been acknowledged, so their corruption or loss refuses the start.
+//! A damaged tail after it counts as a torn write and is truncated. A log that Java wrote has no
+//! watermark. As in Java, a missing end then counts as a torn write, and a bad checksum as
+//! corruption.
 
 mod case;
 mod replay;
@@ -32,27 +33,28 @@ pub use replay::LogTail;
 use replay::{LogOrder, Replay};
 use scan::DirectoryScan;
 
-/// The timeout of a session of which nothing is known but that it owns something, in milliseconds.
+/// The timeout of a session that is known only from its ephemerals, in milliseconds.
 const UNKNOWN_TIMEOUT_MS: i32 = 10_000;
 
-/// What recovery is told.
+/// Options for recovery.
 #[derive(Clone, Copy, Debug)]
 pub struct RecoveryOptions {
-    /// For the tree.
+    /// Options for the tree.
     pub tree: tree::Options,
-    /// For `snapshot.0`.
+    /// Options for the snapshot that recovery writes if there is none.
     pub snapshot: SnapshotOptions,
-    /// Whether a log without a snapshot is replayed from nothing (`snapshot.trust.empty`).
+    /// Whether a log without a snapshot is replayed onto an empty tree (`snapshot.trust.empty`).
     pub trust_empty: bool,
     /// Whether an empty directory is a new database (`db.autocreate`).
     pub db_autocreate: bool,
-    /// Whether the server is a member of an ensemble, which votes by what its epoch files say.
+    /// Whether the server is an ensemble member, whose vote depends on its epoch files.
     pub is_member: bool,
-    /// How many of the last log entries are wanted, for the other members of an ensemble.
+    /// The maximum number of trailing log entries to return, for synchronizing learners.
     pub tail_entries_max: usize,
-    /// How many bytes of them at most.
+    /// The maximum total size of those entries, in bytes.
     pub tail_bytes_max: usize,
-    /// Whether the server runs and reads its files once more: what lies aside may be a state that it is just taking.
+    /// Whether a running server is reloading its files. Staged snapshots are then kept, because one
+    /// may be in use.
     pub is_running: bool,
 }
 
@@ -71,7 +73,7 @@ impl Default for RecoveryOptions {
     }
 }
 
-/// How far a recovery is, for servers with much to load.
+/// The progress of a recovery, for reporting on large databases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
     /// A snapshot is being loaded.
@@ -85,31 +87,31 @@ pub enum Progress {
     Log {
         /// Transactions replayed.
         txns: u64,
-        /// The last of them.
+        /// The zxid of the last one.
         zxid: Zxid,
     },
 }
 
-/// What the recovered state is made of.
+/// The source of the recovered state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// A snapshot, and the log behind it.
+    /// A snapshot and the log after it.
     Snapshot(Zxid),
-    /// Nothing: a new database. `snapshot.0` is durable.
+    /// A new, empty database. `snapshot.0` is durable.
     FirstStart,
     /// The log alone (`snapshot.trust.empty`).
     LogOnly,
-    /// Nothing, and `db.autocreate` forbids to call that a database: the server must not vote
-    /// until it has got its data from a leader. Java's zxid is then -1.
+    /// No data, and no permission to start a new database (`db.autocreate`). The server must not
+    /// vote until it has received data from a leader. Java reports zxid -1 in this state.
     Unformatted,
 }
 
-/// What the epoch files hold; only members of an ensemble use them.
+/// The content of the epoch files, which only ensemble members use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Epochs {
-    /// The newest epoch that this server promised to follow (`acceptedEpoch`).
+    /// The newest epoch that this server has accepted from a leader (`acceptedEpoch`).
     pub accepted: Option<i64>,
-    /// The epoch in which it last synchronised (`currentEpoch`).
+    /// The epoch of the last leader that this server synchronized with (`currentEpoch`).
     pub current: Option<i64>,
 }
 
@@ -117,33 +119,33 @@ pub struct Epochs {
 pub struct Recovered {
     /// The tree, as of the last transaction.
     pub tree: Tree,
-    /// What it was made of.
+    /// The source of the tree.
     pub origin: Origin,
-    /// Transactions replayed behind the snapshot: they count towards the next one.
+    /// The number of transactions replayed after the snapshot. They count toward the next snapshot.
     pub replayed_txns: u64,
-    /// Their bytes in the log.
+    /// Their size in the log, in bytes.
     pub replayed_bytes: u64,
     /// The epoch files.
     pub epochs: Epochs,
     /// The last entries of the log.
     pub log_tail: LogTail,
-    /// All states of the table that were met; those to [say](Verdict::Say) belong in the log.
+    /// All cases that were found. Those with the verdict [`Warn`](Verdict::Warn) should be logged.
     pub findings: Vec<Finding>,
 }
 
 impl Recovered {
-    /// What the operator should be told, a line each.
+    /// The findings to log as warnings, one line each.
     pub fn warnings(&self) -> impl Iterator<Item = &Finding> {
         let is_warning = |finding: &&Finding| finding.case.verdict() == Verdict::Warn;
         self.findings.iter().filter(is_warning)
     }
 }
 
-/// What a member of an ensemble begins with whose files cannot be trusted, or are not there: its epochs alone. What earlier runs left
-/// unfinished is removed, and nothing else is changed.
+/// Returns an empty tree and the stored epochs, for an ensemble member whose files are missing or
+/// cannot be trusted. Removes unfinished files of earlier runs and changes nothing else.
 ///
 /// # Errors
-/// When the disk fails.
+/// Returns an error if the disk fails.
 pub(crate) fn start_empty(
     disk: &dyn Disk,
     layout: &Layout,
@@ -164,13 +166,14 @@ pub(crate) fn start_empty(
     })
 }
 
-/// Recovers what the directories hold. When it returns a new database, that is already durable.
+/// Recovers the database in the directories. A new database is durable when this returns.
 ///
-/// Nothing is changed before it is certain that the server may start, but that a state is put in place which an ensemble's leader
-/// sent and which counts already. Then what earlier runs left unfinished is removed, and the marker `initialize`.
+/// First completes the installation of a leader's snapshot, if one was interrupted after its commit
+/// point. Nothing else is changed until it is certain that the server may start. Then unfinished
+/// files of earlier runs and the `initialize` marker are removed.
 ///
 /// # Errors
-/// [`Error::Refused`] with the row of the table, or what the disk answered.
+/// Returns [`Error::Refused`] with the matching case, or an I/O error.
 pub fn recover(
     disk: &dyn Disk,
     layout: &Layout,
@@ -201,7 +204,7 @@ pub fn recover(
     let trusted = origin == Origin::LogOnly;
     let mut replay = Replay::new(tree, digest, trusted, options);
     let replayed = recovery.replay(&survey, synced, &mut replay, progress);
-    // What seems to be missing may be in the snapshot that could not be read.
+    // Prefer the I/O error: the missing transactions may be in the snapshot that could not be read.
     replayed.map_err(|error| recovery.io_error.take().unwrap_or(error))?;
     recovery.finish(&survey, replay, origin)
 }
@@ -213,19 +216,20 @@ struct Recovery<'a> {
     findings: Vec<Finding>,
     /// The newest snapshot that could not be loaded.
     unreadable: Option<Finding>,
-    /// What the disk said when a snapshot was read: the next attempt may do better than a start that has to do without.
+    /// The first I/O error from reading a snapshot. It is reported instead of data loss, because a
+    /// retry may succeed.
     io_error: Option<Error>,
-    /// Nodes that the loaded snapshot has no ACL for.
+    /// Nodes whose ACL is missing from the loaded snapshot.
     missing_acls: Vec<String>,
     /// The snapshot that was loaded.
     loaded: Option<PathBuf>,
 }
 
-/// Digest that a snapshot says the tree had, and at which transaction.
+/// The digest that a snapshot records, and the zxid that it belongs to.
 type KnownDigest = Option<(Zxid, u64)>;
 
 impl Recovery<'_> {
-    /// The state on which the log is replayed.
+    /// Returns the state to replay the log onto: the newest loadable snapshot, or an empty tree.
     fn load_base(
         &mut self,
         survey: &DirectoryScan,
@@ -266,7 +270,7 @@ impl Recovery<'_> {
         Ok((Tree::new(self.options.tree), None, origin))
     }
 
-    /// Replays the log behind what was begun with.
+    /// Replays the log onto the base state.
     fn replay(
         &self,
         survey: &DirectoryScan,
@@ -298,7 +302,7 @@ impl Recovery<'_> {
     fn skip_snapshot(&mut self, case: Case, file: &Path, zxid: Zxid, detail: String) {
         let finding = Finding { case, file: file.to_owned(), offset: None, zxid: None, detail };
         self.findings.push(finding.clone());
-        // Newest first: the first one skipped holds the most.
+        // Snapshots are tried newest first, so the first one skipped has the highest zxid.
         self.unreadable.get_or_insert(Finding {
             case: Case::SnapshotBeyondLog,
             zxid: Some(zxid),
@@ -327,7 +331,7 @@ impl Recovery<'_> {
         Ok(origin)
     }
 
-    /// Notes a state of the directory as a whole, or refuses because of it.
+    /// Records a case that concerns the whole directory, or fails if its verdict is to refuse.
     fn report_case(&mut self, case: Case, survey: &DirectoryScan) -> Result<(), Error> {
         let log = survey.logs.last().map(|zxid| self.layout.log(*zxid));
         let snapshot = survey.snapshots.first().map(|c| c.file.path.clone());
@@ -390,21 +394,23 @@ impl Recovery<'_> {
         if origin == Origin::FirstStart {
             self.layout.remove_watermarks(self.disk)?;
         }
-        // Without a snapshot Java refuses a log, and so do we: before the first exists, and where one was trusted for once.
+        // Both Java and Rookeeper refuse a log without a snapshot. Write one before the first log
+        // exists, and after `snapshot.trust.empty` was used.
         if matches!(origin, Origin::FirstStart | Origin::LogOnly) {
             let mut state = FrozenTree::new(&mut recovered.tree);
             let dir = &self.layout.snap_dir;
             write_snapshot(self.disk, dir, &mut state, self.options.snapshot, &mut Unthrottled)?;
         }
         self.layout.record_newest_log(self.disk);
-        // The leave to begin anew holds until there is something.
+        // Remove the `initialize` markers last, once the new database is durable.
         for marker in &survey.markers {
             self.disk.remove(marker).map_err(Error::io("remove", marker))?;
         }
         Ok(recovered)
     }
 
-    /// A vote goes by the epoch first. With one whose history is gone a member would win against all who have theirs, and empty them (C-044).
+    /// Checks the epoch files of an ensemble member. Votes compare epochs first, so a member with
+    /// an epoch but no history could win the election and erase the data of the others (C-044).
     fn check_epochs(
         &mut self,
         survey: &DirectoryScan,
@@ -419,33 +425,35 @@ impl Recovery<'_> {
             if survey.markers.is_empty() {
                 return self.report_case(Case::OnlyEpochs, survey);
             }
-            // It is to begin anew, which the others may not: it is a newcomer that keeps its promises.
+            // The operator initialized this member, but maybe not the others. It rejoins as a new
+            // member that still honors `acceptedEpoch`.
             EpochFile::Current.write(self.disk, self.layout, 0)?;
             epochs.current = Some(0);
         }
         Ok(())
     }
 
-    /// What is logged next stands on what was read, so that must last. It need not have been durable:
-    /// a process that was killed may not have synced it, and after a sync that failed the system shows
-    /// what the disk does not hold. So what is not known to be durable is written again. (Rebello et al.,
-    /// "Can applications recover from fsync failures?", 2020.)
+    /// Makes the recovered state durable, because new transactions build on it. A killed process
+    /// may not have fsynced its last writes, and after a failed fsync the page cache shows data
+    /// that the disk lacks. So the part of the log that is not known to be durable is rewritten.
+    /// (Rebello et al., "Can applications recover from fsync failures?", 2020.)
     fn make_durable(&self, replay: &Replay) -> Result<(), Error> {
         if let Some(snapshot) = &self.loaded {
-            // Java does not sync its first, and the name of ours may be younger than its content.
+            // Java does not fsync its first snapshot, and a crash may have come before the fsync of
+            // the directory.
             self.sync(snapshot)?;
             let dir = &self.layout.snap_dir;
             self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         }
         let Some((newest, older)) = replay.files.split_last() else { return Ok(()) };
         for log in older {
-            // Java begins a file before it has synced the last one.
+            // Java starts a new log file before it has fsynced the previous one.
             self.sync(&self.layout.log(*log))?;
         }
         let path = self.layout.log(*newest);
         let file = match self.disk.open(&path, Access::Write) {
-            // Put there by somebody else, and so by no process that was killed; but it may be a copy that
-            // is not on the disk yet.
+            // Another user put the file here, so it holds no write of a killed server. It may still
+            // be a copy that is not durable yet.
             Err(e) if e.kind() == io::ErrorKind::PermissionDenied && !replay.has_trailing_data => {
                 return self.sync(&path);
             }
@@ -457,12 +465,14 @@ impl Recovery<'_> {
             rewrite_range(&*file, from, replay.end).map_err(Error::io("write", &path))?;
         }
         if replay.has_trailing_data && replay.durable_bytes.is_some() {
-            // A later start could not tell them from damage: the mark will speak of another log.
+            // Truncate the torn write. Once the watermark names another log, it would look like
+            // corruption.
             let end = if is_planted(Mutant::TailCutAtMark) { from } else { replay.end };
             file.set_len(end).map_err(Error::io("truncate", &path))?;
         }
         file.sync_data().map_err(Error::io("sync", &path))?;
-        // Where somebody else's bytes stay behind the end, the next start must not take them for ours.
+        // Trailing bytes that no watermark covered are left in place. Omit the fingerprint, so that
+        // the next start does not take them for a torn write of this server.
         let fingerprint = match replay.has_trailing_data && replay.durable_bytes.is_none() {
             true => 0,
             false => read_fingerprint(&*file).map_err(Error::io("read", &path))?,
@@ -477,7 +487,7 @@ impl Recovery<'_> {
         synced.map_err(Error::io("sync", path))
     }
 
-    /// Nodes that are closed because their ACL is in no file.
+    /// Reports the nodes that deny all access because neither snapshot nor log has their ACL.
     fn acl_lost(&self, tree: &Tree) -> Option<Finding> {
         let is_closed = |path: &&String| {
             tree.node(path).is_some_and(|node| node.acl()[..] == tree::deny_all_acl())
@@ -493,7 +503,8 @@ impl Recovery<'_> {
         Some(Finding { case: Case::AclLost, file, offset: None, zxid: None, detail })
     }
 
-    /// Znodes whose owner is no session but a time to live, which this server does not read (C-033).
+    /// Reports TTL nodes that this server treats as ephemerals because extended types are off
+    /// (C-033).
     fn ttl_off(&self, tree: &Tree) -> Option<Finding> {
         let owners = tree.ephemeral_owners().filter(|owner| tree::is_ttl_owner(*owner));
         let paths: Vec<String> = owners.flat_map(|owner| tree.ephemerals(owner)).collect();
@@ -506,7 +517,8 @@ impl Recovery<'_> {
         Some(Finding { case: Case::TtlOff, file, offset: None, zxid: None, detail })
     }
 
-    /// Removes what earlier runs left unfinished, now that the server is going to start.
+    /// Removes the unfinished files of earlier runs. Call this only once the server is sure to
+    /// start.
     fn remove_leftovers(&self, survey: &DirectoryScan, replay: &Replay) -> Result<(), Error> {
         if !replay.empty_files.is_empty() {
             self.layout.remove_watermarks(self.disk)?;
@@ -523,7 +535,7 @@ impl Recovery<'_> {
     }
 }
 
-/// Writes what the file holds between two places once more.
+/// Reads the range `from..upto` of the file and writes it back.
 fn rewrite_range(file: &dyn DiskFile, mut from: u64, upto: u64) -> io::Result<()> {
     let mut buffer = Vec::new();
     while from < upto {
@@ -539,9 +551,12 @@ fn rewrite_range(file: &dyn DiskFile, mut from: u64, upto: u64) -> io::Result<()
     Ok(())
 }
 
-/// Ephemerals whose session is not known get it back, for it to end as sessions do, with a transaction that all members see. A fuzzy
-/// snapshot of Java's can hold such nodes, and a disk can lose the begin of a session together with the end of an epoch. Java's leader
-/// removes them and logs nothing: from then on its tree is another than its followers' (C-040). A time to live is no session (C-033).
+/// Recreates the unknown sessions that own ephemerals, so that they expire through a transaction
+/// that all members apply.
+///
+/// A fuzzy snapshot from Java can hold such nodes, and a disk can lose a createSession together
+/// with the end of an epoch. Java's leader deletes them without a transaction, and its tree then
+/// diverges from its followers' (C-040). TTL owners are not sessions (C-033).
 fn restore_missing_sessions(tree: &mut Tree) {
     let is_unknown = |owner: &SessionId| !tree.has_session(*owner) && !tree::is_ttl_owner(*owner);
     let unknown: Vec<SessionId> = tree.ephemeral_owners().filter(is_unknown).collect();

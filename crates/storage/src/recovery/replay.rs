@@ -1,3 +1,6 @@
+//! Log replay: applies the entries after a snapshot to the tree, and classifies gaps, duplicates,
+//! torn writes and digest mismatches.
+
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
@@ -11,15 +14,15 @@ use crate::error::Error;
 use crate::file_name::FileName;
 use crate::log::{EntryBatch, LogEnd, LogEntryBytes, LogReader, LogStep};
 
-/// How many transactions pass between two reports of progress.
+/// The number of transactions between two progress reports.
 const REPORT_EVERY: u64 = 65_536;
 
-/// The last entries of a log, as they are in it.
+/// The last entries of the log, in encoded form.
 #[derive(Clone, Debug, Default)]
 pub struct LogTail {
-    /// The transaction before the first of them.
+    /// The zxid before the first entry.
     pub base: Zxid,
-    /// With their zxids, in order.
+    /// The entries with their zxids, in order.
     pub entries: VecDeque<(Zxid, Vec<u8>)>,
     bytes: usize,
     entries_max: usize,
@@ -41,55 +44,55 @@ impl LogTail {
             (self.base, entry) = (first, spare);
         }
         entry.clear();
-        // What a long one has left would not be counted.
+        // The spare capacity of a reused buffer does not count toward `bytes_max`, so limit it.
         entry.shrink_to(2 * payload.len());
         entry.extend_from_slice(payload);
         self.entries.push_back((zxid, entry));
     }
 }
 
-/// The log, replayed file by file onto a tree.
+/// Replays log files onto a tree.
 ///
 /// # Invariant
-/// Transactions are applied in the order of their zxids, without a hole: each is the successor of
-/// the one before, or the first of a later epoch.
+/// Transactions are applied in zxid order without gaps: each is the successor of the previous one,
+/// or the first of a later epoch.
 pub(super) struct Replay {
     pub(super) tree: Tree,
     pub(super) txns: u64,
     pub(super) bytes: u64,
     pub(super) findings: Vec<Finding>,
-    /// The files so far, by their first zxids.
+    /// The first zxids of the files replayed so far.
     pub(super) files: Vec<Zxid>,
-    /// Where the entries of the last one end.
+    /// The offset at which the entries of the last file end.
     pub(super) end: u64,
-    /// How much of it is known to be durable.
+    /// The length of the last file that is known to be durable.
     pub(super) durable_bytes: Option<u64>,
-    /// Whether anything but padding lies behind its end: where it is known how much is durable, parts of a write
+    /// True if anything but padding follows the last entry. With a watermark, that is a torn write
     /// that was never acknowledged.
     pub(super) has_trailing_data: bool,
-    /// Log files that hold nothing and would be in the way.
+    /// Log files without a header or entries, to be removed.
     pub(super) empty_files: Vec<PathBuf>,
     pub(super) log_tail: LogTail,
-    /// Where the snapshot ended; what is not above it is skipped.
+    /// The zxid of the snapshot. Entries up to it are skipped.
     start: Zxid,
     last: Zxid,
     /// Checksum of the last entry applied.
     last_checksum: u64,
     digest: KnownDigest,
-    /// The first of the mismatches that the tree still has.
+    /// The first digest mismatch since the last matching digest.
     mismatch: Option<Finding>,
     /// Whether the first transaction may have any zxid.
     starts_anywhere: bool,
 }
 
-/// Which of the files it is that is replayed.
+/// The position of a log file among all log files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LogOrder {
-    /// There are later ones.
+    /// Later files exist.
     Earlier,
-    /// It is the newest.
+    /// The newest file.
     Newest {
-        /// How much of it is known to be durable, in bytes.
+        /// The length that is known to be durable, in bytes.
         durable_bytes: Option<u64>,
     },
 }
@@ -129,12 +132,12 @@ impl Replay {
         replay
     }
 
-    /// Everything that is to be said of the files.
+    /// Takes all findings of the replay.
     pub(super) fn findings(&mut self) -> impl Iterator<Item = Finding> + use<> {
         std::mem::take(&mut self.findings).into_iter().chain(self.mismatch.take())
     }
 
-    /// The last transaction that the tree holds.
+    /// The last transaction in the tree.
     pub(super) fn last(&self) -> Zxid {
         self.last
     }
@@ -160,7 +163,8 @@ impl Replay {
             self.durable_bytes = synced;
         }
         if self.last == self.start {
-            // The snapshot has these, which may be all of a long file: they are not passed from thread to thread.
+            // Skip the entries that the snapshot covers on this thread. They may fill a long file,
+            // and need no batching.
             reader.skip_through(self.start);
         }
         loop {
@@ -190,26 +194,26 @@ impl Replay {
         }
     }
 
-    /// Whether the log was longer, and that durable.
+    /// True if the entries end before the watermark.
     fn ends_too_early(&self, offset: u64) -> bool {
         let ends = self.durable_bytes.is_some_and(|synced| offset < synced);
         ends && !is_planted(Mutant::LostEndOverlooked)
     }
 
-    /// Whether what looks like damage is a part of a write that was never acknowledged: it lies behind
-    /// what is known to be durable.
+    /// True if apparent corruption lies after the watermark, and so counts as a torn write.
     fn is_torn_write(&self, finding: &Finding) -> bool {
         let looks_torn = matches!(finding.case, Case::LogChecksum | Case::LogLength);
         looks_torn && self.durable_bytes.is_some_and(|synced| finding.offset >= Some(synced))
     }
 
-    /// Transactions up to `last` were durable in the log at `path`, and are nowhere.
+    /// The finding for durable transactions up to `last` that are missing from the log at `path`.
     pub(super) fn lost_finding(&self, path: &Path, last: Zxid) -> Finding {
         self.finding(Case::SyncedLost, path, None, format!("those up to {last} were there"))
     }
 
-    /// A file without a header holds nothing that was ever acknowledged: no entry is synced before
-    /// its header is. That is believed of the newest file only, and if no mark speaks of it.
+    /// Handles a file with an invalid header. A header is fsynced before any entry, so a short or
+    /// blank file holds nothing acknowledged. This is accepted only for the newest file, and only
+    /// if no watermark covers it.
     fn handle_missing_header(
         &mut self,
         mut finding: Finding,
@@ -230,7 +234,8 @@ impl Replay {
         Ok(())
     }
 
-    /// A file that begins with a new epoch says with which transaction the epoch before has ended: a disk may have lost those.
+    /// Checks the previous zxid in the header of a file that starts a new epoch. The disk may have
+    /// lost the end of the previous epoch.
     fn check_prev_zxid(&self, before: Zxid, path: &Path) -> Result<(), Error> {
         let name = path.file_name().and_then(|name| name.to_str()).and_then(FileName::parse);
         let is_present = before <= self.last || name.is_none_or(|name| before >= name.zxid());
@@ -242,8 +247,8 @@ impl Replay {
         Err(self.finding(Case::LogGap, path, None, detail).into())
     }
 
-    /// A file's name says which transaction it begins with, so those before it were written. Where
-    /// they are neither in the tree nor in this file, they are lost.
+    /// Checks the zxid in the file's name. All transactions before it were written, so a gap
+    /// between the tree and the name means that they are lost.
     fn check_file_name(&self, path: &Path) -> Result<(), Error> {
         let name = path.file_name().and_then(|name| name.to_str());
         let Some(FileName::Log(first)) = name.and_then(FileName::parse) else {
@@ -294,7 +299,7 @@ impl Replay {
             let detail = format!("{zxid} follows {}", self.last);
             return Err(self.finding(Case::LogGap, path, at, detail).into());
         }
-        // Its fields are bounded by the entry, which is in memory: nothing is gained by a limit.
+        // The entry is already in memory and bounds its fields, so a limit would gain nothing.
         let unlimited = Limits::new(u32::MAX, 0);
         match LogEntry::decode(entry.payload, unlimited) {
             Ok(decoded) if zxid == self.last => self.handle_duplicate(&decoded, entry, path),
@@ -310,13 +315,14 @@ impl Replay {
     }
 
     fn continues_with(&self, zxid: Zxid) -> bool {
-        // A server alone counts on across the end of an epoch.
+        // A standalone server lets the counter overflow into the epoch.
         let is_successor = zxid == self.last.next();
         is_successor || zxid.follows(self.last) || self.starts_anywhere && self.last == self.start
     }
 
-    /// Java answers a request that it cannot decode with an error transaction that takes the zxid
-    /// of the one before; and a member may have logged the same proposal twice.
+    /// Handles an entry with the same zxid as the previous one. Two causes are harmless: Java logs
+    /// an undecodable request as an error transaction with the previous zxid, and a member may log
+    /// the same proposal twice.
     fn handle_duplicate(
         &mut self,
         decoded: &LogEntry<'_>,
@@ -346,9 +352,9 @@ impl Replay {
                 self.mismatch = Some(self.finding(Case::LogDigest, path, at, detail));
             }
             Replayed::DigestMismatch { .. } => {}
-            // Behind a fuzzy snapshot digests do not fit until the log has caught up with it: it can
-            // hold a part of a transaction that was under way when its own digest was written. They
-            // are of the whole tree: one that fits answers for all before it, the snapshot's too.
+            // After a fuzzy snapshot, digests do not match until the replay has caught up, because
+            // the snapshot can hold part of a later transaction. A digest covers the whole tree, so
+            // one match clears all earlier mismatches, including the snapshot's.
             Replayed::Applied if decoded.digest.is_some() => self.mismatch = None,
             Replayed::Applied => {}
         }
@@ -360,7 +366,8 @@ impl Replay {
         self.check_snapshot_digest();
     }
 
-    /// The digest in a snapshot is of one transaction; Java's may be later than the file's name.
+    /// Checks the snapshot's digest once the replay reaches its zxid. In Java's snapshots, that
+    /// zxid may be later than the one in the file name.
     fn check_snapshot_digest(&mut self) {
         let Some((zxid, expected)) = self.digest.filter(|(zxid, _)| *zxid <= self.last) else {
             return;
@@ -404,7 +411,7 @@ impl Replay {
         Ok(())
     }
 
-    /// The reader knows one file only; what is good before it is known here.
+    /// Adds the last intact zxid to a finding of the reader, which knows only its own file.
     fn with_last_zxid(&self, error: Error) -> Error {
         match error {
             Error::Refused(mut finding) => {
@@ -415,7 +422,7 @@ impl Replay {
         }
     }
 
-    /// A log full of one thing is said once.
+    /// Records a finding unless one of the same case exists.
     fn report_once(&mut self, finding: Finding) {
         if self.findings.iter().all(|f| f.case != finding.case) {
             self.findings.push(finding);

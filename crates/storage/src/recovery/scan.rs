@@ -1,3 +1,6 @@
+//! The first step of recovery: lists and classifies the files in the data directories, and reads
+//! the epoch files.
+
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -15,15 +18,15 @@ use crate::staging::{REPLACED_PREFIX, STAGED_PREFIX};
 
 const INITIALIZE_MARKER: &str = "initialize";
 
-/// What lies in the directories, before anything is concluded from it.
+/// The content of the data directories.
 pub(super) struct DirectoryScan {
-    /// Files with a snapshot's name, the newest first.
+    /// Files with a snapshot's name, newest first.
     pub(super) snapshots: Vec<Candidate>,
     /// First zxids of the log files, ascending.
     pub(super) logs: Vec<Zxid>,
-    /// Snapshots that were being written.
+    /// Leftovers of earlier runs: partly written snapshots and staged files.
     pub(super) unfinished: Vec<PathBuf>,
-    /// The marker of an operator who wants a new database.
+    /// The `initialize` markers, with which an operator requests a new database.
     pub(super) markers: Vec<PathBuf>,
     pub(super) findings: Vec<Finding>,
 }
@@ -44,20 +47,20 @@ impl DirectoryScan {
         Ok(scan)
     }
 
-    /// Files that may hold transactions above `zxid`: the one that the next transaction would be
-    /// in, and all later ones.
+    /// The log files that may hold transactions after `zxid`: the one that would hold the next
+    /// transaction, and all later ones.
     pub(super) fn logs_from(&self, zxid: Zxid) -> &[Zxid] {
         let later = self.logs.partition_point(|first| *first <= zxid.next());
         &self.logs[later.saturating_sub(1)..]
     }
 
-    /// Whether an operator wants a new database where there is none.
+    /// True if there is an `initialize` marker and no data.
     pub(super) fn is_initialize_requested(&self) -> bool {
         !self.markers.is_empty() && self.logs.is_empty() && self.snapshots.is_empty()
     }
 
-    /// Refuses if logs have a directory of their own, and the one that was begun last is not there. (Where they lie beside the snapshots
-    /// the mark says more, and is looked at when they are read.)
+    /// With a separate `dataLogDir`, fails if the most recently started log is missing. In a shared
+    /// directory, the replay checks the full watermark instead.
     pub(super) fn check_log_present(&self, disk: &dyn Disk, layout: &Layout) -> Result<(), Error> {
         if self.is_initialize_requested() || layout.log_dir == layout.snap_dir {
             return Ok(());
@@ -74,8 +77,8 @@ impl DirectoryScan {
         self.logs.last() == Some(&log)
     }
 
-    /// Whether the log shows that anything was ever committed: a transaction in it, or a file whose
-    /// name says that there were some before it.
+    /// True if the log shows that a transaction was ever written: it holds an entry, or a file name
+    /// implies earlier ones.
     pub(super) fn has_history(&self, disk: &dyn Disk, layout: &Layout) -> Result<bool, Error> {
         match self.logs.as_slice() {
             [] => Ok(false),
@@ -89,7 +92,7 @@ impl DirectoryScan {
             let path = dir.join(&entry.name);
             let is_snapshot = |name: &str| FileName::parse(name).is_some();
             let case = match entry.name.strip_prefix(UNFINISHED_PREFIX) {
-                // A state that was taken and does not count.
+                // A staged snapshot that was never installed.
                 None if entry.is_file && entry.name.starts_with(STAGED_PREFIX) => {
                     self.unfinished.push(path.clone());
                     Case::Unfinished
@@ -107,8 +110,8 @@ impl DirectoryScan {
         Ok(())
     }
 
-    /// Java looks beside the log's directory only, while its script puts the marker beside the
-    /// snapshots': here both count.
+    /// Java looks for the marker only in `dataLogDir`, but its script creates it in `dataDir`. Both
+    /// count here.
     fn find_marker(&mut self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
         let Some(parent) = dir.parent() else {
             return Ok(());
@@ -128,7 +131,7 @@ fn has_entry(disk: &dyn Disk, path: &Path) -> Result<bool, Error> {
             Ok(!matches!(finding.case, Case::LogHeaderShort | Case::LogBlank))
         }
         Err(other) => Err(other),
-        // Damage is history too: something was written there.
+        // A corrupt entry counts too: something was written there.
         Ok(mut reader) => Ok(!matches!(reader.step(), Ok(LogStep::End { .. }))),
     }
 }
@@ -141,7 +144,7 @@ fn is_known(entry: &Entry) -> bool {
         EpochFile::Accepted.name(),
         EpochFile::Current.name(),
     ];
-    // Java writes the epochs by way of these.
+    // The epoch files are written through these temporary names, as in Java.
     let name = entry.name.strip_suffix(".tmp").unwrap_or(&entry.name);
     entry.is_file && (FileName::parse(&entry.name).is_some() || ours.contains(&name))
 }
@@ -150,7 +153,7 @@ fn new_finding(case: Case, file: PathBuf) -> Finding {
     Finding { case, file, offset: None, zxid: None, detail: String::new() }
 }
 
-/// Reads the epoch files, which only members of an ensemble need. They are never changed here.
+/// Reads the epoch files, which only ensemble members need. Never changes them.
 pub(super) fn epochs(
     disk: &dyn Disk,
     layout: &Layout,

@@ -1,3 +1,5 @@
+//! Writers and readers for the compression formats of snapshots.
+
 use std::io::{self, Read, Write};
 
 use flate2::read::GzDecoder;
@@ -7,7 +9,7 @@ use super::snappy::{SnappySink, SnappySource};
 use crate::disk::FileSink;
 use crate::file_name::Compression;
 
-/// A file under one of the packings.
+/// Writes a snapshot file, compressed or not.
 pub(crate) enum CompressedSink<'p> {
     Plain(FileSink<'p>),
     Gzip(GzEncoder<FileSink<'p>>),
@@ -28,7 +30,7 @@ impl<'p> CompressedSink<'p> {
         })
     }
 
-    /// Writes what is still held back, and returns the file.
+    /// Flushes the encoder and returns the file.
     pub(crate) fn finish(self) -> io::Result<FileSink<'p>> {
         match self {
             CompressedSink::Plain(file) => Ok(file),
@@ -52,7 +54,7 @@ impl Write for CompressedSink<'_> {
     }
 }
 
-/// A packed file, unpacked as it is read.
+/// Reads a snapshot file, and decompresses it if needed.
 pub(crate) enum CompressedSource<R> {
     Plain(R),
     Gzip(GzDecoder<R>),

@@ -1,28 +1,30 @@
+//! A buffered reader for the fields of a snapshot, with a running checksum.
+
 use std::io::{self, Read};
 
 use simd_adler32::Adler32;
 use wire::Text;
 
-/// Read at once, in bytes.
+/// The size of one read, in bytes.
 const BUFFER: usize = 256 << 10;
 
-/// Reads a snapshot's fields from a stream, summing up what was read. Holds one buffer, or the
-/// longest field with a buffer behind it: it grows only as bytes arrive.
+/// Reads a snapshot's fields from a stream and checksums them. It holds at most the longest field
+/// plus one buffer, and grows only as bytes arrive, whatever length a field claims.
 pub(crate) struct FieldReader<R> {
     input: R,
     buffer: Vec<u8>,
-    /// What of the buffer holds bytes of the stream.
+    /// The length of the valid data in `buffer`.
     filled: usize,
-    /// What of that has been read.
+    /// The length of the consumed data in `buffer`.
     read: usize,
-    /// What of it is in the sum.
+    /// The length of the checksummed data in `buffer`.
     summed: usize,
     sum: Adler32,
-    /// Where the buffer starts in the stream.
+    /// The stream offset of the start of `buffer`.
     buffer_at: u64,
 }
 
-/// Why a snapshot cannot be read: the system, or the bytes.
+/// Why a snapshot cannot be read: an I/O error, or corrupt content.
 pub(crate) enum ReadError {
     Io(io::Error),
     Damaged(String),
@@ -31,7 +33,7 @@ pub(crate) enum ReadError {
 impl From<io::Error> for ReadError {
     fn from(source: io::Error) -> ReadError {
         match source.kind() {
-            // What the unpackers say of bytes that were never packed.
+            // The decompressors report corrupt input with these kinds.
             io::ErrorKind::InvalidData
             | io::ErrorKind::InvalidInput
             | io::ErrorKind::UnexpectedEof
@@ -54,7 +56,7 @@ impl<R: Read> FieldReader<R> {
         }
     }
 
-    /// How many bytes of the uncompressed content have been read.
+    /// The number of uncompressed bytes consumed.
     pub(crate) fn offset(&self) -> u64 {
         self.buffer_at + self.read as u64
     }
@@ -86,12 +88,12 @@ impl<R: Read> FieldReader<R> {
         Ok(bytes)
     }
 
-    /// A string; null is none.
+    /// Reads a string. Null is `None`.
     pub(crate) fn text(&mut self) -> Result<Option<Text<'_>>, ReadError> {
         Ok(self.buffer()?.map(wire::text))
     }
 
-    /// A buffer; null is none.
+    /// Reads a buffer. Null is `None`.
     pub(crate) fn buffer(&mut self) -> Result<Option<&[u8]>, ReadError> {
         let length = self.int()?;
         if length == -1 {
@@ -111,27 +113,28 @@ impl<R: Read> FieldReader<R> {
         Ok(Some(&self.buffer[at..self.read]))
     }
 
-    /// Bytes left in the stream, counted up to `most` and a buffer's length.
+    /// The number of bytes left in the stream. Counting stops once it reaches `limit`, which it may
+    /// exceed by a buffer.
     pub(crate) fn remaining(&mut self, limit: usize) -> Result<usize, ReadError> {
         while self.filled - self.read < limit && self.fill()? {}
         Ok(self.filled - self.read)
     }
 
-    /// What was read of the stream and is still unread.
+    /// The bytes that were read from the stream but not consumed.
     pub(crate) fn into_unread(mut self) -> Vec<u8> {
         self.buffer.truncate(self.filled);
         self.buffer.drain(..self.read);
         self.buffer
     }
 
-    /// Reads on, behind what is still unread; false at the end of the stream.
+    /// Appends more of the stream to the unconsumed bytes. Returns false at the end of the stream.
     fn fill(&mut self) -> Result<bool, ReadError> {
         self.checksum();
         self.buffer.copy_within(self.read..self.filled, 0);
         self.buffer_at += self.read as u64;
         (self.filled, self.read, self.summed) = (self.filled - self.read, 0, 0);
         let room = self.filled..self.filled + BUFFER;
-        // Zeros are written only where it grows.
+        // Only a buffer that grows is zero-filled.
         self.buffer.resize(room.end.max(self.buffer.len()), 0);
         let read_len = self.input.read(&mut self.buffer[room])?;
         self.filled += read_len;

@@ -1,3 +1,5 @@
+//! Lists the snapshot files in a directory, with Java's quick validity check.
+
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -8,14 +10,14 @@ use crate::disk::{Access, Disk};
 use crate::error::Error;
 use crate::file_name::{Compression, FileName};
 
-/// A snapshot in the directory.
+/// A snapshot file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotFile {
-    /// Where it is.
+    /// The path of the file.
     pub path: PathBuf,
-    /// The last transaction contained, as its name says.
+    /// The last transaction that it contains, according to its name.
     pub zxid: Zxid,
-    /// How its content is packed.
+    /// The compression of its content.
     pub compression: Compression,
     /// The file's length in bytes.
     pub bytes: u64,
@@ -25,16 +27,16 @@ pub struct SnapshotFile {
 #[derive(Clone, Debug)]
 pub(crate) struct Candidate {
     pub(crate) file: SnapshotFile,
-    /// Whether it passes the quick look that Java takes: a plain one must end in a seal, a packed
-    /// one begin as such. One cut short while it was written does not.
+    /// True if it passes Java's quick check: an uncompressed file must end with a seal, and a
+    /// compressed one must start with its magic number.
     pub(crate) looks_valid: bool,
 }
 
-/// Snapshots that pass a quick look, the newest first, at most `most`. Their content may still turn
-/// out damaged when it is read.
+/// Returns up to `limit` snapshots that pass the quick check, newest first. Their content may still
+/// be corrupt.
 ///
 /// # Errors
-/// When the directory or a file cannot be read.
+/// Returns an error if the directory or a file cannot be read.
 pub fn valid_snapshots(
     disk: &dyn Disk,
     dir: &Path,
@@ -44,7 +46,7 @@ pub fn valid_snapshots(
     Ok(valid.map(|c| c.file).take(limit).collect())
 }
 
-/// All files with a snapshot's name, the newest first.
+/// All files with a snapshot's name, newest first.
 pub(crate) fn candidates(disk: &dyn Disk, dir: &Path) -> Result<Vec<Candidate>, Error> {
     let entries = disk.list(dir).map_err(Error::io("list", dir))?;
     let mut found = Vec::new();
@@ -52,7 +54,7 @@ pub(crate) fn candidates(disk: &dyn Disk, dir: &Path) -> Result<Vec<Candidate>, 
         if let Some(FileName::Snapshot(zxid, compression)) = FileName::parse(&entry.name) {
             let path = dir.join(&entry.name);
             match probe(disk, path, zxid, compression) {
-                // Purged meanwhile.
+                // Purged since the listing.
                 Err(Error::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => {}
                 probed => found.push(probed?),
             }

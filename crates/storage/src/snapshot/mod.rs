@@ -1,18 +1,19 @@
-//! Snapshots: the whole tree as of one transaction, `snapshot.<zxid>[.gz|.snappy]`.
+//! Snapshots: the whole tree as of one transaction, in a file named `snapshot.<zxid>[.gz|.snappy]`.
 //!
 //! ```text
 //! content = "ZKSN", int 2, long -1
 //!         | int count, count x (long session, int timeout ms)
 //!         | int count, count x (long id, vector<ACL>)
 //!         | nodes: string path, buffer data, long ACL id, 60 bytes stat; root "" first
-//!         | string "/", which no node is called
+//!         | string "/", which ends the nodes
 //!         | seal
 //!         | optional: long zxid, int 2, long digest, seal
 //!         | optional: long last zxid, seal
 //! seal    = long Adler32 of everything before, string "/"
 //! ```
-//! Ours is written from an immutable view, so it holds exactly the transactions up to its zxid.
-//! One of Java's may hold later ones in part; replaying them again does no harm.
+//! Rookeeper writes from an immutable view, so its snapshots hold exactly the transactions up to
+//! their zxid. Java's are fuzzy: they may hold parts of later transactions, which are harmless to
+//! replay.
 
 mod compression;
 mod field_reader;
@@ -35,11 +36,11 @@ pub use writer::{SnapshotOptions, send_snapshot, write_snapshot};
 
 /// `ZKSN`
 pub(crate) const MAGIC: [u8; 4] = *b"ZKSN";
-/// The only version there ever was.
+/// The only version of the format.
 pub(crate) const VERSION: i32 = 2;
-/// Ends the nodes, and every seal.
+/// Terminates the list of nodes and every seal.
 pub(crate) const END: &str = "/";
-/// Ends a state that a leader sends.
+/// Terminates a snapshot that a leader sends.
 pub(crate) const SIGNATURE: &str = "BenWasHere";
-/// How the digest is computed (`DigestCalculator`).
+/// The version of the digest algorithm (`DigestCalculator`).
 pub(crate) const DIGEST_VERSION: i32 = 2;

@@ -1,5 +1,5 @@
-//! What a snapshot's content is made of, on its way from the thread that reads to the one that
-//! builds the tree.
+//! The decoded parts of a snapshot, as the reader thread sends them to the thread that builds the
+//! tree.
 
 use std::io::Read;
 
@@ -11,7 +11,7 @@ use super::END;
 use super::field_reader::{FieldReader, ReadError, damaged};
 use crate::read_ahead::{ReadAhead, ReceiverGone};
 
-/// A part, and the offset behind it.
+/// A part, and the offset of its end.
 pub(super) type PartAt = (u64, Part);
 
 pub(super) fn send_part<R: Read>(
@@ -23,7 +23,6 @@ pub(super) fn send_part<R: Read>(
     sent.map_err(|ReceiverGone| ReadError::Damaged("the content was refused".into()))
 }
 
-/// A part of the content.
 pub(super) enum Part {
     Session(SessionId, i32),
     Acl(i64, Vec<Acl<'static>>),
@@ -41,7 +40,7 @@ impl Part {
     }
 }
 
-/// Some nodes: paths and data one behind the other, and what of them is whose.
+/// A batch of nodes: their concatenated paths and data, and the metadata of each.
 pub(super) struct NodeBatch {
     paths: String,
     data: Vec<u8>,
@@ -57,10 +56,10 @@ struct ReadNode {
 }
 
 impl NodeBatch {
-    /// Enough that passing them on costs nothing beside reading them.
+    /// Large enough that the handover between threads is negligible.
     const LEN_MAX: usize = 2048;
     const BYTES_MAX: usize = 256 << 10;
-    /// What their paths usually take.
+    /// The typical total length of the paths in a batch.
     const PATHS_BYTES: usize = 64 << 10;
 
     pub(super) fn new() -> NodeBatch {
@@ -73,7 +72,7 @@ impl NodeBatch {
         self.nodes.len() >= Self::LEN_MAX || self.data.len() >= Self::BYTES_MAX
     }
 
-    /// Reads one more; false if there are no more.
+    /// Reads one node. Returns false at the end of the nodes.
     pub(super) fn read<R: Read>(&mut self, source: &mut FieldReader<R>) -> Result<bool, ReadError> {
         let (path_at, data_at) = (self.paths.len(), self.data.len());
         match source.text()?.as_deref() {

@@ -1,3 +1,6 @@
+//! Loads and verifies snapshots, from a file or from a leader. A read-ahead thread decodes while
+//! the calling thread builds the tree.
+
 use std::io::{self, Read};
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -16,25 +19,28 @@ use crate::read_ahead::{ReadAhead, read_ahead};
 
 /// A loaded snapshot.
 pub struct SnapshotContent {
-    /// The tree as of the zxid in the file's name (of Java's, perhaps with parts of later ones).
+    /// The tree as of the zxid in the file name. A fuzzy snapshot from Java may add parts of later
+    /// transactions.
     pub tree: Tree,
-    /// The digest that the tree had, and at which transaction, if the writer kept one.
+    /// The recorded digest and its zxid, if the snapshot has one.
     pub digest: Option<(Zxid, u64)>,
-    /// The last zxid as the content has it; only a restore by an administrator goes by it.
+    /// The last zxid recorded in the content. Only an administrator's restore uses it.
     pub last_zxid: Option<Zxid>,
-    /// Nodes whose ACL it does not list: [closed](tree::closed_acl) unless the log has it.
+    /// Nodes whose ACL the snapshot does not list. They [deny all access](tree::deny_all_acl)
+    /// unless the log supplies the ACL.
     pub missing_acls: Vec<String>,
 }
 
 /// Length of `last zxid, seal`.
 const ZXID_AND_SEAL: usize = 21;
-/// More than anything that stands behind the nodes' seal.
+/// An upper bound on the length of everything after the seal of the nodes.
 const TRAILER_MAX: usize = 4096;
 
-/// Loads a snapshot and verifies its checksums. `progress` is told the bytes of the file read.
+/// Loads a snapshot and verifies its checksums. `progress` receives the number of file bytes read.
 ///
 /// # Errors
-/// [`Error::DamagedSnapshot`] when the content is not whole, [`Error::Io`] when it cannot be read.
+/// Returns [`Error::DamagedSnapshot`] if the content is corrupt or truncated, or [`Error::Io`] if
+/// it cannot be read.
 pub fn load_snapshot(
     disk: &dyn Disk,
     snapshot: &SnapshotFile,
@@ -51,10 +57,11 @@ pub fn load_snapshot(
     })
 }
 
-/// Reads the state as of `zxid` that a leader sends. Returns the bytes behind it as well, as far as they were read.
+/// Reads the snapshot at `zxid` that a leader sends (SNAP). Returns the tree, and any bytes that
+/// were read past the end of the snapshot.
 ///
 /// # Errors
-/// When `input` fails, or what it gives is no state.
+/// Returns an error if `input` fails or does not hold a valid snapshot.
 pub fn receive_snapshot(
     input: impl Read + Send,
     zxid: Zxid,
@@ -82,15 +89,16 @@ pub fn receive_snapshot(
     Ok((loader.finish(zxid).map_err(load_error(&origin, end))?, rest))
 }
 
-/// Reads a snapshot to its end and verifies its checksums, without building the tree.
+/// Reads a whole snapshot and verifies its checksums, without building the tree.
 ///
 /// # Errors
-/// As [`load_snapshot`].
+/// See [`load_snapshot`].
 pub(crate) fn verify_snapshot(disk: &dyn Disk, snapshot: &SnapshotFile) -> Result<(), Error> {
     read_file(disk, snapshot, &mut |_| {}, |_| Ok(())).map(|_| ())
 }
 
-/// Reads a snapshot. `take` gets the parts in order. Returns the length of its content, too.
+/// Reads a snapshot file and passes its parts to `consume`, in order. Returns the trailer and the
+/// length of the content.
 fn read_file(
     disk: &dyn Disk,
     snapshot: &SnapshotFile,
@@ -108,7 +116,7 @@ fn read_file(
     })?
 }
 
-/// Reads to the end, or until nobody takes parts any more.
+/// Reads to the end, or until the consumer stops.
 fn read_parts(
     file: CountingReader<'_>,
     snapshot: &SnapshotFile,
@@ -136,7 +144,7 @@ fn read_error(cause: ReadError, snapshot: &SnapshotFile, offset: u64) -> Error {
     }
 }
 
-/// Counts how much of a file has been read.
+/// Counts the bytes read from a file.
 struct CountingReader<'a> {
     file: FileSource,
     read: &'a AtomicU64,
@@ -165,7 +173,7 @@ fn read_content<R: Read>(
     read_trailer(source)
 }
 
-/// Sessions, ACLs and nodes: what servers send each other, too.
+/// Reads sessions, ACLs and nodes: the part that snapshot files and SNAP transfers share.
 fn read_body<R: Read>(
     source: &mut FieldReader<R>,
     ahead: &ReadAhead<PartAt>,
@@ -196,7 +204,7 @@ fn read_header<R: Read>(source: &mut FieldReader<R>) -> Result<(), ReadError> {
     if source.int()? != VERSION {
         return damaged("the version is not 2");
     }
-    // A database id that nobody uses.
+    // The unused database id.
     source.long().map(|_| ())
 }
 
@@ -216,7 +224,8 @@ fn owned(text: Option<Text<'_>>) -> Option<Text<'static>> {
     text.map(|text| Text::Owned(text.into_owned()))
 }
 
-/// Both items are optional and nothing announces them but the bytes that are left.
+/// Both items of the trailer are optional. Only the number of remaining bytes shows which are
+/// present.
 fn read_trailer<R: Read>(source: &mut FieldReader<R>) -> Result<Trailer, ReadError> {
     let mut trailer = Trailer { digest: None, last_zxid: None };
     let left = source.remaining(TRAILER_MAX)?;
@@ -239,10 +248,10 @@ fn read_digest<R: Read>(source: &mut FieldReader<R>) -> Result<Option<(Zxid, u64
     match source.int()? {
         DIGEST_VERSION => {
             let digest = source.long()?.cast_unsigned();
-            // Zxid 0 stands for no digest: none had been computed yet.
+            // Zxid 0 means that no digest had been computed yet.
             Ok((zxid != Zxid::ZERO).then_some((zxid, digest)))
         }
-        // Before version 2 it was hex text, of another sum.
+        // Before version 2, the digest was hex text from a different algorithm.
         old if old < DIGEST_VERSION => source.text().map(|_| None),
         _ => source.long().map(|_| None),
     }

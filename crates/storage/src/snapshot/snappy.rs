@@ -7,10 +7,10 @@ pub(crate) const MAGIC: [u8; 8] = *b"\x82SNAPPY\0";
 const VERSIONS: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];
 /// Uncompressed bytes in a chunk.
 const CHUNK: usize = 32 << 10;
-/// Three bytes of a raw block repeat at most 64: nothing unpacks to more than this many times.
+/// An upper bound on the compression ratio: three bytes of a raw block expand to at most 64.
 const RATIO_MAX: usize = 32;
 
-/// Packs what is written to it. [`finish`](SnappySink::finish) writes the last chunk.
+/// Compresses what is written to it. [`finish`](SnappySink::finish) writes the last chunk.
 #[derive(Debug)]
 pub(crate) struct SnappySink<W> {
     out: W,
@@ -57,7 +57,7 @@ impl<W: Write> Write for SnappySink<W> {
     }
 }
 
-/// Unpacks what it reads.
+/// Decompresses what it reads.
 #[derive(Debug)]
 pub(crate) struct SnappySource<R> {
     input: R,
@@ -76,7 +76,7 @@ impl<R: Read> SnappySource<R> {
         Ok(SnappySource { input, compressed: Vec::new(), chunk: Vec::new(), read: 0 })
     }
 
-    /// Unpacks the next chunk; false at the end.
+    /// Decompresses the next chunk. Returns false at the end.
     fn next_chunk(&mut self) -> io::Result<bool> {
         let mut length = [0; 4];
         match self.input.read(&mut length[..1])? {

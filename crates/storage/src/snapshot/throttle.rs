@@ -1,13 +1,15 @@
+//! Throttling of snapshot writes, so that they do not delay the fsyncs of the log.
+
 use std::time::Duration;
 
-/// How fast a snapshot is written: asked each time that a piece of it is durable.
+/// Controls how fast a snapshot is written. It is consulted after each chunk is fsynced.
 pub trait Throttle {
-    /// How many bytes are written before the next sync. `synced` of the file are durable. May wait
-    /// before it answers.
+    /// Returns the number of bytes to write before the next fsync. `synced` bytes of the file are
+    /// durable. May sleep before it returns.
     fn next_chunk(&mut self, synced: u64) -> u64;
 }
 
-/// As fast as the disk goes: for whoever has the disk to itself.
+/// Writes at full speed, for callers that have the disk to themselves.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Unthrottled;
 
@@ -17,59 +19,60 @@ impl Throttle for Unthrottled {
     }
 }
 
-/// The piece while somebody else waits for the disk, in bytes: a millisecond's worth or two.
+/// The chunk size while the log is active, in bytes: one or two milliseconds of disk time.
 const CHUNK_MIN: u64 = 256 << 10;
 
-/// The largest piece, in bytes. A journal's commit takes along what is dirty of a file that grows,
-/// and whoever syncs another file waits for it.
+/// The largest chunk, in bytes. A filesystem journal commit flushes the dirty pages of a growing
+/// file, and an fsync of any other file waits for that.
 const CHUNK_MAX: u64 = 4 << 20;
 
-/// Rest for each piece, in times of what the piece took.
+/// The delay after each chunk, as a multiple of the time that the chunk took.
 const DELAY_FACTOR: u32 = 19;
 
-/// The longest rest.
+/// The longest delay.
 const DELAY_MAX: Duration = Duration::from_millis(100);
 
-/// For so long nothing must be logged before pieces grow: a log that is silent for one piece may be waiting for that very piece.
+/// Chunks grow only after the log has been idle this long. A log that is idle for a single chunk
+/// may just be waiting for that chunk.
 const IDLE_THRESHOLD: Duration = Duration::from_millis(20);
 
-/// How a snapshot shares the disk, and the processor, with the log.
+/// Shares the disk and the CPU between a snapshot and the log.
 ///
-/// While nothing is logged, it has all of the disk. Else it takes a twentieth of the time in small
-/// pieces, or more if that is not enough: it never falls behind the log that is written meanwhile,
-/// so that neither what its view must keep nor what a start must replay grows without bounds.
-/// It keeps up evenly: catching up in bursts, it would have one write wait for several pieces.
+/// While the log is idle, the snapshot runs at full speed. Otherwise it gets a twentieth of the
+/// time, in small chunks. It gets more if needed to keep pace with the bytes logged meanwhile,
+/// which bounds both the pre-images of its view and the log to replay. It keeps pace evenly,
+/// because a burst would make one write wait for several chunks.
 #[derive(Clone, Copy, Debug)]
 pub struct SharedDiskThrottle {
     logged_at_start: u64,
     logged: u64,
-    /// How long ago that was seen.
+    /// The time since `logged` last changed.
     since: Duration,
     chunk: u64,
 }
 
-/// How things are when a piece is durable.
+/// The measurements after a chunk is fsynced.
 #[derive(Clone, Copy, Debug)]
 pub struct ChunkSynced {
     /// Bytes of the snapshot that are durable.
     pub synced: u64,
-    /// How long the piece took to write and sync.
+    /// The time to write and fsync the chunk.
     pub took: Duration,
-    /// Bytes that have been logged, ever.
+    /// The total number of bytes logged so far.
     pub logged: u64,
 }
 
-/// What comes next.
+/// The throttle's decision for the next chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ThrottleStep {
     /// How long to wait first.
     pub delay: Duration,
-    /// Bytes to write then.
+    /// The number of bytes to write.
     pub chunk: u64,
 }
 
 impl SharedDiskThrottle {
-    /// A snapshot begins when so many bytes have been logged, ever.
+    /// Creates the throttle for a snapshot that starts after a total of `logged` bytes were logged.
     #[must_use]
     pub fn new(logged: u64) -> SharedDiskThrottle {
         SharedDiskThrottle {
@@ -80,7 +83,7 @@ impl SharedDiskThrottle {
         }
     }
 
-    /// A piece is durable.
+    /// Records a fsynced chunk, and returns the delay and size of the next one.
     pub fn next(&mut self, done: ChunkSynced) -> ThrottleStep {
         let grown = done.logged - std::mem::replace(&mut self.logged, done.logged);
         self.since += done.took;

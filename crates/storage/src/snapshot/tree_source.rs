@@ -1,34 +1,36 @@
+//! The interface through which the snapshot writer reads a tree.
+
 use tree::{NodeView, Tree, View};
 
-/// A tree's state at one transaction, to be written as a snapshot.
+/// A tree as of one transaction, to be written as a snapshot.
 pub trait SnapshotSource {
-    /// Everything but the nodes.
+    /// The view, which holds everything but the nodes.
     fn view(&self) -> &View;
 
-    /// Shows the next nodes, as [`View::show`] does; returns whether there are more. The tree may
+    /// Visits the next nodes like [`View::visit`], and returns whether more remain. The tree may
     /// change between calls.
     fn visit(&mut self, visit: &mut dyn FnMut(NodeView<'_>) -> bool) -> bool;
 
-    /// Whether all that was shown is all there is: the tree may have gone meanwhile.
+    /// False if the traversal ended early, for example because the tree was replaced.
     fn is_complete(&self) -> bool {
         true
     }
 }
 
-/// The state of a tree that stays as it is meanwhile.
+/// A snapshot source that borrows its tree exclusively, so the tree cannot change meanwhile.
 pub struct FrozenTree<'t> {
     tree: &'t mut Tree,
     view: View,
 }
 
 impl<'t> FrozenTree<'t> {
-    /// The tree's state now.
+    /// Uses the current state of the tree.
     pub fn new(tree: &'t mut Tree) -> FrozenTree<'t> {
         let view = tree.view();
         FrozenTree::with_view(tree, view)
     }
 
-    /// Its state when the view was taken, however much has changed since.
+    /// Uses the state of the tree at the time of `view`, whatever has changed since.
     pub fn with_view(tree: &'t mut Tree, view: View) -> FrozenTree<'t> {
         FrozenTree { tree, view }
     }

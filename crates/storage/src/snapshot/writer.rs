@@ -1,3 +1,5 @@
+//! Serializes a tree: to a snapshot file, atomically by rename, or to a learner (SNAP).
+
 use std::io::{self, Write};
 use std::path::Path;
 
@@ -14,10 +16,10 @@ use crate::disk::{Disk, FileSink};
 use crate::error::Error;
 use crate::file_name::{Compression, FileName};
 
-/// How a snapshot is written.
+/// Options for writing a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotOptions {
-    /// How its content is packed (`snapshot.compression.method`).
+    /// The compression (`snapshot.compression.method`).
     pub compression: Compression,
     /// Whether the tree's digest is written (`digest.enabled`).
     pub digest: bool,
@@ -32,14 +34,15 @@ impl Default for SnapshotOptions {
     }
 }
 
-/// Collected before it is packed and written, in bytes.
+/// The number of bytes buffered before they are compressed and written.
 const BUFFER: usize = 64 << 10;
 
-/// Writes a snapshot of `state` into `dir`, durably: content, name and directory. Until it is whole
-/// it has a name that no server takes for a snapshot's.
+/// Writes a snapshot of `source` into `dir`, and makes its content and name durable. Until it is
+/// complete, the file has a temporary name that no server loads.
 ///
 /// # Errors
-/// When the disk refuses. No snapshot has appeared then, and those that were there are untouched.
+/// Returns an error if the disk fails. No partial snapshot appears under a final name, and existing
+/// snapshots are untouched.
 pub fn write_snapshot(
     disk: &dyn Disk,
     dir: &Path,
@@ -50,7 +53,7 @@ pub fn write_snapshot(
     write_snapshot_with_prefix(disk, dir, "", source, options, throttle)
 }
 
-/// The same, with something before its name, so that no server takes it for a snapshot yet.
+/// Like `write_snapshot`, but puts `prefix` before the name, so that no server loads the file yet.
 pub(crate) fn write_snapshot_with_prefix(
     disk: &dyn Disk,
     dir: &Path,
@@ -61,11 +64,12 @@ pub(crate) fn write_snapshot_with_prefix(
 ) -> Result<SnapshotFile, Error> {
     let zxid = source.view().last_zxid();
     let name = FileName::Snapshot(zxid, options.compression);
-    // A state that lies aside and a snapshot of one's own may be of one transaction.
+    // The temporary name needs the prefix too: a staged and a local snapshot may have the same
+    // zxid.
     let unfinished = dir.join(format!("{prefix}{}", name.unfinished_name()));
     let written = write_file(disk, &unfinished, source, options, throttle);
     if written.is_err() {
-        // Gives the room back at once. If it fails too, the next start removes the file.
+        // Free the space now. If this fails too, the next start removes the file.
         let _ = disk.remove(&unfinished);
     }
     let bytes = written?;
@@ -109,7 +113,7 @@ fn write_content(
     let view = source.view();
     sink.seal()?;
     if options.digest {
-        // The digest of no transaction is none: Java writes 0 then, and compares nothing.
+        // Before the first transaction there is no digest. Java writes 0 and skips the comparison.
         let empty = view.last_zxid() == base::Zxid::ZERO;
         let digest = if empty { 0 } else { view.digest() };
         sink.put(&view.last_zxid());
@@ -124,7 +128,7 @@ fn write_content(
     Ok(())
 }
 
-/// Sessions, ACLs and nodes: what servers send each other, too.
+/// Writes sessions, ACLs and nodes: the part that snapshot files and SNAP transfers share.
 fn write_body<W: Write>(sink: &mut Sink<W>, source: &mut dyn SnapshotSource) -> io::Result<()> {
     write_sessions(sink, source.view())?;
     write_acls(sink, source.view())?;
@@ -145,10 +149,10 @@ fn write_body<W: Write>(sink: &mut Sink<W>, source: &mut dyn SnapshotSource) -> 
     Ok(())
 }
 
-/// Writes a state as a leader sends it to a learner that needs everything.
+/// Writes a snapshot in the format in which a leader sends it to a learner (SNAP).
 ///
 /// # Errors
-/// When `out` refuses.
+/// Returns an error if `out` fails, or if `source` ends early.
 pub fn send_snapshot(source: &mut dyn SnapshotSource, out: &mut dyn Write) -> io::Result<()> {
     let mut sink = Sink { out, buffer: Vec::with_capacity(2 * BUFFER), sum: Adler32::new() };
     write_body(&mut sink, source)?;
@@ -195,7 +199,7 @@ fn count(items: usize) -> io::Result<i32> {
     i32::try_from(items).map_err(io::Error::other)
 }
 
-/// Collects what is written, sums it up, and passes it on in large pieces.
+/// Buffers and checksums the output, and writes it in large blocks.
 struct Sink<W> {
     out: W,
     buffer: Vec<u8>,

@@ -1,4 +1,4 @@
-//! A state that an ensemble's leader sent takes the place of the server's own at once, or not at all.
+//! A leader's snapshot replaces the server's own data atomically.
 
 use base::{Prng, Zxid};
 use wire::Txn;
@@ -14,7 +14,7 @@ use crate::{
 /// The first transaction of the next epoch.
 const NEXT: i64 = 1 << 32 | 1;
 
-/// A server with six transactions of which the ensemble knows two.
+/// A server with six transactions, of which the ensemble knows two.
 fn diverged_disk() -> FakeDisk {
     let disk = FakeDisk::new();
     disk.put(&at("snapshot.0"), &snapshot(0));
@@ -28,7 +28,7 @@ fn next() -> Vec<u8> {
     txn(NEXT, Txn::Create(created("/next")), None)
 }
 
-/// It takes the leader's state, logs one more transaction behind that, and takes part in epoch 1.
+/// Stages the leader's snapshot, logs one transaction after it, and joins epoch 1.
 fn install(disk: &FakeDisk, old: OldFiles) -> Result<(), Error> {
     let directory = open(disk)?;
     let mut tree = tree_at(2);
@@ -59,7 +59,7 @@ fn fault_07_2872_a_crash_leaves_the_old_history_or_the_new_one_with_its_epoch() 
             assert!(is_new || !is_done && found == (6, None), "call {call} {fault:?}: {found:?}");
             assert_eq!(recovered.tree.node("/n6").is_none(), is_new);
             outcomes[usize::from(is_new)] += 1;
-            // Nothing is left that a later start could take for something else.
+            // No leftover file changes the result of a second start.
             let again = start(&disk).unwrap();
             assert_eq!(again.tree.digest(), recovered.tree.digest());
         }
@@ -71,7 +71,8 @@ fn fault_07_2872_a_crash_leaves_the_old_history_or_the_new_one_with_its_epoch() 
     assert!(call > 20 && outcomes.iter().all(|count| *count > 10), "{call}: {outcomes:?}");
 }
 
-/// Java's server was started on files that ours was about to replace, and has told others what it holds.
+/// A Java server ran on the files that were about to be replaced, and has reported their content to
+/// its peers.
 #[test]
 fn staged_snapshot_is_dropped_after_another_server_writes() {
     let mut tried = 0;
@@ -119,7 +120,7 @@ fn truncation_removes_later_snapshots() {
     assert!(open(&disk).unwrap().truncate(Zxid(2)).is_err(), "nothing would be left");
 }
 
-/// Whatever happens while an epoch is written down: the file says what it said, or the new one.
+/// After any fault during the write, the file holds either the old or the new epoch.
 #[test]
 fn epoch_file_is_written_atomically() {
     for (fault, seed) in [(Fault::Io, 0), (Fault::Torn, 1), (Fault::Stop, 2), (Fault::Stop, 3)] {
@@ -189,7 +190,7 @@ fn corrupt_files_are_kept_and_refused_until_a_snapshot_is_installed() {
     }
 }
 
-/// A server may have to read its files once more while it takes a state from the next leader.
+/// A server may reload its files while it receives a snapshot from the next leader.
 #[test]
 fn staged_snapshot_survives_a_reload() {
     let disk = diverged_disk();
@@ -204,7 +205,7 @@ fn staged_snapshot_survives_a_reload() {
     assert_eq!(start(&disk).unwrap().tree.last_zxid(), Zxid(2));
 }
 
-/// The disk did nothing for a while: the member has given up the first state by now, and taken another.
+/// The disk stalled. Meanwhile the member gave up the first snapshot and received another.
 #[test]
 fn selecting_a_staged_snapshot_keeps_newer_ones() {
     let disk = diverged_disk();

@@ -1,4 +1,4 @@
-//! Every call of the disk made to fail, tear or stop the machine, then a power cut, then a start.
+//! Crash consistency: injects a fault into each disk call in turn, cuts the power, and recovers.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,17 +15,17 @@ use crate::{
 
 const FAULTS: [Fault; 4] = [Fault::Io, Fault::Full, Fault::Torn, Fault::Stop];
 
-/// What a run got to.
+/// The progress of a run.
 #[derive(Clone, Copy, Debug, Default)]
 struct Reached {
-    /// The last transaction whose sync returned: it may have been acknowledged.
+    /// The last transaction whose fsync returned. It may have been acknowledged.
     synced: i64,
-    /// The last transaction given to the log.
+    /// The last transaction passed to the log.
     appended: i64,
 }
 
-/// A server's life: it starts, writes `groups` groups, and takes a snapshot after every third, with
-/// a purge behind it. It ends at the first error, as a server does.
+/// Runs a server: recovers, writes `groups` batches, and takes a snapshot and purges after every
+/// third. Stops at the first error, as a server does.
 fn run_server(disk: &FakeDisk, groups: i64, reached: &mut Reached) -> Result<(), Error> {
     let directory = open(disk)?;
     let recovered = directory.recover(&RecoveryOptions::default(), &mut |_| {})?;
@@ -65,7 +65,8 @@ pub(super) fn start(disk: &FakeDisk) -> Result<Recovered, Error> {
     open(disk)?.recover(&RecoveryOptions::default(), &mut |_| {})
 }
 
-/// The server starts, has all that was synced, and nothing but a beginning of what was appended.
+/// Asserts that recovery succeeds with a prefix of the appended transactions that includes all
+/// fsynced ones.
 fn check(disk: &FakeDisk, reached: Reached, what: &str) {
     let recovered = start(disk).unwrap_or_else(|e| panic!("{what}: {e}"));
     let last = recovered.tree.last_zxid().0;
@@ -130,14 +131,15 @@ fn second_fault_during_recovery_preserves_synced_txns() {
     }
 }
 
-/// A member promises to keep to an epoch and takes part in it; `saved` is what it may have told others.
+/// Saves `epoch` as accepted, then as current. `saved` holds the epochs that the member may have
+/// reported to its peers.
 fn enter_epoch(disk: &FakeDisk, epoch: i64, saved: &mut [i64; 2]) -> Result<(), Error> {
     let directory = open(disk)?;
     let found = directory.recover(&RecoveryOptions::default(), &mut |_| {})?.epochs;
     let found = [found.accepted, found.current].map(Option::unwrap_or_default);
     assert!(saved[0] <= found[0] && saved[1] <= found[1], "{found:?} behind {saved:?}");
     assert!(found[1] <= found[0] && found[0] < epoch, "{found:?} before {epoch}");
-    // It votes with what it has found.
+    // The member votes with the recovered epochs.
     *saved = found;
     for (file, saved) in [EpochFile::Accepted, EpochFile::Current].into_iter().zip(saved) {
         directory.save_epoch(file, epoch)?;
@@ -148,7 +150,7 @@ fn enter_epoch(disk: &FakeDisk, epoch: i64, saved: &mut [i64; 2]) -> Result<(), 
 
 #[test]
 fn epochs_never_regress_under_two_faults() {
-    // From one digit to two: half a write is a number as well.
+    // Go from one digit to two, so that a torn write also parses as a number.
     let begin = || {
         let (disk, mut saved) = (FakeDisk::new(), [0; 2]);
         enter_epoch(&disk, 9, &mut saved).unwrap();
@@ -175,8 +177,8 @@ fn epochs_never_regress_under_two_faults() {
     }
 }
 
-/// A killed process may have written what it did not sync. The next one reads it, and all that it
-/// makes durable stands on it.
+/// A killed process may leave writes that were not fsynced. The next process reads them and builds
+/// on them.
 #[test]
 fn recovery_makes_an_unsynced_tail_durable() {
     let disk = FakeDisk::new();
@@ -197,7 +199,8 @@ fn recovery_makes_an_unsynced_tail_durable() {
     check(&disk, Reached { synced: 2, appended: 2 }, "killed, then without power");
 }
 
-/// Java begins a file before the last one is synced, and so do we where nothing is (`forceSync=no`).
+/// Java starts a new log file before the previous one is fsynced. So does Rookeeper with
+/// `forceSync=no`.
 #[test]
 fn recovery_makes_every_replayed_log_durable() {
     let disk = FakeDisk::new();
@@ -215,7 +218,7 @@ fn recovery_makes_every_replayed_log_durable() {
     check(&disk, reached, "unsynced files, then without power");
 }
 
-/// A copy made by somebody else, say, who had no time to sync it.
+/// For example, another user's copy that was not fsynced.
 #[test]
 fn recovery_makes_a_read_only_log_durable() {
     let disk = FakeDisk::new();
@@ -229,8 +232,8 @@ fn recovery_makes_a_read_only_log_durable() {
     check(&disk, reached, "a log to be read only, then without power");
 }
 
-/// After a failed sync the system takes the pages for written: the next process reads what the disk
-/// does not hold, and no sync brings it there.
+/// After a failed fsync the kernel marks the pages clean. The next process reads data that the disk
+/// lacks, and no fsync persists it.
 #[test]
 fn recovery_rewrites_the_tail_after_a_failed_fsync() {
     let disk = FakeDisk::new();
@@ -247,7 +250,7 @@ fn recovery_rewrites_the_tail_after_a_failed_fsync() {
     check(&disk, reached, "a failed sync, then without power");
 }
 
-/// 2247, 3701: Java lived on with half a log.
+/// ZOOKEEPER-2247, ZOOKEEPER-3701: Java kept running with a partly written log.
 #[test]
 fn failed_log_rejects_further_writes() {
     for fault in [Fault::Io, Fault::Full, Fault::Torn] {
@@ -260,14 +263,14 @@ fn failed_log_rejects_further_writes() {
         log.append(only(2), &create(2)).unwrap();
         disk.fail(0, fault);
         assert!(matches!(log.sync(), Err(Error::Io { .. })));
-        // The disk is well again, but nobody knows what it holds.
+        // The disk works again, but its content is unknown.
         assert!(matches!(log.append(only(3), &create(3)), Err(Error::LogFailed { .. })));
         assert!(matches!(log.sync(), Err(Error::LogFailed { .. })));
         assert!(matches!(log.roll(), Err(Error::LogFailed { .. })));
     }
 }
 
-/// Three logs of two transactions each, with `snapshot.0` before them.
+/// Three logs of two transactions each, after `snapshot.0`.
 fn three_logs() -> FakeDisk {
     let disk = FakeDisk::new();
     disk.put(&super::at("snapshot.0"), &super::snapshot(0));

@@ -1,5 +1,5 @@
-//! Files damaged where nobody looked: bits turned, blocks zeroed or filled with anything, ends missing. A server that starts
-//! has everything; one that does not says which file is to blame.
+//! Silent corruption: flipped bits, zeroed or random blocks, and truncated files. Recovery either
+//! returns all data, or refuses and names the file.
 
 use std::path::PathBuf;
 
@@ -10,15 +10,16 @@ use super::{create, only, tree_at};
 use crate::disk::fake::FakeDisk;
 use crate::{Error, FrozenTree, LogOptions, RecoveryOptions, SnapshotOptions, Unthrottled};
 
-/// A number from the environment, or the usual one.
+/// Reads a number from the environment, with a default.
 fn env_number(variable: &str, default_value: u64) -> u64 {
     std::env::var(variable).map_or(default_value, |text| text.parse().expect("a number"))
 }
 
-/// Transactions in the directory, all durable.
+/// The number of transactions in the directory, all durable.
 const TXNS: i64 = 240;
 
-/// The files of a server that has logged [`TXNS`] transactions, in a log for each 60, and has a snapshot of the first.
+/// The files of a server with [`TXNS`] transactions, 60 per log file, and a snapshot after the
+/// first 60.
 fn files() -> Vec<(PathBuf, Vec<u8>)> {
     let disk = FakeDisk::new();
     let directory = open(&disk).unwrap();
@@ -46,7 +47,7 @@ fn random_index(prng: &mut Prng, length: usize) -> usize {
     usize::try_from(prng.below(length as u64)).unwrap()
 }
 
-/// Does something to a file; what, in words.
+/// Corrupts a file at random, and returns a description of the change.
 fn damage(content: &mut Vec<u8>, prng: &mut Prng) -> String {
     let at = random_index(prng, content.len());
     let start = at / 512 * 512;
@@ -103,6 +104,7 @@ fn corruption_is_reported_or_loses_nothing() {
             Err(other) => panic!("{what}: {other}"),
         }
     }
-    // About a tenth is refused: most damage is to what the newest snapshot makes up for, or behind the end.
+    // About a tenth is refused. Most corruption hits padding, or data that the newest snapshot
+    // covers.
     assert!(refused > cases / 50, "{refused} of {cases} refused");
 }

@@ -1,4 +1,4 @@
-//! The log as bytes, and what a reader makes of them.
+//! The log format, its writer and its reader.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -109,7 +109,7 @@ fn truncation_keeps_entries_up_to_the_zxid() {
             .flat_map(|name| zxids(&disk, name))
             .collect();
         assert_eq!(left, (1..=upto.min(7)).collect::<Vec<_>>());
-        // Nothing stale is left behind the cut (1489).
+        // No stale bytes remain after the truncation point (ZOOKEEPER-1489).
         if let Some(newest) = disk.paths().last().filter(|_| upto < 7) {
             let name = newest.file_name().unwrap().to_str().unwrap();
             assert_eq!(read(&disk, name).1, LogEnd::Boundary);
@@ -158,7 +158,7 @@ proptest! {
     }
 }
 
-/// A log of three files, the last of them with padding behind its end.
+/// The log has three files, and the last one ends in padding.
 #[test]
 fn log_range_is_returned_only_without_gaps() {
     let disk = FakeDisk::new();
@@ -179,7 +179,7 @@ fn log_range_is_returned_only_without_gaps() {
     let one = create(5).len() as u64;
     assert_eq!(since(4, 5, one), Some(vec![5]));
     assert_eq!(since(7, next + 1, u64::MAX), Some(vec![8, next + 1]));
-    // Too much; before the log begins; never logged, here or yet.
+    // In order: too many bytes; before the start of the log; zxids that were never logged.
     let none = [(4, 6, one), (2, 6, u64::MAX), (9, 10, u64::MAX), (6, 9, u64::MAX)];
     for (last, upto, bytes) in none.into_iter().chain([(9, next + 1, u64::MAX)]) {
         assert_eq!(since(last, upto, bytes), None, "{last} {upto}");

@@ -1,4 +1,5 @@
-//! What needs the inside of the crate, above all its fake disk. Here: how files are made.
+//! Tests that need the crate's internals, mainly the fake disk. This file holds the helpers that
+//! build data files.
 
 mod aside;
 mod crash;
@@ -47,7 +48,7 @@ fn txn(zxid: i64, txn: Txn<'_>, digest: Option<u64>) -> Vec<u8> {
     framed
 }
 
-/// The zxids of one transaction.
+/// The zxid range of a single transaction.
 fn only(zxid: i64) -> RangeInclusive<Zxid> {
     Zxid(zxid)..=Zxid(zxid)
 }

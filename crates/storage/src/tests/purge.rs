@@ -1,10 +1,10 @@
-//! What purging removes, and what it never does.
+//! Which files a purge removes, and which it keeps.
 
 use super::{at, create, flip, layout, log, snapshot};
 use crate::disk::fake::FakeDisk;
 use crate::purge;
 
-/// Snapshots and logs by the zxids in their names; logs are not read, so they may be empty.
+/// A disk with snapshots and logs of the given zxids. A purge does not read the logs.
 fn disk(snapshots: &[i64], logs: &[i64]) -> FakeDisk {
     let disk = FakeDisk::new();
     for zxid in snapshots {
@@ -27,7 +27,7 @@ fn removes_files_that_retained_snapshots_do_not_need() {
     let disk = disk(&[0, 5, 9, 20, 30], &[1, 6, 8, 10, 21, 31]);
     disk.put(&at("log.2.bak"), b"");
     disk.put(&at("currentEpoch"), b"0");
-    // 9 is the oldest of three; it lies in log.8, which stays.
+    // Snapshot 9 is the oldest of the three retained. It falls into log.8, which stays.
     assert_eq!(removed(&disk, 3), ["log.1", "log.6", "snapshot.0", "snapshot.5"]);
     assert!(disk.content(&at("log.2.bak")).is_some());
     assert!(removed(&disk, 3).is_empty());
@@ -40,7 +40,7 @@ fn truncated_snapshots_do_not_count() {
     assert_eq!(removed(&disk, 2), ["snapshot.0"]);
 }
 
-/// 2325: purging took the last good one.
+/// ZOOKEEPER-2325: a purge removed the last valid snapshot.
 #[test]
 fn removes_nothing_if_no_retained_snapshot_is_valid() {
     let disk = disk(&[0], &[1, 6]);

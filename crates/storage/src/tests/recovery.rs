@@ -1,4 +1,4 @@
-//! Every row of the decision table, met in a directory made for it.
+//! Tests each case of the recovery decision table on a directory built for it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,10 +17,10 @@ use crate::{
 
 struct Fixture {
     files: Vec<(&'static str, Vec<u8>)>,
-    /// Where the logs are.
+    /// The `dataLogDir`.
     log_dir: &'static str,
     options: RecoveryOptions,
-    /// The last zxid after the start.
+    /// The expected last zxid after recovery.
     last: i64,
 }
 
@@ -33,7 +33,7 @@ fn one_log(last: i64, bytes: Vec<u8>) -> Fixture {
     files(last, [("snapshot.0", snapshot(0)), ("log.1", bytes)])
 }
 
-/// `snapshot.0`, and two logs of two transactions each but for what is said.
+/// `snapshot.0`, `log.1`, and one more file.
 fn two_logs(last: i64, first: Vec<u8>, second: (&'static str, Vec<u8>)) -> Fixture {
     files(last, [("snapshot.0", snapshot(0)), ("log.1", first), second])
 }
@@ -88,11 +88,12 @@ fn fixture(case: Case) -> Fixture {
             let gone = ("snapshot.3", flip(snapshot(3), 100));
             two_logs(0, whole(), gone)
         }
-        // 2325, 3231, 3644: an empty tree must not be invented.
+        // ZOOKEEPER-2325, ZOOKEEPER-3231, ZOOKEEPER-3644: recovery must not start with an empty
+        // tree.
         Case::NoValidSnapshot => files(0, [("snapshot.2", Vec::new()), ("snapshot.0", Vec::new())]),
         Case::LogWithoutSnapshot => files(0, [("log.1", whole())]),
         Case::TrustedEmpty => files(2, [("log.1", whole())]).with(|o| o.trust_empty = true),
-        // 1621 (31b): Java does not start.
+        // ZOOKEEPER-1621 (scenario 31b): Java does not start.
         Case::LogHeaderShort => two_logs(2, whole(), ("log.3", header()[..15].to_vec())),
         Case::LogBlank => two_logs(2, whole(), ("log.3", vec![0; 9000])),
         Case::LogHeaderLost => files(
@@ -109,13 +110,13 @@ fn fixture(case: Case) -> Fixture {
                 files(0, [("snapshot.0", snapshot(0)), ("rookeeper.synced", watermark(16, 0))]);
             Fixture { log_dir: "/logs", ..beside }
         }
-        // Scenario 32: a torn tail is passed over, damage is not.
+        // Scenario 32: a torn tail is skipped, but corruption is not.
         Case::LogChecksum => one_log(0, flip(whole(), 16 + 40)),
         Case::LogLength => one_log(0, flip_sign(whole(), 16 + 8)),
         Case::LogUndecodable => one_log(0, log([create(1), unknown_type(2)])),
         // Scenario 31: a missing file in the middle.
         Case::LogGap => two_logs(0, whole(), ("log.4", log([create(4)]))),
-        // Scenario 31: Java logs an error and goes on.
+        // Scenario 31: Java logs an error and continues.
         Case::LogBackwards => two_logs(0, whole(), ("log.3", log([create(3), create(2)]))),
         Case::LogConflict => {
             let other = txn(3, Txn::Create(created("/other")), None);
@@ -129,7 +130,7 @@ fn fixture(case: Case) -> Fixture {
         Case::TtlOff => one_log(1, log([txn(1, Txn::CreateTtl(ttl_txn("/ttl")), None)])),
         Case::LogDigest => one_log(1, log([txn(1, Txn::Create(created("/n1")), Some(1))])),
         Case::SnapshotDigest => files(2, [("snapshot.2", with_digest(snapshot(2), 77))]),
-        // 31b: Java replays `log.1.bak` as if it were `log.1`.
+        // Scenario 31b: Java replays `log.1.bak` as if it were `log.1`.
         Case::ForeignName => two_logs(2, whole(), ("log.1.bak", log([create(9)]))),
         Case::Unfinished => two_logs(2, whole(), ("unfinished.snapshot.2", snapshot(2))),
         Case::Replaced => two_logs(2, whole(), ("replaced.log.1", b"?".into())),
@@ -145,13 +146,13 @@ fn ttl_txn(path: &str) -> CreateTtlTxn<'_> {
     CreateTtlTxn { path: path.into(), data, acl, parent_cversion: 1, ttl_ms: 60_000 }
 }
 
-/// An older snapshot, the newest one as given, and a log that makes up for it.
+/// An older snapshot, the given newest one, and logs that cover both.
 fn with_snapshots(newest: Vec<u8>) -> Fixture {
     two_logs(3, padded(log([create(1), create(2)])), ("snapshot.2", newest))
         .and("log.3", log([create(3)]))
 }
 
-/// A mark that says how much of `log.1` is durable, and up to which transaction.
+/// A watermark for `log.1` with the given durable length and last zxid.
 fn watermark(bytes: usize, last: i64) -> Vec<u8> {
     let opening = fingerprint(&create(1));
     let synced =
@@ -173,9 +174,10 @@ fn unknown_type(zxid: i64) -> Vec<u8> {
     again
 }
 
-/// The snapshot with its only ACL under another number, and nothing behind the nodes' seal.
+/// Changes the id of the snapshot's only ACL, and drops the trailers.
 fn without_acl(bytes: Vec<u8>) -> Vec<u8> {
-    // Header, no sessions, one ACL; the trailers and the nodes' seal.
+    // Skip the header, the session count and the ACL count. Then cut the trailers and the seal of
+    // the nodes.
     let number = 16 + 4 + 4 + 7;
     let mut bytes = cut(bytes, 21 + 13 + 20 + 13);
     assert_eq!(bytes[number], 1);
@@ -186,7 +188,7 @@ fn without_acl(bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// The snapshot with another digest, sealed as if it were right.
+/// Replaces the snapshot's digest, and recomputes the seal.
 fn with_digest(bytes: Vec<u8>, digest: u64) -> Vec<u8> {
     let mut bytes = cut(bytes, 21 + 13 + 8);
     bytes.extend_from_slice(&digest.to_be_bytes());
@@ -273,8 +275,8 @@ fn labels_are_unique_and_refusals_name_file_and_remedy() {
     }
 }
 
-/// Scenario 32, where the mark tells: what looks like damage was never acknowledged if it lies behind
-/// what was durable. It is gone then, for later starts to have nothing to wonder at.
+/// Scenario 32 with a watermark: apparent corruption after the watermark is a torn write. Recovery
+/// truncates it, so that later starts do not see it.
 #[test]
 fn watermark_distinguishes_corruption_from_a_torn_write() {
     let end_of_first = 16 + create(1).len();
@@ -297,7 +299,7 @@ fn watermark_distinguishes_corruption_from_a_torn_write() {
     }
 }
 
-/// A log of the same name that a Java server wrote later is not judged by what ours once had synced.
+/// A watermark does not apply to a log of the same name that a Java server wrote later.
 #[test]
 fn watermark_applies_only_to_its_own_log() {
     let theirs = flip(padded(log([create(1), create(2), create(3)])), 16 + create(1).len() + 40);
@@ -309,7 +311,8 @@ fn watermark_applies_only_to_its_own_log() {
     assert_eq!(image(&disk), before);
 }
 
-/// The end of a log is missing that a snapshot makes good: what is left of it is not cut off.
+/// A durable entry has lost its end marker. Recovery refuses instead of truncating the log,
+/// although a snapshot covers the entry.
 #[test]
 fn durable_entries_are_never_truncated() {
     let whole = log([create(1), create(2), create(3)]);
@@ -322,7 +325,8 @@ fn durable_entries_are_never_truncated() {
     assert!(matches!(refused, Some(Error::Refused(f)) if f.case == Case::SyncedLost));
 }
 
-/// One bad sector in the newest snapshot, and everything is there without it. Where it is not, the next start may read it.
+/// After a read error in the newest snapshot, recovery continues if the log covers it. Otherwise it
+/// reports the I/O error, because a retry may succeed.
 #[test]
 fn unreadable_snapshot_is_skipped() {
     let (mut without, mut failed) = (0, 0);
@@ -344,7 +348,7 @@ fn unreadable_snapshot_is_skipped() {
     assert!(without > 0 && failed > 0, "{without} and {failed}");
 }
 
-/// A disk that fails while a long log is read is not the end of that log.
+/// An I/O error in the middle of a long log must not be taken for its end.
 #[test]
 fn read_error_is_not_end_of_log() {
     let data = vec![1; 100_000];
@@ -369,7 +373,8 @@ fn read_error_is_not_end_of_log() {
     }
 }
 
-/// The disk of `dataLogDir` is not mounted: what was acknowledged is on it, and a start without it would forget that in silence.
+/// The `dataLogDir` disk is not mounted. Starting without it would silently lose acknowledged
+/// writes.
 #[test]
 fn unmounted_log_disk_is_detected() {
     let disk = FakeDisk::new();
@@ -399,7 +404,7 @@ fn unmounted_log_disk_is_detected() {
     assert_eq!(recover().unwrap().tree.last_zxid(), Zxid(0));
 }
 
-/// An operator who wants a new database gets one, whatever was durable in the old one.
+/// The `initialize` marker creates a new database, whatever the old watermark says.
 #[test]
 fn initialize_ignores_an_old_watermark() {
     let old = watermark(1000, 5000);
@@ -423,7 +428,8 @@ fn a_new_epoch_may_begin_anywhere_but_only_with_its_first_transaction() {
     assert!(begin(epoch(1, 2)).is_err() && begin(epoch(1, 0)).is_err() && begin(3).is_err());
 }
 
-/// Zxids begin anew with each epoch: without a word of its own nobody could tell that the end of the one before is gone.
+/// The zxid counter restarts with each epoch, so only the next file's header reveals a lost end of
+/// the previous epoch.
 #[test]
 fn lost_end_of_an_epoch_is_detected() {
     let disk = one_log(0, log([])).disk();
@@ -455,7 +461,8 @@ fn file_name_reveals_lost_transactions() {
     }
 }
 
-/// It ends when nobody is heard of it, and that is logged: removed by one member alone, its ephemerals would be there with the others.
+/// The session then expires through a transaction. If one member deleted its ephemerals locally,
+/// the others would still have them.
 #[test]
 fn unknown_owner_of_an_ephemeral_is_restored() {
     let ephemeral = CreateTxn { ephemeral: true, ..created("/e") };
@@ -464,8 +471,8 @@ fn unknown_owner_of_an_ephemeral_is_restored() {
     assert!(recovered.tree.node("/e").is_some() && recovered.tree.has_session(SessionId(1)));
 }
 
-/// What a Java server logs for createTTL with a flag of another kind and a negative ttl, and for a
-/// multi whose failed part carries no readable record. Neither may end the server (33b).
+/// Java logs these for a createTTL with a non-TTL flag and a negative TTL, and for a failed multi
+/// with an undecodable part. Neither may stop the server (scenario 33b).
 #[test]
 fn malformed_transactions_do_not_stop_recovery() {
     let ttl = Txn::CreateTtl(wire::CreateTtlTxn {
@@ -485,8 +492,8 @@ fn malformed_transactions_do_not_stop_recovery() {
     assert!(recovered.tree.node("/n3").is_some());
 }
 
-/// A session that owned very many ephemerals closes with one transaction far beyond
-/// `jute.maxbuffer` (4306).
+/// Closing a session with very many ephemerals logs one transaction far larger than
+/// `jute.maxbuffer` (ZOOKEEPER-4306).
 #[test]
 fn entries_of_any_length_can_be_read() {
     let paths: Vec<String> = (0..200_000).map(|n| format!("/ephemeral-{n:010}")).collect();
@@ -509,7 +516,8 @@ fn truncated_log_recovers_a_prefix_of_the_history() {
             let mut cut = bytes[..length].to_vec();
             cut.resize(length + padding, 0);
             if padding > 0 && (1..8).contains(&length) {
-                // No disk writes part of a header's sector: that is damage.
+                // A sector is written atomically, so a partial header followed by zeros is
+                // corruption.
                 continue;
             }
             let expected = ends.iter().filter(|end| **end <= length).count();
@@ -535,8 +543,8 @@ fn a_bit_flipped_anywhere_never_adds_or_changes_a_transaction() {
     }
 }
 
-/// A snapshot of Java's written under load can hold a part of the transaction behind the one that
-/// its digest is of. What the log says of the whole tree later is what counts.
+/// A fuzzy snapshot from Java can hold part of the transaction after its digest's. A later digest
+/// in the log decides.
 #[test]
 fn later_matching_digest_clears_a_snapshot_mismatch() {
     let is_reported = |digest: Option<u64>| {

@@ -1,4 +1,4 @@
-//! Snapshots as bytes, packed and not, whole and damaged.
+//! The snapshot format: compressed and uncompressed, intact and corrupt.
 
 use std::path::Path;
 
@@ -26,7 +26,7 @@ fn load(disk: &FakeDisk, file: &SnapshotFile) -> Result<Tree, Error> {
     loaded.map(|content| content.tree)
 }
 
-/// Sessions, ACLs, null data, deep paths: all that a snapshot has a place for.
+/// A tree that uses every feature of the format: sessions, ACLs, null data and nested paths.
 fn rich_tree() -> Tree {
     let mut tree = tree_at(50);
     let acl = |scheme: &'static str, id: &'static str| wire::Acl {
@@ -80,7 +80,7 @@ fn tree_round_trips_with_every_compression() {
     }
 }
 
-/// `snapshot.0` of Java has 457 bytes without the last item, 478 with it.
+/// Java's `snapshot.0` has 457 bytes without the last zxid, and 478 with it.
 #[test]
 fn empty_snapshot_size_matches_java() {
     for (last_zxid, digest, bytes) in [(false, true, 457), (true, true, 478), (true, false, 445)] {
@@ -129,7 +129,7 @@ fn truncation_is_detected_except_after_a_seal() {
         let options = SnapshotOptions { compression, ..SnapshotOptions::default() };
         let file = write(&disk, &mut tree_at(2), options);
         let bytes = disk.content(&file.path).unwrap();
-        // Old servers end a snapshot where ours goes on.
+        // Older servers end a snapshot before the optional trailers.
         let ends = [bytes.len() - 21, bytes.len() - 54];
         for length in 0..bytes.len() {
             disk.put(&file.path, &bytes[..length]);

@@ -1,3 +1,5 @@
+//! Tests of watch registration and triggering.
+
 use super::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::string::String;
@@ -10,7 +12,7 @@ const B: ConnId = ConnId(2);
 
 const OPEN: &[wire::Acl<'static>] = &[];
 
-/// A tree with `/a` and `/a/b`, and what is told when something happens to it.
+/// A tree with `/a` and `/a/b`, and its watches. Each change returns the events that it triggers.
 struct Fixture {
     tree: Tree,
     watches: Watches,
@@ -82,7 +84,7 @@ impl Fixture {
         removed
     }
 
-    /// The invariants of the module.
+    /// Asserts the invariants of the module.
     fn check(&self) {
         let Watches { data, child, missing, holders, .. } = &self.watches;
         self.check_table(data, |holder| &holder.data);
@@ -185,7 +187,7 @@ fn persistent_watch_survives_deletion_and_creation() {
         fixture.persistent(A, "/a/b", mode);
         fixture.persistent(B, "/x", mode);
         assert_eq!(fixture.delete("/a/b"), notified([(1, NodeDeleted, "/a/b")]));
-        // Takes the place that the other had.
+        // `/x` reuses the slot of the deleted node.
         assert_eq!(fixture.create("/x"), notified([(2, NodeCreated, "/x")]));
         assert_eq!(fixture.set("/x"), notified([(2, NodeDataChanged, "/x")]));
         assert_eq!(fixture.create("/a/b"), notified([(1, NodeCreated, "/a/b")]));
@@ -195,7 +197,7 @@ fn persistent_watch_survives_deletion_and_creation() {
     }
 }
 
-/// Random requests and changes against a list of who watches which path how.
+/// Compares random requests and changes against a model of watches by path.
 #[test]
 fn behaves_as_a_list_of_paths() {
     let paths = ["/", "/a", "/a/b", "/a/b/c", "/d"];
@@ -247,8 +249,8 @@ fn behaves_as_a_list_of_paths() {
     }
 }
 
-/// Whom the list names for a change of a node's own, in the data table alone; one-shot watches
-/// go from it.
+/// The connections that the model notifies of a change to the node itself, from the data table
+/// only. Removes the one-shot watches from the model.
 fn expected(model: &mut BTreeMap<(&'static str, u64), u8>, path: &str) -> BTreeSet<u64> {
     let is_above = |above: &str| above == "/" || path.starts_with(&std::format!("{above}/"));
     let sees =

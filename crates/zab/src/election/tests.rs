@@ -1,3 +1,5 @@
+//! Tests of leader election over a network that reorders notifications.
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::vec::Vec;
 
@@ -17,7 +19,8 @@ fn vote(epoch: i64, zxid: i64, leader: i64) -> Vote {
     Vote { epoch, zxid: Zxid(zxid), leader: ServerId(leader) }
 }
 
-/// Servers and what they have said to each other; of two notifications on one way the later is all that counts.
+/// Servers and their in-flight notifications. A notification replaces an earlier one between the
+/// same two servers.
 struct Net {
     now_ms: i64,
     prng: Prng,
@@ -45,7 +48,7 @@ impl Net {
         self.drain_effects(ServerId(me));
     }
 
-    /// Does what a server asks for.
+    /// Executes a server's effects.
     fn drain_effects(&mut self, me: ServerId) {
         while let Some(effect) = self.servers.get_mut(&me).and_then(Election::poll_effect) {
             match effect {
@@ -76,7 +79,7 @@ impl Net {
             .for_each(|me| self.drain_effects(me));
     }
 
-    /// Any message arrives; whether there was one.
+    /// Delivers a random notification. Returns false if there is none.
     fn deliver(&mut self) -> bool {
         let index = usize::try_from(self.prng.below(self.in_flight.len() as u64)).unwrap();
         let Some((from, to)) = self.in_flight.keys().nth(index).copied() else { return false };
@@ -88,7 +91,7 @@ impl Net {
         true
     }
 
-    /// Until nobody looks any more: messages in any order, and time only when there are none.
+    /// Runs until all servers have decided. Time advances only when nothing is in flight.
     fn run(&mut self) {
         for _ in 0..10_000 {
             if self.deliver() {
@@ -104,7 +107,7 @@ impl Net {
         panic!("no end: {:?}", self.elected);
     }
 
-    /// The one whom all have elected.
+    /// The leader that all servers have elected.
     fn leader(&self) -> i64 {
         assert_eq!(self.elected.len(), self.servers.len());
         let leaders: BTreeSet<ServerId> = self.elected.values().copied().collect();
@@ -183,7 +186,7 @@ fn vote_is_resent_to_a_server_that_starts_looking_later() {
     }
 }
 
-/// It has the greatest id, and votes like the others.
+/// The zero-weight voter has the highest id and the same history as the others.
 #[test]
 fn zero_weight_voter_does_not_delay_the_election() {
     for seed in 0..300 {
@@ -225,7 +228,7 @@ fn server_without_a_database_does_not_vote() {
     }
 }
 
-/// Nobody but a voter is listened to, whatever it says.
+/// Notifications from a non-voter, or for one, have no effect.
 #[test]
 fn non_voters_are_ignored() {
     let mut election = Election::new(ServerId(1), ensemble(3, 0), ElectionTimeouts::default());

@@ -1,5 +1,5 @@
-//! An ensemble as a value: what may happen next, and what becomes of it then. It keeps a list of what was decided, which no
-//! server may ever contradict.
+//! A simulated ensemble as a value, with its possible actions and their results. It records all
+//! committed transactions, and checks that no server contradicts them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::vec::Vec;
@@ -9,17 +9,18 @@ use base::{ServerId, Zxid};
 use super::fingerprint::Fingerprinted;
 use crate::*;
 
-/// Transactions in their order.
+/// A sequence of transactions.
 pub(super) type Log = Vec<(Zxid, u32)>;
 
-/// What a disk does next. It takes one order after the other, and a crash takes those that wait.
+/// A queued disk operation. They run in order, and a crash drops those still queued.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum DiskOp {
     Append(LogPosition, u32),
     Truncate(LogPosition),
     Accepted(i64),
     Current(i64),
-    /// A state, and what comes behind it: aside, until it is adopted with its epoch.
+    /// Stages a snapshot. It and later appends stay staged until they are installed with their
+    /// epoch.
     Stage(LogPosition, Log),
     AppendStaged(LogPosition, u32),
     InstallSnapshot(i64),
@@ -37,12 +38,12 @@ enum Frame {
     Snapshot(Zxid, Log),
 }
 
-/// A server: its disk, and what a process has while it lives.
+/// One server: its disk, and its volatile state while it runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Server {
-    /// Durable.
+    /// The durable log.
     log: Log,
-    /// Whether the disk has lost the log, durably.
+    /// True if the disk has lost the log. This survives restarts.
     pub(super) is_lost: bool,
     /// Durable, like the log.
     pub(super) is_quarantined: bool,
@@ -50,19 +51,19 @@ pub(super) struct Server {
     epochs: Epochs,
     pub(super) peer: Option<Peer<u32>>,
     disk_ops: VecDeque<DiskOp>,
-    /// What was logged, durable or not.
+    /// The log, including entries that are not durable yet.
     written: Log,
-    /// What the state was made of.
+    /// The applied transactions.
     pub(super) state: Log,
     awaited_snapshot: Option<LogPosition>,
-    /// What `written` and `state` are again if the state that was taken is not adopted.
+    /// The values of `written` and `state` to restore if the staged snapshot is not installed.
     replaced: Option<(Log, Log)>,
-    /// The leader to whom there is a link.
+    /// The leader that this server is connected to.
     link: Option<ServerId>,
 }
 
 impl Server {
-    /// Nothing may be said that the disk does not hold.
+    /// Asserts that the packet claims nothing that is not durable.
     fn check(&self, packet: &Packet<u32>) {
         match packet {
             Packet::Ack(zxid) if zxid.counter() == 0 => {
@@ -82,28 +83,28 @@ impl Server {
     }
 }
 
-/// Something that may happen.
+/// An event that the simulation can run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
     /// A server that is down starts.
     Start(ServerId),
-    /// A server loses all that is not durable.
+    /// A server crashes, and loses all that is not durable.
     Crash(ServerId),
     /// A server crashes, and its disk has lost the log.
     Damage(ServerId),
-    /// The links that a server has to its leader, or its learners to it, end.
+    /// A server's links to its leader or its learners break.
     CutLinks(ServerId),
-    /// A disk carries out its next order.
+    /// A disk executes its next operation.
     Write(ServerId),
     /// The next packet arrives.
     Deliver(ServerId, ServerId),
     /// A notification arrives.
     Notify(ServerId, ServerId),
-    /// A notification never arrives.
+    /// A notification is lost.
     LoseVote(ServerId, ServerId),
-    /// A server's time has come.
+    /// A server gets a tick.
     PassTime(ServerId),
-    /// Somebody wants something decided.
+    /// A server proposes a transaction, if it leads.
     Propose(ServerId),
 }
 
@@ -113,22 +114,23 @@ pub(super) struct Cluster {
     timing: Timing,
     ensemble: QuorumConfig,
     pub(super) servers: BTreeMap<ServerId, Fingerprinted<Server>>,
-    /// Notifications under way. Only the last counts.
+    /// Notifications in flight. Only the latest per pair of servers is kept.
     notified: BTreeMap<(ServerId, ServerId), Notification>,
-    /// The last that each living server sent, which is sent again to who starts.
+    /// The latest notification from each running server, which is resent when its receiver starts.
     last_sent: BTreeMap<(ServerId, ServerId), Notification>,
-    /// Between a learner and its leader, both ways.
+    /// The in-flight data between each learner and its leader, per direction.
     links: BTreeMap<(ServerId, ServerId), VecDeque<Frame>>,
-    /// All that was ever committed anywhere, in order.
+    /// Every transaction committed on any server, in order.
     pub(super) committed: Log,
-    /// Who led which epoch.
+    /// The leader of each epoch.
     pub(super) leaders: BTreeMap<i64, ServerId>,
     proposed: u32,
     /// True if an operator has put old data on a quorum.
     pub(super) was_restored: bool,
 }
 
-/// What a learner is sent that lacks more than is kept: now and then the log on disk goes back as far.
+/// The data for a learner that lags beyond the retained history: sometimes a DIFF from the log on
+/// disk, otherwise a snapshot.
 fn sync_frames(mut state: Log, at: Zxid, since: Option<Zxid>) -> Vec<Frame> {
     let since = since.filter(|since| since.0 % 2 == 0);
     match since.and_then(|since| state.iter().position(|(zxid, _)| *zxid == since)) {
@@ -144,7 +146,7 @@ fn truncate(log: &mut Log, to: Zxid) {
 }
 
 impl Cluster {
-    /// Servers that are down, and have never run.
+    /// Creates servers that have never been started.
     pub(super) fn new(voters: i64, observers: i64, timing: Timing) -> Cluster {
         let ensemble = QuorumConfig {
             quorum: Quorum::Majority((1..=voters).map(ServerId).collect()),
@@ -166,8 +168,8 @@ impl Cluster {
         }
     }
 
-    /// A server that is down has lived through this: the epoch that it took part in last, and what it logged. Before the first epoch that
-    /// is its own.
+    /// Sets the `currentEpoch` and the log of a stopped server. Epoch-0 transactions differ between
+    /// servers.
     pub(super) fn set_disk(&mut self, id: i64, current: i64, log: &[(i64, i64)]) {
         let server = self.servers.get_mut(&ServerId(id)).unwrap();
         server.epochs = Epochs { accepted: current, current };
@@ -182,24 +184,24 @@ impl Cluster {
         self.servers.get_mut(&ServerId(id)).unwrap().epochs.accepted = epoch;
     }
 
-    /// What a server's disk holds.
+    /// A server's durable log.
     pub(super) fn logged(&self, id: ServerId) -> Log {
         self.servers[&id].log.clone()
     }
 
-    /// Whom a state is on its way to, as the next that comes there, and from whom.
+    /// The sender and receiver of a snapshot that is next on its link, if any.
     pub(super) fn snapshot_in_flight(&self) -> Option<(ServerId, ServerId)> {
         let is_next = |link: &VecDeque<Frame>| matches!(link.front(), Some(Frame::Snapshot(..)));
         self.links.iter().find(|(_, link)| is_next(link)).map(|(ends, _)| *ends)
     }
 
-    /// What is under way and may get on.
+    /// The in-flight events that can run next.
     pub(super) fn in_flight(&self) -> Vec<Action> {
         let has_disk_ops =
             |(_, server): &(&ServerId, &Fingerprinted<Server>)| !server.disk_ops.is_empty();
         let writes = self.servers.iter().filter(has_disk_ops).map(|(id, _)| Action::Write(*id));
         let notified = self.notified.keys().map(|(from, to)| Action::Notify(*from, *to));
-        // Nothing is read behind a state before that is in its place.
+        // After a snapshot, the link is not read until the snapshot is staged.
         let takes = |op: &DiskOp| matches!(op, DiskOp::Stage(..));
         let reads = |to: &ServerId| !self.servers[to].disk_ops.iter().any(takes);
         let links = self.links.iter().filter(|((_, to), link)| !link.is_empty() && reads(to));
@@ -207,7 +209,7 @@ impl Cluster {
         writes.chain(notified).chain(packets).collect()
     }
 
-    /// What may happen and need not.
+    /// The optional events: faults, ticks and proposals.
     pub(super) fn possible_faults(&self) -> Vec<Action> {
         let mut all: Vec<Action> =
             self.notified.keys().map(|(from, to)| Action::LoseVote(*from, *to)).collect();
@@ -245,7 +247,7 @@ impl Cluster {
         }
     }
 
-    // --- life and death
+    // --- starts, crashes and links
 
     fn start(&mut self, id: ServerId) {
         let (ensemble, now_ms, timing) = (self.ensemble.clone(), self.now_ms, self.timing);
@@ -253,7 +255,7 @@ impl Cluster {
             return;
         };
         (server.written, server.state) = (server.log.clone(), server.log.clone());
-        // A few of the last are kept for others.
+        // The last few entries are retained for learners.
         let kept = server.log.len().saturating_sub(5);
         let base = kept.checked_sub(1).map_or(Zxid::ZERO, |index| server.log[index].0);
         let limits = Retention { count: 5, bytes: 100 };
@@ -286,7 +288,7 @@ impl Cluster {
         }
     }
 
-    /// Ends all links of a server from its side.
+    /// Closes all links of a server from its side.
     fn end_links(&mut self, id: ServerId) {
         for other in self.servers.keys().copied().collect::<Vec<_>>() {
             self.cut_link(id, other, Some(id));
@@ -302,7 +304,7 @@ impl Cluster {
         ends.into_iter().for_each(|(learner, leader)| self.cut_link(learner, leader, None));
     }
 
-    /// Ends a link. Whoever did it does not hear of it.
+    /// Closes a link. The server that closed it is not notified.
     fn cut_link(&mut self, learner: ServerId, leader: ServerId, by: Option<ServerId>) {
         let Some(server) =
             self.servers.get_mut(&learner).filter(|server| server.link == Some(leader))
@@ -319,7 +321,7 @@ impl Cluster {
         }
     }
 
-    // --- what peers want
+    // --- effects of peers
 
     pub(super) fn handle(&mut self, id: ServerId, input: Input<u32>) {
         let now_ms = self.now_ms;
@@ -419,7 +421,7 @@ impl Cluster {
         }
     }
 
-    /// Nobody may ever have another transaction in the place of one that was committed anywhere.
+    /// Applies a commit, and asserts that it agrees with every transaction committed elsewhere.
     fn commit(&mut self, id: ServerId, upto: Zxid) {
         let server = &mut **self.servers.get_mut(&id).unwrap();
         server.peer.as_mut().unwrap().record_applied(upto, |_| 1);
@@ -437,7 +439,7 @@ impl Cluster {
         }
     }
 
-    /// An epoch has one leader, who holds all that was decided before.
+    /// Asserts that an epoch has one leader, which has all transactions committed before.
     fn established(&mut self, id: ServerId, epoch: i64) {
         let server = &self.servers[&id];
         if server.peer.as_ref().unwrap().leading_epoch() == Some(epoch) {
@@ -447,7 +449,7 @@ impl Cluster {
         }
     }
 
-    // --- what gets on
+    // --- in-flight events
 
     fn write(&mut self, id: ServerId) {
         let server = &mut **self.servers.get_mut(&id).unwrap();

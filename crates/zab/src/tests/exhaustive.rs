@@ -1,4 +1,4 @@
-//! Every order in which things can happen, as long as not too much goes wrong.
+//! Bounded model checking: explores every order of events, within a budget of faults.
 
 use std::collections::HashSet;
 use std::vec::Vec;
@@ -9,7 +9,7 @@ use super::cluster::{Action, Cluster};
 use super::fingerprint::fingerprint;
 use crate::{ElectionTimeouts, Timing};
 
-/// Nobody has any patience: whatever waits for time may be told at any moment that it has come.
+/// All timeouts are zero, so any timer may fire at any moment.
 const TIMING: Timing = Timing {
     tick_ms: 0,
     init_ms: 0,
@@ -19,24 +19,24 @@ const TIMING: Timing = Timing {
     epoch_txns_max: u32::MAX,
 };
 
-/// How often something may still happen that need not.
+/// How many optional events may still occur.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Budget {
     crashes: u8,
-    /// Of a vote, or of links with all that is under way on them.
+    /// Losses of a notification, or of links with their in-flight packets.
     losses: u8,
     timeouts: u8,
     proposals: u8,
-    /// How often something under way may get on before its turn; none is at any time.
+    /// How often an in-flight event may run out of turn; `None` means without limit.
     reorderings: Option<u8>,
 }
 
 impl Budget {
-    /// Nothing goes wrong, in every order.
+    /// No faults, in any order.
     const NOTHING: Budget =
         Budget { crashes: 0, losses: 0, timeouts: 0, proposals: 0, reorderings: None };
 
-    /// What is left once this has happened; none if it may not.
+    /// The budget left after `action`; `None` if the budget does not allow it.
     fn after(mut self, action: Action, is_its_turn: bool) -> Option<Budget> {
         let left = match action {
             _ if is_its_turn => return Some(self),
@@ -54,7 +54,7 @@ impl Budget {
     }
 }
 
-/// Visits every state that can be reached, and counts them. The world itself looks whether a promise is broken.
+/// Visits every reachable state, and returns their number. The cluster checks the invariants.
 fn explore(cluster: Cluster, budget: Budget) -> usize {
     let mut seen = HashSet::from([fingerprint(&(fingerprint(&cluster), budget))]);
     let mut next = Vec::from([(cluster, budget)]);
@@ -101,7 +101,7 @@ fn three_servers_establish_an_epoch_in_every_order() {
     assert!(states > 50_000, "{states}");
 }
 
-/// One has led and logged what nobody else has, one has missed an epoch.
+/// One server is a former leader with an entry that no other has, and one has missed an epoch.
 #[test]
 fn three_servers_whose_logs_differ_agree_in_every_order() {
     let mut cluster = Cluster::new(3, 0, TIMING);
@@ -115,7 +115,7 @@ fn three_servers_whose_logs_differ_agree_in_every_order() {
     assert!(states > 10_000, "{states}");
 }
 
-/// A leader whom the others follow, with nothing under way.
+/// A cluster with an established leader and nothing in flight.
 fn established() -> Cluster {
     let mut cluster = started(3);
     let settle = |cluster: &mut Cluster| {
@@ -125,14 +125,15 @@ fn established() -> Cluster {
     };
     settle(&mut cluster);
     while cluster.leaders.is_empty() {
-        // Whoever waits for a better candidate has waited long enough.
+        // End the wait for a better candidate.
         cluster.act(Action::PassTime(ServerId(3)));
         settle(&mut cluster);
     }
     cluster
 }
 
-/// The same with a transaction that is decided everywhere, and one behind it that the leader alone has logged.
+/// An established cluster with one transaction committed everywhere, and a second that only the
+/// leader has logged.
 fn half_committed() -> Cluster {
     let mut cluster = established();
     let leader = cluster.leaders.values().next().copied().expect("it is established");
@@ -158,9 +159,10 @@ fn a_partly_replicated_proposal_is_safe_in_every_order() {
     assert!(states > 5_000, "{states}");
 }
 
-/// From the first start on: writes, crashes and losses, at every moment and at every server. All orders of the rest would be too
-/// many: what is under way keeps its turn but for a few times (Emmi, Qadeer and Rakamaric, "Delay-Bounded Scheduling", POPL 2011).
-/// `ROOKEEPER_ORDERS` widens the bound, in one direction after the other.
+/// Injects writes, crashes and losses at every step and server, from the first start on. All orders
+/// would be too many, so in-flight events run out of turn only a few times (Emmi, Qadeer and
+/// Rakamaric, "Delay-Bounded Scheduling", POPL 2011). `ROOKEEPER_ORDERS` widens the bound, one
+/// dimension at a time.
 #[test]
 fn writes_crashes_and_losses_are_safe_at_every_step() {
     let one = Budget { crashes: 1, losses: 1, proposals: 1, timeouts: 0, reorderings: Some(1) };

@@ -1,4 +1,4 @@
-//! States told apart by 128 bits: two with one mark are one, or a wonder has happened.
+//! 128-bit state fingerprints for the model checker. Collisions are assumed not to occur.
 
 use std::cell::OnceCell;
 use std::hash::{Hash, Hasher};
@@ -11,7 +11,8 @@ pub(super) fn fingerprint(value: &impl Hash) -> u128 {
     fingerprinter.0
 }
 
-/// A part of a state. Most steps leave most parts alone: it is copied and marked anew only when it changes.
+/// A copy-on-write part of a state, with a cached fingerprint. Most steps leave most parts
+/// unchanged.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fingerprinted<T>(Rc<(T, OnceCell<u128>)>);
 
@@ -38,7 +39,7 @@ impl<T: Hash> Hash for Fingerprinted<T> {
     }
 }
 
-/// Much of the time goes into this, so it takes a word at a time.
+/// Hashes a word at a time, because hashing dominates the run time.
 struct Fingerprinter(u128);
 
 impl Hasher for Fingerprinter {
@@ -49,7 +50,7 @@ impl Hasher for Fingerprinter {
     }
 
     fn write_u64(&mut self, word: u64) {
-        // The multiplier of PCG's generators of 128 bits.
+        // The multiplier of the 128-bit PCG generators.
         const MULTIPLIER: u128 = 0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645;
         self.0 = (self.0 ^ u128::from(word)).wrapping_mul(MULTIPLIER);
         self.0 ^= self.0 >> 67;

@@ -1,5 +1,6 @@
-//! Faults of ZooKeeper's synchronisation and election, by their issues (`docs/design/known-faults.md`). Each is lived through in many
-//! orders; the world itself looks that nothing decided is lost or changed, and that an epoch has one leader.
+//! Regression tests for known bugs in ZooKeeper's synchronization and election, named by issue
+//! (`docs/design/known-faults.md`). Each runs under many schedules. The cluster checks that no
+//! committed transaction is lost or changed, and that each epoch has one leader.
 
 use std::vec::Vec;
 
@@ -24,7 +25,7 @@ impl Run {
         self.running().into_iter().for_each(|id| self.crash(id));
     }
 
-    /// Something gets on, if need be the time.
+    /// Runs one in-flight event, or advances time if there is none.
     fn step(&mut self) {
         if !self.step_in_flight() {
             self.pass_time();
@@ -40,7 +41,7 @@ impl Run {
         self.cluster.servers[&id].peer.as_ref().is_some_and(|peer| peer.leading_epoch().is_some())
     }
 
-    /// The leader, if all who live follow it.
+    /// The leader, if all running servers follow it.
     fn leader(&self) -> Option<ServerId> {
         let peers = || self.cluster.servers.values().filter_map(|server| server.peer.as_ref());
         let serve =
@@ -48,7 +49,7 @@ impl Run {
         self.running().into_iter().find(|id| serve && self.leads(*id))
     }
 
-    /// Lets everything happen until there is one.
+    /// Runs until all running servers follow one leader.
     pub(super) fn await_leader(&mut self) -> ServerId {
         for _ in 0..200 {
             self.settle();
@@ -67,7 +68,7 @@ impl Run {
         assert_eq!(self.cluster.committed.len(), before + count);
     }
 
-    /// The leader logs something of which nobody else hears, and dies.
+    /// The leader logs a transaction that no other server receives, and crashes.
     fn crash_leader_with_uncommitted(&mut self) -> ServerId {
         let leader = self.await_leader();
         self.cluster.act(Action::Propose(leader));
@@ -76,7 +77,7 @@ impl Run {
         leader
     }
 
-    /// Nothing reaches a leader or comes from it until the others have another, and it has given way.
+    /// Isolates a leader until it has stepped down and the others have elected a new one.
     fn elect_without(&mut self, lost: ServerId) -> ServerId {
         let concerns = |action: &Action| match action {
             Action::Deliver(from, to) | Action::Notify(from, to) => *from == lost || *to == lost,
@@ -89,7 +90,7 @@ impl Run {
         self.cluster.leaders.values().next_back().copied().unwrap()
     }
 
-    /// Everything happens but what is held up.
+    /// Runs all events except the held ones, until the condition holds.
     pub(super) fn run_holding_back(
         &mut self,
         is_held: impl Fn(&Action) -> bool,
@@ -107,7 +108,7 @@ impl Run {
         }
     }
 
-    /// All who live have what was decided, and nothing else.
+    /// Asserts that every running server has exactly the committed transactions.
     pub(super) fn assert_converged(&mut self) {
         self.await_leader();
         for id in self.running() {
@@ -121,7 +122,7 @@ impl Run {
     }
 }
 
-/// Lives through it in many orders.
+/// Runs a scenario under many random schedules.
 pub(super) fn in_any_order(script: impl Fn(&mut Run)) {
     for seed in 0..SEEDS {
         script(&mut Run::of_three(seed, TIMING));
@@ -141,7 +142,8 @@ fn fault_01_1154_1156_uncommitted_tail_is_truncated() {
     });
 }
 
-/// Though the others have decided nothing since, and hold less.
+/// The tail is truncated even though the others have committed nothing since, and have shorter
+/// logs.
 #[test]
 fn fault_02_2832_an_empty_epoch_still_counts() {
     in_any_order(|run| {
@@ -155,7 +157,8 @@ fn fault_02_2832_an_empty_epoch_still_counts() {
         run.assert_converged();
         assert_eq!(run.cluster.committed.len(), 2);
     });
-    // Or have gone on behind such an epoch: a lower zxid is not always a part of theirs.
+    // The others have continued after such an epoch: a lower zxid does not imply a prefix of their
+    // log.
     in_any_order(|run| {
         run.cluster.set_disk(1, 2, &[(1, 1), (2, 1)]);
         run.cluster.set_disk(2, 4, &[(1, 1), (4, 1)]);
@@ -174,7 +177,8 @@ fn fault_03_1549_1558_uncommitted_transactions_are_not_applied() {
         run.cluster.act(Action::Propose(leader));
         run.cluster.act(Action::Write(leader));
         assert_eq!(run.cluster.servers[&leader].state, run.cluster.committed);
-        // Nor when it leads again and passes that on: it may fall before a quorum has it.
+        // Nor is it applied when the server leads again and replicates it: the leader may fail
+        // before a quorum has it.
         run.crash_all();
         run.start(&[leader.0, run.others(leader)[0]]);
         let epochs = run.cluster.leaders.len();
@@ -186,7 +190,7 @@ fn fault_03_1549_1558_uncommitted_transactions_are_not_applied() {
     });
 }
 
-/// It goes on meanwhile, and keeps in mind what it has to cut off its log.
+/// The old leader keeps running, and its tree must not keep what is truncated from its log.
 #[test]
 fn fault_04_2678_2845_retained_tree_matches_the_log() {
     in_any_order(|run| {
@@ -203,7 +207,8 @@ fn fault_04_2678_2845_retained_tree_matches_the_log() {
     });
 }
 
-/// Transactions go on while a server takes a whole state, and it may die or lose its link at any moment of that.
+/// Writes continue during a snapshot transfer, and the learner crashes or loses its link at every
+/// step.
 #[test]
 fn fault_05_06_3104_3642_commits_during_a_snapshot_transfer_follow_it() {
     for crash_after in 0..60 {
@@ -228,7 +233,8 @@ fn fault_05_06_3104_3642_commits_during_a_snapshot_transfer_follow_it() {
     }
 }
 
-/// All die at any moment of a new epoch's beginning, and what each has of log and epochs fits together.
+/// All servers crash at every step of establishing an epoch. Each one's log and epoch files must
+/// stay consistent.
 #[test]
 fn fault_08_09_13_3911_4643_4646_1653_2307_a_crash_while_an_epoch_begins_loses_nothing() {
     for crash_after in 0..80 {
@@ -249,7 +255,8 @@ fn fault_08_09_13_3911_4643_4646_1653_2307_a_crash_while_an_epoch_begins_loses_n
     }
 }
 
-/// With the number of an epoch and without its history it would be elected, and the other's log be cut.
+/// With the new `currentEpoch` but not its history, the server would be elected and the other's log
+/// truncated.
 #[test]
 fn fault_09_4643_a_crash_during_sync_does_not_advance_the_epoch() {
     for crash_after in 0..40 {
@@ -267,7 +274,7 @@ fn fault_09_4643_a_crash_during_sync_does_not_advance_the_epoch() {
     }
 }
 
-/// Proposals come before a learner has acknowledged the history, and commits before it serves.
+/// Proposals arrive before the learner has acknowledged NEWLEADER, and commits before UPTODATE.
 #[test]
 fn fault_10_3023_4394_4685_a_learner_joins_among_proposals() {
     in_any_order(|run| {
@@ -284,7 +291,7 @@ fn fault_10_3023_4394_4685_a_learner_joins_among_proposals() {
     });
 }
 
-/// Who has learned what it lacked leads, and teaches others.
+/// A server that has caught up becomes the leader, and synchronizes others.
 #[test]
 fn fault_11_4785_4925_a_late_learner_serves_complete_diffs_as_leader() {
     in_any_order(|run| {
@@ -299,7 +306,7 @@ fn fault_11_4785_4925_a_late_learner_serves_complete_diffs_as_leader() {
     });
 }
 
-/// A follower's disk has not done what it was given when that is taken back.
+/// An append is still queued for a follower's disk when it is truncated.
 #[test]
 fn fault_12_4712_queued_appends_do_not_survive_truncation() {
     in_any_order(|run| {
@@ -310,7 +317,7 @@ fn fault_12_4712_queued_appends_do_not_survive_truncation() {
         run.cluster.act(Action::Propose(leader));
         run.cluster.act(Action::Deliver(leader, slow));
         run.crash(leader);
-        // It waits in the queue while the two that have never logged it agree.
+        // The append stays queued while the two servers that never logged it elect a leader.
         run.start(&[leader.0]);
         let concerns = |action: &Action| match action {
             Action::Deliver(from, to) | Action::Notify(from, to) => *from == slow || *to == slow,
@@ -327,7 +334,7 @@ fn fault_12_4712_queued_appends_do_not_survive_truncation() {
     });
 }
 
-/// Whoever was to lead dies at any moment, and comes back to those who have found another.
+/// The elected server crashes at every step, and returns after the others have a new leader.
 #[test]
 fn fault_14_335_975_1081_1264_an_epoch_has_one_leader() {
     for crash_after in 0..60 {
@@ -358,7 +365,7 @@ fn fault_15_4352_a_new_server_gets_the_whole_history() {
     });
 }
 
-/// The files with the epochs are gone; the log still tells of them.
+/// The epoch files are lost, but the log still shows the epoch.
 #[test]
 fn fault_16_582_an_epoch_is_never_reused() {
     in_any_order(|run| {
@@ -369,7 +376,7 @@ fn fault_16_582_an_epoch_is_never_reused() {
         run.start(&[1, 2, 3]);
         run.commit(1);
         assert!(run.cluster.leaders.keys().all(|epoch| *epoch > 5), "{:?}", run.cluster.leaders);
-        // And the other way round: no log tells of these.
+        // The reverse case: epochs that appear in no log.
         for _ in 0..2 {
             let epochs = run.cluster.leaders.len();
             run.crash_all();
@@ -380,7 +387,7 @@ fn fault_16_582_an_epoch_is_never_reused() {
     });
 }
 
-/// The longest log and the greatest id are of no use to who has missed an epoch.
+/// A server that has missed an epoch loses, despite the longest log and the highest id.
 #[test]
 fn fault_17_1419_vote_order_has_no_cycles() {
     in_any_order(|run| {
@@ -394,7 +401,7 @@ fn fault_17_1419_vote_order_has_no_cycles() {
     });
 }
 
-/// It does not begin an election of its own, and is not left outside.
+/// The late server neither forces a new election nor is left out.
 #[test]
 fn fault_18_1818_3109_a_late_server_joins_at_once() {
     in_any_order(|run| {
@@ -411,7 +418,7 @@ fn fault_18_1818_3109_a_late_server_joins_at_once() {
     });
 }
 
-/// Its sockets take and give nothing, and nobody closes them.
+/// The leader's connections stay open but carry no data.
 #[test]
 fn fault_20_4074_4203_an_isolated_leader_steps_down() {
     in_any_order(|run| {
@@ -440,7 +447,7 @@ fn fault_22_1277_2789_zxid_rollover_starts_a_new_epoch() {
     }
 }
 
-/// It proposes more than the epoch has left, or is told to end, with all of that still under way.
+/// The leader runs out of zxids or shuts down while its proposals are in flight.
 #[test]
 fn a_leader_commits_all_proposals_before_handing_over() {
     for (seed, is_shutdown) in (0..SEEDS).flat_map(|seed| [(seed, false), (seed, true)]) {
@@ -461,7 +468,7 @@ fn a_leader_commits_all_proposals_before_handing_over() {
     }
 }
 
-/// No time passes, and nobody finds out that it is gone.
+/// The election completes without a timeout, and without the old leader becoming unreachable.
 #[test]
 fn election_does_not_wait_for_a_leader_that_shut_down() {
     in_any_order(|run| {
@@ -492,7 +499,7 @@ fn hand_over_times_out_without_acks() {
     });
 }
 
-/// It holds all that it has ever acknowledged, and without its promise there is no quorum.
+/// The learner still has everything that it acknowledged, and the quorum needs its ACKEPOCH.
 #[test]
 fn a_learner_that_needs_a_snapshot_still_votes_in_the_next_epoch() {
     for crash_after in 0..80 {
@@ -514,7 +521,8 @@ fn a_learner_that_needs_a_snapshot_still_votes_in_the_next_epoch() {
     }
 }
 
-/// Whoever was elected, or is to be followed, waits for it in vain: both have to begin anew, and need not lose time first.
+/// The elected leader or its learner would wait in vain for the restarted server. Both must start a
+/// new election without a timeout.
 #[test]
 fn a_restart_during_discovery_causes_no_timeout() {
     for restarts_after in 0..60 {
@@ -537,7 +545,7 @@ fn a_restart_during_discovery_causes_no_timeout() {
     }
 }
 
-/// With Java's servers equal numbers pass for equal transactions, and trees differ for ever.
+/// Java servers take equal zxids for equal transactions, so their trees diverge permanently.
 #[test]
 fn formerly_standalone_servers_converge() {
     for others in [&[(0, 1), (0, 2)][..], &[(0, 1), (0, 2), (0, 3), (0, 4)]] {
@@ -546,7 +554,7 @@ fn formerly_standalone_servers_converge() {
             run.cluster.set_disk(2, 0, &[(0, 1), (0, 2), (0, 3)]);
             run.start(&[1, 2, 3]);
             let leader = run.await_leader();
-            // Nothing was decided since, and whoever comes again has to be told no more.
+            // Nothing has been committed since, and a server that rejoins needs no further data.
             let other = ServerId(run.others(leader)[0]);
             run.crash(other);
             run.start(&[other.0]);
@@ -554,7 +562,7 @@ fn formerly_standalone_servers_converge() {
             run.assert_converged();
         });
     }
-    // One has led an epoch in which nobody followed it.
+    // One server has led an epoch that no learner joined.
     in_any_order(|run| {
         run.cluster.set_disk(1, 1, &[(0, 1), (0, 2), (0, 3)]);
         run.cluster.set_disk(2, 0, &[(0, 1), (0, 2), (0, 3)]);

@@ -1,4 +1,5 @@
-//! A learner by itself: the test is its leader, and may say what only Java's do.
+//! Tests of a single learner. The test acts as its leader, and can send sequences that only Java
+//! leaders send.
 
 use std::vec::Vec;
 
@@ -9,7 +10,7 @@ use crate::*;
 
 const LEADER: ServerId = ServerId(3);
 
-/// A server that has found its leader, which knows everything up to `last`.
+/// A learner whose log ends at `last`, connected to its leader.
 fn learner(last: Zxid) -> Peer<u32> {
     let ensemble = QuorumConfig {
         quorum: Quorum::Majority((1..=3).map(ServerId).collect()),
@@ -30,7 +31,8 @@ fn join(peer: &mut Peer<u32>) {
     }
 }
 
-/// Has the peer hear something, with a disk that appends when it is told to, and does all else at once.
+/// Passes an input to the peer, and returns the effects. Connects and epoch saves complete at once;
+/// appends wait for `persist`.
 fn handle(peer: &mut Peer<u32>, input: Input<u32>) -> Vec<Effect<u32>> {
     peer.handle(1, input);
     let mut effects = Vec::new();
@@ -51,7 +53,7 @@ fn receive(peer: &mut Peer<u32>, packet: Packet<u32>) -> Vec<Effect<u32>> {
     handle(peer, Input::Received(LEADER, packet))
 }
 
-/// What was to be appended is durable.
+/// Reports the appends among `effects` as durable.
 fn persist(peer: &mut Peer<u32>, effects: &[Effect<u32>]) -> Vec<Effect<u32>> {
     let appended = effects.iter().filter_map(|effect| match effect {
         Effect::Append(position, _) => Some(*position),
@@ -60,7 +62,8 @@ fn persist(peer: &mut Peer<u32>, effects: &[Effect<u32>]) -> Vec<Effect<u32>> {
     appended.flat_map(|position| handle(peer, Input::Persisted(position))).collect()
 }
 
-/// A leader that has decided nothing in its epoch, and remembers nothing of earlier ones, names its epoch as the last transaction.
+/// A Java leader with no commit in its epoch and no retained log sends the start of its epoch as
+/// the last zxid.
 #[test]
 fn a_leader_that_is_idle_can_be_joined() {
     for missing in [0, 2] {
@@ -94,7 +97,8 @@ fn a_gap_in_a_diff_makes_the_learner_ask_for_a_snapshot() {
     assert_eq!(receive(&mut peer, Packet::LeaderInfo(6)), [Effect::Send(LEADER, empty)]);
 }
 
-/// Proposals may come faster than a disk syncs: what is there when the history ends is what has to be durable.
+/// Proposals may arrive faster than the disk fsyncs. Only the entries before NEWLEADER must be
+/// durable.
 #[test]
 fn a_learner_need_not_catch_up_with_the_load() {
     let last = 5 << 32 | 12;
@@ -110,7 +114,7 @@ fn a_learner_need_not_catch_up_with_the_load() {
     let ack = Packet::Ack(Zxid(6 << 32));
     assert!(effects.contains(&Effect::SaveCurrentEpoch(6)), "{effects:?}");
     assert!(effects.contains(&Effect::Send(LEADER, ack)), "{effects:?}");
-    // What came later is acknowledged behind the history, once it is durable.
+    // Later proposals are acknowledged after NEWLEADER, once they are durable.
     assert!(!sends_ack(&receive(&mut peer, Packet::UpToDate)));
     assert!(sends_ack(&persist(&mut peer, &load)));
 }
@@ -119,7 +123,7 @@ fn sends_ack(effects: &[Effect<u32>]) -> bool {
     effects.iter().any(|effect| matches!(effect, Effect::Send(_, Packet::Ack(_))))
 }
 
-/// They have heard of different elections: nobody has done wrong.
+/// The two servers have different election results, which is not a protocol violation.
 #[test]
 fn servers_that_follow_each_other_restart_the_election() {
     let effects = receive(&mut learner(Zxid(5 << 32 | 1)), Packet::LearnerInfo { accepted: 5 });

@@ -1,4 +1,4 @@
-//! Whole ensembles in one thread.
+//! Tests that simulate whole ensembles in one thread.
 #![allow(
     clippy::wildcard_enum_match_arm,
     reason = "a test looks at some packets, whatever else there is"

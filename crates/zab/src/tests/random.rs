@@ -1,4 +1,4 @@
-//! Thousands of steps in any order, from one seed.
+//! Seeded random runs of thousands of steps.
 
 use std::vec::Vec;
 
@@ -30,7 +30,7 @@ impl Run {
         Run { cluster: Cluster::new(voters, observers, TIMING), voters, prng }
     }
 
-    /// Three voters that are down.
+    /// Three voters that are not started yet.
     pub(super) fn of_three(seed: u64, timing: Timing) -> Run {
         Run { cluster: Cluster::new(3, 0, timing), voters: 3, prng: Prng::new(seed) }
     }
@@ -39,14 +39,14 @@ impl Run {
         ServerId(1 + i64::try_from(self.prng.below(self.cluster.servers.len() as u64)).unwrap())
     }
 
-    /// Something that is under way gets on; whether there was anything.
+    /// Runs a random in-flight event. Returns false if there is none.
     pub(super) fn step_in_flight(&mut self) -> bool {
         let actions = self.cluster.in_flight();
         let index = usize::try_from(self.prng.below(actions.len() as u64)).unwrap();
         actions.get(index).map(|action| self.cluster.act(*action)).is_some()
     }
 
-    /// Until nothing is under way any more.
+    /// Runs until nothing is in flight.
     pub(super) fn settle(&mut self) {
         for _ in 0..200_000 {
             if !self.step_in_flight() {
@@ -66,7 +66,7 @@ impl Run {
         }
     }
 
-    /// Whether the others hold everything without any one server.
+    /// True if any one server can lose its log without the loss of a committed transaction.
     fn can_lose_a_log(&self) -> bool {
         self.voters > 2 && self.cluster.servers.values().all(|server| !server.is_lost)
     }
@@ -79,7 +79,7 @@ impl Run {
                 3..5 => self.cluster.act(Action::CutLinks(id)),
                 5..10 => self.cluster.act(Action::Start(id)),
                 10..110 => self.cluster.act(Action::Propose(id)),
-                // Now and then time does not wait for what is under way.
+                // Sometimes a timer fires while events are still in flight.
                 110 => self.pass_time(),
                 111 if damages || self.can_lose_a_log() => self.cluster.act(Action::Damage(id)),
                 _ if self.step_in_flight() => {}
@@ -118,7 +118,8 @@ fn committed_transactions_survive_and_reach_every_server() {
     assert!(epochs > 1000 && committed > 30_000, "{epochs} epochs, {committed} transactions");
 }
 
-/// However many lose their logs: the rest may have to stand still, and nobody goes on without what was decided.
+/// However many servers lose their logs, the rest may become unavailable but never continue without
+/// a committed transaction.
 #[test]
 fn a_server_that_lost_its_log_does_not_vote() {
     let mut committed = 0;
@@ -130,7 +131,7 @@ fn a_server_that_lost_its_log_does_not_vote() {
     assert!(committed > 5000, "{committed} transactions");
 }
 
-/// It would win every election: it holds as much as the others, and has the greatest id.
+/// The stalled server would win every election: it has the same history and the highest id.
 #[test]
 fn a_stalled_disk_does_not_block_the_election() {
     let mut run = Run::of_three(1, TIMING);
@@ -144,7 +145,7 @@ fn a_stalled_disk_does_not_block_the_election() {
                 Some(action) => run.cluster.act(*action),
                 None => run.pass_time(),
             }
-            // So that a leader gives up before those who have connected to it.
+            // Make the leader time out before the learners that have connected to it.
             run.cluster.now_ms += 1;
             assert!(run.cluster.now_ms < start_ms + 3 * TIMING.init_ms / 2, "{:#?}", run.cluster);
         }
@@ -158,7 +159,7 @@ fn a_stalled_disk_does_not_block_the_election() {
     run.cluster.act(Action::Crash(first));
     run.cluster.act(Action::Start(first));
     assert_ne!(agree(&mut run, false), Some(stuck));
-    // As soon as its disk goes on it has a say again.
+    // The server votes again once its disk resumes.
     run.settle();
     run.cluster.act(Action::Crash(ServerId(1)));
     run.cluster.act(Action::Crash(first));
@@ -166,7 +167,7 @@ fn a_stalled_disk_does_not_block_the_election() {
     agree(&mut run, true);
 }
 
-/// The others hold what it proposed: they decide that, and all that follows, without it.
+/// The followers have the leader's proposal, so they commit it and continue without the leader.
 #[test]
 fn a_leader_with_a_stalled_disk_steps_down() {
     let mut run = Run::of_three(1, TIMING);
@@ -191,7 +192,8 @@ fn a_leader_with_a_stalled_disk_steps_down() {
     assert_eq!(run.cluster.committed.len(), 1);
 }
 
-/// Two of five are down, one has everything, and one lacks so much that it takes longer than any step may.
+/// Two of five servers are down, one learner is up to date, and the other's snapshot takes longer
+/// than `initLimit`.
 #[test]
 fn a_new_leader_waits_while_a_snapshot_transfer_progresses() {
     let mut run = Run::new(1);

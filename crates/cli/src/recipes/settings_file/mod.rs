@@ -20,9 +20,9 @@ pub(super) enum Format {
 /// The contents of a settings file.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct SettingsFile {
-    /// Keys and values in the order of the file. Of equal keys, the last one counts.
+    /// Keys and values in file order. If a key appears twice, the last value wins.
     pub(super) settings: Vec<(String, String)>,
-    /// Places that may not be read as their author meant.
+    /// Warnings about text that may not be parsed as its author intended.
     pub(super) warnings: Vec<String>,
 }
 

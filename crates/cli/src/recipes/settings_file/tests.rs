@@ -1,3 +1,5 @@
+//! Tests of settings file parsing.
+
 use super::*;
 
 /// Returns the settings as `key=value` without escapes, and all warnings as one text.

@@ -1,4 +1,4 @@
-//! Each recipe does what its page says.
+//! Each recipe behaves as documented.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -113,7 +113,7 @@ async fn locks(sessions: &Sessions, other: &Sessions) -> Result<()> {
     let held = theirs.try_acquire().await?;
     let held = held.ok_or_else(|| anyhow::anyhow!("it was not given back"))?;
     ensure!(held.fencing_token() > first, "{} behind {first}", held.fencing_token());
-    // An operator takes it away.
+    // An operator deletes the lock znode.
     let deletion = async {
         sessions.client().delete(held.path()).await?;
         std::future::pending::<Result<()>>().await
@@ -157,14 +157,14 @@ async fn queues(sessions: &Sessions, other: &Sessions) -> Result<()> {
         let taken = within("the letter", queue.take()).await??;
         expect("attempts", &taken.attempts(), &attempt)?;
     }
-    // Whoever comes while somebody has it gets the next one, and leaves it where it is.
+    // A consumer skips an item that is still claimed, so wait until the claim is released.
     let client = sessions.client();
     let claim_released = async {
         while !client.children("/letters-claims").await?.names.is_empty() {}
         Ok::<(), anyhow::Error>(())
     };
     within("the letter back", claim_released).await??;
-    // Now it is put aside, and the next one comes.
+    // The failed item now moves to the dead-letter queue, and the next item is returned.
     queue.put(b"good").await?;
     let taken = within("the next letter", queue.take()).await??;
     expect("taken", &taken.items()[0], b"good")?;
@@ -203,13 +203,13 @@ async fn znodes(sessions: &Sessions) -> Result<()> {
     };
     within("its end", gone).await??;
 
-    // Of two who want one name the later has it, until it goes.
+    // Of two owners of one path, the later one holds it until it is dropped.
     let first = PersistentNode::create(sessions, "/kept/name", b"first").await?;
     let second = PersistentNode::create(sessions, "/kept/name", b"second").await?;
     first.set(b"first again");
     let (node, mut change) = client.get_and_watch("/kept/name").await?;
     expect("the name", &node.data, b"second")?;
-    // The first rests for a second before it wants the name again.
+    // The first owner backs off for a second before it tries again.
     let taken = tokio::time::timeout(Duration::from_secs(2), change.next()).await;
     ensure!(taken.is_err(), "the first does not let it have the name: {taken:?}");
     drop(second);
@@ -276,7 +276,7 @@ async fn members(sessions: &Sessions, other: Sessions) -> Result<()> {
         }
     };
     within("the same members", seen).await?;
-    // A program that ends takes its members with it.
+    // Closing a session removes its members.
     other.close().await;
     drop((heartbeating, silent));
     let mut left =
@@ -291,7 +291,7 @@ async fn jobs(sessions: &Sessions) -> Result<()> {
     ensure!(!jobs.assign("report", b"december").await?, "it was assigned twice");
     let mut job = within("the job", jobs.take()).await??;
     expect("job", &(job.id(), job.work(), job.attempts()), &("report", &b"december"[..], 1))?;
-    // Not every word is written: twice a second is often enough.
+    // Progress is written at most twice per second, so repeat until it is visible.
     let half = async {
         loop {
             job.progress(50, "half").await?;
@@ -330,7 +330,7 @@ async fn shards(sessions: &Sessions) -> Result<()> {
     expect("shards", &theirs, &[Some("b".to_owned()), Some("d".to_owned())])
 }
 
-/// What cannot be read is said, and is there once it can be.
+/// The cache reports an unreadable znode, and loads it once it is readable.
 async fn cache(sessions: &Sessions) -> Result<()> {
     let client = sessions.client();
     client.create("/secret", b"x").acl(&[Acl::world(Perms::WRITE | Perms::ADMIN)]).await?;
@@ -344,7 +344,7 @@ async fn cache(sessions: &Sessions) -> Result<()> {
     Ok(())
 }
 
-/// What is too long for the client costs the connection once, and not again and again.
+/// An oversized znode breaks the connection only once.
 #[test]
 fn a_cache_skips_oversized_znodes() -> Result<()> {
     let (_folder, server) = start()?;
@@ -398,7 +398,7 @@ async fn services(sessions: &Sessions) -> Result<()> {
         ensure!(matches!(change, Some(InstanceChange::Registered(_))), "{change:?}");
     }
     expect("complete", &changes.next().await, &Some(InstanceChange::Complete))?;
-    // Somebody else takes one out of service, and its own program the other.
+    // Another client takes one instance out of service; the second instance's owner does so itself.
     let out = |it: ServiceInstance| it.with_status(OUT_OF_SERVICE);
     ensure!(services.update("shop/orders", "one", out).await?, "it is not there");
     let change = within("the change", changes.next()).await?;
@@ -425,7 +425,7 @@ async fn configuration(sessions: &Sessions, file: &std::path::Path) -> Result<()
     let first = first.ok_or_else(|| anyhow::anyhow!("no state"))?;
     expect("size", &first.parse::<u32>("pool.size")?, &Some(7))?;
     expect("color", &first.get("color"), &Some("red"))?;
-    // What is published together is seen together.
+    // Keys that are published together become visible together.
     for number in 0..20 {
         let text = number.to_string();
         let both = [("left", Some(text.as_str())), ("right", Some(text.as_str()))];
@@ -444,7 +444,7 @@ async fn configuration(sessions: &Sessions, file: &std::path::Path) -> Result<()
         Ok::<(), anyhow::Error>(())
     };
     within("the one for all", back).await??;
-    // Without servers there is what was last.
+    // Without servers, the cache file supplies the last known state.
     let offline = Client::connect("127.0.0.1:1").connect_timeout(Duration::from_millis(50));
     let offline = Sessions::start(offline)?;
     let cached = Configuration::new(&offline, "orders", &["dev"]).cache_file(file).load().await?;

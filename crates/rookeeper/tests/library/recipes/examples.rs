@@ -1,4 +1,4 @@
-//! The examples of the recipes, run as they stand there.
+//! Runs the recipes' examples unchanged.
 
 use anyhow::Result;
 

@@ -29,7 +29,7 @@ async fn create_all(client: &Client, paths: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// More changes than a watch can hold arrive while the cache is still loading.
+/// More changes than a watch can buffer arrive while the cache is still loading.
 #[test]
 fn a_cache_reads_about_once_per_change() -> Result<()> {
     const ZNODES: usize = 20_000;

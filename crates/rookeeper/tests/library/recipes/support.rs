@@ -7,7 +7,7 @@ use compat::{Kind, Server, Settings};
 use rookeeper_client::Client;
 use rookeeper_recipes::Sessions;
 
-/// A server that knows all kinds of znodes.
+/// Starts a server with TTL nodes enabled and a fast container reaper.
 pub fn start() -> Result<(tempfile::TempDir, Server)> {
     let folder = tempfile::tempdir()?;
     let settings = Settings::new(folder.path())
@@ -28,13 +28,13 @@ pub fn block_on<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
     tokio::runtime::Runtime::new()?.block_on(future)
 }
 
-/// Waits for something that comes by itself.
+/// Awaits `future` for at most 30 seconds.
 pub async fn within<T>(what: &str, future: impl Future<Output = T>) -> Result<T> {
     let limit = std::time::Duration::from_secs(30);
     tokio::time::timeout(limit, future).await.with_context(|| format!("{what}: it does not come"))
 }
 
-/// What must be.
+/// Fails unless `found` equals `expected`.
 pub fn expect<T: PartialEq<U> + std::fmt::Debug, U: std::fmt::Debug>(
     what: &str,
     found: &T,

@@ -14,7 +14,7 @@ use tempfile::NamedTempFile;
 
 use crate::poll;
 
-/// What a finished script produced.
+/// The result of a finished script.
 pub struct Output {
     /// `None` if a signal killed the script.
     pub code: Option<i32>,

@@ -1,4 +1,4 @@
-//! Connections that break, servers that go, and what the client says of it.
+//! What the client reports when connections break and servers stop.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,10 +10,10 @@ use rustix::process::Signal;
 
 use super::{Fixture, block_on, expect, within};
 
-/// A request of so many bytes, and a reply: longer than either is here.
+/// Upper bound on the size of the requests and replies in these tests.
 const BYTES: usize = 160;
 
-/// A write, and how to see whether it was carried out.
+/// A kind of write whose effect the test can observe.
 #[derive(Clone, Copy, Debug)]
 enum Write {
     Create,
@@ -23,7 +23,7 @@ enum Write {
 }
 
 impl Write {
-    /// What has to be there before.
+    /// Creates the znode that the write needs.
     async fn prepare(self, other: &Client, path: &str) -> Result<()> {
         if !matches!(self, Write::Create) {
             other.create(path, b"before").await?;
@@ -61,7 +61,7 @@ impl Write {
     }
 }
 
-/// Whatever it says of a write is true.
+/// The reported outcome of a write is accurate, at whichever byte the connection breaks.
 pub fn write_outcome_is_accurate_after_any_disconnect(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
         let (client, cutter) = connect(fixture).await?;
@@ -75,7 +75,8 @@ pub fn write_outcome_is_accurate_after_any_disconnect(fixture: &mut Fixture) -> 
                 cutter.cut(cut);
                 let outcome = write.send(&client, &path).await;
                 cutter.disarm();
-                // Whoever was not answered may be carried out late, but not behind a sync of the same session.
+                // An unanswered write may be applied late, but not after a `sync` of the same
+                // session.
                 Retry::exponential().run(&client, || client.sync("/")).await?;
                 other.sync("/").await?;
                 let is_done = write.was_applied(&other, &path).await?;
@@ -119,7 +120,7 @@ pub fn a_protected_create_creates_once(fixture: &mut Fixture) -> Result<()> {
             ensure!(names.len() == 1 && created.path.ends_with(&names[0]), "{cut:?}: {names:?}");
             client.delete(&created.path).await?;
         }
-        // One that nobody waits for any more leaves nothing.
+        // A canceled protected create leaves no znode.
         cutter.cut(Cut::Read(0));
         let create = client.create("/n-", b"").sequential().protected();
         let timed_out =
@@ -147,7 +148,7 @@ pub fn dropped_unsent_request_is_never_sent(fixture: &mut Fixture) -> Result<()>
         cutter.cut(Cut::Read(0));
         within("it is noticed", client.status_watch().wait_for(|it| it.state == State::Suspended))
             .await?;
-        // Asked once, and dropped.
+        // Poll the request once, then drop it.
         let create = client.create("/a", b"").into_future();
         tokio::select! {
             biased;
@@ -184,7 +185,8 @@ pub fn a_session_survives_a_restart(fixture: &mut Fixture) -> Result<()> {
     Ok(())
 }
 
-/// A server that stands still is left; where there is no other, the session is called lost no later than the servers may end it.
+/// The client disconnects from a paused server. If there is no other server, it reports the session
+/// as lost no later than the servers may expire it.
 pub fn session_loss_is_reported_in_time(fixture: &mut Fixture) -> Result<()> {
     const TIMEOUT: Duration = Duration::from_secs(2);
     let runtime =
@@ -204,13 +206,13 @@ pub fn session_loss_is_reported_in_time(fixture: &mut Fixture) -> Result<()> {
         server.signal(Signal::CONT)?;
     }
     lost?;
-    // Its clock counts from the last thing that a server can have heard.
+    // The client's timeout counts from the last request that a server can have received.
     ensure!(took < 2 * TIMEOUT, "only after {took:?}");
     runtime.block_on(client.close());
     fixture.ensemble.wait_until_serving()
 }
 
-/// It is sent, and then there is nobody to say what has become of it.
+/// The create is sent, and then no server is left to report its outcome.
 pub fn a_protected_create_ends_without_servers(fixture: &mut Fixture) -> Result<()> {
     let servers = &mut fixture.ensemble.servers;
     let client = Client::connect(&servers[0].addr().to_string());
@@ -231,7 +233,8 @@ pub fn a_protected_create_ends_without_servers(fixture: &mut Fixture) -> Result<
     fixture.ensemble.wait_until_serving()
 }
 
-/// What is too long for one side is told as that, or as unknown, and does not go on for ever.
+/// An oversized reply or request fails as too long or with an unknown outcome, and is not retried
+/// forever.
 pub fn oversized_messages_fail(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
         let client = fixture.connect().await?;
@@ -242,7 +245,7 @@ pub fn oversized_messages_fail(fixture: &mut Fixture) -> Result<()> {
         let reply = narrow.take_oversized_reply().map(|it| (it.path, it.bytes, it.bytes_max));
         expect(&reply, &Some((Some("/long".to_owned()), 100_088, 10_000)))?;
         expect(&narrow.exists("/long").await?.map(|stat| stat.data_length), &Some(100_000))?;
-        // More than a server takes: it hangs up without a word.
+        // The request exceeds the server's limit, so the server disconnects without a reply.
         let data = vec![b'x'; 2 << 20];
         let create = client.create("/longer", &data).protected().into_future();
         let created = within("the end of a create", create).await?;
@@ -250,7 +253,7 @@ pub fn oversized_messages_fail(fixture: &mut Fixture) -> Result<()> {
     })
 }
 
-/// A client that is kept for longer than the runtime that it was made in.
+/// A client that outlives its runtime fails requests instead of hanging.
 pub fn requests_fail_after_runtime_shutdown(fixture: &mut Fixture) -> Result<()> {
     let (client, mut watch) = block_on(async {
         let client = fixture.connect().await?;

@@ -1,4 +1,4 @@
-//! The library's examples, run as they stand there.
+//! Runs the client library's examples unchanged.
 
 use anyhow::{Error, Result, ensure};
 

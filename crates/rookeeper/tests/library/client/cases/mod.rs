@@ -45,7 +45,7 @@ pub(crate) use with_cases;
 
 pub type Case = fn(&mut Fixture) -> Result<()>;
 
-/// Running servers, and a part of the tree of its own for each case.
+/// Running servers, and the chroot of the current case.
 pub struct Fixture {
     pub ensemble: Ensemble,
     root: &'static str,
@@ -66,7 +66,7 @@ impl Fixture {
         case(self).with_context(|| self.ensemble.logs())
     }
 
-    /// A session that takes the case's part of the tree for the whole.
+    /// Returns a client builder with the case's chroot.
     fn connect(&self) -> ClientBuilder {
         Client::connect(&self.connect_string())
     }
@@ -76,7 +76,7 @@ impl Fixture {
         format!("{}{}", addresses.collect::<Vec<_>>().join(","), self.root)
     }
 
-    /// One whose session sees the whole tree, at one server.
+    /// Returns a client builder for one server, without a chroot.
     fn connect_to(&self, server: usize) -> ClientBuilder {
         Client::connect(&self.ensemble.addr(server).to_string())
     }
@@ -86,7 +86,7 @@ impl Fixture {
     }
 }
 
-/// Whether everything is to be tried, and often.
+/// True if `ROOKEEPER_CLIENT=all` selects the exhaustive run.
 pub fn is_full_run() -> bool {
     std::env::var("ROOKEEPER_CLIENT").is_ok_and(|which| which == "all")
 }
@@ -103,13 +103,13 @@ fn settings(folder: &Path) -> Settings {
         .line("4lw.commands.whitelist=*")
 }
 
-/// Waits for something that comes by itself.
+/// Awaits `future` for at most 30 seconds.
 async fn within<T>(what: &str, future: impl Future<Output = T>) -> Result<T> {
     let limit = std::time::Duration::from_secs(30);
     tokio::time::timeout(limit, future).await.with_context(|| format!("{what}: it does not come"))
 }
 
-/// What must be.
+/// Fails unless `found` equals `expected`.
 fn expect<T: PartialEq + std::fmt::Debug>(found: &T, expected: &T) -> Result<()> {
     ensure!(found == expected, "{found:?}, not {expected:?}");
     Ok(())

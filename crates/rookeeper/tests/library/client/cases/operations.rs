@@ -1,4 +1,4 @@
-//! Every operation, and every way in which one may be refused.
+//! Every operation and each of its errors.
 
 use std::time::Duration;
 
@@ -53,7 +53,7 @@ pub fn basic_operations_work(fixture: &mut Fixture) -> Result<()> {
         client.close().await;
         expect(&client.status().state, &State::Closed)?;
         ensure!(client.get("/a").await.is_err(), "it goes on");
-        // What was ephemeral is gone once the end is confirmed.
+        // Ephemeral znodes are gone once the close is confirmed.
         let after = fixture.connect().await?;
         after.sync("/").await?;
         ensure!(
@@ -79,7 +79,7 @@ pub fn errors_have_distinct_variants(fixture: &mut Fixture) -> Result<()> {
         expect(&refused(client.create("/c", b"").acl(&[]).await), &Err(CreateError::InvalidAcl))?;
         let both = client.create("/c", b"").container().sequential().await;
         expect(&refused(both), &Err(RequestError::Refused(ErrorCode::BadArguments).into()))?;
-        // TTLs are off.
+        // TTL nodes are disabled on this server.
         let short = client.create("/c", b"").ttl(Duration::from_secs(9)).await;
         ensure!(matches!(short, Err(CreateError::Failed(RequestError::Refused(_)))), "{short:?}");
         let invalid = client.create("/c/", b"").await;
@@ -145,7 +145,7 @@ pub fn acls_require_credentials(fixture: &mut Fixture) -> Result<()> {
         expect(&other.get("/mine").await, &Err(ReadError::NoAuth))?;
         other.authenticate("digest", b"user:password");
         expect(&other.get("/mine").await?.data, &b"secret".to_vec())?;
-        // Nobody knows such a scheme.
+        // No server supports this scheme.
         let refused = fixture.connect().credentials("unheard-of", b"").await;
         ensure!(refused.is_err(), "it is let in");
         Ok(())

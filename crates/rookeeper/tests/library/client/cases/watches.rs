@@ -1,4 +1,4 @@
-//! What is told, how often, and for how long.
+//! Delivery and lifetime of watches.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use rookeeper_client::{Event, EventKind};
 
 use super::{Fixture, block_on, expect, is_full_run, within};
 
-/// What an event says, without the transaction, which only servers since 3.9 name.
+/// Omits the event's zxid, which only servers since 3.9 send.
 fn kind_and_path(event: Option<Event>) -> Option<(EventKind, String)> {
     event.map(|event| (event.kind, event.path))
 }
@@ -83,7 +83,7 @@ pub fn persistent_watches_report_every_change(fixture: &mut Fixture) -> Result<(
     })
 }
 
-/// The server says how many watches it keeps.
+/// Uses `wchp` to check that the server no longer holds dropped watches.
 pub fn dropped_watches_are_removed(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
         let client = fixture.connect_to(0).await?;
@@ -112,7 +112,7 @@ pub fn dropped_watches_are_removed(fixture: &mut Fixture) -> Result<()> {
     })
 }
 
-/// Each change is told once, however often the connection breaks meanwhile.
+/// Each change is delivered once, however often the connection breaks.
 pub fn watches_fire_once_across_reconnects(fixture: &mut Fixture) -> Result<()> {
     let disconnects_min = if is_full_run() { 1000 } else { 200 };
     block_on(async {
@@ -125,7 +125,7 @@ pub fn watches_fire_once_across_reconnects(fixture: &mut Fixture) -> Result<()> 
             let (_, mut created) = client.exists_and_watch(&path).await?;
             let (_, mut children) = client.children_and_watch("/").await?;
             cutter.cut(Cut::Read(0));
-            // Before, while, or after it is back.
+            // Vary whether the change happens before, during or after the reconnect.
             tokio::time::sleep(Duration::from_micros(100 * (number % 30))).await;
             other.create(&path, b"").await?;
             let event = within("a create", created.next()).await?;
