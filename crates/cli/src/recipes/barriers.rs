@@ -27,9 +27,13 @@ pub enum Command {
     Wait(Wait),
 
     /// Run a command once COUNT processes have arrived, and exit when all have finished.
-    #[command(after_help = "Example:
-  rookeeper barrier meet /load-test 3 -- ./send-requests")]
-    Enter(Enter),
+    #[command(
+        name = "enter",
+        alias = "meet",
+        after_help = "Example:
+  rookeeper barrier enter /load-test 3 -- ./send-requests"
+    )]
+    Meet(Enter),
 }
 
 #[derive(clap::Args)]
@@ -92,7 +96,7 @@ impl RecipeCommand for Command {
         let (Command::Set(place)
         | Command::Remove(place)
         | Command::Wait(Wait { place, .. })
-        | Command::Enter(Enter { place, .. })) = self;
+        | Command::Meet(Enter { place, .. })) = self;
         &place.connection
     }
 
@@ -115,7 +119,7 @@ impl RecipeCommand for Command {
                 let waited = waited.map_err(to_message)?;
                 return Ok(if waited.is_some() { 0 } else { TIMED_OUT });
             }
-            Command::Enter(meet) => return meet.run(context).await,
+            Command::Meet(meet) => return meet.run(context).await,
         }
         Ok(0)
     }

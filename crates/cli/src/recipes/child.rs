@@ -53,7 +53,7 @@ pub(super) struct ChildCommand {
     grace: Option<u64>,
 
     /// If the lock, leadership or item is lost, print a warning and leave the command running.
-    #[arg(long)]
+    #[arg(long = "no-kill", alias = "warn")]
     warn: bool,
 
     /// The command to run, with its arguments.
@@ -119,11 +119,11 @@ impl ChildCommand {
     /// because existing scripts pass both.
     pub(super) fn check_options(&self) -> Result<(), String> {
         if self.command.is_empty() {
-            let options = [("--grace", self.grace.is_some()), ("--warn", self.warn)];
+            let options = [("--grace", self.grace.is_some()), ("--no-kill (or --warn)", self.warn)];
             return reject_options(&options, "without a command after --");
         }
         if self.warn && self.grace.is_some() {
-            eprint_line("rookeeper: --grace has no effect with --warn");
+            eprint_line("rookeeper: --grace has no effect with --no-kill");
         }
         Ok(())
     }

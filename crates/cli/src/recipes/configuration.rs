@@ -128,7 +128,7 @@ pub struct Set {
 #[derive(clap::Args)]
 struct VersionCheck {
     /// Exit with 1 and change nothing if the settings changed after this version.
-    #[arg(long, value_name = "VERSION")]
+    #[arg(long = "if-version", alias = "since", value_name = "VERSION")]
     since: Option<i64>,
 }
 
@@ -179,7 +179,7 @@ pub struct Watch {
     target: Target,
 
     /// Cache the settings in this file, and use it if no server answers at startup.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long = "cache-file", alias = "keep", value_name = "FILE")]
     keep: Option<PathBuf>,
 
     /// Run this command after each change, with all settings on stdin.

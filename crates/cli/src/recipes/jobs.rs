@@ -43,8 +43,12 @@ pub enum Command {
     Watch(JobsPath),
 
     /// Delete a job. An unfinished one is canceled.
-    #[command(after_help = "Example:
-  rookeeper job forget /jobs book-7")]
+    #[command(
+        name = "remove",
+        alias = "forget",
+        after_help = "Example:
+  rookeeper job remove /jobs book-7"
+    )]
     Forget(Name),
 }
 

@@ -54,7 +54,7 @@ pub struct Join {
     id: Option<String>,
 
     /// Seconds between heartbeats.
-    #[arg(long, default_value_t = 5, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long = "heartbeat", alias = "beat", default_value_t = 5, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     beat: u64,
 
     /// The command to run, with its arguments.
@@ -77,7 +77,7 @@ pub struct Watch {
     group: Group,
 
     /// Seconds without a heartbeat before a member is suspected. Use three times its --heartbeat.
-    #[arg(long, default_value_t = 15, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long = "suspect-after", alias = "silence", default_value_t = 15, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     silence: u64,
 }
 
