@@ -3,7 +3,7 @@
 use compat::client::{Session, create_body, encoded};
 use compat::ensemble::Ensemble;
 use compat::{Kind, Server, Settings};
-use wire::{CreateMode, DeleteRequest, OpCode};
+use wire::{CreateMode, DeleteRequest, OpCode, SetDataRequest};
 
 use crate::{folder, settings, start, wait_until};
 
@@ -119,4 +119,29 @@ fn a_member_that_receives_a_snapshot_stays_within_the_limit() {
     assert!(ensemble.read(behind).unwrap().contains_key("/30999"));
     assert!(ensemble.servers[behind].log().contains("whole state was taken"));
     assert_peak_within_limit(&ensemble.servers[behind]);
+}
+
+/// The transfer stalls while the znodes that it has yet to send are overwritten.
+#[test]
+fn a_leader_that_sends_a_snapshot_stays_within_the_limit() {
+    let (folder, kinds) = (folder(), vec![Kind::under_test(); 3]);
+    let settings =
+        |folder: &std::path::Path| limited(Settings::new(folder)).line("snapshotSizeFactor=-1");
+    let mut ensemble = Ensemble::start_proxied(&kinds, folder.path(), settings, false).unwrap();
+    let leader = ensemble.leader().unwrap();
+    let (mut session, behind) = (open(&ensemble.servers[leader]), (leader + 1) % 3);
+    ensemble.servers[behind].kill9().unwrap();
+    assert_eq!(create_all(&mut session, 0..30_000, 1000, CreateMode::Persistent), 30_000);
+    let proxy = ensemble.proxy.take().unwrap();
+    proxy.hold_after(1 << 20, &[(leader, behind)]);
+    ensemble.servers[behind].respawn().unwrap();
+    wait_until("the learner connects", || {
+        ensemble.servers[leader].four_letter("mntr").unwrap().contains("zk_learners\t2")
+    });
+    let sets = (0..30_000).map(|number| {
+        let path = format!("/{number}").into();
+        encoded(&SetDataRequest { path, data: Some(&[8; 1000]), version: -1 })
+    });
+    assert_eq!(send_all(&mut session, OpCode::SetData, sets), 30_000);
+    assert_peak_within_limit(&ensemble.servers[leader]);
 }

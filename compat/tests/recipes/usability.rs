@@ -161,8 +161,8 @@ fn refused_credentials_are_named() -> Result<()> {
 #[test]
 fn json_that_cannot_be_written_is_a_failure() -> Result<()> {
     let (_folder, server) = start()?;
-    let mut instance = begin(&server, &[&words("service register s h:1"), &HOLD[..]].concat())?;
-    instance.hear("here")?;
+    let mut instance = spawn(&server, &[&words("service register s h:1"), &HOLD[..]].concat())?;
+    instance.wait_for_line("here")?;
     let (reader, writer) = std::io::pipe()?;
     drop(reader);
     let mut list = Command::new(workspace::binary());

@@ -1,4 +1,6 @@
 //! The command line of `rookeeper shell`.
+//!
+//! An unknown option is an error (C-053).
 
 use std::ffi::OsString;
 use std::path::PathBuf;

@@ -1,4 +1,6 @@
 //! Session options and the initial connection.
+//!
+//! The default reply limit is far above Java's (C-054).
 
 use std::future::IntoFuture;
 use std::sync::Arc;

@@ -17,7 +17,7 @@ use crate::client::Client;
 use crate::shared::unlock_and_wake;
 
 /// Capacity of a watcher's queue. On overflow, the queued events are replaced by `Missed`.
-const EVENTS_MAX: usize = 1024;
+const EVENTS_MAX: usize = 65_536;
 
 /// The path under which watchers of all events are registered. No znode has this path.
 const ALL_PATHS: &str = "";

@@ -185,6 +185,14 @@ fn run_direct(command: cli::direct::Command) -> Result<u8, String> {
     Ok(cli::direct::run(command, client_properties::reply_bytes_max(None)?))
 }
 
+fn run_recipe(command: &cli::recipes::Command) -> Result<u8, String> {
+    let options = cli::recipes::RunOptions {
+        handles_sighup: server::is_not_ignored(Signal::HUP.as_raw()),
+        reply_bytes_max: client_properties::reply_bytes_max(None)?,
+    };
+    Ok(cli::recipes::run(command, options))
+}
+
 fn or_usage_error(result: Result<u8, String>) -> ExitCode {
     ExitCode::from(result.unwrap_or_else(|error| {
         tools::eprint_line(&format!("error: {error}"));
@@ -213,10 +221,7 @@ fn main() -> ExitCode {
         Command::Purge(tool_arguments) => run_tool(tools::purge, &tool_arguments),
         Command::Shell(invocation) => or_usage_error(run_shell(invocation)),
         Command::Direct(command) => or_usage_error(run_direct(command)),
-        Command::Recipe(command) => {
-            let handles_sighup = server::is_not_ignored(Signal::HUP.as_raw());
-            ExitCode::from(cli::recipes::run(&command, handles_sighup))
-        }
+        Command::Recipe(command) => or_usage_error(run_recipe(&command)),
         Command::Guarded(command) => ExitCode::from(command.run()),
         Command::Bench(command) => bench::run(command),
         Command::Completions(arguments) => reference::completions(&arguments, Arguments::command()),

@@ -1,4 +1,6 @@
 //! Escaping of stored text, so that it can neither control a terminal nor forge a row of output.
+//!
+//! Apache's tools print such text raw (C-055).
 
 use std::borrow::Cow;
 use std::fmt::Write as _;

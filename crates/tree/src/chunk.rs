@@ -437,12 +437,12 @@ mod tests {
     fn relocation_keeps_nodes_and_frees_deleted_space() {
         let mut chunk = Chunk::with_max_capacity();
         let mut model: Vec<Option<Observed>> = vec![None; CHUNK];
-        for slot in 0..CHUNK {
+        for (slot, expected) in model.iter_mut().enumerate() {
             let (data, stat) = (vec![1; if slot == 5 { 2000 } else { 100 }], Default::default());
             let content =
                 Content { name: "n", data: Some(&data), stat, acl: AclId::OPEN, digest_prefix: 0 };
             chunk.insert(slot, &content, Links::NONE);
-            model[slot] = (slot % 5 == 0).then(|| ("n".into(), Some(data), stat));
+            *expected = (slot % 5 == 0).then(|| ("n".into(), Some(data), stat));
         }
         (0..CHUNK).filter(|slot| slot % 5 != 0).for_each(|slot| chunk.remove(slot));
         let before = chunk.heap.capacity();

@@ -70,6 +70,9 @@ struct LearnerProgress {
     early_ack: Zxid,
     /// The acknowledgment that the leader has waited for longest.
     oldest_unacked: Unacked,
+    /// Set while the learner reads the backlog that built up during its snapshot transfer, and so
+    /// cannot acknowledge in time. It has caught up once it answers this ping by the next tick.
+    catch_up_ping: Option<PingSeq>,
     /// The last ping that the learner has answered.
     acked_ping: PingSeq,
     last_seen_ms: i64,
@@ -294,6 +297,7 @@ impl Leader {
             acked: None,
             early_ack: Zxid::ZERO,
             oldest_unacked: None,
+            catch_up_ping: None,
             acked_ping: 0,
             last_seen_ms: ctx.now_ms,
         };
@@ -479,6 +483,7 @@ impl Leader {
                 to
             }
             SyncMode::Snap => {
+                learner.catch_up_ping = Some(PingSeq::MAX);
                 let at = history.applied();
                 let since = history.may_have_logged(last).then_some(last);
                 ctx.effects.push_back(Effect::SendSnapshot { to: server, at, since });
@@ -778,9 +783,22 @@ impl Leader {
             return Err(StepDownReason::DiskStalled);
         }
         self.schedule_tick(ctx);
+        self.track_catch_up();
         self.drop_unresponsive(history.last(), ctx);
         self.send_pings(ctx);
         Ok(())
+    }
+
+    /// Gives the next ping a new number if a learner is still reading its backlog.
+    fn track_catch_up(&mut self) {
+        let next_ping = self.last_ping + 1;
+        for learner in self.learners.values_mut() {
+            let is_behind = learner.catch_up_ping.is_some_and(|ping| learner.acked_ping < ping);
+            learner.catch_up_ping = is_behind.then_some(next_ping);
+            if is_behind {
+                self.last_ping = next_ping;
+            }
+        }
     }
 
     /// Disconnects learners that have timed out, and voters that respond but acknowledge nothing. A
@@ -792,6 +810,7 @@ impl Leader {
             let timeout_ms = if learner.acked.is_some() { timing.sync_ms } else { timing.init_ms };
             learner.oldest_unacked = learner
                 .acked
+                .filter(|_| learner.catch_up_ping.is_none())
                 .and_then(|acked| first_unacked(learner.oldest_unacked, acked, last, now_ms));
             let is_stuck =
                 is_overdue(learner.oldest_unacked, ctx) && ctx.ensemble.quorum.is_voter(*server);

@@ -131,20 +131,7 @@ impl Learner {
                 // Missing transactions come with their own COMMIT.
                 self.committed = commit_point.min(history.last());
             }
-            (Phase::AwaitingSync, Packet::Trunc(to)) => {
-                // The start of an epoch is not a transaction, but is a valid target.
-                let is_valid_target = history.contains(to) || to.counter() == 0;
-                if to < history.committed() || !is_valid_target {
-                    return Err(LeaderLostReason::ProtocolViolation);
-                }
-                if to < history.base() {
-                    return Err(LeaderLostReason::NeedsSnapshot);
-                }
-                self.phase = Phase::ReceivingDiff;
-                self.committed = to.min(history.last());
-                history.truncate(to, ctx.next_generation());
-                ctx.effects.push_back(Effect::Truncate(history.position(to)));
-            }
+            (Phase::AwaitingSync, Packet::Trunc(to)) => self.handle_trunc(to, history, ctx)?,
             (Phase::AwaitingSync, Packet::Snap(at)) => {
                 let position = LogPosition { generation: ctx.next_generation(), zxid: at };
                 self.phase = Phase::ReceivingSnapshot(position);
@@ -182,6 +169,27 @@ impl Learner {
             _ => return Err(LeaderLostReason::ProtocolViolation),
         }
         Ok(None)
+    }
+
+    fn handle_trunc<P: Clone>(
+        &mut self,
+        to: Zxid,
+        history: &mut History<P>,
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), LeaderLostReason> {
+        // The start of an epoch is not a transaction, but is a valid target.
+        let is_valid_target = history.contains(to) || to.counter() == 0;
+        if to < history.committed() || !is_valid_target {
+            return Err(LeaderLostReason::ProtocolViolation);
+        }
+        if to < history.base() {
+            return Err(LeaderLostReason::NeedsSnapshot);
+        }
+        self.phase = Phase::ReceivingDiff;
+        self.committed = to.min(history.last());
+        history.truncate(to, ctx.next_generation());
+        ctx.effects.push_back(Effect::Truncate(history.position(to)));
+        Ok(())
     }
 
     fn handle_leader_info<P: Clone>(

@@ -13,7 +13,8 @@ use tokio::sync::mpsc;
 
 use super::child::{NOT_FOUND, NOT_STARTED};
 use super::output::report;
-use super::{Connection, FAILED, Outcome, USAGE, to_message};
+use super::{Connection, FAILED, Outcome, RunOptions, USAGE, to_message};
+use crate::connection::explain_oversized_reply;
 
 /// The initial and the maximum backoff after a failure.
 const BACKOFF_RANGE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(30)];
@@ -66,18 +67,22 @@ pub(super) struct CommandContext {
 /// which releases its ephemeral znodes.
 pub(super) async fn run_subcommand(
     subcommand: &impl RecipeCommand,
-    handles_sighup: bool,
+    options: RunOptions,
 ) -> Outcome {
     if let Err(complaint) = subcommand.check() {
         report(&complaint);
         return Ok(USAGE);
     }
-    let mut signals = Signals::listen(handles_sighup)?;
+    let mut signals = Signals::listen(options.handles_sighup)?;
     let connection = subcommand.connection();
     let timeout = subcommand
         .connect_timeout_secs()
         .map_or(CONNECT_TIMEOUT, |it| Duration::from_secs(it.max(1)));
-    let sessions = Sessions::start(connection.connect().connect_timeout(timeout));
+    let mut builder = connection.connect().connect_timeout(timeout);
+    if let Some(bytes) = options.reply_bytes_max {
+        builder = builder.response_bytes_max(bytes);
+    }
+    let sessions = Sessions::start(builder);
     let sessions = sessions.map_err(|error| format!("{}: {error}", connection.server))?;
     if !subcommand.can_start_offline() {
         let client = sessions.client();
@@ -102,6 +107,7 @@ pub(super) async fn run_subcommand(
                 biased;
                 outcome = &mut work => break outcome,
                 () = &mut disconnect_reporter => {}
+                explanation = context.oversized_reply() => break Err(explanation),
                 signal = signals.next() => if !context.forward_signal(signal) {
                     break Ok(signal_exit_code(signal));
                 },
@@ -132,7 +138,7 @@ async fn wait_until_connected(
     let notice = async {
         // Without an error, the server may only be waiting for its disk.
         if client.last_connect_error().is_none() {
-            tokio::time::sleep(SILENCE).await;
+            tokio::time::sleep(DISCONNECT_NOTICE_DELAY).await;
         }
         if client.status().state != State::Connected {
             report(&format!("cannot connect to {server}: {}; trying for {seconds} s", cause()));
@@ -175,6 +181,16 @@ fn signal_exit_code(signal: Signal) -> u8 {
 }
 
 impl CommandContext {
+    /// Waits until a reply exceeds the size limit. A recipe would retry that request for ever.
+    async fn oversized_reply(&self) -> String {
+        loop {
+            tokio::time::sleep(NOTICE_DELAY).await;
+            if let Some(explanation) = explain_oversized_reply(&self.sessions.client()) {
+                return explanation;
+            }
+        }
+    }
+
     /// Routes signals to the returned receiver until the guard is dropped.
     pub(super) fn forward_signals(
         &self,

@@ -170,26 +170,34 @@ impl Connection {
     }
 }
 
-/// Runs a subcommand and returns its exit code. SIGHUP stays ignored unless `handles_sighup` is
-/// set.
+/// What the process's environment says about running a subcommand.
+#[derive(Clone, Copy)]
+pub struct RunOptions {
+    /// False if SIGHUP is ignored and must stay so, as under `nohup`.
+    pub handles_sighup: bool,
+    /// The size limit of a reply (`jute.maxbuffer`), if it is not the library's default.
+    pub reply_bytes_max: Option<u32>,
+}
+
+/// Runs a subcommand and returns its exit code.
 #[must_use]
-pub fn run(command: &Command, handles_sighup: bool) -> u8 {
+pub fn run(command: &Command, options: RunOptions) -> u8 {
     // Children must be spawned on the main thread, because the parent-death signal fires when the
     // spawning thread exits.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let outcome = match &runtime {
         Ok(runtime) => runtime.block_on(async {
             match command {
-                Command::Lock(lock) => run_subcommand(lock, handles_sighup).await,
-                Command::Elect(elect) => run_subcommand(elect, handles_sighup).await,
-                Command::Service(command) => run_subcommand(command, handles_sighup).await,
-                Command::Config(command) => run_subcommand(command, handles_sighup).await,
-                Command::Queue(command) => run_subcommand(command, handles_sighup).await,
-                Command::Job(command) => run_subcommand(command, handles_sighup).await,
-                Command::Member(command) => run_subcommand(command, handles_sighup).await,
-                Command::Barrier(command) => run_subcommand(command, handles_sighup).await,
-                Command::Name(command) => run_subcommand(command, handles_sighup).await,
-                Command::Count(count) => run_subcommand(count, handles_sighup).await,
+                Command::Lock(lock) => run_subcommand(lock, options).await,
+                Command::Elect(elect) => run_subcommand(elect, options).await,
+                Command::Service(command) => run_subcommand(command, options).await,
+                Command::Config(command) => run_subcommand(command, options).await,
+                Command::Queue(command) => run_subcommand(command, options).await,
+                Command::Job(command) => run_subcommand(command, options).await,
+                Command::Member(command) => run_subcommand(command, options).await,
+                Command::Barrier(command) => run_subcommand(command, options).await,
+                Command::Name(command) => run_subcommand(command, options).await,
+                Command::Count(count) => run_subcommand(count, options).await,
             }
         }),
         Err(error) => Err(format!("no event loop can be started: {error}")),

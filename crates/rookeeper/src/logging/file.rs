@@ -36,9 +36,13 @@ impl LogFile {
     }
 
     fn rotate(&mut self) -> io::Result<()> {
-        for number in (0..ROTATED_FILES_MAX).rev() {
-            // The older files may not exist yet.
-            let _ = fs::rename(self.name(number), self.name(number + 1));
+        // After a rotation that could not open the new file, only the open is repeated. Shifting
+        // again for each line would soon overwrite all older files.
+        if self.path.is_file() {
+            for number in (0..ROTATED_FILES_MAX).rev() {
+                // The older files may not exist yet.
+                let _ = fs::rename(self.name(number), self.name(number + 1));
+            }
         }
         *self = LogFile::with_limit(&self.path, self.bytes_max)?;
         Ok(())
@@ -64,6 +68,19 @@ impl Write for LogFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_failed_rotation_does_not_shift_the_older_files_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let (path, older) = (folder.path().join("log"), folder.path().join("log.1"));
+        let mut log = LogFile::with_limit(&path, 10).unwrap();
+        log.write_all(b"line 000\n").unwrap();
+        // The state after a rotation whose open has failed.
+        fs::rename(&path, &older).unwrap();
+        log.write_all(b"line 001\n").unwrap();
+        assert_eq!(fs::read_to_string(older).unwrap(), "line 000\n");
+        assert_eq!(fs::read_to_string(path).unwrap(), "line 001\n");
+    }
 
     #[test]
     fn rotation_drops_the_oldest_file() {

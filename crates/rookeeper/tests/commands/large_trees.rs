@@ -34,6 +34,7 @@ fn jute_maxbuffer_sets_the_limit_and_the_error_names_it() {
             "JVMFLAGS=-Djute.maxbuffer=9999999 rookeeper shell -client-configuration client.cfg ls /wide",
             1,
         ),
+        ("JVMFLAGS=-Djute.maxbuffer=1048576 rookeeper member list /wide", 125),
         ("$SCRIPTS/zkCli.sh --config . ls /wide", 1),
     ] {
         workspace.expect(script, exit_code, message);

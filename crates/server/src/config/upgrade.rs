@@ -30,7 +30,7 @@ fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Optio
         "tcpKeepAlive" if is_member => "links between members use keepalive, whatever the value",
         "globalOutstandingLimit" if is_member => {
             let limit = config.limits.global_outstanding_limit;
-            return Some(format!("is now divided among the voters: this server allows {limit}"));
+            return Some(format!("is now divided among the followers: this server allows {limit}"));
         }
         _ => return None,
     };

@@ -402,7 +402,7 @@ impl ElectionLink {
         notification.write(&mut frame);
         end_frame(&mut frame, start);
         let write_timeout = Duration::from_millis(HANDSHAKE_TIMEOUT_MS);
-        timeout(write_timeout, socket.write_all(&frame)).await.map_err(io::Error::other)?
+        timeout(write_timeout, socket.write_all(&frame)).await?
     }
 
     /// Decodes the complete notifications in `received` and submits them to the core.

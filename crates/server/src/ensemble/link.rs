@@ -3,6 +3,7 @@
 //! The send buffer is bounded: a link that exceeds its budget is closed. While a `SyncWriter`
 //! streams a DIFF or a snapshot, all other packets are deferred until it finishes.
 
+use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,6 +21,9 @@ use crate::send_buffer::SendBuffer;
 
 /// Buffered bytes above which a sync transfer blocks.
 const SNAPSHOT_BUFFER_BYTES: usize = 1 << 20;
+
+/// The size at which a chunk of the backlog is full, in bytes.
+const CHUNK_BYTES: usize = 256 << 10;
 
 /// A sync transfer that makes no progress for this long closes the link.
 const SNAPSHOT_WRITE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -48,12 +52,47 @@ pub(crate) struct Link {
 #[derive(Debug, Default)]
 struct Outbox {
     buffer: SendBuffer,
-    /// Packets deferred until the sync transfer in progress finishes.
-    deferred: Option<Vec<u8>>,
+    /// Packets that follow `buffer`, in chunks, so that a long backlog is never reallocated.
+    backlog: VecDeque<Vec<u8>>,
+    backlog_bytes: usize,
+    /// True while a sync transfer fills `buffer`. The backlog waits until it finishes.
+    is_syncing: bool,
     /// Size of the largest packet so far. `jute.maxbuffer` may allow packets larger than the link's
     /// budget.
     longest: usize,
     is_closed: bool,
+}
+
+impl Outbox {
+    fn unsent_bytes(&self) -> usize {
+        self.buffer.len() + self.backlog_bytes
+    }
+
+    fn append(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
+        let is_direct =
+            !self.is_syncing && self.backlog.is_empty() && self.buffer.bytes.len() < CHUNK_BYTES;
+        if !is_direct && self.backlog.back().is_none_or(|chunk| chunk.len() >= CHUNK_BYTES) {
+            self.backlog.push_back(Vec::new());
+        }
+        let out = self.backlog.back_mut().unwrap_or(&mut self.buffer.bytes);
+        let before = out.len();
+        write(out);
+        let bytes = out.len() - before;
+        self.longest = bytes.max(self.longest);
+        self.backlog_bytes += if is_direct { 0 } else { bytes };
+    }
+
+    /// Moves the next chunk of the backlog to an empty buffer. Returns true if there is data to send.
+    fn refill(&mut self) -> bool {
+        if self.buffer.len() == 0
+            && !self.is_syncing
+            && let Some(bytes) = self.backlog.pop_front()
+        {
+            self.backlog_bytes -= bytes.len();
+            self.buffer = SendBuffer { bytes, sent: 0 };
+        }
+        self.buffer.len() > 0
+    }
 }
 
 impl Link {
@@ -90,19 +129,28 @@ impl Link {
     /// Appends packets to the send buffer. Closes the link if the buffer exceeds its budget.
     pub(crate) fn append(&self, write: impl FnOnce(&mut Vec<u8>)) {
         let mut outbox = self.outbox.lock();
-        let Outbox { buffer, deferred, longest, is_closed } = &mut *outbox;
-        if *is_closed {
+        if outbox.is_closed {
             return;
         }
-        let out = deferred.as_mut().unwrap_or(&mut buffer.bytes);
-        let before = out.len();
-        write(out);
-        *longest = (out.len() - before).max(*longest);
-        // Deferred packets count too: the peer cannot receive them during a sync transfer.
-        if buffer.len().max(deferred.as_ref().map_or(0, Vec::len))
-            > MemoryBudget::LINK.bytes() + *longest
-        {
-            tracing::warn!(server = self.peer.0, "it does not keep up: it has to connect again");
+        outbox.append(write);
+        let bytes = outbox.unsent_bytes();
+        if bytes > MemoryBudget::LINK.bytes() + outbox.longest {
+            tracing::warn!(server = self.peer.0, bytes, "peer send buffer full; closing link");
+            self.abort(&mut outbox);
+        }
+    }
+
+    /// Closes the link if the peer lags by so much that this frees memory. That also ends a snapshot
+    /// transfer, which retains the old values of the znodes that were changed meanwhile.
+    pub(super) fn close_if_lagging(&self) {
+        let mut outbox = self.outbox.lock();
+        let bytes = outbox.unsent_bytes();
+        if bytes > MemoryBudget::LINK_UNDER_PRESSURE.bytes() + outbox.longest {
+            tracing::warn!(
+                server = self.peer.0,
+                bytes,
+                "memory limit almost reached; closing the link of a lagging learner"
+            );
             self.abort(&mut outbox);
         }
     }
@@ -113,8 +161,8 @@ impl Link {
     }
 
     fn send(&self, outbox: &mut Outbox) {
-        let before = outbox.buffer.len();
-        while outbox.buffer.len() > 0 && !outbox.is_closed {
+        let before = outbox.unsent_bytes();
+        while !outbox.is_closed && outbox.refill() {
             match self.socket.try_write(outbox.buffer.unsent()) {
                 Ok(n) if n > 0 => outbox.buffer.sent += n,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
@@ -124,7 +172,7 @@ impl Link {
                 Ok(_) | Err(_) => self.abort(outbox),
             }
         }
-        if outbox.buffer.len() < before {
+        if outbox.unsent_bytes() < before {
             self.drained.notify_all();
         }
         outbox.buffer.compact();
@@ -157,6 +205,7 @@ impl Link {
     fn abort(&self, outbox: &mut Outbox) {
         outbox.is_closed = true;
         outbox.buffer = SendBuffer::default();
+        (outbox.backlog, outbox.backlog_bytes) = (VecDeque::new(), 0);
         self.drained.notify_all();
         self.blocked.notify_one();
         // This gives the reader an EOF. It fails if the socket is already closed.
@@ -167,7 +216,12 @@ impl Link {
 
     /// Starts a sync transfer. Packets appended from now on are sent after it.
     pub(crate) fn begin_sync(self: &Arc<Link>) -> SyncWriter {
-        self.outbox.lock().deferred.get_or_insert_default();
+        let mut outbox = self.outbox.lock();
+        // Packets that are already queued come before the transfer.
+        while let Some(chunk) = outbox.backlog.pop_front() {
+            outbox.buffer.bytes.extend(chunk);
+        }
+        (outbox.backlog_bytes, outbox.is_syncing) = (0, true);
         SyncWriter(self.clone())
     }
 
@@ -201,8 +255,7 @@ impl SyncWriter {
     /// Ends the transfer and sends the deferred packets.
     pub(crate) fn finish(self) {
         let mut outbox = self.0.outbox.lock();
-        let deferred = outbox.deferred.take().unwrap_or_default();
-        outbox.buffer.bytes.extend(deferred);
+        outbox.is_syncing = false;
         self.0.send(&mut outbox);
     }
 }
@@ -232,7 +285,7 @@ impl Write for SyncWriter {
 impl Drop for SyncWriter {
     fn drop(&mut self) {
         let mut outbox = self.0.outbox.lock();
-        if outbox.deferred.is_some() {
+        if outbox.is_syncing {
             self.0.abort(&mut outbox);
         }
     }
@@ -255,6 +308,30 @@ mod tests {
         let mut received = Vec::new();
         listener.accept().await.unwrap().0.read_to_end(&mut received).await.unwrap();
         assert_eq!(received, b"commit");
+    }
+
+    #[tokio::test]
+    async fn packets_keep_their_order_around_a_sync_transfer() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let socket = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let link = Link::new(ServerId(1), socket);
+        let append =
+            |byte: u8| link.append(|out| out.resize(out.len() + CHUNK_BYTES * 2 / 3, byte));
+        (0..3).for_each(append);
+        let mut writer = link.begin_sync();
+        (4..20).for_each(append);
+        writer.write_all(&[3]).unwrap();
+        writer.finish();
+        append(20);
+        let mut received = vec![0; 20 * (CHUNK_BYTES * 2 / 3) + 1];
+        let mut peer = listener.accept().await.unwrap().0;
+        link.flush();
+        tokio::select! {
+            () = link.run_writer() => panic!("the link was closed"),
+            read = peer.read_exact(&mut received) => read.unwrap(),
+        };
+        received.dedup();
+        assert_eq!(received, (0..=20).collect::<Vec<u8>>());
     }
 
     #[tokio::test]

@@ -199,6 +199,12 @@ impl PeerLinks {
         links.iter().for_each(|link| link.flush());
     }
 
+    /// Frees the memory that lagging learners take.
+    pub(crate) fn close_lagging(&self) {
+        let links: Vec<Arc<Link>> = self.table.lock().links.values().cloned().collect();
+        links.iter().for_each(|link| link.close_if_lagging());
+    }
+
     fn close_all(&self) {
         let mut table = self.table.lock();
         table.attempt += 1;

@@ -180,7 +180,8 @@ impl SnapshotReceiver {
             let mut remainder = self
                 .load_and_stage(&link, position, transfer_guard, &mut chunks)
                 .unwrap_or_else(|error| {
-                    if !link.is_closed() {
+                    // A stream that ends early is a lost link, which is logged elsewhere.
+                    if !link.is_closed() && !chunks.rest.is_closed() {
                         tracing::error!(%error, "the leader's state cannot be taken");
                         link.close();
                     }

@@ -29,6 +29,8 @@ impl MemoryBudget {
     pub(crate) const HISTORY: MemoryBudget = MemoryBudget(16, 128);
     /// Unsent packets for one peer. Beyond it, the link is closed and the peer must reconnect.
     pub(crate) const LINK: MemoryBudget = MemoryBudget(4, 512);
+    /// Unsent packets for one learner while the memory limit is almost reached.
+    pub(crate) const LINK_UNDER_PRESSURE: MemoryBudget = MemoryBudget(32, UNLIMITED);
     /// Client input between two memory checks, so that a flood is detected before the next tick.
     pub(crate) const CHECK_INTERVAL: MemoryBudget = MemoryBudget(512, UNLIMITED);
     /// How much the tree must shrink before it is compacted again.

@@ -1,6 +1,6 @@
 //! Disconnects clients when a memory budget is exhausted.
 
-use node::WatchLock;
+use node::{ServerMode, WatchLock};
 
 use super::MemoryBudget;
 use crate::connection_handle::ConnectionHandle;
@@ -9,7 +9,12 @@ use crate::driver::Driver;
 impl Driver {
     /// Measures memory usage and disconnects clients that exceed a budget. No lock may be held.
     pub(crate) fn enforce_memory_limits(&self) {
-        self.memory.measure();
+        let is_critical = self.memory.measure();
+        if let Some(links) = self.links.as_ref().filter(|_| is_critical)
+            && self.lock().server_core.mode() == ServerMode::Leading
+        {
+            links.close_lagging();
+        }
         self.enforce_output_limit();
         let largest_watchers = self
             .replica

@@ -34,6 +34,8 @@ pub(crate) const UNCOUNTED_BYTES: usize = 16 << 10;
 /// Memory is short above this percentage of the limit. The rest is for in-flight requests,
 /// snapshots and sockets.
 const HIGH_WATER_PERCENT: usize = 80;
+/// Above this percentage, a leader gives up lagging learners so that it is not killed itself.
+const CRITICAL_PERCENT: usize = 90;
 /// Memory stays short until usage falls to this percentage.
 const LOW_WATER_PERCENT: usize = 75;
 
@@ -67,11 +69,11 @@ impl Memory {
         self.is_short.load(Ordering::Relaxed)
     }
 
-    /// Reads the current usage and updates the low-memory state.
-    fn measure(&self) {
-        if let Some(used_bytes) = self.gauge.used_bytes() {
-            self.record_usage(used_bytes);
-        }
+    /// Reads the current usage and updates the low-memory state. Returns true if it is critical.
+    fn measure(&self) -> bool {
+        let Some(used_bytes) = self.gauge.used_bytes() else { return false };
+        self.record_usage(used_bytes);
+        used_bytes > self.limit_bytes / 100 * CRITICAL_PERCENT
     }
 
     fn record_usage(&self, used_bytes: usize) {

@@ -105,6 +105,8 @@ struct OracleState {
     progress: BTreeMap<usize, Duration>,
     /// The programs that currently believe they hold a resource.
     holders: Vec<Holder>,
+    /// The highest fencing token with which each resource was held exclusively.
+    fencing_tokens: BTreeMap<String, Zxid>,
     /// How often each claim was made about each name.
     counts: BTreeMap<(Claim, String), u64>,
 }
@@ -270,9 +272,12 @@ impl Participant {
             AccessMode::Reading => others.iter().any(|other| other.mode != AccessMode::Reading),
             AccessMode::OneOf(most) => others.len() >= most,
         };
-        let later = others
-            .iter()
-            .find(|other| other.fencing_token > fencing_token && mode == AccessMode::Alone);
+        let mut later = None;
+        if mode == AccessMode::Alone {
+            let newest = state.fencing_tokens.entry(resource.to_owned()).or_default();
+            later = Some(*newest).filter(|newest| *newest > fencing_token);
+            *newest = fencing_token.max(*newest);
+        }
         let wrong = if is_full {
             Some(("exclusion", format!("{me:?} beside {others:?}")))
         } else {

@@ -383,13 +383,7 @@ impl Cluster {
                 Effect::Confirmed(_) => {}
                 Effect::Established(epoch) => self.established(id, epoch),
                 Effect::Looking(cause) => {
-                    for fault in [LeaderLostReason::ProtocolViolation, LeaderLostReason::Gap] {
-                        assert_ne!(
-                            cause,
-                            Some(ElectionCause::LeaderLost(fault)),
-                            "{id:?} got a wrong packet"
-                        );
-                    }
+                    assert_no_protocol_violation(id, cause);
                     if let Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(_))) = cause {
                         assert!(self.was_restored, "{id:?} is quarantined, but no data was lost");
                         server.is_quarantined = true;
@@ -511,5 +505,11 @@ impl Cluster {
             self.proposed += u32::from(peer.propose(now_ms, self.proposed).is_some());
             self.drain_effects(id);
         }
+    }
+}
+
+fn assert_no_protocol_violation(id: ServerId, cause: Option<ElectionCause>) {
+    for fault in [LeaderLostReason::ProtocolViolation, LeaderLostReason::Gap] {
+        assert_ne!(cause, Some(ElectionCause::LeaderLost(fault)), "{id:?} got a wrong packet");
     }
 }

@@ -4,6 +4,7 @@
     reason = "a test looks at some packets, whatever else there is"
 )]
 
+mod catch_up;
 mod cluster;
 mod exhaustive;
 mod fingerprint;
