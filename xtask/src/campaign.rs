@@ -166,11 +166,14 @@ pub fn names() -> Vec<&'static str> {
 /// Returns an error, which includes the seed, if a slice fails.
 pub fn run_campaign(name: &str) -> Result<()> {
     let Some(campaign) = CAMPAIGNS.iter().find(|campaign| campaign.name == name) else {
-        bail!("no campaign is called {name}: there are {}", names().join(", "));
+        bail!("unknown campaign {name}; expected one of {}", names().join(", "));
     };
     let commit = commit()?;
     let first_seed = workspace::seed()?;
-    ensure!(is_clean()?, "a campaign is of a commit: commit first, what is changed is not in it");
+    ensure!(
+        is_clean()?,
+        "the working tree has uncommitted changes; commit them before running a campaign"
+    );
     if campaign.suite.contains(&REAL) {
         workspace::build_release()?;
     }
@@ -191,7 +194,7 @@ pub fn run_campaign(name: &str) -> Result<()> {
             .env(campaign.variable, slice.to_string())
             .env("ROOKEEPER_SEED", seed.to_string());
         let status = run(&mut test, SLICE_DEADLINE)?;
-        ensure!(status.success(), "{name} failed at seed {seed}: the suite has printed how");
+        ensure!(status.success(), "{name} failed at seed {seed}; see the suite's output above");
         progress.done += slice;
         progress.seconds += begun.elapsed().as_secs();
         let text = campaign.record(&fs::read_to_string(&record)?, &progress, &commit);

@@ -51,7 +51,7 @@ pub fn run() -> Result<()> {
     let results = thread::scope(|scope| {
         let threads =
             families.map(|items| scope.spawn(move || items.iter().try_for_each(ensure_fetched)));
-        threads.map(|thread| thread.join().unwrap_or_else(|_| bail!("a thread of fetch panicked")))
+        threads.map(|thread| thread.join().unwrap_or_else(|_| bail!("a fetch thread panicked")))
     });
     results.into_iter().collect()
 }

@@ -76,6 +76,6 @@ fn host() -> Result<String> {
     let output = Command::new("rustc").arg("-vV").output()?;
     let text = String::from_utf8(output.stdout)?;
     let host = text.lines().find_map(|line| line.strip_prefix("host: "));
-    ensure!(host.is_some(), "rustc does not tell its host");
+    ensure!(host.is_some(), "rustc did not report its host triple");
     Ok(host.unwrap_or_default().to_owned())
 }

@@ -96,7 +96,7 @@ pub fn end_children_on_interrupt() -> Result<()> {
         cancel_all();
         std::process::exit(130);
     })
-    .context("no handler for interrupts")
+    .context("failed to install the interrupt handler")
 }
 
 /// Kills the running commands, and makes every later one fail to start.
@@ -120,7 +120,7 @@ fn spawn(command: &mut Command) -> Result<Child> {
     let child = command
         .process_group(0)
         .spawn()
-        .with_context(|| format!("{} does not start", name(command)))?;
+        .with_context(|| format!("failed to start {}", name(command)))?;
     running.push(Pid::from_child(&child));
     Ok(child)
 }
@@ -136,7 +136,7 @@ fn finish(child: &mut Child, deadline: Duration, command: &Command) -> Result<Ex
     RUNNING.lock().unwrap_or_else(PoisonError::into_inner).retain(|&pid| pid != leader);
     let status = child.wait()?;
     if !in_time {
-        bail!("{} was not done within {} s and was killed", name(command), deadline.as_secs());
+        bail!("{} timed out after {} s and was killed", name(command), deadline.as_secs());
     }
     Ok(status)
 }
@@ -253,7 +253,7 @@ mod tests {
                 pid.send(line.parse::<i32>().unwrap()).unwrap();
             },
         );
-        assert!(run.unwrap_err().to_string().contains("not done within 3 s"));
+        assert!(run.unwrap_err().to_string().contains("timed out after 3 s"));
         let grandchild = grandchild.try_recv().expect("it has started");
         let state = fs::read_to_string(format!("/proc/{grandchild}/stat")).unwrap_or_default();
         assert!(state.is_empty() || state.contains(") Z "), "{state}");

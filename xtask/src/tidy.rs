@@ -21,7 +21,7 @@ pub fn run() -> Result<()> {
     for problem in &problems {
         eprintln!("tidy: {problem}");
     }
-    ensure!(problems.is_empty(), "tidy has {} complaints", problems.len());
+    ensure!(problems.is_empty(), "tidy found {} problems", problems.len());
     Ok(())
 }
 

@@ -87,7 +87,7 @@ pub fn seed() -> Result<u64> {
 /// The leading 64 bits of the hash of the tree at `HEAD`.
 fn tree_seed() -> Result<u64> {
     let hash = git(&["rev-parse", "HEAD^{tree}"])?;
-    let head = hash.get(..16).context("git names no tree")?;
+    let head = hash.get(..16).context("git did not report a tree hash")?;
     Ok(u64::from_str_radix(head, 16)?)
 }
 

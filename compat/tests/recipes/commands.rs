@@ -253,9 +253,12 @@ fn a_revocable_lock_is_released_on_request() -> Result<()> {
     holder.wait_for_line("here")?;
     expect_output(&server, &["lock", "/locks/a", "--revoke"], "")?;
     let (status, output) = holder.finish()?;
-    ensure!(status.code() == Some(125) && output.contains("wants it back"), "{status}: {output}");
+    ensure!(
+        status.code() == Some(125) && output.contains("requested release"),
+        "{status}: {output}"
+    );
     let (output, code) = run(&server, &["lock", "/locks/a", "--revoke"])?;
-    ensure!(code == Some(1) && output.contains("nobody has"), "{code:?}: {output}");
+    ensure!(code == Some(1) && output.contains("is not held"), "{code:?}: {output}");
     Ok(())
 }
 
@@ -311,7 +314,7 @@ fn server_loss_is_not_reported_as_a_wait_timeout() -> Result<()> {
         std::thread::sleep(Duration::from_millis(10));
     }
     server.kill9()?;
-    waiting.wait_for_line("no server answers")?;
+    waiting.wait_for_line("no server is reachable")?;
     let (status, output) = waiting.finish()?;
     ensure!(status.code() == Some(125), "{status}: {output}");
     Ok(())

@@ -50,14 +50,14 @@ fn subtrees_are_shown_copied_and_compared() -> Result<()> {
         "du /app",
         &["          16            4  /app\n", "           6            2  /app/web\n"],
     )?;
-    expect("cp /app /copy\ndiff /app /copy", &["4 znodes are copied to /copy"])?;
+    expect("cp /app /copy\ndiff /app /copy", &["copied 4 znodes to /copy"])?;
     expect("set /copy/db other\ndelete /copy/web/node-1\ncreate /copy/new", &[])?;
     expect("diff /app /copy", &["! /db\n", "< /web/node-1\n", "> /new\n", "they differ"])?;
     expect("cp /app /copy", &["Node already exists: /copy"])?;
     expect("cp -f /app /copy\nget /copy/db", &["host=Alpha"])?;
-    expect("cp /app /app/below", &["/app/below is /app, or below it"])?;
+    expect("cp /app /app/below", &["/app/below is inside the source subtree /app"])?;
     expect("mv /copy /moved\nls /\nls /moved", &["[app, moved, zookeeper]", "[db, new, web]"])?;
-    expect("set -b /app/web AP8=\nexport /app app.json", &["4 znodes are in app.json"])?;
+    expect("set -b /app/web AP8=\nexport /app app.json", &["exported 4 znodes to app.json"])?;
     let exported = fs::read_to_string(folder.path().join("app.json"))?;
     ensure!(exported.contains(r#""base64": "AP8=""#), "{exported}");
     expect("import app.json /back\nget -b /back/web\ndiff /app /back", &["AP8=\n"])?;
@@ -75,7 +75,7 @@ fn subtrees_are_shown_copied_and_compared() -> Result<()> {
     )?;
     // A copy keeps the ACL, so it grants no additional access.
     let secret = "addauth digest u:p\ncreate /secret top auth::cdrwa\ncp /secret /copied\nexport /secret secret.json\nimport secret.json /imported\nimport secret.json /";
-    expect(secret, &["1 znodes are copied"])?;
+    expect(secret, &["copied 1 znodes"])?;
     for path in ["/secret", "/copied", "/imported"] {
         expect(&format!("get {path}"), &["Insufficient permission"])?;
     }
@@ -84,7 +84,7 @@ fn subtrees_are_shown_copied_and_compared() -> Result<()> {
     expect("export / all.json\nimport all.json /all\nls /all", &["[app, "])?;
     // Ephemeral znodes are neither copied nor moved.
     let ephemeral = "create -e /app/me\ncp /app /other\nls /other\nmv /app /elsewhere\nls /";
-    expect(ephemeral, &["1 are not", "[db, web]", "/app stays where it is", "[all, app, "])?;
+    expect(ephemeral, &["skipped 1 ", "[db, web]", "/app was not deleted", "[all, app, "])?;
     expect("deleteall /app\nls /", &["[all, back, "])
 }
 
@@ -110,7 +110,7 @@ fn reports_invalid_utf8_and_chroot_limits() -> Result<()> {
     );
     let (printed, _) = shell("/app", b"get /k\nconfig -w\nsetquota -n 1 /k")?;
     ensure!(printed.contains("two") && !printed.contains("Node does not exist"), "{printed}");
-    ensure!(printed.contains("quotas are kept outside of /app"), "{printed}");
+    ensure!(printed.contains("quotas are stored outside the chroot /app"), "{printed}");
     Ok(())
 }
 

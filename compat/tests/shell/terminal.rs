@@ -165,7 +165,8 @@ fn watch_and_edit_commands_work() -> Result<()> {
     others.create("/app", b"one", CreateMode::Persistent)?;
     let mut terminal = Terminal::open(&server, folder.path())?;
     terminal.send_and_expect("", "(CONNECTED) 0] ")?;
-    terminal.send_and_expect("watch /app\r", "all changes below /app; Ctrl-C ends it")?;
+    terminal
+        .send_and_expect("watch /app\r", "watching all changes under /app; press Ctrl-C to stop")?;
     others.create("/app/db", b"", CreateMode::Persistent)?;
     terminal.send_and_expect("", "Created /app/db")?;
     others.set_data("/app", b"two")?;
@@ -182,7 +183,7 @@ fn watch_and_edit_commands_work() -> Result<()> {
     fs::write(&editor, "printf mine > $1; echo typing; read line")?;
     terminal.send_and_expect("edit /app\r", "typing")?;
     others.set_data("/app", b"four")?;
-    terminal.send_and_expect("\r", "what you wrote is kept in")?;
+    terminal.send_and_expect("\r", "your edits are saved in")?;
     terminal.send_and_expect("", "version No is not valid : /app")?;
     ensure!(others.get_data("/app", false)?.0.as_deref() == Some(b"four"), "it is overwritten");
     Ok(())

@@ -139,6 +139,6 @@ pub(crate) fn names(mut body: Decoder<'_>) -> Result<(u32, &[u8]), BenchError> {
     }
     Err(BenchError::WrongReply {
         operation: "getChildren2",
-        what: "stat and list tell different numbers of children",
+        what: "numChildren does not match the child list",
     })
 }

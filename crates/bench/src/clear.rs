@@ -39,7 +39,7 @@ pub fn clear(
 ) -> Result<ClearReport, BenchError> {
     if !path.starts_with('/') || path.len() < 2 {
         return Err(BenchError::InvalidLoad(
-            "the path to clear begins with a slash and is not the root",
+            "the path to clear must start with a slash and must not be the root",
         ));
     }
     let mut deletion = SubtreeDeletion::new(path);

@@ -11,7 +11,7 @@ pub enum BenchError {
     #[error("{0}")]
     InvalidLoad(&'static str),
     /// A subtree's root has no description, so a fill did not create it.
-    #[error("{0} was not left by a fill")]
+    #[error("{0} was not created by `rookeeper bench fill`")]
     NotFilled(String),
     /// A socket or a file failed.
     #[error("{0}")]
@@ -40,13 +40,13 @@ pub enum BenchError {
         found: i32,
     },
     /// A reply arrived while no request was outstanding.
-    #[error("reply with xid {found} to no request")]
+    #[error("reply with xid {found} matches no request")]
     UnexpectedReply {
         /// Xid of the reply.
         found: i32,
     },
     /// A zxid was lower than one seen before on the same connection.
-    #[error("zxid fell from {before:#x} to {after:#x}")]
+    #[error("zxid went backwards from {before:#x} to {after:#x}")]
     ZxidDecreased {
         /// Highest zxid seen on the connection.
         before: i64,
@@ -78,7 +78,7 @@ pub enum BenchError {
         fault: &'static str,
     },
     /// A reply is well formed, but does not match its request.
-    #[error("{operation} was answered wrongly: {what}")]
+    #[error("{operation} returned an invalid reply: {what}")]
     WrongReply {
         /// The request's name.
         operation: &'static str,

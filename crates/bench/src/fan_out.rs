@@ -264,9 +264,9 @@ impl SessionTask for AwaitEvents<'_> {
     ) -> Result<(), BenchError> {
         let (kind, _state) = (event.int()?, event.int()?);
         let what = if kind != NODE_DATA_CHANGED || event.buffer()? != self.path.as_bytes() {
-            "another event came"
+            "received an unexpected watch event"
         } else if std::mem::replace(&mut self.notified[index], true) {
-            "an event came twice"
+            "received a duplicate watch event"
         } else {
             self.latencies_us.push(in_us(now - self.sent));
             return Ok(());

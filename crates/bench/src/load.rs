@@ -86,7 +86,7 @@ impl Load {
             return Err(BenchError::InvalidLoad("a rate must not be zero"));
         }
         if !(1..=MULTI_SIZE_MAX).contains(&self.multi_size) {
-            return Err(BenchError::InvalidLoad("a multi has 1 to 100,000 operations"));
+            return Err(BenchError::InvalidLoad("a multi must have 1 to 100,000 operations"));
         }
         Ok(())
     }

@@ -86,7 +86,7 @@ impl FromStr for Operation {
     fn from_str(text: &str) -> Result<Self, String> {
         Self::ALL.into_iter().find(|operation| operation.name() == text).ok_or_else(|| {
             let names = Self::ALL.map(Self::name).join(", ");
-            format!("`{text}` is none of {names}")
+            format!("unknown operation `{text}`; expected one of {names}")
         })
     }
 }
@@ -140,9 +140,9 @@ impl FromStr for Mix {
             let (name, weight) = part.split_once('=').unwrap_or((part, "1"));
             let operation: Operation = name.trim().parse()?;
             let weight: u32 =
-                weight.trim().parse().map_err(|_| format!("`{weight}` is no weight"))?;
+                weight.trim().parse().map_err(|_| format!("invalid weight `{weight}`"))?;
             if weights.iter().any(|(existing, _)| *existing == operation) {
-                return Err(format!("`{}` stands twice", operation.name()));
+                return Err(format!("`{}` appears twice", operation.name()));
             }
             total = total.checked_add(weight).ok_or("the weights are too large")?;
             if weight > 0 {

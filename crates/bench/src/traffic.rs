@@ -235,7 +235,7 @@ impl Traffic {
         }
         Err(BenchError::WrongReply {
             operation: operation.name(),
-            what: "stat tells another length",
+            what: "unexpected dataLength in the stat",
         })
     }
 
@@ -246,10 +246,7 @@ impl Traffic {
         if self.options.unchecked_values || count == self.tree.directories()[directory].children {
             return Ok(());
         }
-        Err(BenchError::WrongReply {
-            operation: "children",
-            what: "children are missing or too many",
-        })
+        Err(BenchError::WrongReply { operation: "children", what: "unexpected number of children" })
     }
 
     /// Checks the path of a new znode and records it for deletion.
@@ -269,7 +266,7 @@ impl Traffic {
             append_name(&mut self.scratch, directory, index, Name { kind, number: tag.number });
             (path == self.scratch).then_some(tag.number)
         };
-        let what = "another path was created";
+        let what = "unexpected created path";
         let number = number.ok_or(BenchError::WrongReply { operation: kind.name(), what })?;
         self.created[index].live.push_back(Name { kind, number });
         Ok(())

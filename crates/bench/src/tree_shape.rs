@@ -43,9 +43,9 @@ impl FromStr for TreeShape {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let found = Self::NAMES.into_iter().find(|(_, name)| *name == text);
-        found
-            .map(|(shape, _)| shape)
-            .ok_or_else(|| format!("`{text}` is none of flat, deep, production"))
+        found.map(|(shape, _)| shape).ok_or_else(|| {
+            format!("unknown tree shape `{text}`; expected flat, deep or production")
+        })
     }
 }
 

@@ -43,7 +43,7 @@ pub(crate) fn check(
     let number = |bytes: &[u8]| u64::from_be_bytes(bytes.try_into().expect("eight bytes"));
     let (found, write) = (number(found), number(write));
     if found != key {
-        return Err(BenchError::Value { key, fault: "is another key's" });
+        return Err(BenchError::Value { key, fault: "belongs to another key" });
     }
     if write > last_write {
         return Err(BenchError::Value { key, fault: "was never written" });
@@ -100,7 +100,7 @@ mod tests {
                 Err(BenchError::ValueLength { .. }) => "length",
                 other => panic!("{other:?}"),
             };
-        assert_eq!(fault(&good, 8, 100, 3), "is another key's");
+        assert_eq!(fault(&good, 8, 100, 3), "belongs to another key");
         assert_eq!(fault(&good, 7, 100, 2), "was never written");
         assert_eq!(fault(&good, 7, 99, 3), "length");
         for at in 16..100 {

@@ -43,8 +43,7 @@ impl NodeCopy {
         let is_masked =
             |entry: &Acl<'_>| entry.id.scheme() == "digest" && entry.id.name().ends_with(":x");
         if self.acl.iter().flatten().any(is_masked) {
-            let why =
-                "the hashes in its ACL are shown to administrators alone, and cannot be copied";
+            let why = "cannot copy the ACL; reading its digest hashes requires ADMIN permission";
             return Err(ShellError::new(format!("{path}: {why}")));
         }
         Ok(())

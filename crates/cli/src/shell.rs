@@ -64,7 +64,7 @@ impl Shell {
         let runtime = match runtime {
             Ok(runtime) => runtime,
             Err(error) => {
-                eprint_line(&format!("no thread can be started: {error}"));
+                eprint_line(&format!("cannot spawn a thread: {error}"));
                 return 1;
             }
         };
@@ -243,7 +243,7 @@ impl Shell {
         }
         let (_, root) = self.servers().split_once('/')?;
         let lacks_root = matches!(self.wait(client.exists("/")), Ok(Ok(None)));
-        lacks_root.then(|| format!("/{root} is not there, and so is nothing below it"))
+        lacks_root.then(|| format!("the chroot /{root} does not exist; create it first"))
     }
 
     /// Returns the client of the current session.

@@ -21,7 +21,7 @@ async fn follow(client: Client, last: &str) -> Result<Vec<String>, Box<dyn Error
             return Ok(seen);
         }
         // Intermediate values may be skipped, but the latest one is always read.
-        change.next().await.ok_or("the session is over")?;
+        change.next().await.ok_or("the session has ended")?;
     }
 }
 

@@ -26,7 +26,7 @@ async fn acquire(client: &Client) -> Result<String, Box<dyn Error + Send + Sync>
         let Some(before) = before else { return Ok(mine) };
         let (exists, mut gone) = client.exists_and_watch(&format!("{LOCK}/{before}")).await?;
         if exists.is_some() {
-            gone.next().await.ok_or("the session is over")?;
+            gone.next().await.ok_or("the session has ended")?;
         }
     }
 }

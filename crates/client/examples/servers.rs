@@ -35,7 +35,7 @@ async fn follow(
         if updates.send(addresses).await.is_err() {
             return Ok(());
         }
-        change.next().await.ok_or("the session is over")?;
+        change.next().await.ok_or("the session has ended")?;
     }
 }
 

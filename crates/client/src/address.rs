@@ -30,13 +30,13 @@ impl fmt::Display for Server {
 #[non_exhaustive]
 pub enum AddressError {
     /// A host is missing.
-    #[error("a host is missing: host:port,host:port/path is wanted")]
+    #[error("missing host; expected host:port[,host:port...][/chroot]")]
     NoHost,
     /// The text after the colon is not a valid port.
-    #[error("{0:?} is no port")]
+    #[error("invalid port {0:?}")]
     Port(String),
     /// The chroot suffix is not a valid path.
-    #[error("{path:?} is no path: {reason}")]
+    #[error("invalid chroot path {path:?}: {reason}")]
     Path {
         /// The invalid path.
         path: String,

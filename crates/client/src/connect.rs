@@ -28,7 +28,7 @@ pub enum ConnectError {
     #[error(transparent)]
     Address(#[from] AddressError),
     /// No server granted a session within the connect timeout.
-    #[error("no server of {servers} gives a session within {} s{}", .patience.as_secs_f32(), format_last_error(.trouble.as_ref()))]
+    #[error("failed to establish a session with {servers} within {} s{}", .patience.as_secs_f32(), format_last_error(.trouble.as_ref()))]
     Unreachable {
         /// The connect string.
         servers: String,
@@ -59,7 +59,7 @@ fn format_last_error(trouble: Option<&String>) -> String {
 /// # Ok(()) }
 /// ```
 #[derive(Clone)]
-#[must_use = "nothing is connected before this is awaited, or started"]
+#[must_use = "does not connect until awaited or started"]
 pub struct ClientBuilder {
     servers: String,
     session_timeout: Duration,

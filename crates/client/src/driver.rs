@@ -32,7 +32,7 @@ enum Link {
 }
 
 /// A server closes new connections when it has no leader or too many clients.
-const CLOSED_BY_SERVER: &str = "it hangs up";
+const CLOSED_BY_SERVER: &str = "connection closed by the server";
 
 pub(crate) struct Driver {
     shared: Arc<Shared>,

@@ -24,7 +24,7 @@ pub enum SessionEnd {
 pub enum RequestError {
     /// The connection was lost after the request was sent. The request may have been applied, may
     /// still be applied, or may never be.
-    #[error("the connection was lost, and nobody knows whether the request was carried out")]
+    #[error("the connection was lost; the request may or may not have been applied")]
     ConnectionLost,
     /// The reply exceeded [`response_bytes_max`](crate::ClientBuilder::response_bytes_max). The
     /// outcome of the request is unknown, and a retry fails in the same way.
@@ -38,7 +38,7 @@ pub enum RequestError {
     #[error(transparent)]
     SessionOver(#[from] SessionEnd),
     /// The path is invalid. The request was not sent.
-    #[error("{path:?} is no path: {reason}")]
+    #[error("invalid path {path:?}: {reason}")]
     InvalidPath {
         /// The invalid path.
         path: String,
@@ -47,13 +47,13 @@ pub enum RequestError {
     },
     /// The server rejected the request with an error code that has no variant of its own in the
     /// operation's error type.
-    #[error("the server refuses it: {}", .0.name())]
+    #[error("the server rejected the request: {}", .0.name())]
     Refused(ErrorCode),
     /// The server rejected the request with an unknown error code.
-    #[error("the server refuses it with the unknown error {0}")]
+    #[error("the server rejected the request with unknown error code {0}")]
     RefusedWith(i32),
     /// The reply could not be decoded. The request was applied.
-    #[error("the answer cannot be read: {0}")]
+    #[error("cannot decode the reply: {0}")]
     Unreadable(DecodeError),
 }
 
@@ -166,54 +166,54 @@ impl From<Refusal> for RequestError {
 errors! {
     /// An error from creating a znode.
     CreateError {
-        NodeExists "the znode exists already",
-        NoNode "its parent does not exist",
-        NoChildrenForEphemerals "its parent is ephemeral, and cannot have children",
-        InvalidAcl "the access control list is empty, or names nobody",
-        NoAuth "the parent's access control list does not permit it",
-        QuotaExceeded "it would exceed a quota",
+        NodeExists "the znode already exists",
+        NoNode "the parent znode does not exist",
+        NoChildrenForEphemerals "the parent znode is ephemeral and cannot have children",
+        InvalidAcl "the ACL is empty or invalid",
+        NoAuth "permission denied by the parent's ACL",
+        QuotaExceeded "the write would exceed a quota",
     }
 
     /// An error from reading a znode.
     ReadError {
         NoNode "the znode does not exist",
-        NoAuth "its access control list does not permit it",
+        NoAuth "permission denied by the znode's ACL",
     }
 
     /// An error from setting a znode's data.
     SetError {
         NoNode "the znode does not exist",
-        BadVersion "the znode has another version",
-        NoAuth "its access control list does not permit it",
-        QuotaExceeded "it would exceed a quota",
+        BadVersion "the znode's version does not match the expected version",
+        NoAuth "permission denied by the znode's ACL",
+        QuotaExceeded "the write would exceed a quota",
     }
 
     /// An error from deleting a znode.
     DeleteError {
         NoNode "the znode does not exist",
-        BadVersion "the znode has another version",
+        BadVersion "the znode's version does not match the expected version",
         NotEmpty "the znode has children",
-        NoAuth "the parent's access control list does not permit it",
+        NoAuth "permission denied by the parent's ACL",
     }
 
     /// An error from setting a znode's access control list.
     SetAclError {
         NoNode "the znode does not exist",
-        BadVersion "the access control list has another version",
-        InvalidAcl "the access control list is empty, or names nobody",
-        NoAuth "the present one does not permit it",
+        BadVersion "the ACL's version does not match the expected version",
+        InvalidAcl "the ACL is empty or invalid",
+        NoAuth "permission denied by the znode's current ACL",
     }
 
     /// An error from a request whose only specific failure is a missing permission.
     AccessError {
-        NoAuth "it is not permitted",
+        NoAuth "permission denied",
     }
 
     /// An error from reconfiguring the ensemble.
     ReconfigError {
-        NoAuth "the access control list of /zookeeper/config does not permit it",
-        BadVersion "the ensemble has changed since",
-        ReconfigInProgress "it is being changed already",
+        NoAuth "permission denied by the ACL of /zookeeper/config",
+        BadVersion "the configuration's version does not match the expected version",
+        ReconfigInProgress "another reconfiguration is in progress",
         NewConfigNoQuorum "no quorum of the new ensemble is connected and up to date",
         ReconfigDisabled "reconfigEnabled is not set on the servers",
     }
@@ -224,7 +224,7 @@ errors! {
 #[non_exhaustive]
 pub enum MultiError {
     /// The server rejected one operation, so none was applied.
-    #[error("part {part} is refused: {}", .code.name())]
+    #[error("multi failed at operation {part}: {}", .code.name())]
     Part {
         /// The zero-based index of the operation.
         part: usize,

@@ -109,7 +109,8 @@ const ATTEMPT_DELAY: Duration = Duration::from_millis(200);
 /// deadline.
 async fn connect_to_any(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
     let (mut untried, mut attempts) = (addresses.into_iter(), JoinSet::new());
-    let mut error = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+    let mut error =
+        io::Error::new(io::ErrorKind::NotFound, "the host name did not resolve to any address");
     loop {
         if let Some(address) = untried.next() {
             attempts.spawn(TcpStream::connect(address));

@@ -280,7 +280,7 @@ impl Core {
         let key = self.slots.insert(Slot { stage, watcher, has_permit });
         // This cannot fail: the semaphore enforces the limit, and the session has none.
         let taken = self.session.submit(now_ms, RequestId(key as u64), request);
-        debug_assert!(taken.is_ok(), "permits are counted wrongly");
+        debug_assert!(taken.is_ok(), "request permit count is inconsistent");
         key
     }
 

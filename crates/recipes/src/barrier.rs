@@ -138,7 +138,7 @@ impl DoubleBarrier {
 
 /// A participant that has entered a [`DoubleBarrier`]. Dropping it leaves without waiting.
 #[derive(Debug)]
-#[must_use = "who drops it has left"]
+#[must_use = "dropping the guard leaves the barrier"]
 pub struct BarrierGuard {
     node: NamedEphemeral,
     barrier: DoubleBarrier,

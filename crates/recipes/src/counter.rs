@@ -22,7 +22,7 @@ enum Encoding {
 
 impl Encoding {
     fn read(self, path: &str, data: &[u8]) -> Result<i64, Error> {
-        let corrupted = || Error::foreign(path, format!("{data:02x?} is no number"));
+        let corrupted = || Error::foreign(path, format!("{data:02x?} is not a counter value"));
         match self {
             _ if data.is_empty() => Ok(0),
             Encoding::Int => {
@@ -40,8 +40,8 @@ impl Encoding {
         match self {
             Encoding::Int => {
                 let small = i32::try_from(value);
-                let small =
-                    small.map_err(|_| Error::foreign(path, format!("it cannot hold {value}")))?;
+                let small = small
+                    .map_err(|_| Error::foreign(path, format!("{value} overflows the counter")))?;
                 Ok(small.to_be_bytes().to_vec())
             }
             Encoding::Long => Ok(value.to_be_bytes().to_vec()),
@@ -108,7 +108,7 @@ impl Counter {
         self.try_update(|value| match value.checked_add(difference) {
             Some(sum) => Ok(Some(sum)),
             None => {
-                let what = format!("it cannot hold the sum of {value} and {difference}");
+                let what = format!("adding {difference} to {value} overflows the counter");
                 Err(Error::foreign(self.value.path(), what))
             }
         })

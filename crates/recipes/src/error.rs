@@ -15,7 +15,7 @@ pub enum Error {
         failure: RequestError,
     },
     /// A znode does not have the form that this recipe, or its Java or Python counterpart, writes.
-    #[error("{path} is not as it should be: {what}")]
+    #[error("unexpected znode state at {path}: {what}")]
     Foreign {
         /// The path of the znode.
         path: String,
@@ -23,13 +23,13 @@ pub enum Error {
         what: String,
     },
     /// A conditional write failed because the znode changed after the given version.
-    #[error("{path} was changed meanwhile")]
+    #[error("{path} was modified concurrently")]
     Changed {
         /// The path of the znode.
         path: String,
     },
     /// A lock, lease or leadership was lost with its session or znode. Another client may hold it.
-    #[error("{path} is held no more")]
+    #[error("{path} is no longer held")]
     Lost {
         /// The path of the znode that represented it.
         path: String,

@@ -223,7 +223,7 @@ impl Jobs {
 /// A job claimed by this worker. If it is dropped before [`done`](Job::done), another worker gets
 /// it.
 #[derive(Debug)]
-#[must_use = "what is dropped another worker gets"]
+#[must_use = "dropping the job releases it to another worker"]
 pub struct Job {
     id: String,
     work: Vec<u8>,

@@ -157,7 +157,7 @@ impl WaitQueue<'_> {
 /// Clones share the hold, which is released when the last clone is dropped. Clone the guard to use
 /// a lock reentrantly.
 #[derive(Clone, Debug)]
-#[must_use = "what is dropped is given back"]
+#[must_use = "dropping the guard releases it immediately"]
 pub struct LockGuard(Arc<WaiterNode>);
 
 impl LockGuard {

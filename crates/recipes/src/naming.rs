@@ -122,7 +122,7 @@ impl Names {
                 target => return Ok(target),
             }
         }
-        Err(Error::foreign(&self.path(&name), "too many names stand for each other"))
+        Err(Error::foreign(&self.path(&name), "the alias chain is too long or has a cycle"))
     }
 
     async fn read(&self, session: &SessionHandle, path: &str) -> Result<Option<Target>, Error> {

@@ -133,7 +133,7 @@ async fn create(
             Err(ReadError::NoNode) => {}
             Err(error) => return Err(error).at(path),
             Ok((node, _)) if !is_ephemeral(node.stat.ephemeral_owner) => {
-                return Err(Error::foreign(path, "it is not ephemeral"));
+                return Err(Error::foreign(path, "the existing znode is not ephemeral"));
             }
             Ok(_) if is_first => session.remove(path).await?,
             Ok((_, mut change)) => drop(change.next().await),

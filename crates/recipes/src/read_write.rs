@@ -94,7 +94,7 @@ impl ReadWriteLock {
 
 /// A guard for a held write lock. Dropping it releases the lock.
 #[derive(Debug)]
-#[must_use = "what is dropped is given back"]
+#[must_use = "dropping the guard releases it immediately"]
 pub struct WriteGuard {
     held: LockGuard,
     lock: ReadWriteLock,

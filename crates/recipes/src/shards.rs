@@ -146,7 +146,7 @@ impl ShardTask {
 
 /// A shard that this worker holds. Dropping it releases the shard.
 #[derive(Debug)]
-#[must_use = "what is dropped is given back"]
+#[must_use = "dropping the shard releases it immediately"]
 pub struct Shard {
     name: String,
     held: LockGuard,

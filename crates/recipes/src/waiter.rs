@@ -86,10 +86,11 @@ impl WaiterNode {
         let created = session.create_with_parents(dir, create).await.at(dir)?;
         let name = name_of(&created.path);
         let number = Waiter::parse(name, &[marker]).map(|waiter| waiter.number);
-        let number = number.ok_or_else(|| Error::foreign(&created.path, "it has no number"))?;
+        let number = number
+            .ok_or_else(|| Error::foreign(&created.path, "the name has no sequence number"))?;
         if number > SEQUENCE_WARN_THRESHOLD {
             tracing::warn!(
-                "{dir} has almost used up its numbers: programs on Curator and kazoo confuse their order once they are negative. Delete it when nobody uses it"
+                "sequence numbers almost exhausted under {dir}; Curator and kazoo misorder negative ones, so delete the znode while it is unused"
             );
         }
         Ok(WaiterNode::at(session, dir, (created.path, created.stat.czxid), number))
@@ -131,7 +132,10 @@ impl WaiterNode {
             match Waiter::parse(name, markers) {
                 None if is_of_another_kind(name, markers) => {
                     let path = join(&self.dir, name);
-                    return Err(Error::foreign(&path, "it stands in a line of another kind"));
+                    return Err(Error::foreign(
+                        &path,
+                        "the znode belongs to a different recipe or layout",
+                    ));
                 }
                 None => {}
                 Some(waiter) => {

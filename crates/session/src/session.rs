@@ -71,7 +71,7 @@ pub enum Input<'a> {
 
 /// The limit on pending requests is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("too many requests wait for their answers")]
+#[error("too many requests in flight")]
 pub struct Full;
 
 /// The state of the connection. Times are monotonic milliseconds.
@@ -276,7 +276,7 @@ impl Session {
 
     /// Takes the bytes to send in exchange for an empty buffer, whose allocation is reused.
     pub fn swap_output(&mut self, empty: &mut Vec<u8>) {
-        debug_assert!(empty.is_empty(), "what was not sent yet would be lost");
+        debug_assert!(empty.is_empty(), "the replacement buffer must be empty");
         core::mem::swap(&mut self.output, empty);
     }
 

@@ -164,7 +164,7 @@ SnapshotRecursiveSummary  <snapshot_file>  <starting_node>  <max_depth>
 
 snapshot_file:    path to the zookeeper snapshot
 starting_node:    the path in the zookeeper tree where the traversal should begin
-max_depth:        how deep what is below is shown; 0 is everything, and all of it is counted in any case";
+max_depth:        maximum depth to print, or 0 for no limit; totals always cover the whole subtree";
 
 /// Prints the descendant count and data size of each znode that has children.
 ///
@@ -176,7 +176,7 @@ pub fn summarize(arguments: &[String]) -> Result<(), Failure> {
     let depth: usize = depth.parse().map_err(|_| Failure::new(2, SUMMARY_USAGE))?;
     let (tree, _) = load(file)?;
     if tree.node(start).is_none() {
-        return Err(Failure::new(1, format!("there is no {start} in {file}")));
+        return Err(Failure::new(1, format!("znode {start} not found in {file}")));
     }
     let mut text = String::new();
     sum(&tree, start, 0, depth, &mut text);

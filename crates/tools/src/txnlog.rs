@@ -375,7 +375,7 @@ fn write_chopped(path: &Path, target: &Path, zxid: i64) -> io::Result<Option<usi
     while let Some(entry) = log.next()? {
         if !entry.has_valid_checksum() || !entry.has_end_marker {
             return Err(io::Error::other(format!(
-                "transaction {} of the log is damaged, or was cut short",
+                "transaction {} of the log is corrupt or incomplete",
                 count + 1
             )));
         }

@@ -73,7 +73,7 @@ pub(super) fn run(job: &mut Job) -> Result<()> {
         job.tests.push(TestResult { binary: "scenarios".into(), name: mutant.into(), has_passed });
     }
     ensure!(!job.tests.is_empty(), "no mutant matches");
-    ensure!(job.tests.iter().all(|test| test.has_passed), "a test does not notice its mutant");
+    ensure!(job.tests.iter().all(|test| test.has_passed), "a test failed to detect its mutant");
     Ok(())
 }
 

@@ -31,7 +31,7 @@ fn unpack_kazoo(folder: &Path) -> Result<()> {
     let archive = fs::read_dir(folder)?
         .flatten()
         .find(|entry| entry.path().extension().is_some_and(|end| end == "gz"));
-    let archive = archive.context("pip brought no archive")?.path();
+    let archive = archive.context("pip downloaded no archive")?.path();
     client("tar", folder, &["--extract", "--strip-components=1", "--file", text(&archive)?])
 }
 

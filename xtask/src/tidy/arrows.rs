@@ -50,7 +50,7 @@ fn problems(subject: &Crate) -> Vec<String> {
     let name = &subject.name;
     let Some((_, allowed)) = ALLOWED_DEPENDENCIES.iter().find(|(from, _)| from == name) else {
         return vec![format!(
-            "crates/{name} has no row in the table of arrows (xtask/src/tidy/arrows.rs)"
+            "crates/{name} has no row in the dependency table (xtask/src/tidy/arrows.rs)"
         )];
     };
     let known = |used: &str| ALLOWED_DEPENDENCIES.iter().any(|&(from, _)| from == used);
@@ -61,7 +61,7 @@ fn problems(subject: &Crate) -> Vec<String> {
     stray
         .map(|used| format!("crates/{name} must not depend on crates/{used}"))
         .chain(confined.map(|(library, users)| {
-            format!("crates/{name} must not depend on {library}: {users:?} alone do")
+            format!("crates/{name} must not depend on {library}; only {users:?} may")
         }))
         .collect()
 }

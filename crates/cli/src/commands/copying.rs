@@ -46,20 +46,22 @@ fn copied(shell: &Shell, args: &ParsedArgs) -> Result<(Vec<(String, i32)>, usize
     let root = source.trim_end_matches('/');
     let inside = target.strip_prefix(root);
     if inside.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) {
-        return Err(ShellError::new(format!("{target} is {source}, or below it")));
+        return Err(ShellError::new(format!(
+            "the target {target} is inside the source subtree {source}"
+        )));
     }
     let (nodes, skipped) = shell.wait(read_subtree(&client, source))??;
     let versions =
         nodes.iter().map(|(below, node)| (format!("{root}{below}"), node.version)).collect();
     let (count, root_differs) = write(shell, target, nodes, args.has("f"))?;
-    eprint_line(&format!("{count} znodes are copied to {target}"));
+    eprint_line(&format!("copied {count} znodes to {target}"));
     report_skipped(shell, skipped)?;
     Ok((versions, skipped.count + usize::from(root_differs)))
 }
 
 fn report_skipped(shell: &Shell, skipped: Skipped) -> Result<(), ShellError> {
     if skipped.count > 0 {
-        eprint_line(&format!("{} are not: they are ephemeral, or may not be read", skipped.count));
+        eprint_line(&format!("skipped {} ephemeral or unreadable znodes", skipped.count));
     }
     check_complete(shell, skipped.unreadable)
 }
@@ -94,9 +96,11 @@ fn rename(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let source = args.word(1);
     let (copied, skipped) = copied(shell, args)?;
     if skipped > 0 {
-        return Err(ShellError::new(format!("{source} stays where it is")));
+        return Err(ShellError::new(format!(
+            "{source} was not deleted, because some znodes were not copied"
+        )));
     }
-    eprint_if_terminal(&format!("{} znodes are deleted, from {source} down", copied.len()));
+    eprint_if_terminal(&format!("deleted {} znodes in subtree {source}", copied.len()));
     // The deletes are conditional: a znode created or changed since the copy is not at the target,
     // so it must stay.
     for copied in copied.rchunks(1000) {
@@ -104,7 +108,9 @@ fn rename(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
             multi.delete(Delete::new(path).version(*version))
         });
         shell.wait(deletes.into_future())?.map_err(|error| {
-            ShellError::new(format!("{source} stays, as far as it is not deleted yet: {error}"))
+            ShellError::new(format!(
+                "failed to delete {source} after copying; some or all of it remains: {error}"
+            ))
         })?;
     }
     Ok(())
@@ -130,7 +136,7 @@ fn diff(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     if skipped + right_skipped > 0 {
         let (one, other) = (args.word(1), args.word(2));
         eprint_line(&format!(
-            "not compared: {skipped} below {one}, and {right_skipped} below {other}, are ephemeral or may not be read"
+            "not compared: {skipped} ephemeral or unreadable znodes under {one} and {right_skipped} under {other}"
         ));
     }
     let all: BTreeMap<&String, ()> =
@@ -165,7 +171,7 @@ fn export(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
                 OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(file);
             let written = opened.and_then(|mut file| writeln!(file, "{text}"));
             written.map_err(|error| ShellError::new(format!("{file}: {error}")))?;
-            eprint_line(&format!("{} znodes are in {file}", nodes.len()));
+            eprint_line(&format!("exported {} znodes to {file}", nodes.len()));
         }
     }
     report_skipped(shell, skipped)
@@ -176,6 +182,6 @@ fn import(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let znodes = export_file::parse(&shell.read_file(file)?)
         .map_err(|reason| ShellError::new(format!("{file}: {reason}; nothing was imported")))?;
     let (count, _) = write(shell, target, znodes, args.has("f"))?;
-    eprint_line(&format!("{count} znodes are written below {target}"));
+    eprint_line(&format!("imported {count} znodes under {target}"));
     Ok(())
 }

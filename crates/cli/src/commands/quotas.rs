@@ -44,7 +44,7 @@ fn reject_chroot(shell: &Shell) -> Result<(), ShellError> {
     match shell.servers().find('/').map(|begin| &shell.servers()[begin..]) {
         None | Some("/") => Ok(()),
         Some(part) => Err(ShellError::new(format!(
-            "quotas are kept outside of {part}: connect without it, and name the whole path"
+            "quotas are stored outside the chroot {part}; connect without it and use the full path"
         ))),
     }
 }

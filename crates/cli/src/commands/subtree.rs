@@ -40,7 +40,7 @@ fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let batch = args.value("b").map_or(Ok(DELETE_BATCH), str::parse);
     let batch = batch.map_err(|_| ShellError::new("-b argument must be an int value"))?.max(1);
     let paths = load(shell, args.word(1))?.paths()?;
-    eprint_if_terminal(&format!("{} znodes are deleted, from {} down", paths.len(), args.word(1)));
+    eprint_if_terminal(&format!("deleted {} znodes in subtree {}", paths.len(), args.word(1)));
     match shell.wait(walk::delete_all(&client, &paths, batch))? {
         Ok(()) => Ok(()),
         Err(cause) if shell.is_strict() => {

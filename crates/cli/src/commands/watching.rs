@@ -70,7 +70,7 @@ fn watch(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     shell.event_printer.set_enabled(false);
     let result = shell.wait(async {
         let mut changes = client.watch_subtree(path).await.for_path(path)?;
-        eprint_line(&format!("all changes below {path}; Ctrl-C ends it"));
+        eprint_line(&format!("watching all changes under {path}; press Ctrl-C to stop"));
         while let Some(Event { kind, path, .. }) = changes.next().await {
             let kind = format!("{kind:?}");
             let value = json!({ "kind": kind, "path": path });
@@ -101,17 +101,17 @@ fn edit(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let status = status.map_err(|error| ShellError::new(format!("{editor}: {error}")))?;
     let data = fs::read(file.path()).map_err(failed)?;
     if !status.success() {
-        return shell.soft_fail_stderr(format!("{editor} failed; {path} is left as it is"));
+        return shell.soft_fail_stderr(format!("{editor} failed; {path} is unchanged"));
     }
     if data == node.data {
-        eprint_line(&format!("{path} is left as it is"));
+        eprint_line(&format!("{path} is unchanged"));
         return Ok(());
     }
     let set = client.set(path, &data).version(node.stat.version).into_future();
     let set = shell.wait(set).and_then(|set| set.for_path(path).map(drop));
     if set.is_err() {
         let (_, kept) = file.keep().map_err(|error| failed(error.error))?;
-        eprint_line(&format!("what you wrote is kept in {}", kept.display()));
+        eprint_line(&format!("your edits are saved in {}", kept.display()));
     }
     set
 }

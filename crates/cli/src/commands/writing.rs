@@ -134,7 +134,7 @@ fn create(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
                 Some(code @ ErrorCode::InvalidAcl) => eprint_line(&keeper_error(code, path)),
                 Some(ErrorCode::Unimplemented) if ttl.is_some() => {
                     eprint_line(
-                        "A time to live takes servers with -Dzookeeper.extendedTypesEnabled=true",
+                        "TTL znodes require servers started with -Dzookeeper.extendedTypesEnabled=true",
                     );
                 }
                 _ => {}
@@ -203,7 +203,7 @@ fn set_acl(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let (version, path) = (version(args)?, check_path(args.word(1))?);
     if args.has("R") {
         let paths = super::subtree::load(shell, path)?.paths()?;
-        eprint_if_terminal(&format!("{} znodes get this ACL, from {path} down", paths.len()));
+        eprint_if_terminal(&format!("setting the ACL on {} znodes in subtree {path}", paths.len()));
         let (mut progress, mut failures) = (progress("setting ACLs", paths.len()), 0);
         for path in paths {
             let set = shell.wait(client.set_acl(&path, &acl).version(version).into_future())?;

@@ -80,7 +80,7 @@ impl ChildIo {
 }
 
 /// The message for a lost lock, leadership or item.
-pub(super) const LOST: &str = "it is held no more, and others may have it";
+pub(super) const LOST: &str = "ownership was lost; another client may have taken over";
 
 /// How a command ended.
 pub(super) enum ChildExit {
@@ -347,7 +347,9 @@ impl Guarded {
     #[must_use]
     pub fn run(&self) -> u8 {
         if let Err(error) = set_parent_process_death_signal(Some(Signal::KILL)) {
-            eprint_line(&format!("rookeeper: the command will not end with this program: {error}"));
+            eprint_line(&format!(
+                "rookeeper: cannot set the parent-death signal; the command may outlive rookeeper: {error}"
+            ));
         }
         if getppid().map(Pid::as_raw_nonzero).map(i32::from) != Some(self.parent) {
             return 128 + 9;

@@ -63,7 +63,7 @@ impl Target {
     fn single_profile(&self) -> Result<&str, String> {
         match self.application.matches(',').count() {
             0 | 1 => Ok(&self.application),
-            _ => Err(format!("{}: settings are those of one profile", self.application)),
+            _ => Err(format!("{}: this command accepts at most one profile", self.application)),
         }
     }
 
@@ -195,7 +195,7 @@ impl Watch {
         let mut states = configuration.follow();
         while let Some(settings) = states.next().await.map_err(to_message)? {
             if let (Some(file), Some(why)) = (&self.keep, settings.cache_error()) {
-                report(&format!("{} does not have them: {why}", file.display()));
+                report(&format!("cannot update the cache file {}: {why}", file.display()));
             }
             if self.command.is_empty() {
                 print_settings(&settings);

@@ -107,13 +107,17 @@ pub(super) async fn run_subcommand(
                 biased;
                 outcome = &mut work => break outcome,
                 () = &mut disconnect_reporter => {}
-                explanation = context.oversized_reply() => break Err(explanation),
                 signal = signals.next() => if !context.forward_signal(signal) {
                     break Ok(signal_exit_code(signal));
                 },
             }
         }
     };
+    let outcome =
+        outcome.map_err(|error| match explain_oversized_reply(&context.sessions.client()) {
+            Some(explanation) => format!("{error}: {explanation}"),
+            None => error,
+        });
     // If no server is reachable, the session expires instead.
     let _ = tokio::time::timeout(CLOSE_TIMEOUT, context.sessions.close()).await;
     outcome
@@ -181,16 +185,6 @@ fn signal_exit_code(signal: Signal) -> u8 {
 }
 
 impl CommandContext {
-    /// Waits until a reply exceeds the size limit. A recipe would retry that request for ever.
-    async fn oversized_reply(&self) -> String {
-        loop {
-            tokio::time::sleep(NOTICE_DELAY).await;
-            if let Some(explanation) = explain_oversized_reply(&self.sessions.client()) {
-                return explanation;
-            }
-        }
-    }
-
     /// Routes signals to the returned receiver until the guard is dropped.
     pub(super) fn forward_signals(
         &self,
@@ -241,7 +235,7 @@ impl CommandContext {
                 State::Expired => tokio::task::yield_now().await,
                 state if state.is_terminal() => return pending().await,
                 State::Connected => {
-                    report(&format!("{} answers again", self.server));
+                    report(&format!("reconnected to {}", self.server));
                     is_told = false;
                 }
                 _ => {
@@ -249,7 +243,7 @@ impl CommandContext {
                     if tokio::time::timeout(DISCONNECT_NOTICE_DELAY, reconnected).await.is_err() {
                         let last_error = self.sessions.client().last_connect_error();
                         let last_error = last_error.unwrap_or_else(|| self.server.clone());
-                        report(&format!("no server answers; {last_error}"));
+                        report(&format!("no server is reachable; {last_error}"));
                         is_told = true;
                     }
                 }

@@ -173,7 +173,7 @@ impl JobsPath {
                 print_line(&line(&id, &report));
             }
         }
-        Err("the session is over".into())
+        Err("the session has ended".into())
     }
 }
 

@@ -118,7 +118,9 @@ impl RecipeCommand for Lock {
             let paths: Vec<&str> =
                 [&self.path].into_iter().chain(&self.others).map(String::as_str).collect();
             let holders = self.describe_holders(sessions).await;
-            report(&holders.unwrap_or_else(|| format!("{} is not free", paths.join(" or "))));
+            report(
+                &holders.unwrap_or_else(|| format!("timed out waiting for {}", paths.join(" or "))),
+            );
             return Ok(TIMED_OUT);
         };
         let lost = select_all(held.iter().map(|held| Box::pin(held.lost())));
@@ -128,7 +130,7 @@ impl RecipeCommand for Lock {
         };
         let over = select(lost, revoked).map(|first| match first {
             Either::Left(_) => LOST,
-            Either::Right(_) => "somebody wants it back",
+            Either::Right(_) => "another client requested release of the lock",
         });
         // A fencing token is valid only for its own lock, so pass that of the first path.
         let first = held.iter().find(|held| held.path().starts_with(&format!("{}/", self.path)));
@@ -161,11 +163,13 @@ impl Lock {
         let mutex = Mutex::new(sessions, &self.path).layout(self.partners.layout());
         let Some(holder) = mutex.participants().await.map_err(to_message)?.into_iter().next()
         else {
-            report(&format!("nobody has {}", self.path));
+            report(&format!("{} is not held", self.path));
             return Ok(ABSENT);
         };
         mutex.revoke(&holder).await.map_err(to_message)?;
-        eprint_if_terminal("the holder is asked; it heeds that if it was started with --revocable");
+        eprint_if_terminal(
+            "release requested; the holder complies only if it was started with --revocable",
+        );
         Ok(0)
     }
 

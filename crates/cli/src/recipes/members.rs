@@ -95,7 +95,7 @@ impl Watch {
                 MemberChange::Recovered(id) => row(&["!", &id]),
             });
         }
-        Err("the session is over".into())
+        Err("the session has ended".into())
     }
 }
 

@@ -200,7 +200,7 @@ pub fn run(command: &Command, options: RunOptions) -> u8 {
                 Command::Count(count) => run_subcommand(count, options).await,
             }
         }),
-        Err(error) => Err(format!("no event loop can be started: {error}")),
+        Err(error) => Err(format!("cannot start the event loop: {error}")),
     };
     outcome.unwrap_or_else(|complaint| {
         report(&complaint);
@@ -222,7 +222,7 @@ fn message_with_size_hint(error: impl Display, length: usize) -> String {
     match length {
         0..LARGE_VALUE_BYTES => to_message(error),
         _ => format!(
-            "{error}; it has {length} bytes, and servers take a million if they are not told otherwise"
+            "{error}; the value has {length} bytes, and servers accept 1 MiB unless their jute.maxbuffer is raised"
         ),
     }
 }
@@ -244,7 +244,7 @@ fn default_id() -> String {
 
 /// Parses `scheme:id`.
 fn credentials(text: &str) -> Result<(String, String), String> {
-    let (scheme, id) = text.split_once(':').ok_or("it does not have the form scheme:id")?;
+    let (scheme, id) = text.split_once(':').ok_or("expected scheme:id")?;
     Ok((scheme.to_owned(), id.to_owned()))
 }
 
@@ -256,7 +256,7 @@ fn acl(text: &str) -> Result<String, String> {
     };
     match text.split(',').all(is_valid) {
         true => Ok(text.to_owned()),
-        false => Err("it does not have the form scheme:id:cdrwa,...".to_owned()),
+        false => Err("expected scheme:id:cdrwa,...".to_owned()),
     }
 }
 
@@ -271,7 +271,7 @@ fn reject_options(options: &[(&str, bool)], when: &str) -> Result<(), String> {
 /// Parses `key=value`.
 fn setting(text: &str) -> Result<(String, String), String> {
     let parts = text.split_once('=').filter(|(key, _)| !key.is_empty());
-    let (key, value) = parts.ok_or("it does not have the form key=value")?;
+    let (key, value) = parts.ok_or("expected key=value")?;
     Ok((key.to_owned(), value.to_owned()))
 }
 

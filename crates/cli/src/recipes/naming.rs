@@ -106,7 +106,7 @@ impl RecipeCommand for Command {
                     Some(target) if *metadata => settings(&target),
                     Some(target) => target.addresses,
                     None => {
-                        report(&format!("{name} stands for nothing"));
+                        report(&format!("{name} is not bound"));
                         return Ok(ABSENT);
                     }
                 }
@@ -147,7 +147,7 @@ async fn watch(names: &Names, name: &str) -> Outcome {
             _ => {}
         }
     }
-    Err("the session is over".into())
+    Err("the session has ended".into())
 }
 
 impl Command {

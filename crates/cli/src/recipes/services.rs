@@ -155,7 +155,7 @@ impl Pick {
     async fn run(&self, services: &Services) -> Outcome {
         let provider = services.provider(&self.name, Strategy::Random).await.map_err(to_message)?;
         let Some(instance) = provider.pick() else {
-            report(&format!("{} has no instance that takes requests", self.name));
+            report(&format!("{} has no available instance", self.name));
             return Ok(ABSENT);
         };
         print_line(&line(&instance));
@@ -208,7 +208,7 @@ impl Watch {
                 }
             }
         }
-        Err("the session is over".into())
+        Err("the session has ended".into())
     }
 }
 

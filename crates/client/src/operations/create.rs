@@ -42,7 +42,7 @@ enum Lifetime {
 /// Await the value from [`Client::create`] to send it, or build one with [`Create::new`] and add it
 /// to a [`Multi`](super::Multi).
 #[derive(Clone, Copy, Debug)]
-#[must_use = "nothing is created before this is awaited"]
+#[must_use = "the request is not sent until awaited"]
 pub struct Create<'a, C = ()> {
     client: C,
     path: &'a str,

@@ -15,7 +15,7 @@ use crate::runtime::BoxFuture;
 /// Await the value from [`Client::delete`] to send it, or build one with [`Delete::new`] and add it
 /// to a [`Multi`](super::Multi).
 #[derive(Clone, Copy, Debug)]
-#[must_use = "nothing is deleted before this is awaited"]
+#[must_use = "the request is not sent until awaited"]
 pub struct Delete<'a, C = ()> {
     client: C,
     path: &'a str,

@@ -15,7 +15,7 @@ const CONFIG: &str = "/zookeeper/config";
 
 /// A request to change the ensemble's membership. Await it to send it.
 #[derive(Clone, Copy, Debug)]
-#[must_use = "nothing is changed before this is awaited"]
+#[must_use = "the request is not sent until awaited"]
 pub struct Reconfigure<'a> {
     client: &'a Client,
     joining: Option<&'a str>,

@@ -31,7 +31,7 @@ pub enum OpResult {
 
 /// A transaction of several writes that are applied atomically. Await it to send it.
 #[derive(Debug)]
-#[must_use = "nothing is carried out before this is awaited"]
+#[must_use = "the request is not sent until awaited"]
 pub struct Multi<'a> {
     client: &'a Client,
     parts: Result<Vec<WriteRequest<'a>>, RequestError>,

@@ -14,7 +14,7 @@ use crate::runtime::BoxFuture;
 /// Await the value from [`Client::set`] to send it, or build one with [`Set::new`] and add it to a
 /// [`Multi`](super::Multi).
 #[derive(Clone, Copy, Debug)]
-#[must_use = "nothing is set before this is awaited"]
+#[must_use = "the request is not sent until awaited"]
 pub struct Set<'a, C = ()> {
     client: C,
     path: &'a str,
@@ -103,7 +103,7 @@ impl<'a> IntoFuture for Set<'a, &'a Client> {
 
 /// A request to set a znode's access control list. Await it to send it.
 #[derive(Clone, Copy, Debug)]
-#[must_use = "nothing is set before this is awaited"]
+#[must_use = "the request is not sent until awaited"]
 pub struct SetAcl<'a> {
     client: &'a Client,
     path: &'a str,

@@ -107,7 +107,8 @@ pub(super) async fn update(
     loop {
         let Some(node) = session.get(path).await? else { return Ok(false) };
         let instance = ServiceInstance::from_json(&node.data);
-        let instance = instance.ok_or_else(|| Error::foreign(path, "it is no instance"))?;
+        let instance =
+            instance.ok_or_else(|| Error::foreign(path, "the data is not a service instance"))?;
         let json = change(instance).to_json();
         let set = session.client.set(path, json.as_bytes()).version(node.stat.version).await;
         match set {

@@ -17,7 +17,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// A claimed queue item. If it is dropped before [`done`](QueueItem::done), it becomes available
 /// again.
 #[derive(Debug)]
-#[must_use = "what is dropped is there again for others"]
+#[must_use = "dropping the item returns it to the queue"]
 pub struct QueueItem {
     session: SessionHandle,
     item: String,

@@ -53,7 +53,7 @@ fn with_json_an_unreadable_znode_is_a_failure() {
     for command in ["export /a", "cp /a /b", "diff /a /b"] {
         here.expect(&format!("rookeeper shell --json {command}"), 1, "no permission to read 1");
     }
-    here.expect("rookeeper shell export /a", 0, "may not be read");
+    here.expect("rookeeper shell export /a", 0, "ephemeral or unreadable");
 }
 
 #[test]

@@ -39,10 +39,10 @@ fn a_failure_prints_only_on_stderr() {
     for (command, exit_code, message) in [
         ("get --json /missing", 1, "/missing: the znode does not exist"),
         ("set /missing x", 1, "rookeeper create"),
-        ("set -v 7 /a/b x", 1, "another version"),
+        ("set -v 7 /a/b x", 1, "does not match the expected version"),
         ("set /a/b two words", 2, "words"),
         ("set /a/b < large", 125, "2097152 bytes"),
-        ("create /a/b x", 1, "exists already"),
+        ("create /a/b x", 1, "already exists"),
         ("create /x/y", 1, "-p creates parents"),
         ("create --acl world:anyone:rx /x", 2, "scheme:id:cdrwa"),
         ("delete /a", 1, "-r deletes them"),
