@@ -440,7 +440,7 @@ fn rookeeper_truncates_for_an_apache_leader() -> Result<()> {
     check_truncation(
         &Kind::rookeeper(),
         &Kind::Java(Release::V3_9),
-        "took back what the ensemble has not decided",
+        "truncated uncommitted transactions",
     )
 }
 
@@ -530,7 +530,7 @@ fn members_with_different_settings_interoperate() -> Result<()> {
     // Rookeeper cannot accept this proposal. It logs the reason and does not block the ensemble.
     let large = vec![b'x'; 2 << 20];
     fixture.open(leader)?.create("/large", &large, CreateMode::Persistent)?;
-    wait_for_log(&fixture.ensemble.servers[0], "jute.maxbuffer has to be as great here")?;
+    wait_for_log(&fixture.ensemble.servers[0], "jute.maxbuffer must be the same")?;
     fixture.open(leader)?.create("/next", b"", CreateMode::Persistent)?;
     ensure!(fixture.ensemble.leader()? == leader, "another leads");
     respawn_with(&mut fixture.ensemble.servers[0], |settings| settings.property(LARGER))?;

@@ -136,7 +136,7 @@ fn the_doctor_refuses_the_address_of_another_machine() -> Result<()> {
 
 #[test]
 fn the_doctor_refuses_a_read_only_data_directory() -> Result<()> {
-    check_doctor_refuses("", "this user may not write")
+    check_doctor_refuses("", "not writable by this user")
 }
 
 /// Runs the doctor on a read-only data directory, with `members` added to the configuration.

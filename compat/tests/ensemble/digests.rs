@@ -118,7 +118,7 @@ fn a_fuzzy_snapshot_from_java_raises_no_alarm() -> Result<()> {
     joined?;
     ensure!(was_loaded, "the load has ended early");
     let log = ensemble.servers[0].log();
-    ensure!(log.contains("whole state was taken"), "no snapshot was sent\n{log}");
+    ensure!(log.contains("received snapshot from leader"), "no snapshot was sent\n{log}");
     ensure!(
         ensemble.servers[0].four_letter("mntr")?.contains("digest_mismatches_count\t0"),
         "{log}"

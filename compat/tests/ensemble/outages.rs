@@ -182,7 +182,7 @@ fn a_snapshot_sync_that_outlasts_init_limit_completes() -> Result<()> {
     let settings = with_fsync_delay(ensemble.servers[lost].settings().clone(), 1_100_000);
     let mut slow = Server::spawn(ensemble.servers[lost].kind().clone(), &settings)?;
     slow.wait_until_ready()?;
-    let sent = ensemble.servers[leader].log().matches("whole state was sent").count();
+    let sent = ensemble.servers[leader].log().matches("sent snapshot to learner").count();
     ensure!(sent == 1, "{sent} snapshots were sent\n{}", slow.log_tail());
     Ok(())
 }

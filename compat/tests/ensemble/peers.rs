@@ -86,15 +86,15 @@ fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
     for (port, payload, reason) in [
         (quorum, info(FollowerInfo, 9, 0), "there is no line server.9 here"),
         (quorum, info(FollowerInfo, own, 0), "like this server's"),
-        (quorum, info(ObserverInfo, 3, 0), "says that it votes"),
-        (quorum, info(FollowerInfo, 3, 1 << 30), "its acceptedEpoch cannot be"),
+        (quorum, info(ObserverInfo, 3, 0), "lists it as a participant"),
+        (quorum, info(FollowerInfo, 3, 1 << 30), "its acceptedEpoch is implausible"),
         (quorum, packet(FollowerInfo, 0, &encoded(&3_i64)), "a ZooKeeper before 3.4"),
-        (quorum, out_of_order.concat(), "out of turn"),
-        (quorum, Vec::new(), "quorum port: it says nothing"),
+        (quorum, out_of_order.concat(), "unexpected packet"),
+        (quorum, Vec::new(), "quorum port: handshake timed out"),
         (election, greeting(9), "election port: there is no line server.9 here"),
         (election, greeting(own), "election port: its myid"),
-        (election, [greeting(3), encoded(&i32::MAX)].concat(), "about elections cannot be read"),
-        (election, Vec::new(), "election port: it says nothing"),
+        (election, [greeting(3), encoded(&i32::MAX)].concat(), "malformed election message"),
+        (election, Vec::new(), "election port: handshake timed out"),
     ] {
         send_and_wait_for_close(port, &payload).context(reason)?;
         wait_for_log(&ensemble.servers[leader], reason)?;
@@ -154,7 +154,7 @@ fn a_peer_type_that_the_server_line_contradicts_is_warned_of() -> Result<()> {
     let ensemble = Ensemble::start_with(&ours(2), folder.path(), |folder| {
         load::settings(folder).line("peerType=observer")
     })?;
-    wait_for_log(&ensemble.servers[0], "the line server.1 says otherwise, and counts")
+    wait_for_log(&ensemble.servers[0], "the line server.1 differs and takes precedence")
 }
 
 #[test]

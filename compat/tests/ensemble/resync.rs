@@ -82,7 +82,7 @@ fn check_resync(damage: impl FnOnce(&Path) -> Result<()>) -> Result<TempDir> {
     ensemble.wait_until_serving()?;
     ensemble.assert_converged(&mut load)?;
     let log_text = ensemble.servers[lost].log();
-    ensure!(log_text.contains("whole state was taken"), "{log_text}");
+    ensure!(log_text.contains("received snapshot from leader"), "{log_text}");
     // The resynced state is durable and survives a restart of all members.
     ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
     ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
@@ -154,7 +154,7 @@ fn check_former_leader_syncs_from_log(kind: Kind) -> Result<()> {
     session.create("/n", b"", CreateMode::Persistent)?;
     (0..1000).try_for_each(|_| session.set_data("/n", b"more").map(drop))?;
     ensemble.servers[old].restart_as(kind)?;
-    wait_for_log(&ensemble.servers[new], "got what it lacked from the log")?;
+    wait_for_log(&ensemble.servers[new], "sent DIFF to learner from the transaction log")?;
     let seen = Session::open(ensemble.addr(old), 30_000)?.exists("/n", false)?;
     ensure!(seen == session.exists("/n", false)?, "{seen:?}");
     Ok(())

@@ -138,7 +138,7 @@ fn slow_readers_are_disconnected_before_memory_fills() {
             session
         })
         .collect();
-    wait_until("some are cut off", || server.log().contains("does not listen: cut off"));
+    wait_until("some are cut off", || server.log().contains("closing slow client"));
     assert_eq!(client.get_data("/large", false).unwrap().0.map(|data| data.len()), Some(900_000));
     drop(slow_readers);
 }

@@ -117,7 +117,7 @@ fn a_member_that_receives_a_snapshot_stays_within_the_limit() {
     assert_eq!(create_all(&mut session, 30_000..31_000, 0, CreateMode::Persistent), 1000);
     ensemble.servers[behind].respawn().unwrap();
     assert!(ensemble.read(behind).unwrap().contains_key("/30999"));
-    assert!(ensemble.servers[behind].log().contains("whole state was taken"));
+    assert!(ensemble.servers[behind].log().contains("received snapshot from leader"));
     assert_peak_within_limit(&ensemble.servers[behind]);
 }
 

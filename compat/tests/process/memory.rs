@@ -78,9 +78,12 @@ fn clients_that_exceed_memory_budgets_are_disconnected() {
                 session.queue(OpCode::GetData, &watch_body("/large", false));
             }
         });
-        for words in
-            ["no handshake is so long", "come in part", "too many paths", "does not listen"]
-        {
+        for words in [
+            "connect request too large",
+            "large request stalled",
+            "too many watches",
+            "closing slow client",
+        ] {
             wait_until(words, || server.log().contains(words));
         }
         drop((bad_clients, partial_senders, watchers, slow_readers));
@@ -111,7 +114,7 @@ fn full_memory_rejects_creates_and_allows_deletes() {
     assert_memory_released(&server);
     // Memory that the allocator releases may end the shortage briefly.
     let counts =
-        ["memory is short", "memory again"].map(|words| server.log().matches(words).count());
+        ["memory low", "memory recovered"].map(|words| server.log().matches(words).count());
     assert!((1..10).contains(&counts[0]) && counts[0] == counts[1], "{}", server.log());
 }
 

@@ -148,7 +148,7 @@ fn shutdown_aborts_a_snapshot_in_progress() {
     }
     let before = names();
     server.terminate().unwrap();
-    assert!(server.log().contains("was given up"), "{}", server.log());
+    assert!(server.log().contains("snapshot canceled by shutdown"), "{}", server.log());
     assert!(names().iter().all(|name| before.contains(name)) && !is_begun(), "{:?}", names());
 
     let server = start(&settings);

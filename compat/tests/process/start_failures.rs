@@ -135,7 +135,7 @@ fn a_foreign_file_is_named_and_left_alone() {
     fs::write(&foreign, "do not touch").unwrap();
     let mut server = start(&settings);
     let log = server.log();
-    assert!(log.contains(text(&foreign)) && log.contains("none of the server's"), "{log}");
+    assert!(log.contains(text(&foreign)) && log.contains("unrecognized file"), "{log}");
     assert!(
         Session::open(server.addr(), 30_000).unwrap().exists("/kept", false).unwrap().is_some()
     );

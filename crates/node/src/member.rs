@@ -374,7 +374,7 @@ impl QuorumMember {
             self.record_proposal_size(end - start);
             start = *end;
             let Some(proposed) = self.peer.propose(now.mono_ms, entry) else { break };
-            assert!(proposed == *zxid, "prepared as {zxid}, and proposed as {proposed}");
+            assert!(proposed == *zxid, "transaction prepared as {zxid} but proposed as {proposed}");
         }
         self.proposed_bytes += start;
         self.collect_effects();

@@ -64,7 +64,7 @@ fn print_configuration(config: &ServerConfig) {
     outln!("configuration");
     match &config.ensemble {
         Some(ensemble) => outln!("  server {} of {}", ensemble.my_id, ensemble.servers.len()),
-        None => outln!("  a server alone"),
+        None => outln!("  standalone"),
     }
     outln!("  clients on port {}", config.listen.port);
     for note in &config.upgrade_notes {
@@ -86,7 +86,7 @@ fn print_data_report(report: &DoctorReport) {
         }
     }
     if let (Some(accepted), Some(current)) = (report.epochs.accepted, report.epochs.current) {
-        outln!("  epoch {current}, promised {accepted}");
+        outln!("  currentEpoch {current}, acceptedEpoch {accepted}");
     }
     report.notes.iter().for_each(|note| outln!("  ! {note}"));
 }

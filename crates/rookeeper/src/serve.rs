@@ -59,7 +59,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let signals = Signals::install();
     if let Err(error) = logging::start(json, arguments.log_file.as_deref()) {
         let path = arguments.log_file.as_deref().unwrap_or(Path::new("standard error"));
-        eprintln!("no log can be written to {}: {error}", path.display());
+        eprintln!("cannot open log file {}: {error}", path.display());
         return ExitCode::FAILURE;
     }
     let serve = |signals| serve(signals, words, arguments.ready_file.as_deref());
@@ -90,11 +90,11 @@ fn exit_code(end: Result<ExitReason, Failure>) -> ExitCode {
         Ok(ExitReason::HungUp) => ExitCode::from(EXIT_SIGHUP),
         Ok(ExitReason::Interrupted) => ExitCode::from(EXIT_SIGINT),
         Ok(ExitReason::ConfigMismatch(error)) => {
-            tracing::error!("the server ends: {error}");
+            tracing::error!("fatal error; shutting down: {error}");
             ExitCode::from(DISK_FAILED)
         }
         Ok(ExitReason::DiskFailed(error)) => {
-            tracing::error!("the log cannot be written, so the server ends: {error}");
+            tracing::error!("cannot write the transaction log; shutting down: {error}");
             tracing::error!(
                 "nothing acknowledged is lost: make room or repair the disk, and start again"
             );

@@ -191,7 +191,7 @@ pub(crate) async fn accept(
         if !has_fd_headroom(&socket) {
             metrics.add(Counter::ConnectionRejected, 1);
             if full.should_log() {
-                tracing::error!(%peer, "too many clients: raise the limit of open files");
+                tracing::error!(%peer, "too many open files to accept clients; raise ulimit -n");
             }
             continue;
         }
@@ -238,7 +238,7 @@ pub(crate) async fn serve_clients(
                 let serve = serve(connection, worker.clone(), handshake_timeout, permit);
                 tokio::task::spawn_local(serve);
             }
-            Err(error) => tracing::debug!(%peer, %error, "the client is gone already"),
+            Err(error) => tracing::debug!(%peer, %error, "client already disconnected"),
         }
     }
 }

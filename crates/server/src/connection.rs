@@ -144,9 +144,9 @@ const HANDSHAKE_BYTES_MAX: usize = 1 << 10;
 /// A client has exceeded a limit on buffered input.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 enum LimitError {
-    #[error("no handshake is so long")]
+    #[error("connect request too large")]
     HandshakeTooLong,
-    #[error("a long request has come in part and does not go on, while others wait for the room")]
+    #[error("large request stalled while others wait for buffer space")]
     RequestStalled,
 }
 

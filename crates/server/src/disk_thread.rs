@@ -205,7 +205,7 @@ impl DiskThread {
         self.driver.metrics.sample(Summary::FsyncTime, took_ms);
         self.driver.metrics.sample(Summary::SyncProcessorQueueFlushTimeMs, took_ms);
         if took > self.settings.fsync_warning {
-            tracing::warn!(took_ms, "fsync of the transaction log took long: is the disk busy?");
+            tracing::warn!(took_ms, "slow fsync of the transaction log; check the disk's load");
         }
     }
 
@@ -253,18 +253,18 @@ impl DiskThread {
                     tracing::info!(path, bytes, took_ms, "snapshot written");
                 }
                 Err(_) if driver.log.is_closed() => {
-                    tracing::info!("the snapshot under way was given up: the server ends");
+                    tracing::info!("snapshot canceled by shutdown");
                 }
                 Err(error) => {
                     driver.metrics.add(Counter::SnapshotErrorCount, 1);
-                    tracing::error!(%error, "no snapshot: the log keeps everything meanwhile");
+                    tracing::error!(%error, "snapshot failed; the transaction log still has all data");
                 }
             }
             taken.ok()
         };
         match thread::Builder::new().name("snapshot".into()).spawn(work) {
             Ok(running) => self.snapshot = Some(running),
-            Err(error) => tracing::error!(%error, "no thread for a snapshot"),
+            Err(error) => tracing::error!(%error, "failed to spawn snapshot thread"),
         }
         Ok(())
     }

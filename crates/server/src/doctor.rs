@@ -80,7 +80,7 @@ fn check_writable(data_dir: &Path) -> Result<(), Error> {
     let Some(nearest) = folder.ancestors().find(|folder| folder.exists()) else { return Ok(()) };
     access(nearest, Access::WRITE_OK | Access::EXEC_OK).map_err(|error| Error::Directory {
         path: nearest.to_owned(),
-        what: format!("this user may not write in it: {error}"),
-        remedy: "let the server's user read and write it, or ask as that user",
+        what: format!("not writable by this user: {error}"),
+        remedy: "let the server's user read and write it, or run this command as that user",
     })
 }

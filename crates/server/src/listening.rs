@@ -23,7 +23,7 @@ pub(crate) async fn bind_client_port(config: &ServerConfig) -> Result<TcpListene
                 "; no network interface has that address: see clientPortAddress"
             }
             ErrorKind::PermissionDenied => {
-                "; ports below 1024 take a privilege: choose another clientPort"
+                "; ports below 1024 need privileges: choose another clientPort"
             }
             _ => "",
         };
@@ -45,7 +45,7 @@ pub(crate) async fn bind_peer_ports(config: &ServerConfig) -> Result<Option<Port
                 if source.kind() != ErrorKind::AddrInUse
                     && (attempts == 0 || attempt < attempts) =>
             {
-                tracing::warn!(address, %source, "this member's ports cannot be opened yet; it tries again");
+                tracing::warn!(address, %source, "cannot bind quorum and election ports; retrying");
             }
             opened => return opened,
         }

@@ -97,7 +97,7 @@ impl Outbox {
     fn evict_if_slow(&mut self) {
         self.update_usage();
         if self.budget.is_over_limit() {
-            tracing::warn!(unsent = self.unsent_bytes(), "client does not listen: cut off");
+            tracing::warn!(unsent = self.unsent_bytes(), "closing slow client");
             self.abort();
         }
     }

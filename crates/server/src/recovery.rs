@@ -36,7 +36,14 @@ impl Stopwatch {
         }
         if now.duration_since(self.reported) > REPORT_INTERVAL {
             self.reported = now;
-            tracing::info!("loading: {progress:?}");
+            match progress {
+                Progress::Snapshot { read, of } => {
+                    tracing::info!(read_bytes = read, total_bytes = of, "loading snapshot");
+                }
+                Progress::Log { txns, zxid } => {
+                    tracing::info!(txns, %zxid, "replaying transaction log");
+                }
+            }
         }
     }
 }
@@ -73,7 +80,7 @@ pub(crate) fn recover(
     auth_gaps::find(config, &recovered.tree).iter().for_each(|gap| tracing::warn!("{gap}"));
     if recovered.origin == Origin::Unformatted && config.ensemble.is_some() {
         tracing::warn!(
-            "this server has no database, and no say among the others before it has got theirs, which it does by itself; damaged files are kept as `replaced.*`"
+            "no database; this server does not vote until it has synced from the leader; damaged files are kept as `replaced.*`"
         );
         return Ok(recovered);
     }

@@ -60,7 +60,7 @@ impl Batch<'_> {
 
 /// A request that exceeds the large-request budget.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
-#[error("request of {bytes} bytes: so many large ones are under way (largeRequestMaxBytes)")]
+#[error("request of {bytes} bytes: too many large requests in flight (largeRequestMaxBytes)")]
 struct TooLarge {
     bytes: usize,
 }
@@ -263,7 +263,7 @@ impl Connection {
             self.context.schemes.authenticate(scheme, packet.auth, peer, &mut identities);
         let auth_result = match auth_result {
             Ok(()) if exceeds_identity_limits(&identities) => {
-                Err("it has proved to be too many".to_owned())
+                Err("too many authenticated identities".to_owned())
             }
             auth_result => auth_result.map_err(|error| error.to_string()),
         };

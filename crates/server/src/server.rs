@@ -217,7 +217,7 @@ impl Server {
             }
         };
         signals.wait_for(failure, || log_status(&self.driver)).unwrap_or_else(|end| {
-            tracing::info!("ending: clients get their replies, the log is closed");
+            tracing::info!("shutting down; sending pending replies and closing the log");
             self.stop();
             end
         })
@@ -506,9 +506,9 @@ fn spawn_purge(
 fn purge(directory: &DataDirectory, retain: usize) {
     match directory.purge(retain) {
         Ok(removed) => removed.iter().for_each(|path| {
-            tracing::info!(path = %path.display(), "removed: newer snapshots hold it all");
+            tracing::info!(path = %path.display(), "purged old file");
         }),
-        Err(error) => tracing::error!(%error, "old files stay"),
+        Err(error) => tracing::error!(%error, "purge failed; old snapshots and logs remain"),
     }
 }
 

@@ -4,7 +4,7 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum WrongProtocol {
     /// A member with `sslQuorum`, or a client that expects a secure port.
-    #[error("it speaks TLS, which this server does not yet: that has to be off there")]
+    #[error("it speaks TLS, which is not supported; disable TLS on the other side")]
     Tls,
     #[error("it speaks HTTP")]
     Http,

@@ -308,7 +308,7 @@ impl Journal {
         let text = std::str::from_utf8(&bytes[..read]).unwrap_or_default();
         let unreadable = || Error::Directory {
             path: path.to_owned(),
-            what: format!("it does not say what was taken: {text:?}"),
+            what: format!("malformed staged snapshot record: {text:?}"),
             remedy: "remove dataDir's content, so that the server gets its data from the ensemble",
         };
         Journal::parse(text).ok_or_else(unreadable).map(Some)

@@ -88,7 +88,7 @@ fn dangling_log_symlink_is_reported() {
             .recover(&RecoveryOptions::default(), &mut |_| {})
             .map(|recovered| recovered.origin)
     });
-    assert!(opened.unwrap_err().to_string().contains("log.1 is a link to nothing"));
+    assert!(opened.unwrap_err().to_string().contains("log.1 is a dangling symlink"));
 }
 
 #[test]

@@ -141,7 +141,7 @@ impl Chunk {
     /// Panics if the slot is free.
     #[inline(always)]
     pub(crate) fn node(&self, slot: usize) -> Node<'_> {
-        let record = Record(self.record(slot).expect("links name live nodes"));
+        let record = Record(self.record(slot).expect("links refer to live nodes"));
         Node { record, large: record.overflow().map(|overflow| &self.large(overflow)[..]) }
     }
 
@@ -252,7 +252,7 @@ impl Chunk {
 
     fn large(&self, overflow: OverflowRef) -> &Arc<[u8]> {
         let stored = self.large.as_ref().and_then(|it| it.0[usize::from(overflow.index)].as_ref());
-        stored.expect("records name what is there")
+        stored.expect("records refer to existing entries")
     }
 
     /// Frees the slot's name and data if they are stored outside the heap.

@@ -138,7 +138,8 @@ impl View {
     /// # Panics
     /// Panics if the view has ended.
     pub fn visit(&mut self, tree: &Tree, mut visit: impl FnMut(NodeView<'_>) -> bool) -> bool {
-        let pre_images = tree.store.pre_images(self.id).expect("a view is shown while it goes on");
+        let pre_images =
+            tree.store.pre_images(self.id).expect("a view is read only while it is active");
         let walk = &mut self.walk;
         while walk.at != NodeId::NONE {
             let id = walk.at;

@@ -235,7 +235,7 @@ impl Table {
 
     fn group(&self, watchers: u32) -> &Group {
         let group = self.groups[(watchers & !IS_GROUP) as usize].as_ref();
-        group.expect("entries name groups that are there")
+        group.expect("entries refer to existing groups")
     }
 
     /// The kinds of watches that the watcher has on the target.
@@ -316,7 +316,7 @@ impl Table {
         kinds: WatchKinds,
     ) {
         let group = self.groups[(number & !IS_GROUP) as usize].as_mut();
-        let group = group.expect("entries name groups that are there");
+        let group = group.expect("entries refer to existing groups");
         group.set(watcher, kinds);
         if let Some(pair) = group.single_pair() {
             self.groups[(number & !IS_GROUP) as usize] = None;

@@ -205,7 +205,7 @@ impl<P: Clone> History<P> {
     /// # Panics
     /// Panics if `zxid` is after the end of the log.
     pub fn commit(&mut self, zxid: Zxid) {
-        assert!(zxid <= self.last(), "{zxid} is committed, and {} is the last", self.last());
+        assert!(zxid <= self.last(), "commit of {zxid} is beyond the last zxid {}", self.last());
         self.committed = self.committed.max(zxid);
         self.applied = self.applied.max(zxid);
     }

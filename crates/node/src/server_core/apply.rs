@@ -69,7 +69,7 @@ impl ServerCore {
         sink: &mut dyn Sink,
     ) {
         let limits = replica.tree.options().limits;
-        let entry = LogEntry::decode(entry, limits).expect("what was prepared can be read");
+        let entry = LogEntry::decode(entry, limits).expect("a prepared transaction decodes");
         let header = entry.header;
         let Replica { tree, watches } = replica;
         let watches = watches.get_mut();
@@ -82,7 +82,7 @@ impl ServerCore {
             let is_expected = digest.tree_digest.cast_unsigned() == tree.digest();
             assert!(
                 is_expected || !self.has_prepared(header.zxid),
-                "the tree is not what transaction {} was prepared to make of it",
+                "digest mismatch after applying transaction {}",
                 header.zxid,
             );
             if let Some(member) = self.member.as_mut().filter(|_| !tree.options().digest_disabled)

@@ -56,7 +56,7 @@ fn addresses_match(keys: Address, line: Address) -> bool {
 
 fn missing_port_error(settings: &Settings) -> ConfigError {
     let remedy = match settings.in_file("secureClientPort") {
-        Some(_) => "the TLS port alone does not do: this version has no TLS; add clientPort=2181",
+        Some(_) => "only a TLS port is set, and this version has no TLS; add clientPort=2181",
         None if settings.file_entries().any(|setting| setting.value.contains(';')) => {
             "write clientPort=2181, or put the number of a server line with a client part into myid"
         }
@@ -137,7 +137,7 @@ fn read_server_lines(
         notices.push(
             member
                 .setting
-                .warning("one server line alone makes no ensemble; this server runs standalone"),
+                .warning("a single server line is not an ensemble; this server runs standalone"),
         );
     }
     let mine = members.into_iter().find(|member| Some(member.id) == my_id);
@@ -145,7 +145,7 @@ fn read_server_lines(
         && setting.value.eq_ignore_ascii_case("observer") == member.votes
     {
         notices.push(
-            setting.warning(format!("the line server.{} says otherwise, and counts", member.id)),
+            setting.warning(format!("the line server.{} differs and takes precedence", member.id)),
         );
     }
     let address = mine.and_then(|member| client_address(member, env).transpose()).transpose()?;
@@ -173,7 +173,7 @@ fn membership_entries(
     let Some(dynamic) = settings.in_file("dynamicConfigFile") else { return Ok(entries) };
     if let Some(setting) = entries.first() {
         return Err(
-            setting.invalid(format!("it belongs into the dynamicConfigFile {}", dynamic.value))
+            setting.invalid(format!("it belongs in the dynamicConfigFile {}", dynamic.value))
         );
     }
     let path = env.working_dir().join(&dynamic.value);

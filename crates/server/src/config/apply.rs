@@ -259,7 +259,7 @@ fn snap_count(settings: &mut Settings) -> Option<u32> {
     if count < 2
         && let Some(setting) = settings.property(NAME)
     {
-        settings.add_notice(setting.warning("2 is used, the least there is"));
+        settings.add_notice(setting.warning("the minimum, 2, is used"));
     }
     Some(u32::try_from(count).unwrap_or(0).max(2))
 }

@@ -125,9 +125,8 @@ impl IgnoredFlags {
 
     fn notice(self, origin: &Origin) -> Option<Notice> {
         let flags = self.0.join(" ");
-        (!flags.is_empty()).then(|| {
-            Notice::note(format!("{origin}: flags of the JVM are ignored, there is none: {flags}"))
-        })
+        (!flags.is_empty())
+            .then(|| Notice::note(format!("{origin}: JVM flags are ignored: {flags}")))
     }
 }
 
@@ -166,9 +165,7 @@ mod tests {
         let text: Vec<String> = line.notices.iter().map(ToString::to_string).collect();
         assert_eq!(
             text,
-            [
-                "command line: flags of the JVM are ignored, there is none: -cp ... -Dfile.encoding -Xmx1000m"
-            ]
+            ["command line: JVM flags are ignored: -cp ... -Dfile.encoding -Xmx1000m"]
         );
     }
 

@@ -87,10 +87,8 @@ impl Diagnostics {
         } else if table::find_property(key).is_some() {
             format!("it works as -D{key} only, not in this file")
         } else {
-            suggest_key(key).map_or_else(
-                || "nobody reads it".to_owned(),
-                |near| format!("did you mean {near}?"),
-            )
+            suggest_key(key)
+                .map_or_else(|| "it is ignored".to_owned(), |near| format!("did you mean {near}?"))
         };
         self.mistakes
             .push(Notice::warning(format!("{origin}: {key} is not a key of ZooKeeper; {hint}")));
@@ -102,7 +100,7 @@ impl Diagnostics {
         let hint = if in_file_only {
             "it works in zoo.cfg only, without the prefix"
         } else {
-            "nobody reads it"
+            "it is ignored"
         };
         self.mistakes.push(Notice::warning(format!("{origin}: -D{name} has no effect; {hint}")));
     }
@@ -210,7 +208,7 @@ mod tests {
             "tickTme=1\nticktime=1\nsome.thing=2",
             &[],
             &[
-                "zoo.cfg, line 3: some.thing is not a key of ZooKeeper; nobody reads it",
+                "zoo.cfg, line 3: some.thing is not a key of ZooKeeper; it is ignored",
                 "zoo.cfg, line 1: tickTme is not a key of ZooKeeper; did you mean tickTime?",
                 "zoo.cfg, line 2: ticktime is not a key of ZooKeeper; did you mean tickTime?",
             ],
@@ -219,7 +217,7 @@ mod tests {
             "zookeeper.snapCount=1\njute.maxbuffer=5",
             &[("zookeeper.tickTime", "5"), ("snapCount", "3")],
             &[
-                "command line: -DsnapCount has no effect; nobody reads it",
+                "command line: -DsnapCount has no effect; it is ignored",
                 "zoo.cfg, line 2: jute.maxbuffer is not a key of ZooKeeper; it works as -Djute.maxbuffer only, not in this file",
                 "command line: -Dzookeeper.tickTime has no effect; it works in zoo.cfg only, without the prefix",
                 "zoo.cfg, line 1: zookeeper.snapCount is not a key of ZooKeeper; in this file the prefix is left out: write snapCount",

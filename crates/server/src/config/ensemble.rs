@@ -114,7 +114,7 @@ impl Ensemble {
         let types = settings.property("zookeeper.extendedTypesEnabled");
         if let Some(setting) = types.filter(|it| is_true(&it.value) && my_id > TYPED_ID_MAX) {
             return Err(setting.invalid(format!(
-                "sessions of server {my_id} could not be told from a time to live; give it a number up to {TYPED_ID_MAX}"
+                "sessions of server {my_id} would be mistaken for TTL znode owners; give it a number up to {TYPED_ID_MAX}"
             )));
         }
         let limit = |key: &str| {

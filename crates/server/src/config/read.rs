@@ -26,7 +26,7 @@ impl ServerConfig {
         match &line.operands[..] {
             [port] if port.parse::<u16>().is_ok() && env.read(Path::new(port)).is_err() => {
                 Err(ConfigError::Usage(format!(
-                    "{port} is no file: to serve on this port, name the data directory behind it"
+                    "{port} is not a file; to serve on this port, give the data directory after it"
                 )))
             }
             [file] => Self::from_file(Path::new(file), line, env),

@@ -221,7 +221,7 @@ impl Settings {
         if value < minimum
             && let Some(setting) = self.property(name)
         {
-            self.add_notice(setting.warning(format!("{minimum} is used; less makes no sense")));
+            self.add_notice(setting.warning(format!("{minimum} is used, which is the minimum")));
         }
         value.max(minimum)
     }
@@ -262,10 +262,7 @@ fn setting(entry: &Entry, origin: Origin) -> Setting {
 }
 
 fn shadow_notice(origin: &Origin, old: &Entry) -> Notice {
-    Notice::warning(format!(
-        "{origin}: {} is given again further down, and the last line counts",
-        old.key
-    ))
+    Notice::warning(format!("{origin}: {} is set again later; the last value wins", old.key))
 }
 
 fn check_kind(kind: Kind, setting: &Setting) -> Result<(), ConfigError> {
@@ -320,7 +317,7 @@ mod tests {
             [
                 "zoo.cfg, line 1: maxCnxns=lots: the default is used, as ZooKeeper does; write a number of at most 2147483647",
                 "zoo.cfg, line 2: digest.enabled=yes: read as false, as ZooKeeper does; write true or false",
-                "zoo.cfg, line 3: maxBatchSize=0: 1 is used; less makes no sense",
+                "zoo.cfg, line 3: maxBatchSize=0: 1 is used, which is the minimum",
             ]
         );
     }
@@ -351,7 +348,7 @@ mod tests {
     fn duplicate_key_gets_a_warning() {
         assert_eq!(
             warnings(settings("tickTime=1\ntickTime=2")),
-            ["zoo.cfg, line 1: tickTime is given again further down, and the last line counts"]
+            ["zoo.cfg, line 1: tickTime is set again later; the last value wins"]
         );
     }
 }

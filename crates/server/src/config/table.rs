@@ -114,9 +114,7 @@ const CACHE: Support =
     Ignored("replies are encoded as fast as a cache answers; long lists of children are kept");
 const WATCHES: Support = Ignored("there is one watch manager, and it knows every kind of watch");
 const JVM: Support = Ignored("there is no JVM that could pause");
-const GROUP_COMMIT: Support = Ignored(
-    "transactions are written in groups, as they come while the disk is busy; whether waiting for more pays the server finds out by itself",
-);
+const GROUP_COMMIT: Support = Ignored("group commit tunes its batch size and delay automatically");
 const TESTS: Support = Ignored("it belongs to ZooKeeper's own tests");
 
 /// All known keys, grouped by topic with the most common first.
@@ -186,12 +184,12 @@ pub const KEYS: &[Key] = &[
     property("request_throttle_max_requests", Implemented),
     property(
         "request_throttle_stall_time",
-        Ignored("requests that wait go on as soon as others are done"),
+        Ignored("throttled requests resume as soon as others complete"),
     ),
     property("request_throttle_drop_stale", Implemented),
     property(
         "request_throttler.shutdownTimeout",
-        Ignored("at its end the server answers what is in process and drops what waits"),
+        Ignored("at shutdown the server answers requests in flight and drops queued ones"),
     ),
     property("request_stale_latency_check", Implemented),
     property("request_stale_connection_check", Implemented),
@@ -325,11 +323,11 @@ pub const KEYS: &[Key] = &[
     property("allowSaslFailedClients", SASL),
     property(
         "sessionRequireClientSASLAuth",
-        Refused("this version has no SASL, nobody would be asked for it"),
+        Refused("this version has no SASL, so clients would not be authenticated"),
     ),
     property(
         "enforce.auth.enabled",
-        Refused("this version does not enforce authentication, everybody would be let in"),
+        Refused("this version does not enforce authentication, so every client would be admitted"),
     ),
     property("enforce.auth.schemes", Ignored("it matters with enforce.auth.enabled only")),
     property("sasl.serverconfig", SASL),

@@ -61,7 +61,7 @@ impl DiskThread {
                     self.member.old_files = OldFiles::Kept;
                 } else if has_unique_txns(own, state.zxid) {
                     tracing::warn!(
-                        "this server holds transactions up to {own}, which the ensemble does not know: its files are kept as `replaced.*`"
+                        "this server holds transactions up to {own}, which the ensemble lacks; its files are kept as `replaced.*`"
                     );
                     self.member.old_files = OldFiles::Kept;
                 }
@@ -74,7 +74,7 @@ impl DiskThread {
             DiskOp::Halt => {
                 return Err(Error::Directory {
                     path: self.directory.layout().snap_dir.clone(),
-                    what: "the ensemble gets other members than the lines server.N name".to_owned(),
+                    what: "the ensemble's membership differs from the server.N lines".to_owned(),
                     remedy: "write the new list into the configuration of this server, and start it again",
                 });
             }
@@ -94,7 +94,7 @@ impl DiskThread {
                 self.member
                     .staged
                     .take()
-                    .expect("a state is adopted that was taken")
+                    .expect("a snapshot is staged before it is installed")
                     .install(epoch, self.member.old_files)?;
                 self.member.tree_may_differ = false;
                 self.reopen_log(Zxid::ZERO);
@@ -120,7 +120,7 @@ impl DiskThread {
         self.reopen_log(to.zxid);
         self.member.last = self.member.last.min(to.zxid);
         self.driver.on_persisted(to);
-        tracing::warn!(to = %to.zxid, ?removed, "took back what the ensemble has not decided");
+        tracing::warn!(to = %to.zxid, ?removed, "truncated uncommitted transactions");
         if reread == Reload::Required { self.reload() } else { Ok(()) }
     }
 

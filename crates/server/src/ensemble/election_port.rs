@@ -155,7 +155,7 @@ impl ElectionPort {
                     Ok(Ok((greeting, rest))) => port.admit(&greeting, socket, rest),
                     Ok(Err(error)) if is_disconnect(&error) => Ok(()),
                     Ok(Err(error)) => Err(error.to_string()),
-                    Err(_) => Err("it says nothing".to_owned()),
+                    Err(_) => Err("handshake timed out".to_owned()),
                 };
                 if let Err(reason) = admitted {
                     tracing::warn!(%from, "refused on the election port: {reason}");
@@ -280,7 +280,7 @@ impl ElectionLink {
         match self.try_connect().await {
             Ok(socket) => {
                 if self.unreachable.take().is_some() {
-                    tracing::info!(server = self.peer.0, "the member can be reached again");
+                    tracing::info!(server = self.peer.0, "peer reachable again");
                 }
                 (self.port.me > self.peer).then(|| (socket, Vec::new()))
             }
@@ -288,7 +288,7 @@ impl ElectionLink {
                 let why = error.to_string();
                 if self.unreachable.as_ref() != Some(&why) {
                     let address = self.host.with_port(self.election_port);
-                    tracing::warn!(server = self.peer.0, address, %error, "a member cannot be reached on its election port");
+                    tracing::warn!(server = self.peer.0, address, %error, "cannot connect to peer's election port");
                 }
                 self.unreachable = Some(why);
                 self.submit(Input::Unreachable(self.peer));
@@ -321,7 +321,7 @@ impl ElectionLink {
         match self.exchange(&mut socket, received).await {
             Ok(next) => return next,
             Err(error) if error.kind() == io::ErrorKind::Other => {
-                tracing::warn!(server = self.peer.0, %error, "what it says about elections cannot be read");
+                tracing::warn!(server = self.peer.0, %error, "malformed election message");
             }
             // The peer is down or has reconnected.
             Err(_) => {}
@@ -418,7 +418,7 @@ impl ElectionLink {
                     self.submit(Input::Notified(self.peer, decode_notification(&message)))
                 }
                 Err(error) => {
-                    tracing::warn!(server = self.peer.0, %error, "a notification is left out");
+                    tracing::warn!(server = self.peer.0, %error, "election notification dropped");
                 }
             }
         }

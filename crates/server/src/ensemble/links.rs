@@ -124,11 +124,7 @@ impl PeerLinks {
             MemberEffect::Disconnect(on, why) => {
                 if let Some(link) = self.table.lock().links.remove(&on) {
                     if let Some(why) = why {
-                        tracing::warn!(
-                            server = on.0,
-                            "hung up on another member: {}",
-                            describe_fault(why)
-                        );
+                        tracing::warn!(server = on.0, "disconnected peer: {}", describe_fault(why));
                     }
                     link.close();
                 }
@@ -324,13 +320,39 @@ impl LinkTable {
 fn describe_fault(fault: PeerFault) -> &'static str {
     match fault {
         PeerFault::DuplicateId => "it has this server's id",
-        PeerFault::ImplausibleEpoch => "its acceptedEpoch cannot be of this ensemble",
-        PeerFault::UnexpectedPacket => "it speaks out of turn",
-        PeerFault::InvalidProposal => "what it proposes is no transaction",
-        PeerFault::Timeout => "it was silent for syncLimit, or for initLimit on its way in",
-        PeerFault::NotAcking => {
-            "it has acknowledged nothing for syncLimit; does its disk stand still?"
-        }
+        PeerFault::ImplausibleEpoch => "its acceptedEpoch is implausible for this ensemble",
+        PeerFault::UnexpectedPacket => "unexpected packet",
+        PeerFault::InvalidProposal => "invalid proposal",
+        PeerFault::Timeout => "timed out (syncLimit, or initLimit while joining)",
+        PeerFault::NotAcking => "no ACK within syncLimit; check whether its disk has stalled",
+    }
+}
+
+fn describe_election_cause(cause: ElectionCause) -> String {
+    use node::zab::StepDownReason;
+
+    match cause {
+        ElectionCause::Shutdown => "shutting down".into(),
+        ElectionCause::SteppedDown(reason) => match reason {
+            StepDownReason::QuorumLost => "quorum lost".into(),
+            StepDownReason::LogBehind(id) => format!("server {} has a newer history", id.0),
+            StepDownReason::HigherEpoch(id) => {
+                format!("server {} has accepted a newer epoch", id.0)
+            }
+            StepDownReason::ZxidRollover => "zxid rollover".into(),
+            StepDownReason::NoDatabase => "elected without a database".into(),
+            StepDownReason::DiskStalled => "disk stalled".into(),
+        },
+        ElectionCause::LeaderLost(reason) => match reason {
+            LeaderLostReason::Timeout => "leader timed out".into(),
+            LeaderLostReason::Disconnected => "no connection to the leader".into(),
+            LeaderLostReason::OldEpoch(_) => "leader's epoch is older than acceptedEpoch".into(),
+            LeaderLostReason::NeedsSnapshot => "TRUNC goes too far back; snapshot needed".into(),
+            LeaderLostReason::Ahead(zxid) => format!("ahead of the leader, which is at {zxid}"),
+            LeaderLostReason::Resync => "leader requested a resync".into(),
+            LeaderLostReason::Gap => "leader's DIFF skips a transaction".into(),
+            LeaderLostReason::ProtocolViolation => "protocol violation by the leader".into(),
+        },
     }
 }
 
@@ -347,16 +369,17 @@ fn log_looking(why: Option<ElectionCause>) {
         }
         // Logged once the quarantine is durable.
         Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(_))) => {}
-        Some(why) => tracing::warn!(?why, "looking for a leader again; clients have to wait"),
+        Some(why) => {
+            let why = describe_election_cause(why);
+            tracing::warn!(%why, "looking for a leader again; not serving until one is elected");
+        }
     }
 }
 
 fn log_serving(mode: ServerMode, epoch: i64) {
     let what = match mode {
         ServerMode::ReadOnly => {
-            return tracing::warn!(
-                "there is no leader: clients that only read are shown what is here"
-            );
+            return tracing::warn!("no leader; serving in read-only mode");
         }
         ServerMode::Leading => "leads",
         ServerMode::Following => "follows",

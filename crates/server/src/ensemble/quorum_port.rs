@@ -90,7 +90,7 @@ impl QuorumContext {
         } else if is_observer && self.ensemble.quorum.is_voter(peer) {
             // Its acknowledgments would count toward a quorum, but an observer gives no such
             // guarantee.
-            Err(format!("it observes, and the line server.{id} here says that it votes"))
+            Err(format!("it is an observer, but server.{id} here lists it as a participant"))
         } else {
             Ok(())
         }
@@ -124,7 +124,7 @@ pub(crate) async fn accept_learners(
                 }
                 Ok(Err(error)) if is_disconnect(&error) => {}
                 Ok(Err(error)) => tracing::warn!(%from, %error, "refused on the quorum port"),
-                Err(_) => tracing::warn!(%from, "refused on the quorum port: it says nothing"),
+                Err(_) => tracing::warn!(%from, "refused on the quorum port: handshake timed out"),
             }
         }));
     }
@@ -176,7 +176,7 @@ async fn read_handshake(
         if let Some(packet) = packets.next_packet().map_err(io::Error::other)? {
             let kind = PacketKind::from_code(packet.kind);
             if !matches!(kind, Some(PacketKind::FollowerInfo | PacketKind::ObserverInfo)) {
-                return Err(io::Error::other("it does not say who it is"));
+                return Err(io::Error::other("it sent no server id"));
             }
             let info = LearnerInfo::read_any(packet.data.unwrap_or_default());
             let LearnerInfo { server: learner, protocol, .. } = info.map_err(io::Error::other)?;
@@ -197,7 +197,7 @@ async fn read_handshake(
             });
         }
         if received.len() > READ_BYTES {
-            return Err(io::Error::other("it does not say who it is"));
+            return Err(io::Error::other("it sent no server id"));
         }
         read_more(socket, &mut received).await?;
     }
@@ -233,10 +233,10 @@ async fn serve(quorum: &QuorumContext, link: Arc<Link>, role: PeerRole, remainde
     link.close();
     match ended {
         Err(error) if error.kind() == io::ErrorKind::Other => {
-            tracing::warn!(server = link.peer.0, %error, "what another member sends cannot be read");
+            tracing::warn!(server = link.peer.0, %error, "malformed packet from peer");
         }
         Err(error) => {
-            tracing::info!(server = link.peer.0, %error, "the link to another member has ended");
+            tracing::info!(server = link.peer.0, %error, "peer link closed");
         }
         Ok(()) => {}
     }
@@ -246,7 +246,7 @@ async fn serve(quorum: &QuorumContext, link: Arc<Link>, role: PeerRole, remainde
 fn decode_error(error: DecodeError) -> io::Error {
     match error {
         DecodeError::UnreasonableLength(length) => io::Error::other(format!(
-            "a field of {length} bytes: jute.maxbuffer has to be as great here as it is there"
+            "a field of {length} bytes: jute.maxbuffer must be the same on all servers"
         )),
         _ => io::Error::other(error),
     }
@@ -326,7 +326,7 @@ pub(crate) async fn run_jobs(
             BackgroundJob::DropTree(tree) => in_background(move || drop(tree)),
         };
         if let Err(error) = started {
-            tracing::error!(%error, "no thread for a state");
+            tracing::error!(%error, "failed to spawn snapshot transfer thread");
         }
     }
 }
@@ -363,7 +363,7 @@ async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
     }
     if let Some(error) = last_error {
         let address = endpoint.host.with_port(endpoint.quorum_port);
-        tracing::warn!(server = leader.0, address, %error, "the leader cannot be reached on its quorum port");
+        tracing::warn!(server = leader.0, address, %error, "cannot connect to leader's quorum port");
     }
     links.on_connect_failed(leader, attempt, driver.inbox());
     driver.process_inbox();

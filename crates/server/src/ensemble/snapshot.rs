@@ -182,7 +182,7 @@ impl SnapshotReceiver {
                 .unwrap_or_else(|error| {
                     // A stream that ends early is a lost link, which is logged elsewhere.
                     if !link.is_closed() && !chunks.rest.is_closed() {
-                        tracing::error!(%error, "the leader's state cannot be taken");
+                        tracing::error!(%error, "failed to receive snapshot from leader");
                         link.close();
                     }
                     Vec::new()
@@ -211,7 +211,7 @@ impl SnapshotReceiver {
         tracing::info!(
             zxid = %position.zxid,
             nodes = tree.node_count(),
-            "the leader's whole state was taken: this server lacked too much"
+            "received snapshot from leader"
         );
         let Some(links) = &self.driver.links else { return Ok(remainder) };
         links.staging.lock().add(position, staged);

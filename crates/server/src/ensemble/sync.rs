@@ -54,7 +54,7 @@ impl SyncSource<'_> {
                 driver.metrics.add(counter, 1);
                 writer.writer.finish();
             }
-            Err(error) => tracing::warn!(%error, "a member did not get what it lacks"),
+            Err(error) => tracing::warn!(%error, "learner sync failed"),
         }
     }
 
@@ -72,7 +72,7 @@ impl SyncSource<'_> {
             )
         });
         missing.unwrap_or_else(|error| {
-            tracing::warn!(%error, "a member gets the whole state, since the log cannot be read");
+            tracing::warn!(%error, "cannot read the transaction log; sending a snapshot to the learner");
             None
         })
     }
@@ -97,7 +97,7 @@ impl SyncSource<'_> {
         tracing::info!(
             transactions = count,
             took_ms = started.elapsed().as_millis(),
-            "a member that was away for long got what it lacked from the log"
+            "sent DIFF to learner from the transaction log"
         );
         Ok(Counter::DiffCount)
     }
@@ -111,7 +111,7 @@ impl SyncSource<'_> {
         tracing::info!(
             nodes = state.view().node_count(),
             took_ms = started.elapsed().as_millis(),
-            "the whole state was sent to a member that lacked too much"
+            "sent snapshot to learner"
         );
         Ok(Counter::SnapCount)
     }

@@ -25,7 +25,7 @@ impl Driver {
             let Some(client) = self.lock().clients.get(&conn).cloned() else { continue };
             // Disconnect first, so that the client cannot read a change whose watch event it
             // missed.
-            evict(&client, "client watches too many paths that are not there");
+            evict(&client, "closing client with too many watches on missing paths");
             self.replica.read().watches.with(|watches| watches.remove_conn(conn));
         }
     }
@@ -42,13 +42,13 @@ impl Driver {
         let mut lagging: Vec<_> = lagging.collect();
         lagging.sort_unstable_by_key(|(since, _)| *since);
         for (_, client) in lagging.iter().take_while(|_| output.bytes() > bytes_max / 4 * 3) {
-            evict(client, "client does not listen");
+            evict(client, "closing slow client");
         }
     }
 }
 
 fn evict(client: &ConnectionHandle, reason: &str) {
-    tracing::warn!(peer = %client.peer, "{reason}: cut off");
+    tracing::warn!(peer = %client.peer, "{reason}");
     client.outbox.lock().abort();
     client.waker.wake();
 }

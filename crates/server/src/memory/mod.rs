@@ -86,10 +86,10 @@ impl Memory {
         let (used, limit) = (used_bytes / MIB, self.limit_bytes / MIB);
         match is_short {
             true => tracing::error!(
-                "memory is short, {used} of {limit} MiB are used: writes that add to the tree are refused. \
+                "memory low, {used} of {limit} MiB used; writes that add to the tree are refused. \
                  Delete znodes, or start the server with more memory"
             ),
-            false => tracing::info!("there is memory again, {used} of {limit} MiB are used"),
+            false => tracing::info!("memory recovered, {used} of {limit} MiB used"),
         }
     }
 

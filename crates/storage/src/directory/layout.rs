@@ -130,7 +130,7 @@ fn unusable_error(action: &'static str, dir: &Path, source: io::Error) -> Error 
             "create it, or allow that with datadir.autocreate=true",
         ),
         io::ErrorKind::NotADirectory | io::ErrorKind::AlreadyExists => (
-            "this is or lies in a file, not a directory",
+            "this path or a parent is not a directory",
             "move the file away, or name another dataDir",
         ),
         _ => return Error::io(action, dir)(source),

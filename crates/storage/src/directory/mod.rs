@@ -182,9 +182,7 @@ impl DataDirectory {
         if !earlier.iter().any(|candidate| candidate.looks_valid) {
             return Err(Error::Directory {
                 path: dir.clone(),
-                what: format!(
-                    "the ensemble takes back what follows {upto}, and no snapshot is as old"
-                ),
+                what: format!("cannot truncate to {upto}: no snapshot is old enough"),
                 remedy: "remove dataDir's content, so that the server gets its data from the ensemble",
             });
         }

@@ -62,7 +62,7 @@ fn entry(found: &fs::DirEntry) -> io::Result<Entry> {
     let target = fs::metadata(found.path());
     // Skipping a dangling link to a data file would start the server from an older state.
     if target.is_err() && found.file_type()?.is_symlink() && FileName::parse(&name).is_some() {
-        return Err(io::Error::other(format!("{name} is a link to nothing: mount its disk")));
+        return Err(io::Error::other(format!("{name} is a dangling symlink; mount its disk")));
     }
     Ok(Entry { name, is_file: target.is_ok_and(|meta| meta.is_file()) })
 }

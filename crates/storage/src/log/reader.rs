@@ -151,7 +151,7 @@ impl LogReader {
         let (written, payload) = (&bytes[..8], &bytes[PREFIX_LEN..]);
         let sum = checksum(payload);
         if written != sum.to_be_bytes() {
-            let what = format!("an entry of {length} bytes does not fit its checksum");
+            let what = format!("an entry of {length} bytes fails its checksum");
             return Err(self.finding(Case::LogChecksum, offset, what));
         }
         self.last = zxid_of(payload).or(self.last);

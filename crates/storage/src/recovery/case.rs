@@ -74,7 +74,7 @@ cases! {
         "neither snapshot nor log, but the marker `initialize`: a new database";
         "snapshot.0 was written and the marker removed"
     FirstStartAgain "first-start-again" Warn
-        "a first start was cut short before it could log anything"; "it was done again"
+        "the first start was interrupted before it logged anything"; "initialization was repeated"
     Unformatted "unformatted" Warn
         "neither snapshot nor log, and db.autocreate is off: the data may be missing";
         "restore it, or make the file `initialize` in dataDir to begin a new database"
@@ -89,9 +89,9 @@ cases! {
     SnapshotAndLog "snapshot-and-log" Start
         "a snapshot, and later transactions in the log"; "the log was replayed"
     SnapshotCutShort "snapshot-cut-short" Warn
-        "the snapshot is cut short"; "an older one was taken and the log replayed behind it"
+        "the snapshot is truncated"; "an older one was loaded and the log replayed"
     SnapshotDamaged "snapshot-damaged" Warn
-        "the snapshot is damaged"; "an older one was taken and the log replayed behind it"
+        "the snapshot is damaged"; "an older one was loaded and the log replayed"
     SnapshotBeyondLog "snapshot-beyond-log" Refuse
         "an unreadable snapshot holds transactions that the log does not";
         "restore that snapshot or the missing log from a backup or from another server; \
@@ -117,24 +117,24 @@ cases! {
     LogHeaderLost "log-header-lost" Refuse
         "a log file that is not the newest has no header"; "restore it from a backup"
     LogMagic "log-magic" Refuse
-        "this is no transaction log"; "restore it, or move it out of the directory if it is foreign"
+        "this is not a transaction log"; "restore it, or move it out of the directory if it is foreign"
     LogVersion "log-version" Refuse
         "the log's format is of another version"; "restore it, or start the server that wrote it"
 
     // The end of the log.
     TornTail "torn-tail" Warn
-        "the last write was cut short; it was never acknowledged"; "it was left out"
+        "the last write is incomplete; it was never acknowledged"; "it was left out"
     DataBehindEnd "data-behind-end" Warn
-        "there are bytes behind the end of the newest log: parts of a write that was cut short";
-        "they were left out; if the server was not killed before, look for what damaged the file"
+        "the newest log has trailing bytes from an incomplete write";
+        "they were ignored; if the server was not killed before, look for what damaged the file"
 
     SyncedLost "synced-lost" Refuse
-        "transactions are missing that were durable";
+        "durable transactions are missing";
         "restore the log, or the data from another server; if this server is standalone or \
          every member was restored from the same older backup, give those transactions up with `rookeeper recover accept-restored zoo.cfg`"
 
     LogAbsent "log-absent" Refuse
-        "the log that this server began last is not there, nor a newer one";
+        "the newest transaction log file is missing";
         "mount the disk of dataLogDir, or restore the log; if it was taken away on purpose, and no other server is to keep \
          what it held, remove the file `rookeeper.synced` beside the snapshots"
 
@@ -145,7 +145,7 @@ cases! {
         "an entry's length is damaged";
         "restore the file from a backup, or the data from another server"
     LogUndecodable "log-undecodable" Refuse
-        "an entry is whole, but is no transaction known here";
+        "an entry is intact, but its transaction type is unknown";
         "start the server that wrote it, let it take a snapshot, then start this one"
     LogGap "log-gap" Refuse
         "transactions are missing"; "restore the missing log file"
@@ -155,7 +155,7 @@ cases! {
         "two different transactions have the same zxid";
         "move the file that does not belong here out of the directory"
     LogRepeated "log-repeated" Start
-        "an entry is there twice, or a failed one took the zxid of the one before";
+        "an entry is duplicated, or a failed transaction reused the previous zxid";
         "it was applied once"
 
     AclLost "acl-lost" Warn
@@ -163,25 +163,25 @@ cases! {
         "the node is closed to all but the super user, who can set it"
 
     TtlOff "ttl-off" Warn
-        "znodes have a time to live, and this server is not told that there is such a thing: they stay, and look like ephemerals";
+        "TTL znodes exist, but extended types are disabled: they never expire, and look like ephemerals";
         "set zookeeper.extendedTypesEnabled=true, as on the server that created them, and start again"
 
     // Digests. Java writes some that do not match, so a mismatch never stops a start.
     LogDigest "log-digest" Warn
-        "the tree does not have the digest that the log says";
-        "compare this server's data with another's; servers before 3.9.5 are known to log such"
+        "digest mismatch between the tree and the log";
+        "compare this server's data with another's; servers before 3.9.5 are known to log wrong digests"
     SnapshotDigest "snapshot-digest" Warn
-        "the tree does not have the digest that the snapshot says";
+        "digest mismatch between the tree and the snapshot";
         "compare this server's data with another's"
 
     // Other files in the directory.
     ForeignName "foreign-name" Warn
-        "this file is none of the server's"; "it was left alone"
+        "unrecognized file"; "it was left alone"
     Unfinished "unfinished" Warn
         "a snapshot was being written when the server stopped"; "it was removed"
     Replaced "replaced" Warn
-        "this file was damaged, or held what the ensemble did not know; what its leader sent has taken its place";
-        "remove it when nobody wants to look at it any more"
+        "this file was damaged, or held transactions that the ensemble lacks; the leader's data replaced it";
+        "remove it when it is no longer needed"
     EpochUnreadable "epoch-unreadable" Warn
         "an epoch file holds no number"; "it is not needed as long as this server does not vote"
     EpochLost "epoch-lost" Refuse
@@ -190,7 +190,7 @@ cases! {
          and if the others are no quorum without this one, copy `version-2` from one that has everything"
     EpochOrder "epoch-order" Warn
         "currentEpoch is above acceptedEpoch, or below the epoch of the last transaction";
-        "a member of an ensemble goes by the greatest of them"
+        "an ensemble member uses the highest of them"
 }
 
 /// A case that recovery found in a directory.

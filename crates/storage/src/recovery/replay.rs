@@ -387,9 +387,11 @@ impl Replay {
             LogEnd::Truncated => {
                 self.record_torn_tail(offset, path, "the file ends within an entry".into())
             }
-            LogEnd::NoEndMarker => {
-                self.record_torn_tail(offset, path, "an entry's closing mark is missing".into())
-            }
+            LogEnd::NoEndMarker => self.record_torn_tail(
+                offset,
+                path,
+                "an entry's end-of-record byte is missing".into(),
+            ),
         }
     }
 

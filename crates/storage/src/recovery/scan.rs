@@ -173,7 +173,8 @@ pub(super) fn epochs(
         let ahead = epochs.accepted.is_some_and(|accepted| current > accepted);
         if ahead || current < i64::from(last.epoch().0) {
             let path = layout.snap_dir.join(EpochFile::Current.name());
-            let detail = format!("{epochs:?}");
+            let accepted = epochs.accepted.map_or_else(|| "missing".to_owned(), |e| e.to_string());
+            let detail = format!("currentEpoch {current}, acceptedEpoch {accepted}");
             let finding =
                 Finding { zxid: Some(last), detail, ..new_finding(Case::EpochOrder, path) };
             if is_planted(Mutant::OldNumberRefused) {

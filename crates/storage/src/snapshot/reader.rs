@@ -68,7 +68,7 @@ pub fn receive_snapshot(
     options: tree::Options,
 ) -> Result<(Tree, Vec<u8>), Error> {
     let origin = SnapshotFile {
-        path: "the state that the leader sends".into(),
+        path: "the snapshot from the leader".into(),
         zxid,
         compression: Compression::None,
         bytes: 0,
@@ -239,7 +239,7 @@ fn read_trailer<R: Read>(source: &mut FieldReader<R>) -> Result<Trailer, ReadErr
     }
     match source.remaining(TRAILER_MAX)? {
         0 => Ok(trailer),
-        _ => damaged("there are bytes behind the end"),
+        _ => damaged("trailing bytes after the end"),
     }
 }
 
@@ -260,10 +260,10 @@ fn read_digest<R: Read>(source: &mut FieldReader<R>) -> Result<Option<(Zxid, u64
 fn check_seal<R: Read>(source: &mut FieldReader<R>) -> Result<(), ReadError> {
     let sum = i64::from(source.checksum());
     if source.long()? != sum {
-        return damaged("the content does not fit its checksum");
+        return damaged("the content fails its checksum");
     }
     match source.text()?.as_deref() {
         Some(END) => Ok(()),
-        _ => damaged("a seal is not closed"),
+        _ => damaged("a checksum lacks its terminator"),
     }
 }

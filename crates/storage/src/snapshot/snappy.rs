@@ -88,7 +88,7 @@ impl<R: Read> SnappySource<R> {
         let mut limited = self.input.by_ref().take(u64::from(length));
         limited.read_to_end(&mut self.compressed)?;
         if self.compressed.len() as u64 != u64::from(length) {
-            return Err(damaged("the last chunk is cut short"));
+            return Err(damaged("the last chunk is truncated"));
         }
         let decompressed = snap::raw::decompress_len(&self.compressed)?;
         if decompressed > self.compressed.len().saturating_mul(RATIO_MAX) {

@@ -142,7 +142,7 @@ fn write_body<W: Write>(sink: &mut Sink<W>, source: &mut dyn SnapshotSource) -> 
     }
     if !source.is_complete() {
         return Err(io::Error::other(
-            "the state has gone meanwhile: the server has another, or wants it no more",
+            "snapshot canceled: the tree was replaced, or the snapshot is no longer needed",
         ));
     }
     sink.put(&Text::from(END));
