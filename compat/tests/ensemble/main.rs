@@ -5,6 +5,7 @@ mod addresses;
 mod deployments;
 mod digests;
 mod handshakes;
+mod logs;
 mod outages;
 mod peers;
 mod reads;

@@ -384,6 +384,8 @@ impl ServerCore {
         let last_seen_ms = |session| sink.last_seen_ms(*by_session.get(&session)?);
         let expired = self.tracker.expire(now.mono_ms, last_seen_ms);
         for session in &expired {
+            let timeout_ms = self.tracker.session(*session).map_or(0, |it| it.timeout_ms);
+            sink.on_session_expired(*session, timeout_ms);
             self.close_session(tree, now, &Caller::server(*session));
         }
         self.reap(tree, now);

@@ -31,6 +31,9 @@ pub trait Sink {
     /// Called when the handshake is complete and the connection serves `session`.
     fn on_established(&mut self, conn: ConnId, session: SessionId, timeout_ms: i32);
 
+    /// Called when this server expires a session, before it is closed.
+    fn on_session_expired(&mut self, _session: SessionId, _timeout_ms: i32) {}
+
     /// Called after a reply has been appended.
     fn on_completed(&mut self, conn: ConnId, answered: Completion);
 

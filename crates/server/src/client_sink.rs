@@ -53,8 +53,13 @@ impl Sink for ClientSink<'_> {
 
     fn on_established(&mut self, conn: ConnId, session: SessionId, timeout_ms: i32) {
         if let Some(client) = self.clients.get(&conn) {
+            tracing::debug!(peer = %client.peer, %session, timeout_ms, "session established");
             client.establish(session, timeout_ms);
         }
+    }
+
+    fn on_session_expired(&mut self, session: SessionId, timeout_ms: i32) {
+        tracing::info!(%session, timeout_ms, "session expired");
     }
 
     fn on_completed(&mut self, conn: ConnId, answered: Completion) {

@@ -29,7 +29,7 @@ use crate::client_sink::ClientSink;
 use crate::clock::Clock;
 use crate::config::ServerConfig;
 use crate::connection_handle::ConnectionHandle;
-use crate::ensemble::{Link, PeerLinks, QuorumMetrics};
+use crate::ensemble::{Link, PeerLinks, QuorumMetrics, StateLog};
 use crate::flush_queue::FlushQueue;
 use crate::inbox::{Inbox, Load, Message};
 use crate::large_requests::LargeRequests;
@@ -82,6 +82,7 @@ pub(crate) struct DriverState {
     pub(crate) clients: Connections,
     pub(crate) recorder: Recorder,
     quorum_metrics: QuorumMetrics,
+    state_log: StateLog,
     admission: Admission,
     /// When backpressure on all clients began, while it lasts.
     overloaded_since_ms: Option<i64>,
@@ -183,6 +184,7 @@ impl Driver {
             clients: Connections::default(),
             recorder: metrics.recorder(),
             quorum_metrics: QuorumMetrics::default(),
+            state_log: StateLog::new(clock.mono_ms()),
             admission: Admission::new(config.request_throttle),
             overloaded_since_ms: None,
             expiry_suspended_until_ms: 0,
@@ -428,6 +430,7 @@ impl Driver {
                 let is_looking = state.server_core.mode() == ServerMode::Looking;
                 self.is_looking.store(is_looking, Ordering::Relaxed);
             }
+            state.state_log.record(&effect, links.me.server, &state.server_core, now.mono_ms);
             state.quorum_metrics.record_effect(&effect, now.mono_ms, &state.recorder);
             if let Some(disk_op) = links.execute(effect) {
                 self.submit_disk_op(state, disk_op);
@@ -489,6 +492,7 @@ impl Driver {
                 // The task may have paused for backpressure that ended before it was registered
                 // here.
                 client.waker.wake();
+                tracing::debug!(peer = %client.peer, "connection accepted");
                 state.clients.insert(client.id, client);
             }
             Message::Input(input) => {
@@ -586,6 +590,7 @@ impl Driver {
     /// Removes a closed connection and releases its share of the large-request budget.
     fn remove_connection(&self, state: &mut DriverState, conn: ConnId) {
         let Some(client) = state.clients.remove(&conn) else { return };
+        tracing::debug!(peer = %client.peer, "connection closed");
         state.recorder.add(Counter::StaleReplies, client.gate.in_flight() as u64);
         self.large_requests.release(client.large_bytes.swap(0, Ordering::Relaxed));
     }

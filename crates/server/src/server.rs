@@ -217,7 +217,12 @@ impl Server {
             }
         };
         signals.wait_for(failure, || log_status(&self.driver)).unwrap_or_else(|end| {
-            tracing::info!("shutting down; sending pending replies and closing the log");
+            let signal = match end {
+                ExitReason::Interrupted => "SIGINT",
+                ExitReason::HungUp => "SIGHUP",
+                _ => "SIGTERM",
+            };
+            tracing::info!(%signal, "shutting down; sending pending replies and closing the log");
             self.stop();
             end
         })

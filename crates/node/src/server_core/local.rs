@@ -143,6 +143,8 @@ impl ServerCore {
         let last_seen_ms = |session| sink.last_seen_ms(*by_session.get(&session)?);
         let expired = self.locals.expire(now.mono_ms, last_seen_ms);
         for session in &expired {
+            let timeout_ms = self.locals.session(*session).map_or(0, |it| it.timeout_ms);
+            sink.on_session_expired(*session, timeout_ms);
             self.close_connection_of(replica, *session, sink);
             self.locals.remove(*session);
         }

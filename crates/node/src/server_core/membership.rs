@@ -27,6 +27,12 @@ use crate::request_queue::QueueTotals;
 use crate::sink::Sink;
 
 impl ServerCore {
+    /// The last zxid in a member's log, durable or not; zero for a standalone server.
+    #[must_use]
+    pub fn last_logged_zxid(&self) -> Zxid {
+        self.member.as_ref().map_or(Zxid::ZERO, |member| member.peer.history().last())
+    }
+
     /// The server's current mode.
     #[must_use]
     pub fn mode(&self) -> ServerMode {

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{ServerId, Zxid};
-use node::zab::{ElectionCause, Input, LeaderLostReason, Notification, Packet, PeerFault};
-use node::{LogPosition, MemberEffect, PeerIdentity, PeerInput, PeerMessage, ServerMode};
+use node::zab::{ElectionCause, Input, Notification, Packet, PeerFault};
+use node::{LogPosition, MemberEffect, PeerIdentity, PeerInput, PeerMessage};
 use parking_lot::{Condvar, Mutex};
 use storage::StagingArea;
 use tokio::sync::{mpsc, watch};
@@ -141,13 +141,12 @@ impl PeerLinks {
             MemberEffect::Disk(op) => return Some(op),
             MemberEffect::StartElection(why) => {
                 if why == Some(ElectionCause::Shutdown) {
-                    self.leave()
+                    self.leave();
                 } else {
-                    self.close_all()
+                    self.close_all();
                 }
-                log_looking(why);
             }
-            MemberEffect::StartServing(mode, epoch) => log_serving(mode, epoch),
+            MemberEffect::StartServing(..) => {}
             MemberEffect::DropTree(tree) => self.spawn_job(BackgroundJob::DropTree(tree)),
         }
         None
@@ -326,67 +325,6 @@ fn describe_fault(fault: PeerFault) -> &'static str {
         PeerFault::Timeout => "timed out (syncLimit, or initLimit while joining)",
         PeerFault::NotAcking => "no ACK within syncLimit; check whether its disk has stalled",
     }
-}
-
-fn describe_election_cause(cause: ElectionCause) -> String {
-    use node::zab::StepDownReason;
-
-    match cause {
-        ElectionCause::Shutdown => "shutting down".into(),
-        ElectionCause::SteppedDown(reason) => match reason {
-            StepDownReason::QuorumLost => "quorum lost".into(),
-            StepDownReason::LogBehind(id) => format!("server {} has a newer history", id.0),
-            StepDownReason::HigherEpoch(id) => {
-                format!("server {} has accepted a newer epoch", id.0)
-            }
-            StepDownReason::ZxidRollover => "zxid rollover".into(),
-            StepDownReason::NoDatabase => "elected without a database".into(),
-            StepDownReason::DiskStalled => "disk stalled".into(),
-        },
-        ElectionCause::LeaderLost(reason) => match reason {
-            LeaderLostReason::Timeout => "leader timed out".into(),
-            LeaderLostReason::Disconnected => "no connection to the leader".into(),
-            LeaderLostReason::OldEpoch(_) => "leader's epoch is older than acceptedEpoch".into(),
-            LeaderLostReason::NeedsSnapshot => "TRUNC goes too far back; snapshot needed".into(),
-            LeaderLostReason::Ahead(zxid) => format!("ahead of the leader, which is at {zxid}"),
-            LeaderLostReason::Resync => "leader requested a resync".into(),
-            LeaderLostReason::Gap => "leader's DIFF skips a transaction".into(),
-            LeaderLostReason::ProtocolViolation => "protocol violation by the leader".into(),
-        },
-    }
-}
-
-fn log_looking(why: Option<ElectionCause>) {
-    match why {
-        None => tracing::info!("looking for a leader"),
-        Some(ElectionCause::Shutdown) => tracing::info!("this server has left the ensemble"),
-        Some(ElectionCause::LeaderLost(LeaderLostReason::Resync)) => tracing::warn!(
-            "resyncing by snapshot, because a quorum has confirmed the leader's digest; the old \
-             files are kept as `replaced.*`"
-        ),
-        Some(ElectionCause::LeaderLost(LeaderLostReason::Gap)) => {
-            tracing::warn!("the leader's DIFF skips a transaction; asking for a snapshot");
-        }
-        // Logged once the quarantine is durable.
-        Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(_))) => {}
-        Some(why) => {
-            let why = describe_election_cause(why);
-            tracing::warn!(%why, "looking for a leader again; not serving until one is elected");
-        }
-    }
-}
-
-fn log_serving(mode: ServerMode, epoch: i64) {
-    let what = match mode {
-        ServerMode::ReadOnly => {
-            return tracing::warn!("no leader; serving in read-only mode");
-        }
-        ServerMode::Leading => "leads",
-        ServerMode::Following => "follows",
-        ServerMode::Observing => "observes",
-        ServerMode::Standalone | ServerMode::Looking => return,
-    };
-    tracing::info!(epoch, "this server {what}, and serves clients");
 }
 
 #[cfg(test)]

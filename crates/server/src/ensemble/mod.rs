@@ -11,8 +11,10 @@ mod quorum_metrics;
 mod quorum_port;
 mod setup;
 mod snapshot;
+mod state_log;
 mod sync;
 
+pub(crate) use self::state_log::StateLog;
 pub(crate) use disk_ops::MemberDisk;
 pub(crate) use link::Link;
 pub(crate) use links::PeerLinks;

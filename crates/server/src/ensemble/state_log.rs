@@ -1,0 +1,135 @@
+//! Logs a member's state changes, and how a leader syncs each learner.
+
+use base::{ServerId, Zxid};
+use node::zab::{ElectionCause, LeaderLostReason, Packet, StepDownReason};
+use node::{MemberEffect, PeerMessage, ServerCore, ServerMode};
+
+/// Remembers the last state, so that each line can say how long that has lasted.
+pub(crate) struct StateLog {
+    state: &'static str,
+    since_ms: i64,
+    epoch: Option<i64>,
+    leader: Option<i64>,
+}
+
+impl StateLog {
+    pub(crate) fn new(now_ms: i64) -> StateLog {
+        StateLog { state: "STARTING", since_ms: now_ms, epoch: None, leader: None }
+    }
+
+    /// Logs the effect if it changes the state or starts a sync.
+    pub(crate) fn record(
+        &mut self,
+        effect: &MemberEffect,
+        me: ServerId,
+        core: &ServerCore,
+        now_ms: i64,
+    ) {
+        match effect {
+            MemberEffect::StartElection(cause) => self.log_looking(*cause, me, core, now_ms),
+            MemberEffect::StartServing(mode, epoch) => {
+                let state = match mode {
+                    ServerMode::Leading => "LEADING",
+                    ServerMode::Following => "FOLLOWING",
+                    ServerMode::Observing => "OBSERVING",
+                    ServerMode::ReadOnly => {
+                        return tracing::warn!(myid = me.0, "no leader; serving in read-only mode");
+                    }
+                    ServerMode::Standalone | ServerMode::Looking => return,
+                };
+                let (from, after_ms) = self.enter(state, now_ms);
+                let leader = if *mode == ServerMode::Leading { Some(me) } else { core.leader() };
+                (self.epoch, self.leader) = (Some(*epoch), leader.map(|leader| leader.0));
+                let (myid, zxid) = (me.0, core.last_logged_zxid());
+                tracing::info!(
+                    myid, %from, after_ms, leader = self.leader, epoch, %zxid,
+                    "state changed to {state}; this server serves clients"
+                );
+            }
+            MemberEffect::Send(to, PeerMessage::Zab(Packet::Diff(zxid))) => {
+                log_sync(me, *to, "DIFF", *zxid)
+            }
+            MemberEffect::Send(to, PeerMessage::Zab(Packet::Trunc(zxid))) => {
+                log_sync(me, *to, "TRUNC", *zxid)
+            }
+            MemberEffect::SendSnapshot { to, since, view } => {
+                let mode = if since.is_some() { "DIFF-from-log-or-SNAP" } else { "SNAP" };
+                log_sync(me, *to, mode, view.last_zxid());
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the previous state, and how long it has lasted in milliseconds.
+    fn enter(&mut self, state: &'static str, now_ms: i64) -> (&'static str, i64) {
+        let previous = (self.state, now_ms - self.since_ms);
+        // A failed attempt to lead or follow is part of the same time without a leader.
+        if state != self.state {
+            (self.state, self.since_ms) = (state, now_ms);
+        }
+        previous
+    }
+
+    fn log_looking(
+        &mut self,
+        cause: Option<ElectionCause>,
+        me: ServerId,
+        core: &ServerCore,
+        now_ms: i64,
+    ) {
+        let (from, after_ms) = self.enter("LOOKING", now_ms);
+        let (myid, zxid) = (me.0, core.last_logged_zxid());
+        let (epoch, leader) = (self.epoch.take(), self.leader.take());
+        match cause {
+            None => tracing::info!(
+                myid, %from, after_ms, %zxid,
+                "state changed to LOOKING; looking for a leader"
+            ),
+            Some(ElectionCause::Shutdown) => {
+                tracing::info!(myid, %from, after_ms, leader, epoch, %zxid, "this server has left the ensemble");
+            }
+            // Logged once the quarantine is durable.
+            Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(_))) => {}
+            Some(cause) => tracing::warn!(
+                myid, %from, after_ms, leader, epoch, %zxid, why = describe_election_cause(cause),
+                "state changed to LOOKING; looking for a leader, and not serving until one is elected"
+            ),
+        }
+        if cause == Some(ElectionCause::LeaderLost(LeaderLostReason::Resync)) {
+            tracing::warn!(
+                "resyncing by snapshot, because a quorum has confirmed the leader's digest; the old \
+                 files are kept as `replaced.*`"
+            );
+        }
+    }
+}
+
+fn log_sync(me: ServerId, learner: ServerId, mode: &str, zxid: Zxid) {
+    tracing::info!(myid = me.0, server = learner.0, %mode, %zxid, "syncing learner");
+}
+
+fn describe_election_cause(cause: ElectionCause) -> String {
+    match cause {
+        ElectionCause::Shutdown => "shutting down".into(),
+        ElectionCause::SteppedDown(reason) => match reason {
+            StepDownReason::QuorumLost => "quorum lost".into(),
+            StepDownReason::LogBehind(id) => format!("server {} has a newer history", id.0),
+            StepDownReason::HigherEpoch(id) => {
+                format!("server {} has accepted a newer epoch", id.0)
+            }
+            StepDownReason::ZxidRollover => "zxid rollover".into(),
+            StepDownReason::NoDatabase => "elected without a database".into(),
+            StepDownReason::DiskStalled => "disk stalled".into(),
+        },
+        ElectionCause::LeaderLost(reason) => match reason {
+            LeaderLostReason::Timeout => "leader timed out".into(),
+            LeaderLostReason::Disconnected => "no connection to the leader".into(),
+            LeaderLostReason::OldEpoch(_) => "leader's epoch is older than acceptedEpoch".into(),
+            LeaderLostReason::NeedsSnapshot => "TRUNC goes too far back; snapshot needed".into(),
+            LeaderLostReason::Ahead(zxid) => format!("ahead of the leader, which is at {zxid}"),
+            LeaderLostReason::Resync => "leader requested a resync".into(),
+            LeaderLostReason::Gap => "leader's DIFF skips a transaction".into(),
+            LeaderLostReason::ProtocolViolation => "protocol violation by the leader".into(),
+        },
+    }
+}
