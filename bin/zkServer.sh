@@ -48,16 +48,18 @@ is_running() {
     pid="${pid//[[:space:]]/}"
     [[ "$pid" =~ ^[0-9]+$ ]] || return 1
     words="$(tr '\0' '\n' 2> /dev/null < "/proc/$pid/cmdline")"
-    case "${words//$'\n'/ } " in
-        *rookeeper*' server '* | *' server --log-file '* | *zkServer.sh*' start-foreground '*) ;;
-        *' org.apache.zookeeper.server.'*) ;;
+    case "${words#*$'\n'}"$'\n' in
+        $'server\n--log-file\n'* | *zkServer.sh$'\n'*start-foreground$'\n'*) ;;
+        server$'\n'*) [[ "${words%%$'\n'*}" = *rookeeper* ]] || return 1 ;;
+        *org.apache.zookeeper.server.*) ;;
         *) return 1 ;;
     esac
     [ "$ZOOPIDFILE" = "$data_dir/zookeeper_server.pid" ] || return 0
     config="${words##*$'\n'}"
     [[ "$config" = /* ]] || config="/proc/$pid/cwd/$config"
+    [ "$config" -ef "$ZOOCFG" ] || [[ "$words" = *zkServer.sh*start-foreground* ]] && return 0
     config="$(setting dataDir "$config")"
-    [ -z "$config" ] || [ "$config" = "$data_dir" ] || [ "$config" -ef "$data_dir" ]
+    [ "$config" = "$data_dir" ] || [ "$config" -ef "$data_dir" ]
 }
 
 start() {

@@ -54,7 +54,13 @@ fn status_tells_a_missing_quorum_from_a_stopped_server() -> Result<()> {
 fn a_stale_pid_file_harms_no_other_program() -> Result<()> {
     let installation = Installation::new()?;
     installation.configure("conf/zoo.cfg", "")?;
-    let mut bystander = ChildProcess::start(Command::new("sh").args(["-c", "echo $$; exec cat"]))?;
+    let mut bystander = ChildProcess::start(Command::new("sh").args([
+        "-c",
+        "echo $$; cat; true",
+        "rookeeper",
+        "lock",
+        "server",
+    ]))?;
     let plant =
         format!("mkdir -p data; echo {} > data/zookeeper_server.pid", bystander.wait_for_line("")?);
     installation.expect_output(&plant, "")?;

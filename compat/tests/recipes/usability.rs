@@ -56,6 +56,10 @@ fn config_apply_prints_what_changed() -> Result<()> {
     expect_output(&server, &["config", "apply", "app", &file], "+\tdb.hosts[0]\n~\tdb.size")?;
     expect_output(&server, &["config", "apply", "app", &file, "--prune"], "-\told")?;
 
+    std::fs::write(&file, "")?;
+    let (output, code) = run(&server, &["config", "apply", "app", &file, "--prune"])?;
+    ensure!(code == Some(125) && output.contains("is empty"), "{code:?}: {output}");
+
     let printed = "db.hosts[0]=\\ a\ndb.size=2\nsame=1";
     expect_output(&server, &words("config get app"), printed)?;
     std::fs::write(&file, printed)?;

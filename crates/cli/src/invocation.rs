@@ -37,7 +37,7 @@ Examples:
 pub struct Invocation {
     /// Print each result as one line of JSON. The exit code is not 0 if any command failed.
     #[arg(long = "json")]
-    pub(crate) speaks_json: bool,
+    pub(crate) prints_json: bool,
 
     /// Stop a script at the first command that fails, and exit with its code.
     #[arg(short = 'e', long = "stop-on-error")]
@@ -75,12 +75,12 @@ impl Invocation {
 
     /// True if the banner and watch events are suppressed.
     pub(crate) fn is_brief(&self) -> bool {
-        self.speaks_json || self.command.first().is_some_and(|name| commands::is_extension(name))
+        self.prints_json || self.command.first().is_some_and(|name| commands::is_extension(name))
     }
 
     /// True if every failure sets the exit code, even one after which Apache's shell exits with 0.
     pub(crate) fn is_strict(&self) -> bool {
-        self.speaks_json || self.stops_on_error
+        self.prints_json || self.stops_on_error
     }
 }
 
@@ -133,7 +133,7 @@ mod tests {
         let invocation = read("-server a:1 -timeout 500 -r --json set -s /a -- -server").unwrap();
         assert_eq!(invocation.session_timeout().as_millis(), 500);
         assert!(invocation.may_be_read_only && !invocation.waits_for_connection);
-        assert!(invocation.speaks_json);
+        assert!(invocation.prints_json);
         assert_eq!(invocation.command, ["set", "-s", "/a", "--", "-server"]);
         assert!(read("export /").unwrap().is_brief() && !read("get /").unwrap().is_brief());
     }

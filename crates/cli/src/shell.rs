@@ -176,12 +176,16 @@ impl Shell {
 
     /// Prints a command's result, as text or JSON.
     pub(crate) fn print_output(&self, answer: CommandOutput) {
-        answer.print(self.invocation.speaks_json);
+        answer.print(self.invocation.prints_json);
     }
 
     /// Prints a notice on stdout, or on stderr in JSON mode.
     pub(crate) fn print_notice(&self, line: &str) {
-        if self.invocation.speaks_json { eprint_line(line) } else { print_line(line) }
+        if self.invocation.prints_json { eprint_line(line) } else { print_line(line) }
+    }
+
+    pub(crate) fn prints_json(&self) -> bool {
+        self.invocation.prints_json
     }
 
     /// True with `--json` or `--stop-on-error`, where every failure sets the exit code.
@@ -319,9 +323,12 @@ impl Shell {
 
     /// Adds a line to the history and executes it. Skips blank lines and comments.
     fn execute_line(&mut self, line: &str) {
-        let words = words::split(line);
+        let (words, has_unclosed_quote) = words::split_checked(line);
         if words.is_empty() || line.trim_start().starts_with('#') {
             return;
+        }
+        if has_unclosed_quote {
+            eprint_line("warning: a quote is not closed, and is ignored");
         }
         self.history.push(line.to_owned());
         self.execute(&words);

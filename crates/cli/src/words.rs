@@ -3,7 +3,12 @@
 /// Splits a line at whitespace, as Apache's shell does. Single or double quotes group words. A
 /// quote inside a word is literal, and an unclosed opening quote is dropped.
 pub(crate) fn split(line: &str) -> Vec<String> {
-    let mut words = Vec::new();
+    split_checked(line).0
+}
+
+/// Like [`split`], and also returns true if an unclosed quote was dropped.
+pub(crate) fn split_checked(line: &str) -> (Vec<String>, bool) {
+    let (mut words, mut has_unclosed_quote) = (Vec::new(), false);
     let mut rest = line.trim_ascii();
     while let Some(first) = rest.chars().next() {
         let quoted = matches!(first, '"' | '\'').then(|| &rest[1..]);
@@ -12,7 +17,7 @@ pub(crate) fn split(line: &str) -> Vec<String> {
                 words.push(word.to_owned());
                 rest = after;
             }
-            Some((inner, None)) => rest = inner,
+            Some((inner, None)) => (rest, has_unclosed_quote) = (inner, true),
             None => {
                 let end =
                     rest.find(|letter: char| letter.is_ascii_whitespace()).unwrap_or(rest.len());
@@ -22,7 +27,7 @@ pub(crate) fn split(line: &str) -> Vec<String> {
         }
         rest = rest.trim_ascii_start();
     }
-    words
+    (words, has_unclosed_quote)
 }
 
 #[cfg(test)]

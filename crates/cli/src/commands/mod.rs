@@ -165,6 +165,13 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> Result<(), ShellEr
     let words_max = command.words_max.saturating_sub(args.has("file").into());
     if let Some(extra @ [_, ..]) = args.words.get(words_max + 1..) {
         let extra = extra.join(" ");
+        if command.is_extension {
+            let text = format!(
+                "{name} does not take the extra words `{extra}`; usage: {}",
+                command.usage()
+            );
+            return Err(ShellError::new(text).with_exit_code(ShellError::USAGE));
+        }
         eprint_line(&format!(
             "warning: {name} ignores the extra words `{extra}`; quote a value that contains spaces"
         ));

@@ -63,6 +63,9 @@ fn get(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     } else {
         shell.wait(client.get(path))?.for_path(path)?
     };
+    if shell.prints_json() && (args.has("x") || args.has("b")) {
+        eprint_line("warning: -b and -x have no effect with --json");
+    }
     let value = json!(NodeContent::from_node(path, &node));
     let data = if node.is_null { b"null".to_vec() } else { node.data };
     let shown = match (args.has("x"), args.has("b")) {
@@ -80,6 +83,9 @@ fn ls(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     if args.has("R") {
         if args.has("w") {
             eprint_line("warning: -w has no effect with -R; use addWatch");
+        }
+        if args.has("s") && shell.is_strict() {
+            eprint_line("warning: -s has no effect with -R");
         }
         return super::subtree::list(shell, path, |_| true);
     }

@@ -238,6 +238,12 @@ impl Apply {
     async fn run(&self, configuration: Configuration) -> Outcome {
         let name = self.file.display();
         let bytes = read(&self.file).await.map_err(|error| format!("{name}: {error}"))?;
+        if self.prune && bytes.trim_ascii().is_empty() {
+            return Err(format!(
+                "{name} is empty, and --prune would delete every setting; \
+                 to do that, apply a file that has only a comment"
+            ));
+        }
         let file = settings_file::parse(&self.file, &bytes, self.format);
         let file = file.map_err(|error| format!("{name}: {error}"))?;
         for warning in &file.warnings {

@@ -65,6 +65,8 @@ fn extra_words_get_a_warning() {
         0,
         "deleteall ignores the extra words `/x`",
     );
+    workspace.expect("rookeeper shell mv /a /b /c", 2, "does not take the extra words `/c`");
+    workspace.expect(r#"rookeeper shell <<< 'create /q "a'"#, 0, "a quote is not closed");
 }
 
 #[test]
