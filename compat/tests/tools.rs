@@ -239,7 +239,7 @@ fn txnlog_neither_hides_nor_skips_corruption() -> Result<()> {
     };
     // Corrupt the first transaction. The file header has 16 bytes, the checksum 8 and the length 4.
     let (printed, stderr, code) = tool(40, 1, &["-c", "-z", "0x3", &path])?;
-    ensure!(stderr.contains("transaction 1 of the log is damaged"), "{printed}{stderr}");
+    ensure!(stderr.contains("transaction 1 of the log is corrupt"), "{printed}{stderr}");
     ensure!(code == Some(1) && left()? == 0, "{code:?}, and {} files", left()?);
     for bit in [0x80, 0x01] {
         let (printed, stderr, code) = tool(24, bit, &["-r", "-y", &path])?;

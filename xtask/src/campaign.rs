@@ -10,7 +10,8 @@ use anyhow::{Result, bail, ensure};
 use crate::process::run;
 use crate::workspace::{self, git, root};
 
-const RECORD: &str = "docs/campaigns.md";
+/// The progress of each soak run, one table row each.
+const RECORD: &str = "target/campaigns.md";
 
 /// Time limit for one slice.
 const SLICE_DEADLINE: Duration = Duration::from_secs(3600);
@@ -178,6 +179,8 @@ pub fn run_campaign(name: &str) -> Result<()> {
         workspace::build_release()?;
     }
     let record = root().join(RECORD);
+    fs::create_dir_all(root().join("target"))?;
+    fs::File::options().create(true).append(true).open(&record)?;
     let unfinished = fs::read_to_string(&record)?.lines().find_map(|row| campaign.progress(row));
     let mut progress =
         unfinished.unwrap_or_else(|| Progress { done: 0, seconds: 0, since: commit.clone() });
@@ -223,10 +226,9 @@ impl Campaign {
     }
 }
 
-/// True if no tracked file other than the record has uncommitted changes.
+/// True if no tracked file has uncommitted changes.
 fn is_clean() -> Result<bool> {
-    let others = format!(":!{RECORD}");
-    let status = git(&["status", "--porcelain", "--untracked-files=no", "--", ".", &others])?;
+    let status = git(&["status", "--porcelain", "--untracked-files=no"])?;
     Ok(status.is_empty())
 }
 

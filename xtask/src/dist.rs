@@ -13,7 +13,8 @@ use crate::workspace::{git, release_build, root, target};
 const BUILD_DEADLINE: Duration = Duration::from_secs(3600);
 
 /// Folders and files that are copied unchanged.
-const PARTS: &[&str] = &["bin", "conf", "docs", "README.md", "CHANGELOG.md", "LICENSE"];
+const PARTS: &[&str] =
+    &["bin", "conf", "docs", "README.md", "README.zh-CN.md", "CHANGELOG.md", "LICENSE"];
 
 /// Creates an installation in `folder` with this binary.
 ///

@@ -36,7 +36,7 @@ pub enum Command {
 
     /// Apply a properties, YAML or JSON file in one transaction.
     ///
-    /// Nested keys are flattened as in Spring: server.hosts[0]. Prints each key that was
+    /// Nested keys are flattened as in Spring: `server.hosts[0]`. Prints each key that was
     /// added (+), changed (~) or deleted (-).
     #[command(after_help = "Examples:
   rookeeper config apply orders application.properties

@@ -41,20 +41,23 @@ const DELAY_MAX: Duration = Duration::from_secs(1000 * 365 * 24 * 60 * 60);
 #[doc = include_str!("../../examples/recipes/queue.rs")]
 /// ```
 ///
-/// # What it guarantees
-/// What is taken with [`take`](Queue::take) is done at least once: if whoever has it dies, or drops it, somebody else gets it. [`pop`](Queue::pop) gives it at
-/// most once. A put of which nobody knows whether it succeeded ([`Failure::ConnectionLost`]) may leave two if it is repeated.
+/// # Guarantees
+/// [`take`](Queue::take) delivers at least once: if the consumer dies or drops the item, another
+/// consumer gets it. [`pop`](Queue::pop) delivers at most once. Retrying a put after
+/// [`RequestError::ConnectionLost`] may add a duplicate.
 ///
-/// # What it is not for
-/// All items are in the memory of all servers, and their names must fit into one answer (in Java's clients 1 MiB, some 30,000 items): a queue that may grow needs
+/// # Limits
+/// Every server keeps all items in memory, and their names must fit in one reply (about 30,000
+/// items at the Java client's default of 1 MiB). Bound a queue that may grow with
 /// [`items_max`](Queue::items_max).
 ///
 /// # Long queues
 /// A `Queue` and its clones keep the sorted names between takes, so keep one for all takes. Queues
 /// that are ordered by priority or time list the names again after each put.
 ///
-/// # When an item is lost
-/// [`Taken::done`] says [`Error::Lost`] if somebody else has it now: what was done with it will be done once more.
+/// # Losing an item
+/// [`QueueItem::done`] returns [`Error::Lost`] if another consumer has the item. It is then
+/// processed again.
 #[derive(Clone, Debug)]
 pub struct Queue<O = Fifo> {
     sessions: Sessions,
