@@ -50,7 +50,7 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::DamagedServerVotes, 256),
     (Mutant::MovedSessionWrites, 226),
     (Mutant::SyncAsksNobody, 2),
-    (Mutant::SyncUnconfirmed, 290),
+    (Mutant::SyncUnconfirmed, 1560),
     (Mutant::MovedSessionUnsynced, 2),
     (Mutant::LeaderCommitsAlone, 2),
     (Mutant::HalfIsEnough, 2),

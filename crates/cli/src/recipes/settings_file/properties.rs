@@ -12,10 +12,7 @@ pub(in super::super) fn format_line(key: &str, value: &str) -> String {
     let key = escape(key).replace('=', "\\=").replace(':', "\\:").replace(' ', "\\ ");
     let before_key = if key.starts_with(['#', '!']) { "\\" } else { "" };
     let before_value = if value.starts_with(' ') { "\\" } else { "" };
-    // Only a leading tab needs an escape, and scripts read the others as they are.
-    let (leading, rest) = value.split_at(value.len() - value.trim_start_matches('\t').len());
-    let rest: Vec<String> = rest.split('\t').map(escape).collect();
-    format!("{before_key}{key}={before_value}{}{}", escape(leading), rest.join("\t"))
+    format!("{before_key}{key}={before_value}{}", escape(value))
 }
 
 fn escape(text: &str) -> String {
