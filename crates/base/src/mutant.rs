@@ -10,6 +10,22 @@ compile_error!("a release build must not contain mutants; remove `--cfg rookeepe
 /// True if this build contains the mutants.
 pub const HAS_MUTANTS: bool = cfg!(rookeeper_mutants);
 
+/// Plants a bug, as one statement that can be deleted to leave the correct code.
+///
+/// `mutant!(Name, action);` runs `action` if the mutant is enabled. `mutant!(Name, let x = value);`
+/// shadows the variable `x` with `value` if it is enabled.
+#[macro_export]
+macro_rules! mutant {
+    ($name:ident, let $variable:ident = $value:expr) => {
+        let $variable = if $crate::is_planted($crate::Mutant::$name) { $value } else { $variable };
+    };
+    ($name:ident, $action:expr) => {
+        if $crate::is_planted($crate::Mutant::$name) {
+            $action;
+        }
+    };
+}
+
 macro_rules! mutants {
     ($($name:ident $what:literal)*) => {
         /// A bug that can be enabled. Numbers in the descriptions are Apache ZooKeeper issues;
