@@ -149,7 +149,7 @@ fn three_servers() -> Result<()> {
     Ok(())
 }
 
-/// Runs each command in `docs/guide.md` and checks its documented output.
+/// Runs each command in `docs/getting-started.md` and checks its documented output.
 #[test]
 fn guide_commands_print_the_documented_output() -> Result<()> {
     let installation = Installation::new()?;
@@ -165,7 +165,7 @@ fn guide_commands_print_the_documented_output() -> Result<()> {
     let shell = free("localhost:2181");
     installation
         .expect_output(&format!("sed -i 's|shell |shell -server {shell} |' bin/zkCli.sh"), "")?;
-    let guide = fs::read_to_string(installation.path().join("docs/guide.md"))?;
+    let guide = fs::read_to_string(installation.path().join("docs/getting-started.md"))?;
     let sessions = guide.split("```console\n").skip(1).filter_map(|rest| rest.split("```").next());
     let mut commands = 0;
     for command in sessions.flat_map(|session| session.split("$ ").skip(1).collect::<Vec<_>>()) {

@@ -28,7 +28,7 @@ use wire::{
 
 use crate::parts::Failures;
 
-const DOCUMENT: &str = "docs/compat-matrix.md";
+const DOCUMENT: &str = "docs/reference/compatibility-matrix.md";
 
 /// Number of ensembles that run by default.
 const ENSEMBLES_IN_CI: u64 = 2;

@@ -1,7 +1,7 @@
 //! Regression tests for known Apache ZooKeeper bugs, named by their issue numbers.
 //!
-//! Each test shows that Rookeeper does not have the bug. `docs/design/known-faults.md` lists them
-//! all, including the ensemble tests.
+//! Each test shows that Rookeeper does not have the bug. `docs/internals/known-zookeeper-bugs.md`
+//! lists them all, including the ensemble tests.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -138,7 +138,8 @@ const FIXTURE_SESSION: SessionId = SessionId(0x0100_0000_0000_0007);
 #[test]
 fn the_document_lists_what_is_tested() {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let document = fs::read_to_string(here.join("../docs/design/known-faults.md")).unwrap();
+    let document =
+        fs::read_to_string(here.join("../docs/internals/known-zookeeper-bugs.md")).unwrap();
     let mut sources = String::new();
     let folders = [
         "tests/known_faults",

@@ -12,7 +12,8 @@ use compat::{Release, Server, java};
 /// Every command, with its options and error cases.
 const LINES: &str = include_str!("lines.txt");
 
-/// Known differences: the input line, and the row of `docs/compat.md` that explains it.
+/// Known differences: the input line, and the row of `docs/reference/compatibility.md` that
+/// explains it.
 const DIFFERENT: &[(&str, &str)] = &[];
 
 /// Markers printed after each command, on stdout and on stderr, to delimit its output.

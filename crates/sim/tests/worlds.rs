@@ -19,7 +19,7 @@ fn seeds(count: u64) -> impl Iterator<Item = u64> {
 }
 
 /// Seeds that once failed. A change to the simulator changes their runs, so each bug also has a
-/// scripted test (docs/design/simulator.md).
+/// scripted test (docs/internals/simulator.md).
 const REGRESSION_SEEDS: &[u64] = &[
     8_837_833_445_885_771_330,
     1656,

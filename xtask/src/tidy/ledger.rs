@@ -8,7 +8,7 @@ use anyhow::Result;
 use super::{files, text};
 
 /// The ledger's path from the root. Each entry is a table row that starts with its id.
-const LEDGER: &str = "docs/compat.md";
+const LEDGER: &str = "docs/reference/compatibility.md";
 
 /// The folders that are searched for citations.
 const CITING: &[&str] = &["crates", "compat"];
@@ -78,11 +78,11 @@ mod tests {
         assert!(check("// C-001, C-2b.").is_empty());
         assert_eq!(
             check("// C-001"),
-            ["docs/compat.md has C-2b, which neither code nor test cites"]
+            ["docs/reference/compatibility.md has C-2b, which neither code nor test cites"]
         );
         assert_eq!(
             check("(C-001) C-2b C-003"),
-            ["x.rs cites C-003, which docs/compat.md does not have"]
+            ["x.rs cites C-003, which docs/reference/compatibility.md does not have"]
         );
         assert!(check("C-001 C-2b CRC-32 C-abc").is_empty());
     }

@@ -1,6 +1,6 @@
 //! Regression tests for known bugs in ZooKeeper's synchronization and election, named by issue
-//! (`docs/design/known-faults.md`). Each runs under many schedules. The cluster checks that no
-//! committed transaction is lost or changed, and that each epoch has one leader.
+//! (`docs/internals/known-zookeeper-bugs.md`). Each runs under many schedules. The cluster checks
+//! that no committed transaction is lost or changed, and that each epoch has one leader.
 
 use std::vec::Vec;
 
