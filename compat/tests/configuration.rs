@@ -68,14 +68,14 @@ fn the_table_is_large_and_every_file_is_in_it() {
     {
         let path = entry.expect("an entry").path();
         let name = path.file_stem().and_then(|stem| stem.to_str()).expect("a name");
-        assert!(cases.iter().any(|case| case.name == name), "{name} is in no row");
+        assert!(cases.iter().any(|case| case.name == name), "no row is named {name}");
     }
 }
 
 fn the_document_shows_the_table_and_the_state_of_every_key() {
     let document = std::fs::read_to_string(document::path()).expect("the document");
     let rendered = document::render(&document, &Table::load().expect("the table"))
-        .expect("all marks are there");
+        .expect("the document has all section markers");
     assert!(
         rendered == document,
         "run: cargo run -p compat --example record_configuration -- --ours"

@@ -65,7 +65,7 @@ fn acknowledged_writes_survive_kills() -> Result<()> {
     }
     println!(
         "{counted} kills under load in {} s: {acknowledged} writes acknowledged, {} of them changed something, \
-         {outstanding} cut off",
+         {outstanding} unanswered",
         begun.elapsed().as_secs(),
         load.successes(),
     );
@@ -83,14 +83,16 @@ fn checker_detects_lost_writes() -> Result<()> {
     load.burst(server.addr(), 1000, BurstEnd::Interrupted, || server.kill9())?;
     let log = server.data_dir().join("version-2/log.1");
     let bytes = fs::read(&log)?;
-    let end = bytes.iter().rposition(|&byte| byte != 0).context("an empty log")?;
+    let end = bytes.iter().rposition(|&byte| byte != 0).context("the log is empty")?;
     fs::write(&log, &bytes[..end / 2])?;
     assert!(server.restart().is_err(), "{}", server.log());
     assert!(server.log().contains("[synced-lost]"), "{}", server.log());
     fs::remove_file(log.with_file_name("rookeeper.synced"))?;
     server.restart()?;
-    let error =
-        load.verify(&observed::read(server.addr())?).err().context("nothing was noticed")?;
+    let error = load
+        .verify(&observed::read(server.addr())?)
+        .err()
+        .context("the checker missed the lost writes")?;
     assert!(error.to_string().contains("behind none of its writes"), "{error}");
     Ok(())
 }
@@ -105,8 +107,8 @@ fn no_reply_is_sent_before_fsync() -> Result<()> {
         findings.frames, findings.entries, findings.syncs
     );
     assert!(findings.early.is_empty(), "{:#?}", findings.early);
-    assert!(findings.frames >= SINGLY + PIPELINED, "replies have left on other ways: {findings:?}");
-    assert!(findings.entries >= SINGLY + PIPELINED, "the log is written in other ways");
+    assert!(findings.frames >= SINGLY + PIPELINED, "the trace misses replies: {findings:?}");
+    assert!(findings.entries >= SINGLY + PIPELINED, "the trace misses log writes");
     // Each sequential write has its own fsync, and pipelined writes share them.
     assert!((SINGLY..findings.entries).contains(&findings.syncs), "{findings:?}");
     Ok(())
@@ -138,7 +140,7 @@ fn check_follower_acks(force_sync: &str) -> Result<()> {
     let leader = both.leader()?;
     write(both.addr(leader), 20, 300)?;
     let findings = findings(&mut both.servers[1 - leader], AckRecipient::Leader)?;
-    assert!(findings.frames >= 320, "they have left on other ways: {findings:?}");
+    assert!(findings.frames >= 320, "the trace misses frames: {findings:?}");
     let early = if force_sync == "yes" { 0 } else { findings.frames };
     assert_eq!(findings.early.len(), early, "forceSync={force_sync}: {findings:?}");
     Ok(())
@@ -192,5 +194,5 @@ fn whole_trace(file: &Path, pid: u32) -> Result<String> {
         }
         thread::sleep(Duration::from_millis(10));
     }
-    bail!("the trace has no end")
+    bail!("the trace is incomplete")
 }

@@ -50,14 +50,17 @@ fn data_directory_alternates_between_apache_and_rookeeper() -> Result<()> {
         }
     }
     println!(
-        "{} tree digests told again by the next server, {} times the newest snapshot was the other kind's",
+        "{} digests confirmed by the next server, {} starts from the other implementation's snapshot",
         directory.agreed, directory.crossed
     );
     // The count depends on snapshot timing and is about one per round. Each server also checks the
     // digests in the log.
-    ensure!(directory.agreed * 5 >= rounds, "too few digests were told twice");
+    ensure!(directory.agreed * 5 >= rounds, "too few digests were confirmed");
     // One in three handovers may follow a round in which the server took no snapshot.
-    ensure!(directory.crossed * 3 >= (rounds - 1) * 2, "too few snapshots crossed over");
+    ensure!(
+        directory.crossed * 3 >= (rounds - 1) * 2,
+        "too few snapshots were loaded by the other implementation"
+    );
     Ok(())
 }
 
@@ -144,7 +147,7 @@ impl Directory {
         ensure!(!log.to_lowercase().contains("digests are not matching"), "{log}");
         self.record_snapshots(ours)?;
         println!(
-            "{round}: started in {:.1} s, {} writes acknowledged, {} cut off, {} nodes, {:.1} s in all",
+            "{round}: started in {:.1} s, {} writes acknowledged, {} unanswered, {} znodes, {:.1} s total",
             started.as_secs_f64(),
             burst.acknowledged,
             burst.outstanding,
@@ -195,16 +198,16 @@ impl Directory {
             let rewritten = is.stat.mzxid != was.stat.mzxid;
             ensure!(
                 recreated || is.stat.ctime == was.stat.ctime,
-                "{path} is older or younger: {was:?}, {is:?}"
+                "the ctime of {path} changed: {was:?}, {is:?}"
             );
             ensure!(
                 rewritten || (is.stat.mtime, &is.data) == (was.stat.mtime, &was.data),
-                "{path} was changed by nobody: {was:?}, {is:?}"
+                "{path} changed without a write: {was:?}, {is:?}"
             );
             ensure!(!self.is_final || is == was, "{path}: {was:?}, {is:?}");
         }
         let added = tree.keys().find(|path| !self.left.contains_key(*path));
-        ensure!(!self.is_final || added.is_none(), "{added:?} was created by nobody");
+        ensure!(!self.is_final || added.is_none(), "{added:?} appeared without a create");
         Ok(())
     }
 
@@ -214,7 +217,7 @@ impl Directory {
         let mntr = server.four_letter("mntr")?;
         let mismatches =
             mntr.lines().find_map(|line| line.strip_prefix("zk_digest_mismatches_count\t"));
-        ensure!(mismatches == Some("0"), "digests that do not match: {mismatches:?}");
+        ensure!(mismatches == Some("0"), "digest mismatches: {mismatches:?}");
         let before = self.digests.len();
         let answer = server.four_letter("hash")?;
         for line in answer.lines() {

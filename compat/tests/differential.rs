@@ -38,7 +38,7 @@ fn random_requests_get_identical_replies() -> Result<()> {
     println!("{coverage}\nin {} s", started.elapsed().as_secs());
     let gaps = coverage.gaps();
     if !gaps.is_empty() {
-        bail!("the run shows too little:\n{}", gaps.join("\n"));
+        bail!("the run has too little coverage:\n{}", gaps.join("\n"));
     }
     Ok(())
 }
@@ -80,19 +80,20 @@ fn trial(profile: &Profile, seed: u64, requests: usize) -> Result<Coverage> {
             answers.side_by_side()
         );
         let shrunk = shrink::shrink(profile, &run.steps, SHRINK_BUDGET)?;
-        println!("cut down to {} steps in {} attempts:", shrunk.steps.len(), shrunk.attempts);
+        println!("minimized to {} steps in {} attempts:", shrunk.steps.len(), shrunk.attempts);
         for step in &shrunk.steps {
             println!("{step}");
         }
-        let words = shrunk
-            .answers
-            .map_or_else(|| "it did not come again".into(), |answers| answers.side_by_side());
+        let words = shrunk.answers.map_or_else(
+            || "the difference was not reproduced".into(),
+            |answers| answers.side_by_side(),
+        );
         bail!("seed {seed}, phase {}: the servers differ\n{words}", profile.name);
     }
     let differences = compare_trees(&pair)?;
     if !differences.is_empty() {
         bail!(
-            "seed {seed}, phase {}: the trees differ (first ours to be, then ours)\n{}",
+            "seed {seed}, phase {}: the trees differ (expected, then actual)\n{}",
             profile.name,
             differences.join("\n")
         );
@@ -111,11 +112,11 @@ fn check_cross_open(pair: ServerPair) -> Result<()> {
     let ours = candidate.kind().clone();
     let is_ours = matches!(ours, Kind::Rookeeper(_));
     let there = cross_open::cross_open(&mut candidate, Kind::Java(Release::V3_9))?;
-    ensure!(there.mismatches == 0 || !is_ours, "Apache ZooKeeper opens ours: {there:?}");
+    ensure!(there.mismatches == 0 || !is_ours, "digest mismatch in Apache ZooKeeper: {there:?}");
     let back = cross_open::cross_open(&mut reference, ours)?;
-    ensure!(back.mismatches == 0 || !is_ours, "ours opens Apache ZooKeeper's: {back:?}");
+    ensure!(back.mismatches == 0 || !is_ours, "digest mismatch in Rookeeper: {back:?}");
     let compared = [there.digests_compared, back.digests_compared];
-    ensure!(!compared.contains(&0), "no digest was told twice: {compared:?}");
-    println!("crossing over: {compared:?} digests told twice");
+    ensure!(!compared.contains(&0), "no digest was compared: {compared:?}");
+    println!("swapped directories: {compared:?} digests compared");
     Ok(())
 }

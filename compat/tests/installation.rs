@@ -176,10 +176,7 @@ fn guide_commands_print_the_documented_output() -> Result<()> {
             let missing = expected.lines().find(|line| !printed.contains(&free(line)));
             // A starting server reports its mode only once it serves.
             let may_retry = line.contains(" status") && Instant::now() < deadline;
-            ensure!(
-                missing.is_none() || may_retry,
-                "$ {line}\n{printed}\n{missing:?} is not there"
-            );
+            ensure!(missing.is_none() || may_retry, "$ {line}\n{printed}\n{missing:?} is missing");
             if missing.is_none() {
                 break;
             }

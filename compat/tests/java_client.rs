@@ -98,7 +98,7 @@ fn check(client: &str, (program, behaviors): Program) -> Result<()> {
     let passed = script::run(java(&classes, program).arg(server.addr().to_string()), &mut server)?;
     ensure!(
         passed.len() == behaviors,
-        "{program} checks other behaviours than it did: {passed:#?}"
+        "{program} passed an unexpected number of checks: {passed:#?}"
     );
     Ok(())
 }

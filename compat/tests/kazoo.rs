@@ -55,7 +55,7 @@ fn kazoo_passes_its_own_suite() -> Result<()> {
     let mut passed = run_all(servers)?;
     let failed: Vec<String> = expected.difference(&passed).cloned().collect();
     if !failed.is_empty() && failed.len() <= SECOND_TRIES {
-        println!("kazoo: tried again: {failed:#?}");
+        println!("kazoo: retrying: {failed:#?}");
         passed.extend(run(&failed, servers)?);
     }
     let missing: Vec<_> = expected.difference(&passed).collect();
@@ -73,7 +73,7 @@ fn kazoo_passes_what_needs_three_servers() -> Result<()> {
     let failed: Vec<String> = tests.iter().filter(|it| !passed.contains(*it)).cloned().collect();
     if !failed.is_empty() {
         // Retry once, because the suite is timing-sensitive.
-        println!("kazoo: tried again: {failed:#?}");
+        println!("kazoo: retrying: {failed:#?}");
         passed.extend(run(&failed, Servers::Three)?);
     }
     ensure!(passed.len() == tests.len(), "only {passed:#?} passed");
@@ -96,7 +96,7 @@ fn run_all(servers: Servers) -> Result<BTreeSet<String>> {
 /// Returns the test files in reverse order of execution.
 fn files() -> Vec<String> {
     let entries = fs::read_dir(source().join("kazoo/tests"))
-        .expect("cargo xtask fetch brings kazoo")
+        .expect("kazoo is missing; run cargo xtask fetch")
         .flatten();
     let mut files: Vec<String> =
         entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
@@ -173,7 +173,7 @@ fn list(name: &str) -> PathBuf {
 
 /// Reads the test names in a list file, where `#` starts a comment.
 fn names(file: &str) -> Vec<String> {
-    let text = fs::read_to_string(list(file)).expect("the list is there");
+    let text = fs::read_to_string(list(file)).expect("the list can be read");
     let names = text.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
     names.filter(|name| !name.is_empty()).map(String::from).collect()
 }

@@ -48,35 +48,35 @@ struct Topology {
 
 const TOPOLOGIES: &[Topology] = &[
     Topology {
-        what: "leads two",
+        what: "A Rookeeper leader and two Java followers",
         kinds: |java| vec![java.clone(), java, Kind::rookeeper()],
         observers: 0,
         ours: 2,
         theirs: 0,
     },
     Topology {
-        what: "follows, beside another",
+        what: "A Rookeeper follower and two Java servers",
         kinds: |java| vec![Kind::rookeeper(), java.clone(), java],
         observers: 0,
         ours: 0,
         theirs: 1,
     },
     Topology {
-        what: "observes three",
+        what: "A Rookeeper observer and three Java servers",
         kinds: |java| vec![java.clone(), java.clone(), java, Kind::rookeeper()],
         observers: 1,
         ours: 3,
         theirs: 0,
     },
     Topology {
-        what: "two, and one of theirs",
+        what: "Two Rookeeper servers and one Java server",
         kinds: |java| vec![Kind::rookeeper(), Kind::rookeeper(), java],
         observers: 0,
         ours: 0,
         theirs: 2,
     },
     Topology {
-        what: "three, and two of theirs",
+        what: "Three Rookeeper servers and two Java servers",
         kinds: |java| {
             let ours = Kind::rookeeper;
             vec![ours(), java.clone(), ours(), java, ours()]
@@ -101,44 +101,42 @@ struct Fixture {
 type Scenario = (&'static str, fn(&mut Fixture, &str) -> Result<()>);
 
 const SCENARIOS: &[Scenario] = &[
-    ("writes of all kinds at ours", |fixture, path| fixture.write_everything(fixture.ours, path)),
-    ("writes of all kinds at theirs", |fixture, path| {
-        fixture.write_everything(fixture.theirs, path)
-    }),
-    ("a session goes from ours to theirs and back", |fixture, path| {
+    ("all write types on Rookeeper", |fixture, path| fixture.write_everything(fixture.ours, path)),
+    ("all write types on Java", |fixture, path| fixture.write_everything(fixture.theirs, path)),
+    ("a session moves from Rookeeper to Java and back", |fixture, path| {
         fixture.move_session(fixture.ours, fixture.theirs, path)
     }),
-    ("a session goes from theirs to ours and back", |fixture, path| {
+    ("a session moves from Java to Rookeeper and back", |fixture, path| {
         fixture.move_session(fixture.theirs, fixture.ours, path)
     }),
-    ("a watch at ours, a write at theirs", |fixture, path| {
+    ("a watch on Rookeeper, a write on Java", |fixture, path| {
         fixture.watch(fixture.ours, fixture.theirs, path)
     }),
-    ("a watch at theirs, a write at ours", |fixture, path| {
+    ("a watch on Java, a write on Rookeeper", |fixture, path| {
         fixture.watch(fixture.theirs, fixture.ours, path)
     }),
-    ("a session at ours is silent and ends", |fixture, path| {
+    ("a session on Rookeeper expires", |fixture, path| {
         fixture.expire(fixture.ours, fixture.theirs, path)
     }),
-    ("a session at theirs is silent and ends", |fixture, path| {
+    ("a session on Java expires", |fixture, path| {
         fixture.expire(fixture.theirs, fixture.ours, path)
     }),
-    ("a sync at ours behind writes at theirs", |fixture, path| {
+    ("a sync on Rookeeper after writes on Java", |fixture, path| {
         fixture.sync(fixture.theirs, fixture.ours, path)
     }),
-    ("a sync at theirs behind writes at ours", |fixture, path| {
+    ("a sync on Java after writes on Rookeeper", |fixture, path| {
         fixture.sync(fixture.ours, fixture.theirs, path)
     }),
-    ("who may read it", Fixture::check_acl),
-    ("a quota counts alike", Fixture::check_quota),
-    ("ours comes back with a log that is behind", |fixture, path| {
+    ("ACLs are enforced", Fixture::check_acl),
+    ("quota counts agree", Fixture::check_quota),
+    ("Rookeeper rejoins with a lagging log", |fixture, path| {
         fixture.rejoin(fixture.ours, false, path)
     }),
-    ("theirs comes back with a log that is behind", |fixture, path| {
+    ("Java rejoins with a lagging log", |fixture, path| {
         fixture.rejoin(fixture.theirs, false, path)
     }),
-    ("ours comes back without data", |fixture, path| fixture.rejoin(fixture.ours, true, path)),
-    ("theirs comes back without data", |fixture, path| fixture.rejoin(fixture.theirs, true, path)),
+    ("Rookeeper rejoins without data", |fixture, path| fixture.rejoin(fixture.ours, true, path)),
+    ("Java rejoins without data", |fixture, path| fixture.rejoin(fixture.theirs, true, path)),
     ("the leader is killed", |fixture, path| {
         let leader = fixture.ensemble.leader()?;
         fixture.rejoin(leader, false, path)
@@ -183,7 +181,7 @@ impl Fixture {
             let differs = first.iter().find(|(path, seen)| other.get(*path) != Some(seen));
             ensure!(
                 other.len() == first.len() && differs.is_none(),
-                "server {} has {:?}, and the first {differs:?}",
+                "server {} has {:?}, but the first has {differs:?}",
                 member + 1,
                 differs.and_then(|(path, _)| other.get(path))
             );
@@ -240,7 +238,7 @@ impl Fixture {
         session.create(path, b"", CreateMode::Ephemeral)?;
         for member in [to, from] {
             session = session.reconnect_with_retry(self.ensemble.addr(member))?;
-            ensure!(session.exists(path, false)?.is_some(), "gone at server {}", member + 1);
+            ensure!(session.exists(path, false)?.is_some(), "missing on server {}", member + 1);
             session.set_data(path, b"moved")?;
         }
         session.close()?;
@@ -252,7 +250,11 @@ impl Fixture {
         for member in 0..self.ensemble.servers.len() {
             let mut session = self.open(member)?;
             session.call(OpCode::Sync, &encoded(&PathRequest { path: "/".into() }))?.into_body()?;
-            ensure!(session.exists(path, false)?.is_none(), "still at server {}", member + 1);
+            ensure!(
+                session.exists(path, false)?.is_none(),
+                "still exists on server {}",
+                member + 1
+            );
         }
         Ok(())
     }
@@ -263,10 +265,10 @@ impl Fixture {
         self.open(written)?.create(path, b"", CreateMode::Persistent)?;
         let end = Instant::now() + TIMEOUT;
         while watcher.events.is_empty() {
-            ensure!(Instant::now() < end, "nothing is told");
+            ensure!(Instant::now() < end, "no watch event arrived");
             watcher.ping()?;
         }
-        ensure!(watcher.exists(path, false)?.is_some(), "told and not there");
+        ensure!(watcher.exists(path, false)?.is_some(), "the znode is missing after its event");
         Ok(())
     }
 
@@ -277,7 +279,7 @@ impl Fixture {
         let mut other = self.open(seen)?;
         let end = Instant::now() + TIMEOUT;
         while other.exists(path, false)?.is_some() {
-            ensure!(Instant::now() < end, "the session does not end");
+            ensure!(Instant::now() < end, "the session did not expire");
             thread::sleep(Duration::from_millis(20));
         }
         self.assert_deleted(path)
@@ -317,7 +319,7 @@ impl Fixture {
         owner.call(OpCode::Create, &body)?.into_body()?;
         other.call(OpCode::Sync, &encoded(&PathRequest { path: path.into() }))?.into_body()?;
         let refused = other.get_data(path, false).map_err(|error| error.downcast::<ErrorCode>());
-        ensure!(matches!(refused, Err(Ok(ErrorCode::NoAuth))), "anybody may read it: {refused:?}");
+        ensure!(matches!(refused, Err(Ok(ErrorCode::NoAuth))), "expected NoAuth: {refused:?}");
         other.auth_digest(CREDENTIALS)?;
         other.set_data(path, b"2")?;
         // Delete the znode, because the tree comparison could not read it.
@@ -384,7 +386,7 @@ fn run_scenarios(release: Release, topology: &Topology) -> Result<Vec<u128>> {
             continue;
         }
         // Without servers, every remaining scenario would only wait for its timeout.
-        let check = "ensemble is down; skipping the remaining events";
+        let check = "ensemble is down; skipping the remaining scenarios";
         if failures.run(check, || fixture.ensemble.wait_until_serving()).is_none() {
             break;
         }
@@ -400,7 +402,7 @@ fn check_digests(ensemble: &Ensemble) -> Result<()> {
     for server in ensemble.servers.iter().filter(compares) {
         let metrics = server.four_letter("mntr")?;
         let has_none = metrics.lines().any(|line| line == "zk_digest_mismatches_count\t0");
-        ensure!(has_none, "{} has seen another digest\n{metrics}", server.kind());
+        ensure!(has_none, "digest mismatch on {}\n{metrics}", server.kind());
     }
     Ok(())
 }
@@ -420,11 +422,11 @@ fn mixed_ensembles_stay_consistent() -> Result<()> {
         // A stride of 7 changes both the release and the topology.
         let topology = (first.wrapping_add(number * 7)) % all.len() as u64;
         let (release, topology) = all[usize::try_from(topology)?];
-        let what = format!("ours {}: {}", release.line(), topology.what);
+        let what = format!("ZooKeeper {}: {}", release.line(), topology.what);
         let Some(took_ms) = failures.run(&what, || run_scenarios(release, topology)) else {
             continue;
         };
-        println!("{what}: {} events in {} ms", took_ms.len(), took_ms.iter().sum::<u128>());
+        println!("{what}: {} scenarios in {} ms", took_ms.len(), took_ms.iter().sum::<u128>());
         columns.push((release, topology, took_ms));
     }
     failures.finish()?;
@@ -486,8 +488,8 @@ fn check_truncation(old: &Kind, new: &Kind, expected_log: &str) -> Result<()> {
     fixture.ensemble.wait_until_serving()?;
     fixture.assert_converged()?;
     let all = fixture.ensemble.servers.iter().map(Server::log).collect::<String>();
-    ensure!(all.contains(expected_log), "nothing was cut:\n{}", fixture.ensemble.logs());
-    ensure!(!fixture.ensemble.read(leader)?.contains_key("/known-to-one"), "it is still there");
+    ensure!(all.contains(expected_log), "no log was truncated:\n{}", fixture.ensemble.logs());
+    ensure!(!fixture.ensemble.read(leader)?.contains_key("/known-to-one"), "the write survived");
     Ok(())
 }
 
@@ -503,7 +505,7 @@ fn wait_for_txn_log(server: &Server, words: &[u8]) -> Result<()> {
                 return Ok(());
             }
         }
-        ensure!(Instant::now() < end, "it is not logged\n{}", server.log_tail());
+        ensure!(Instant::now() < end, "the proposal was not logged\n{}", server.log_tail());
     }
 }
 
@@ -524,7 +526,7 @@ fn members_with_different_settings_interoperate() -> Result<()> {
     let ensemble = Ensemble::start_with(&kinds, folder.path(), own)?;
     let mut fixture = Fixture { ensemble, ours: 0, theirs: 2 };
     let leader = fixture.ensemble.leader()?;
-    ensure!(leader != fixture.ours, "ours was to follow");
+    ensure!(leader != fixture.ours, "Rookeeper must follow");
     fixture.rejoin(fixture.ours, true, "/taken-from-theirs")?;
 
     // Rookeeper cannot accept this proposal. It logs the reason and does not block the ensemble.
@@ -532,7 +534,7 @@ fn members_with_different_settings_interoperate() -> Result<()> {
     fixture.open(leader)?.create("/large", &large, CreateMode::Persistent)?;
     wait_for_log(&fixture.ensemble.servers[0], "jute.maxbuffer must be the same")?;
     fixture.open(leader)?.create("/next", b"", CreateMode::Persistent)?;
-    ensure!(fixture.ensemble.leader()? == leader, "another leads");
+    ensure!(fixture.ensemble.leader()? == leader, "the leader changed");
     respawn_with(&mut fixture.ensemble.servers[0], |settings| settings.property(LARGER))?;
     fixture.ensemble.wait_until_serving()?;
     fixture.assert_converged()
@@ -554,7 +556,7 @@ fn zxid_rollover_works_with_an_apache_follower() -> Result<()> {
     let kinds = [Kind::Java(Release::V3_9), Kind::rookeeper(), Kind::rookeeper()];
     let ensemble = Ensemble::start_with(&kinds, folder.path(), soon)?;
     let mut fixture = Fixture { ensemble, ours: 2, theirs: 0 };
-    ensure!(fixture.ensemble.leader()? != fixture.theirs, "ours was to lead");
+    ensure!(fixture.ensemble.leader()? != fixture.theirs, "Rookeeper must lead");
     let mut session = fixture.open(fixture.theirs)?;
     let begun_in = session.last_zxid.epoch();
     for number in 0..2 * LEFT {
@@ -567,9 +569,9 @@ fn zxid_rollover_works_with_an_apache_follower() -> Result<()> {
             }
         }
     }
-    ensure!(session.last_zxid.epoch() > begun_in, "{begun_in:?} goes on");
+    ensure!(session.last_zxid.epoch() > begun_in, "still in epoch {begun_in:?}");
     let count = session.children("/", false)?.len();
-    ensure!(count == 2 * LEFT as usize + 1, "{count} are left");
+    ensure!(count == 2 * LEFT as usize + 1, "unexpected count: {count}");
     fixture.ensemble.wait_until_serving()?;
     fixture.assert_converged().with_context(|| fixture.ensemble.logs())
 }
@@ -618,7 +620,7 @@ fn respawn_with(server: &mut Server, change: impl Fn(Settings) -> Settings) -> R
 fn wait_for_log(server: &Server, words: &str) -> Result<()> {
     let end = Instant::now() + TIMEOUT;
     while !server.log().contains(words) {
-        ensure!(Instant::now() < end, "it does not say {words:?}:\n{}", server.log_tail());
+        ensure!(Instant::now() < end, "the log lacks {words:?}:\n{}", server.log_tail());
         thread::sleep(Duration::from_millis(20));
     }
     Ok(())
@@ -627,13 +629,15 @@ fn wait_for_log(server: &Server, words: &str) -> Result<()> {
 /// Formats one table per topology, with one column per release.
 fn document(columns: &[(Release, &Topology, Vec<u128>)]) -> Result<String> {
     let mut text = String::from(
-        "# Among Apache's servers\n\n\
-         What `ROOKEEPER_MATRIX=all cargo test -p compat --test matrix` saw last: in each ensemble everything happened as it should, \
-         all trees were equal, and no server had another digest. Milliseconds, with the restarts that belong to it.\n",
+        "# Compatibility matrix\n\n\
+         Rookeeper passes these scenarios in mixed ensembles with Apache ZooKeeper 3.5 to 3.9:\n\
+         all trees are equal, and no server reports a digest mismatch. Each cell is the duration\n\
+         of a scenario in milliseconds, including its restarts. To regenerate this page, run\n\
+         `ROOKEEPER_MATRIX=all cargo test -p compat --test matrix`.\n",
     );
     for Topology { what: topology, .. } in TOPOLOGIES {
         let columns = || columns.iter().filter(|(_, there, _)| there.what == *topology);
-        write!(text, "\n## Rookeeper {topology}\n\n| Apache ZooKeeper")?;
+        write!(text, "\n## {topology}\n\n| Apache ZooKeeper")?;
         columns().try_for_each(|(release, ..)| write!(text, " | {}", release.line()))?;
         writeln!(text, " |\n|---{}|", "|--:".repeat(columns().count()))?;
         for (row, (what, _)) in SCENARIOS.iter().enumerate() {

@@ -71,9 +71,9 @@ fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
                 .with_context(|| format!("server {} becomes {kind}", member + 1))?;
         }
         let kinds = ensemble.servers.iter().map(|server| server.kind());
-        ensure!(kinds.into_iter().all(|now| now == kind), "not all are {kind}");
+        ensure!(kinds.into_iter().all(|now| now == kind), "not all members run {kind}");
         let pause = probe.longest_pause(Instant::now())?;
-        println!("all become {kind}: no write for {} ms at most", pause.as_millis());
+        println!("migrated to {kind}: longest pause in writes {} ms", pause.as_millis());
     }
     Ok(())
 }
@@ -171,7 +171,7 @@ fn the_doctor_reads_the_data_of_a_running_server() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let server = Server::start(Kind::Java(Release::V3_9), &load::settings(folder.path()))?;
     Session::open(server.addr(), 30_000)?.create("/a", b"", CreateMode::Persistent)?;
-    let Kind::Rookeeper(binary) = Kind::rookeeper() else { unreachable!("it is ours") };
+    let Kind::Rookeeper(binary) = Kind::rookeeper() else { unreachable!("not a Rookeeper binary") };
     let names = || -> Result<BTreeSet<_>> {
         let files = fs::read_dir(server.data_dir().join("version-2"))?;
         Ok(files.map(|file| file.map(|file| file.file_name())).collect::<Result<_, _>>()?)
@@ -182,6 +182,6 @@ fn the_doctor_reads_the_data_of_a_running_server() -> Result<()> {
     ensure!(doctor.status.success() && stdout.contains("Rookeeper starts here."), "{stdout}");
     // The three `/zookeeper` znodes, the root twice, and `/a`.
     ensure!(stdout.contains("\n  6 znodes as of 0x2, 1 sessions"), "{stdout}");
-    ensure!(names()? == before, "it has left something");
+    ensure!(names()? == before, "the doctor created files");
     Ok(())
 }

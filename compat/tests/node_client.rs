@@ -34,7 +34,7 @@ fn check(servers: &str, target: &mut (impl Target + Send)) -> Result<()> {
     let passed = script::run(&mut node, target)?;
     ensure!(
         passed.len() == BEHAVIORS,
-        "the program checks other behaviours than it did: {passed:#?}"
+        "the program passed an unexpected number of checks: {passed:#?}"
     );
     Ok(())
 }

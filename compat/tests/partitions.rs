@@ -54,7 +54,7 @@ fn five_survive_one_way_partitions() -> Result<()> {
 fn check_with_proxy(servers: usize, partitions: &[Partition]) -> Result<()> {
     let (folder, kinds) = (tempfile::tempdir()?, vec![Kind::under_test(); servers]);
     let mut ensemble = Ensemble::start_proxied(&kinds, folder.path(), settings, false)?;
-    let proxy = ensemble.proxy.take().context("there are wires")?;
+    let proxy = ensemble.proxy.take().context("the ensemble has no proxy")?;
     check_partitions(
         ensemble,
         partitions.iter().filter(|partition| !partition.both_ways).collect(),
@@ -100,7 +100,7 @@ fn check_partitions(
     }
     let (count, servers) = (rounds * partitions.len(), ensemble.servers.len());
     println!(
-        "{count} partitions of {servers} in {:.0?}: writes were back within {longest:.1?}",
+        "{count} partitions of {servers} in {:.0?}: writes resumed within {longest:.1?}",
         begun.elapsed()
     );
     Ok(())
@@ -125,9 +125,9 @@ fn run_partition(
     let member = if partition.leader_stays { leader } else { members[2] };
     ensemble.wait_for_write(member)?;
     let pause = parted.elapsed();
-    ensure!(pause < PAUSE_MAX, "writes were back after {pause:?}");
+    ensure!(pause < PAUSE_MAX, "writes resumed after {pause:?}");
     let majority = ensemble.addr(member);
-    load.verify(&ensemble.read(member)?).context("before the network is whole")?;
+    load.verify(&ensemble.read(member)?).context("before the partition heals")?;
     load.resume(majority).context("with the majority")?;
     ensemble.wait_until_not_serving(&partition.excluded_members(&members))?;
     load.burst(majority, ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
@@ -137,6 +137,6 @@ fn run_partition(
         // The connections must have survived: a rejoining member must not depose the leader.
         load.burst(majority, ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
     }
-    ensemble.assert_converged(load).context("once the network is whole")?;
+    ensemble.assert_converged(load).context("after the partition heals")?;
     Ok(pause)
 }

@@ -28,7 +28,7 @@ fn files(kind: &Kind, folder: &Path) -> Result<PathBuf> {
         .stdin(fs::File::open(&stdin_file)?);
     ensure!(
         shell.stdout(Stdio::null()).stderr(Stdio::null()).status()?.success(),
-        "the shell fails"
+        "the shell failed"
     );
     server.terminate()?;
     Ok(server.data_dir().join("version-2"))
@@ -171,7 +171,7 @@ fn compare_txnlog(files: &Path) -> Result<()> {
     ensure!(repaired[0].0.contains("CRC FIXED"), "{repaired:?}");
     ensure!(
         repaired[1].1.contains("already exists"),
-        "the second finds what the first has written: {repaired:?}"
+        "the second tool must find the first one's output: {repaired:?}"
     );
     assert_same_output("no log", &tool(&["/etc/passwd"])?)?;
     assert_same_output("no file", &tool(&["/no/such/file"])?)?;
@@ -195,7 +195,7 @@ fn txnlog_repairs_a_torn_tail() -> Result<()> {
     };
     let torn = files.join("log.torn");
     let mut bytes = fs::read(&logs[0])?;
-    let end = bytes.iter().rposition(|byte| *byte != 0).context("it is empty")?;
+    let end = bytes.iter().rposition(|byte| *byte != 0).context("the log is empty")?;
     bytes[end - 20..=end].fill(0);
     fs::write(&torn, bytes)?;
     let path = torn.display().to_string();
@@ -203,7 +203,9 @@ fn txnlog_repairs_a_torn_tail() -> Result<()> {
     ensure!(printed.contains("was cut short, and is left out"), "{printed}{stderr}");
     ensure!(code == Some(0), "{code:?}: {stderr}");
     let count = |printed: &str| -> Result<usize> {
-        let (_, tail) = printed.split_once("EOF reached after ").context("it has no end")?;
+        let (_, tail) = printed
+            .split_once("EOF reached after ")
+            .context("the output has no transaction count")?;
         Ok(tail.split(' ').next().unwrap_or_default().parse()?)
     };
     let (whole, repaired) =

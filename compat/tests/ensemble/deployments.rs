@@ -52,7 +52,7 @@ fn spawn_ensemble(
         command.arg("--java").arg(workspace::cache().join("java").join(Release::V3_9.line()));
     }
     let mut child = command.stdout(Stdio::piped()).spawn()?;
-    let stdout = child.stdout.take().context("it says nothing")?;
+    let stdout = child.stdout.take().context("stdout is not piped")?;
     Ok((Terminal(child), BufReader::new(stdout)))
 }
 
@@ -84,7 +84,7 @@ fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
             };
             roles.push(role);
         }
-        ensure!(roles.pop().as_deref() == Some("observer"), "the last one has no vote");
+        ensure!(roles.pop().as_deref() == Some("observer"), "the last server is not an observer");
         let third = four_letter_word(addresses[2], "srvr")?;
         ensure!(third.contains("rookeeper") == is_first, "{third}");
         roles.sort();
@@ -97,7 +97,7 @@ fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
         let mut last = Session::open(addresses[3], 30_000)?;
         let sync = encoded(&PathRequest { path: "/".into() });
         last.call(OpCode::Sync, &sync)?.into_body()?;
-        ensure!(last.exists("/kept", false)?.is_some(), "what is in the folder is used again");
+        ensure!(last.exists("/kept", false)?.is_some(), "the existing data was not reused");
         let written =
             last.create("/through-the-observer", b"", CreateMode::PersistentSequential)?;
         first.set_data(&written, b"all have it")?;
@@ -250,14 +250,14 @@ fn check_weighted_quorum(first: Kind) -> Result<()> {
     ensemble.wait_until_serving()?;
     for other in [1, 2] {
         let there = ensemble.read(other)?.contains_key("/alone");
-        ensure!(there, "server {} lacks what the first has decided", other + 1);
+        ensure!(there, "server {} lacks the first server's commit", other + 1);
     }
     ensemble.servers[0].kill9()?;
     ensemble.wait_until_not_serving(&[1, 2])?;
     // Long enough for five elections.
     let end = Instant::now() + Duration::from_secs(1);
     while Instant::now() < end {
-        ensure!(Session::open(ensemble.addr(2), 30_000).is_err(), "the light ones go on alone");
+        ensure!(Session::open(ensemble.addr(2), 30_000).is_err(), "a minority by weight serves");
     }
     Ok(())
 }

@@ -103,7 +103,7 @@ fn a_fuzzy_snapshot_from_java_raises_no_alarm() -> Result<()> {
         bench
     };
     let filled = String::from_utf8(bench(&["fill"]).output()?.stdout)?;
-    let path = filled.lines().last().context("the fill has failed")?;
+    let path = filled.lines().last().context("the fill failed")?;
     let mut writes =
         bench(&["load", "--at", path, "--mix", "set=100", "-p", "8", "--seconds", "120"]);
     let mut writes = writes.stdout(Stdio::null()).spawn()?;
@@ -116,7 +116,7 @@ fn a_fuzzy_snapshot_from_java_raises_no_alarm() -> Result<()> {
     let was_loaded = writes.try_wait()?.is_none();
     writes.kill().and_then(|()| writes.wait())?;
     joined?;
-    ensure!(was_loaded, "the load has ended early");
+    ensure!(was_loaded, "the load ended early");
     let log = ensemble.servers[0].log();
     ensure!(log.contains("received snapshot from leader"), "no snapshot was sent\n{log}");
     ensure!(

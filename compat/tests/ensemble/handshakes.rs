@@ -23,7 +23,7 @@ fn every_role_closes_a_new_client_that_has_seen_a_later_zxid() -> Result<()> {
     };
     for member in 0..3 {
         let response = Connection::open(ensemble.addr(member))?.handshake(&request)?;
-        ensure!(response.is_none(), "server {} accepts it", member + 1);
+        ensure!(response.is_none(), "server {} accepted the handshake", member + 1);
     }
     Ok(())
 }

@@ -135,9 +135,9 @@ fn check_kills(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<(
     let lists: Vec<Vec<u8>> = lists.collect::<Result<_>>()?;
     let first = format!("server.1={}:", ensemble.addr(0).ip());
     ensure!(lists[0].starts_with(first.as_bytes()), "{lists:?}");
-    ensure!(lists.iter().all(|list| *list == lists[0]), "each has other members: {lists:?}");
+    ensure!(lists.iter().all(|list| *list == lists[0]), "the member lists differ: {lists:?}");
     println!(
-        "{kills} kills in {} s: {acknowledged} writes acknowledged, {outstanding} cut off",
+        "{kills} kills in {} s: {acknowledged} writes acknowledged, {outstanding} unanswered",
         begun.elapsed().as_secs(),
     );
     Ok(())
@@ -174,7 +174,7 @@ fn check_sync_blocks(at: usize, paused: &[usize]) -> Result<()> {
     other.ping()?;
     reader.connection.set_timeout(Duration::from_millis(100))?;
     let answer = reader.connection.next_frame();
-    ensure!(answer.is_err(), "{answer:?} while they stand still");
+    ensure!(answer.is_err(), "{answer:?} while the members are paused");
     signal(Signal::CONT)?;
     reader.connection.set_timeout(Duration::from_secs(30))?;
     reader.reply()?.into_body()?;
@@ -200,18 +200,18 @@ fn read_only_mode_serves_reads_without_a_leader() -> Result<()> {
         (OpCode::Sync, encoded(&PathRequest { path: "/a".into() })),
     ] {
         let refused = reader.call(op, &body)?.header.err;
-        ensure!(refused == ErrorCode::NotReadOnly.code(), "{op:?} is answered {refused}");
+        ensure!(refused == ErrorCode::NotReadOnly.code(), "{op:?} returned {refused}");
     }
-    ensure!(Session::open(alone, 30_000).is_err(), "who wants to write is served");
+    ensure!(Session::open(alone, 30_000).is_err(), "a read-write client was served");
     let renewed = reader.reconnect(alone);
-    ensure!(renewed.is_err(), "who wants to write by now is served");
+    ensure!(renewed.is_err(), "a read-write client resumed a session");
     ensure!(
         reconnect_unknown_session(alone, Zxid::ZERO)?.is_some(),
-        "whose session is gone is left waiting"
+        "an expired session was not reported"
     );
     ensure!(
         reconnect_unknown_session(alone, Zxid(i64::MAX))?.is_none(),
-        "a living session is said to be over"
+        "a possibly live session was reported as expired"
     );
     ensemble.servers[1..].iter_mut().try_for_each(Server::respawn)?;
     wait_for_four_letter_reply(&ensemble.servers[0], "isro", "rw")?;
@@ -240,7 +240,7 @@ fn reconnect_unknown_session(
 fn wait_for_four_letter_reply(server: &Server, word: &str, answer: &str) -> Result<()> {
     let end = Instant::now() + Duration::from_secs(60);
     while server.four_letter(word)? != answer {
-        ensure!(Instant::now() < end, "{word} is not answered {answer}\n{}", server.log_tail());
+        ensure!(Instant::now() < end, "{word} did not return {answer}\n{}", server.log_tail());
         thread::sleep(Duration::from_millis(10));
     }
     Ok(())
@@ -249,7 +249,7 @@ fn wait_for_four_letter_reply(server: &Server, word: &str, answer: &str) -> Resu
 fn wait_for_log(server: &Server, pattern: &str) -> Result<()> {
     let end = Instant::now() + Duration::from_secs(60);
     while !server.log().contains(pattern) {
-        ensure!(Instant::now() < end, "it does not say: {pattern}\n{}", server.log_tail());
+        ensure!(Instant::now() < end, "the log lacks: {pattern}\n{}", server.log_tail());
         thread::sleep(Duration::from_millis(10));
     }
     Ok(())
@@ -271,7 +271,7 @@ fn an_election_takes_no_snapshot() -> Result<()> {
     ensemble.servers[old].kill9()?;
     let new = ensemble.leader()?;
     Session::open(ensemble.addr(new), 30_000)?.set_data("/n", b"more")?;
-    ensure!(snapshots()? == before, "{before:?} were there, and now {:?}", snapshots()?);
+    ensure!(snapshots()? == before, "the snapshots changed from {before:?} to {:?}", snapshots()?);
     Ok(())
 }
 

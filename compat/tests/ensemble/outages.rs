@@ -48,11 +48,7 @@ fn replace_the_leader(
         inject_fault(ensemble, leader).inspect(|()| injected_at = Instant::now())
     })?;
     ensemble.wait_for_write(other)?;
-    ensure!(
-        injected_at.elapsed() < PAUSE_MAX,
-        "writes were back after {:?}",
-        injected_at.elapsed()
-    );
+    ensure!(injected_at.elapsed() < PAUSE_MAX, "writes resumed after {:?}", injected_at.elapsed());
     load.verify(&ensemble.read(other)?).context("without the old leader")?;
     load.resume(address)?;
     load.burst(address, ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
@@ -160,8 +156,8 @@ fn check_slow_disk(slow: usize, leads: bool) -> Result<()> {
     (0..WRITES / 2).try_for_each(|_| Session::open(address, 30_000)?.close())?;
     let rows = ensemble.servers[slow].four_letter("mntr")?;
     let syncs = rows.lines().find_map(|row| row.strip_prefix("zk_cnt_fsynctime\t"));
-    let syncs: usize = syncs.context("it does not tell")?.parse()?;
-    ensure!(syncs < WRITES / 2, "writes one after the other waited for {syncs} slow syncs");
+    let syncs: usize = syncs.context("mntr has no fsync count")?.parse()?;
+    ensure!(syncs < WRITES / 2, "sequential writes waited for {syncs} slow fsyncs");
     let mut load = Load::new(address, WORKERS, workspace::seed()?)?;
     load.burst(address, 5 * ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
     ensemble.assert_converged(&mut load)?;
@@ -246,7 +242,7 @@ fn aborted_snapshot_transfers_do_not_accumulate() -> Result<()> {
         overlapping_polls = if threads > 1 { overlapping_polls + 1 } else { 0 };
         ensure!(
             overlapping_polls < 25 && files.len() <= 1,
-            "{threads} threads take states, into {files:?}"
+            "{threads} threads receive snapshots, into {files:?}"
         );
         thread::sleep(Duration::from_millis(20));
     }
@@ -267,13 +263,13 @@ fn learner_abandons_a_stalled_snapshot_transfer() -> Result<()> {
     let (lost, other) = ((old + 1) % 3, (old + 2) % 3);
     ensemble.servers[lost].kill9()?;
     write_much(&mut Session::open(ensemble.addr(old), 30_000)?)?;
-    let proxy = ensemble.proxy.take().context("there are no wires")?;
+    let proxy = ensemble.proxy.take().context("the ensemble has no proxy")?;
     proxy.hold_after(5 << 20, &[(old, lost)]);
     ensemble.servers[lost].respawn()?;
     let end = Instant::now() + Duration::from_secs(60);
     while snapshot_receiver_threads(&ensemble.servers[lost])? == 0 {
         let may_come = ensemble.servers[lost].is_running() && Instant::now() < end;
-        ensure!(may_come, "no state is taken\n{}", ensemble.logs());
+        ensure!(may_come, "no snapshot transfer started\n{}", ensemble.logs());
         thread::sleep(Duration::from_millis(5));
     }
     ensemble.servers[old].signal(Signal::STOP)?;
@@ -288,7 +284,7 @@ fn learner_abandons_a_stalled_snapshot_transfer() -> Result<()> {
         tree.remove("/zookeeper/config");
     }
     for tree in &trees {
-        ensure!(tree.contains_key("/on"), "what was written without the old leader is gone");
+        ensure!(tree.contains_key("/on"), "a write under the new leader was lost");
         let other = tree.iter().find(|(path, seen)| trees[0].get(*path) != Some(seen));
         ensure!(tree.len() == trees[0].len() && other.is_none(), "they differ: {other:?}");
     }
@@ -345,11 +341,11 @@ fn fault_21_2201_3531_a_learner_that_does_not_read_blocks_no_writes() -> Result<
     for n in 0..1000 {
         session.create(&format!("/meanwhile{n}"), b"", CreateMode::Persistent)?;
     }
-    ensure!(ensemble.leader()? == leader, "another leads");
+    ensure!(ensemble.leader()? == leader, "the leader changed");
     drop(socket);
     ensemble.servers[gone].respawn()?;
     ensemble.wait_until_serving()?;
     let mut session = Session::open(ensemble.addr(gone), 30_000)?;
-    ensure!(session.exists("/meanwhile999", false)?.is_some(), "it is behind");
+    ensure!(session.exists("/meanwhile999", false)?.is_some(), "the member did not catch up");
     Ok(())
 }

@@ -39,8 +39,8 @@ fn bad_clients_on_peer_ports_cause_no_election() -> Result<()> {
         Ok(())
     })?;
     load.burst(ensemble.addr(leader), ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
-    ensure!(ensemble.leader()? == leader, "another leads");
-    ensure!(elections() == before, "it has given way");
+    ensure!(ensemble.leader()? == leader, "the leader changed");
+    ensure!(elections() == before, "the leader stepped down");
     Ok(())
 }
 
@@ -66,7 +66,7 @@ fn send_and_wait_for_close(address: SocketAddr, payload: &[u8]) -> Result<()> {
     let mut socket = TcpStream::connect(address)?;
     socket.set_read_timeout(Some(Duration::from_secs(30)))?;
     socket.write_all(payload)?;
-    socket.read_to_end(&mut Vec::new()).map(drop).context("it is not hung up on")
+    socket.read_to_end(&mut Vec::new()).map(drop).context("the server did not disconnect")
 }
 
 /// One of three members is down, so the quorum is lost if an invalid peer displaces the leader's
@@ -173,7 +173,7 @@ fn loading_member_rejects_peers_and_clients() -> Result<()> {
         thread::sleep(Duration::from_millis(10));
     }
     for address in ensemble.peer_addrs(0) {
-        ensure!(TcpStream::connect(address).is_err(), "{address} takes calls");
+        ensure!(TcpStream::connect(address).is_err(), "{address} accepts connections");
     }
     // A loading server answers four-letter words and closes client connections (C-045).
     ensure!(loading.four_letter("ruok")? == "imok");

@@ -43,8 +43,8 @@ impl Progress {
         let (goal, end) =
             (self.reads.load(Ordering::SeqCst) + READS, Instant::now() + 20 * REQUEST_TIMEOUT);
         while self.reads.load(Ordering::SeqCst) < goal {
-            ensure!(!self.stop.load(Ordering::SeqCst), "a reader has seen what it must not see");
-            ensure!(Instant::now() < end, "nobody can read any more");
+            ensure!(!self.stop.load(Ordering::SeqCst), "a reader saw a stale version");
+            ensure!(Instant::now() < end, "the readers make no progress");
             thread::sleep(POLL_INTERVAL);
         }
         Ok(())
@@ -88,9 +88,12 @@ impl Progress {
             let acknowledged = self.version.load(Ordering::SeqCst);
             let synced = session.call(OpCode::Sync, &sync).and_then(|reply| reply.into_body());
             let Ok(found) = synced.and_then(|_| session.exists(PATH, false)) else { break };
-            let version = found.context("it is gone")?.version;
-            ensure!(version >= acknowledged, "{version} is there, {acknowledged} was acknowledged");
-            ensure!(version >= *seen, "{version} is there, {seen} was there before");
+            let version = found.context("the znode is missing")?.version;
+            ensure!(
+                version >= acknowledged,
+                "read {version} after {acknowledged} was acknowledged"
+            );
+            ensure!(version >= *seen, "read {version} after reading {seen}");
             *seen = version;
             self.reads.fetch_add(1, Ordering::SeqCst);
         }

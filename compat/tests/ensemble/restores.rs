@@ -167,7 +167,10 @@ fn restored_files_are_refused_until_the_operator_accepts_them() -> Result<()> {
     }
     let refusal = Server::start_expecting_failure(server.kind(), server.settings())?;
     ensure!(refusal.log.contains("rookeeper recover accept-restored"), "{}", refusal.log);
-    ensure!(!rookeeper(&["recover", "resync"], server)?.status.success(), "it has no leader");
+    ensure!(
+        !rookeeper(&["recover", "resync"], server)?.status.success(),
+        "a standalone server accepted a resync"
+    );
     ensure!(rookeeper(&["recover", "accept-restored"], server)?.status.success());
     server.restart()?;
     let tree = ensemble.read(0)?;

@@ -49,7 +49,7 @@ fn former_standalone_server_keeps_its_old_files() -> Result<()> {
     Session::open(server.addr(), 30_000)?.create("/mine", b"1", CreateMode::Persistent)?;
     let written = server.data_dir().join("version-2");
     drop(server);
-    let log = names(&written, "log.")?.pop().context("it has logged nothing")?;
+    let log = names(&written, "log.")?.pop().context("the standalone server wrote no log")?;
     let folder = check_resync(|files| {
         fs::remove_dir_all(files)?;
         fs::create_dir(files)?;
@@ -59,7 +59,7 @@ fn former_standalone_server_keeps_its_old_files() -> Result<()> {
         Ok(())
     })?;
     let kept = |n| folder.path().join(format!("{n}/data/version-2/replaced.{log}"));
-    let kept = (1..=3).map(kept).find(|path| path.exists()).context("its log is gone")?;
+    let kept = (1..=3).map(kept).find(|path| path.exists()).context("the old log was not kept")?;
     ensure!(fs::read(kept)?.windows(5).any(|bytes| bytes == b"/mine"));
     Ok(())
 }
@@ -117,7 +117,7 @@ fn server_with_only_epoch_files_does_not_vote_until_synced() -> Result<()> {
     // it.
     ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
     ensemble.wait_until_serving()?;
-    ensure!(ensemble.leader()? == whole, "another leads\n{}", ensemble.logs());
+    ensure!(ensemble.leader()? == whole, "the wrong member leads\n{}", ensemble.logs());
     wait_for_log(&ensemble.servers[emptied], "[only-epochs]")?;
     // Now every quorum needs the resynced server.
     ensemble.servers[whole].kill9()?;

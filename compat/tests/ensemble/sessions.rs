@@ -32,7 +32,7 @@ fn wait_for_children(ensemble: &Ensemble, expected: &BTreeSet<String>) -> Result
         if all.iter().all(|names| names.as_ref().is_ok_and(|names| names == expected)) {
             return Ok(());
         }
-        ensure!(Instant::now() < end, "{expected:?} are expected, and there are {all:?}");
+        ensure!(Instant::now() < end, "expected {expected:?}, found {all:?}");
         thread::sleep(Duration::from_millis(50));
     }
 }
@@ -77,7 +77,7 @@ fn fault_23_2355_no_server_accepts_a_closed_session() -> Result<()> {
     for member in 0..3 {
         ensure!(
             Session::reconnect_by_id(ensemble.addr(member), id).is_err(),
-            "it goes on at {member}"
+            "member {member} resumed the closed session"
         );
     }
     Ok(())
@@ -138,7 +138,10 @@ fn the_connection_throttle_is_spent_only_on_sessions_and_by_their_weight() -> Re
     ensemble.servers[0].respawn()?;
     crate::wait_for_log(&ensemble.servers[0], "looking for a leader")?;
     for _ in 0..10 {
-        ensure!(Session::open(ensemble.addr(0), 30_000).is_err(), "it serves without a quorum");
+        ensure!(
+            Session::open(ensemble.addr(0), 30_000).is_err(),
+            "the member serves without a quorum"
+        );
     }
     ensemble.servers[1].respawn()?;
     ensemble.leader()?;
@@ -177,7 +180,7 @@ fn check_session_upgrade(kinds: &[Kind]) -> Result<()> {
         let mut session = Session::open(here, 30_000)?;
         let (path, owned) = (format!("/{at}"), format!("/{at}/owned"));
         session.create(&path, b"", CreateMode::Persistent)?;
-        ensure!(session.reconnect(elsewhere).is_err(), "others know of the session");
+        ensure!(session.reconnect(elsewhere).is_err(), "a local session moved to another server");
         let mut session = session.reconnect(here)?;
         session.create(&owned, b"", CreateMode::Ephemeral)?;
         let mut session = session.reconnect_with_retry(elsewhere)?;
@@ -187,7 +190,7 @@ fn check_session_upgrade(kinds: &[Kind]) -> Result<()> {
         session.close()?;
         let mut after = Session::open(here, 30_000)?;
         after.call(OpCode::Sync, &encoded(&PathRequest { path: "/".into() }))?.into_body()?;
-        ensure!(after.exists(&owned, false)?.is_none(), "the node outlives its session");
+        ensure!(after.exists(&owned, false)?.is_none(), "the ephemeral outlived its session");
         after.close()?;
     }
     Ok(())
@@ -210,7 +213,7 @@ fn follower_closes_an_idle_connection() -> Result<()> {
         match left.connection.next_frame() {
             Ok(None) => return Ok(()),
             Err(_) if Instant::now() < end => {}
-            other => bail!("it is still there: {other:?}"),
+            other => bail!("the old connection is still open: {other:?}"),
         }
     }
 }

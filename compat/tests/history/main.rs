@@ -53,9 +53,9 @@ fn standalone_server_passes_history_checks_under_kills() -> Result<()> {
         Err(anyhow!("only {counted} kills were under load"))
     })?;
     let mut history = History { sessions: lives, is_standalone: true, ..read_history(&server)? };
-    println!("{kills} kills under load: {} answers are true", check_history(&history)?);
+    println!("{kills} kills under load: {} replies verified", check_history(&history)?);
     history.log.truncate(history.log.len() / 2);
-    ensure!(check_history(&history).is_err(), "a loss would not be noticed");
+    ensure!(check_history(&history).is_err(), "the checkers missed a lost write");
     Ok(())
 }
 
@@ -79,7 +79,7 @@ fn run_clients(
         let threads: Vec<_> = clients.map(|visitor| scope.spawn(|| visitor.run())).collect();
         let done = wait_until_all_served(&workload).and_then(|()| inject_faults(&workload));
         workload.stop.store(true, Ordering::Relaxed);
-        let lives = threads.into_iter().flat_map(|it| it.join().expect("it has said why"));
+        let lives = threads.into_iter().flat_map(|it| it.join().expect("a client thread panicked"));
         done.map(|()| lives.collect())
     })
 }
@@ -87,7 +87,9 @@ fn run_clients(
 /// Waits until every client has received a reply, and then for `ANSWERS` more replies.
 fn wait_until_all_served(workload: &Workload) -> Result<()> {
     workload.served.store(0, Ordering::Relaxed);
-    wait_until("all are served", || workload.served.load(Ordering::Relaxed) == (1 << CLIENTS) - 1)?;
+    wait_until("every client gets a reply", || {
+        workload.served.load(Ordering::Relaxed) == (1 << CLIENTS) - 1
+    })?;
     wait_for_replies(workload)
 }
 
@@ -130,7 +132,7 @@ fn read_history(server: &Server) -> Result<History> {
                 return Ok(History { tree: tree.collect(), log, ..History::default() });
             }
         }
-        ensure!(Instant::now() < end, "the server does not come to rest");
+        ensure!(Instant::now() < end, "the zxid keeps changing");
     }
 }
 

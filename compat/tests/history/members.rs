@@ -60,7 +60,7 @@ fn run_scenario(network: &Network, servers: usize, faults: &[Fault]) -> Result<(
         for fault in faults {
             let pause = inject_fault(&mut ensemble, network, workload, fault)
                 .context(format!("{fault:?}"))?;
-            ensure!(pause < PAUSE_MAX, "{fault:?}: writes were back after {pause:?}");
+            ensure!(pause < PAUSE_MAX, "{fault:?}: writes resumed after {pause:?}");
             longest = longest.max(pause);
             ensemble.wait_until_serving()?;
             wait_until_all_served(workload)?;
@@ -72,7 +72,7 @@ fn run_scenario(network: &Network, servers: usize, faults: &[Fault]) -> Result<(
         History { sessions: lives, ..read_history(&ensemble.servers[ensemble.leader()?])? };
     let (faults, answers) = (faults.len(), check_history(&history)?);
     println!(
-        "{servers} servers, {faults} blows: {answers} answers are true, writes were back within {longest:.1?}"
+        "{servers} servers, {faults} faults: {answers} replies verified, writes resumed within {longest:.1?}"
     );
     Ok(())
 }

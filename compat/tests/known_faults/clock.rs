@@ -22,7 +22,7 @@ fn fault_35_1366_1626_jumps_of_the_wall_clock_do_not_touch_sessions() {
     set_clock("+0");
     let library = "deb/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1";
     let library = workspace::cache().join(library);
-    assert!(library.exists(), "cargo xtask fetch brings {}", library.display());
+    assert!(library.exists(), "{} is missing; run cargo xtask fetch", library.display());
     for (name, value) in [
         ("LD_PRELOAD", library.display().to_string()),
         ("FAKETIME_TIMESTAMP_FILE", faketime.display().to_string()),
@@ -47,12 +47,12 @@ fn fault_35_1366_1626_jumps_of_the_wall_clock_do_not_touch_sessions() {
         assert!(jumped_ms.abs() < 60_000, "the clock did not jump: {jumped_ms}");
         last_ms = now_ms;
         while watcher.exists(&path, false).unwrap().is_some() {
-            living.ping().expect("who is heard lives on");
-            assert!(begun.elapsed() < Duration::from_secs(15), "who is silent never ends");
+            living.ping().expect("the active session survives");
+            assert!(begun.elapsed() < Duration::from_secs(15), "the idle session did not expire");
             std::thread::sleep(Duration::from_millis(20));
         }
         let timeout = Duration::from_millis(TIMEOUT_MS.unsigned_abs().into());
-        assert!(begun.elapsed() >= timeout, "ended after {:?}", begun.elapsed());
+        assert!(begun.elapsed() >= timeout, "expired after {:?}", begun.elapsed());
     }
     assert!(watcher.exists("/living", false).unwrap().is_some());
 }

@@ -57,7 +57,11 @@ fn fault_34_2146_claimed_lengths_take_no_memory() {
         .collect();
     bystander.ping().unwrap();
     let grown = resident(&server).saturating_sub(before);
-    assert!(grown < 32 * MIB, "{grown} bytes for {} claims", claiming.len() + sessions.len());
+    assert!(
+        grown < 32 * MIB,
+        "{grown} bytes for {} declared frames",
+        claiming.len() + sessions.len()
+    );
 }
 
 /// ZOOKEEPER-3242: the total connection limit is enforced without affecting established clients.
@@ -68,10 +72,10 @@ fn fault_34_3242_a_flood_of_connections_is_turned_away() {
     let mut inside = open(&server);
     let flood: Vec<TcpStream> =
         (0..1000).filter_map(|_| TcpStream::connect(server.addr()).ok()).collect();
-    wait_until("what is too many is closed", || descriptors(&server) < 60);
+    wait_until("excess connections are closed", || descriptors(&server) < 60);
     inside.create("/served", b"", CreateMode::Ephemeral).unwrap();
     drop(flood);
-    wait_until("there is room again", || Session::open(server.addr(), 30_000).is_ok());
+    wait_until("connections are accepted again", || Session::open(server.addr(), 30_000).is_ok());
 }
 
 /// ZOOKEEPER-3243: a client that does not read its replies blocks only itself, and memory stays
@@ -144,7 +148,7 @@ fn fault_34_4736_3112_no_descriptor_is_left_behind() {
     let server = fixture.start();
     drop(open(&server));
     let mut steady = open(&server);
-    wait_until("connections of the start are gone", || descriptors(&server) < 40);
+    wait_until("the readiness probes have disconnected", || descriptors(&server) < 40);
     let before = descriptors(&server);
     let mut silent = Vec::new();
     for _ in 0..ROUNDS {
@@ -160,7 +164,7 @@ fn fault_34_4736_3112_no_descriptor_is_left_behind() {
         garbage.flush().unwrap();
         server.four_letter("ruok").unwrap();
     }
-    wait_until("all descriptors are given back", || descriptors(&server) <= before);
+    wait_until("all file descriptors are released", || descriptors(&server) <= before);
     steady.ping().unwrap();
     assert_eq!(silent.len(), ROUNDS);
 }

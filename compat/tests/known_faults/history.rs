@@ -70,7 +70,7 @@ impl History {
 
     /// The state after the last transaction.
     pub fn end(&self) -> &State {
-        self.states.last().expect("the first is always there")
+        self.states.last().expect("the initial state exists")
     }
 
     pub fn session(&mut self, session: SessionId) {
@@ -92,7 +92,7 @@ impl History {
         session: SessionId,
         prepare: impl FnOnce(&mut Overlay, &Tree, &TxnContext<'_>, &mut Vec<u8>),
     ) {
-        let zxid = Zxid(i64::try_from(self.states.len()).expect("a short history"));
+        let zxid = Zxid(i64::try_from(self.states.len()).expect("the length fits in a zxid"));
         let origin = TxnContext {
             session,
             cxid: 1,

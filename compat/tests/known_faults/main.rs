@@ -3,7 +3,7 @@
 //! Each test shows that Rookeeper does not have the bug. `docs/internals/known-zookeeper-bugs.md`
 //! lists them all, including the ensemble tests.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod acls;
 mod clock;
@@ -75,7 +75,7 @@ impl Fixture {
 
     /// Starts and stops the server once, to create a database.
     fn initialized(self) -> Fixture {
-        self.start().terminate().expect("the server ends");
+        self.start().terminate().expect("the server exits");
         fs::remove_file(self.folder.path().join("server.log")).expect("a log");
         self
     }
@@ -83,7 +83,7 @@ impl Fixture {
     /// Starts a server that must fail to start, and returns its exit code and output.
     fn start_failure(&self) -> StartFailure {
         Server::start_expecting_failure(&Kind::rookeeper(), &self.settings)
-            .expect("the server ends")
+            .expect("the server exits")
     }
 }
 

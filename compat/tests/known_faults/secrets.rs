@@ -40,7 +40,7 @@ fn cve_2026_24308_no_secret_is_logged_at_trace_level() {
         let line = log.lines().find(|line| line.contains(secret));
         assert_eq!(line, None, "{secret} is in the log");
     }
-    assert!(log.contains("ssl.keyStore.password"), "the key may be named:\n{log}");
+    assert!(log.contains("ssl.keyStore.password"), "the log does not name the key:\n{log}");
 }
 
 /// The `ip` scheme ignores the client's credentials and uses the socket's address.

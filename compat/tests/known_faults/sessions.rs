@@ -44,7 +44,7 @@ fn fault_25b_a_wrong_password_does_not_end_the_owners_connection() {
     assert_eq!(attacker.handshake(&none).unwrap().unwrap().timeout_ms, 0);
     open(&server).set_data("/mine", b"x").unwrap();
     owner.ping().unwrap();
-    assert_eq!(owner.events.len(), 1, "its watches are as they were");
+    assert_eq!(owner.events.len(), 1, "the owner keeps its watches");
     // With the correct password, the session moves.
     let renewed = owner.reconnect(server.addr()).unwrap();
     assert!(owner.connection.drain_to_end().unwrap().is_empty());
@@ -76,7 +76,7 @@ fn fault_25b_2738_a_burst_of_connects_does_not_overrun_the_limit() {
     // Closed connections no longer count toward the limit.
     let end = Instant::now() + TIMEOUT;
     while connect().is_none() {
-        assert!(Instant::now() < end, "no place is ever free again");
+        assert!(Instant::now() < end, "no connection slot was released");
     }
 }
 
@@ -105,7 +105,7 @@ fn fault_25_1496_no_ephemeral_is_created_after_close_session() {
         }
         session.connection.flush().unwrap();
         let answered = session.connection.drain_to_end().unwrap();
-        assert_eq!(answered.len(), 2, "the create before, and the end");
+        assert_eq!(answered.len(), 2, "the earlier create and the close");
         other.ping().unwrap();
         assert_eq!(other.children("/", false).unwrap(), ["zookeeper"]);
     }
@@ -148,7 +148,7 @@ fn fault_27_1049_mass_expiry_spares_live_sessions() {
     thread::scope(|scope| {
         let pinging = scope.spawn(|| {
             while !ended.load(Ordering::Relaxed) {
-                living.ping().expect("the living session is alive");
+                living.ping().expect("the active session survives");
                 thread::sleep(Duration::from_millis(50));
             }
         });

@@ -68,7 +68,7 @@ pub(crate) fn with_healthy_client(server: &Server, disturb: impl FnOnce()) {
         assert!(served > 100, "{served}");
     });
     client.create("/awaited", b"", CreateMode::Persistent).unwrap();
-    assert_eq!(client.events.len(), 1, "its watch has stayed");
+    assert_eq!(client.events.len(), 1, "the client keeps its watch");
     assert!(!server.log().contains("panicked"));
 }
 
@@ -92,9 +92,9 @@ fn bad_clients_do_not_affect_a_healthy_client() {
         (0..2000).for_each(|_| drop(Session::open(server.addr(), 4000).unwrap()));
         let grown = resident_kb(&server).saturating_sub(kb_before);
         assert!(grown < 128 << 10, "{grown} kB");
-        wait_until("strangers are sent away", || files(&server) < files_before + 600);
+        wait_until("handshakes time out", || files(&server) < files_before + 600);
         drop((bad_clients, sessions));
-        wait_until("files are given back", || files(&server) <= files_before);
+        wait_until("file descriptors are released", || files(&server) <= files_before);
     });
 }
 
@@ -114,10 +114,10 @@ fn clients_cannot_take_the_last_file() {
         client.create(&format!("/n{number}"), b"", CreateMode::Persistent).unwrap();
     }
     let logs = fs::read_dir(server.data_dir().join("version-2")).unwrap().count();
-    assert!(logs > 5, "{logs} files: the log goes on in new ones");
+    assert!(logs > 5, "the log rolled too rarely: {logs} files");
     assert_eq!(server.log().matches("open files").count(), 1, "{}", server.log());
     drop(crowd);
-    wait_until("there is room again", || Session::open(server.addr(), 30_000).is_ok());
+    wait_until("connections are accepted again", || Session::open(server.addr(), 30_000).is_ok());
 }
 
 /// Each client sends a small request with a huge reply, and never reads it.
@@ -138,7 +138,7 @@ fn slow_readers_are_disconnected_before_memory_fills() {
             session
         })
         .collect();
-    wait_until("some are cut off", || server.log().contains("closing slow client"));
+    wait_until("slow clients are closed", || server.log().contains("closing slow client"));
     assert_eq!(client.get_data("/large", false).unwrap().0.map(|data| data.len()), Some(900_000));
     drop(slow_readers);
 }

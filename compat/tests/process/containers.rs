@@ -50,7 +50,7 @@ fn process_1_answers_probes_and_signals_while_it_waits_for_its_address() {
     let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", outer.pid())).unwrap();
     let server = Pid::from_raw(children.trim().parse().unwrap()).unwrap();
     kill_process(server, Signal::QUIT).unwrap();
-    wait_until("the status", || outer.log().contains("status mode=\"starting\""));
+    wait_until("the status is logged", || outer.log().contains("status mode=\"starting\""));
     kill_process(server, Signal::TERM).unwrap();
     assert_eq!(outer.wait(TIMEOUT).unwrap().code(), Some(143));
 }
@@ -69,8 +69,8 @@ fn a_standalone_server_answers_ruok_and_keeps_clients_waiting_while_it_loads() {
 fn sigquit_logs_the_status() {
     let folder = folder();
     let mut server = start(&settings(&folder));
-    wait_until("the start", || server.log().contains("serves clients"));
-    wait_until("the status", || {
+    wait_until("the server serves", || server.log().contains("serves clients"));
+    wait_until("the status is logged", || {
         server.signal(Signal::QUIT).unwrap();
         server.log().contains("status mode=\"standalone\" zxid=0x0")
     });

@@ -159,10 +159,10 @@ fn stalled_disk_expires_no_session() {
     }
     // Nothing has become durable yet.
     session.connection.set_timeout(Duration::from_millis(10)).unwrap();
-    assert!(session.connection.next_frame().is_err(), "the disk does not stand");
+    assert!(session.connection.next_frame().is_err(), "the disk did not stall");
     session.connection.set_timeout(TIMEOUT).unwrap();
     for _ in 0..requests + pings {
-        assert!(session.connection.next_frame().unwrap().is_some(), "the session is over");
+        assert!(session.connection.next_frame().unwrap().is_some(), "the session expired");
     }
-    assert!(session.exists("/mine", false).unwrap().is_some(), "its session has ended");
+    assert!(session.exists("/mine", false).unwrap().is_some(), "the session expired");
 }

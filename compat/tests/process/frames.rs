@@ -25,7 +25,7 @@ fn read_until_closed(mut stream: TcpStream) -> Vec<u8> {
         Ok(_) => words,
         // The server closed the connection with unread input.
         Err(error) if error.kind() == std::io::ErrorKind::ConnectionReset => words,
-        Err(error) => panic!("the server does not hang up: {error}"),
+        Err(error) => panic!("the server did not disconnect: {error}"),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Tests of the server process: startup, failed starts, shutdown, disk failures, and the client
 //! protocol on real sockets.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod auth;
 mod bad_clients;

@@ -41,9 +41,9 @@ fn open(server: &Server) -> Session {
 /// Asserts that memory is released and that the peak stayed below the limit, at which the OOM
 /// killer would act.
 fn assert_memory_released(server: &Server) {
-    wait_until("memory is given back", || server.usage().unwrap().rss_bytes < LIMIT_BYTES / 4);
+    wait_until("memory is released", || server.usage().unwrap().rss_bytes < LIMIT_BYTES / 4);
     let peak = server.usage().unwrap().peak_bytes;
-    println!("{} MiB at most of {}", peak >> 20, LIMIT_BYTES >> 20);
+    println!("peak of {} MiB, limit {}", peak >> 20, LIMIT_BYTES >> 20);
     assert!(peak < LIMIT_BYTES, "{peak} bytes");
 }
 
@@ -103,13 +103,17 @@ fn full_memory_rejects_creates_and_allows_deletes() {
         };
         let (created, refused): (Vec<_>, Vec<_>) =
             (0..4000).map(|it| (it, create(it))).partition(|it| it.1.is_none());
-        assert!(created.len() > 500 && refused.len() > 1000, "{} are created", created.len());
+        assert!(
+            created.len() > 500 && refused.len() > 1000,
+            "{} znodes were created",
+            created.len()
+        );
         assert!(refused.iter().all(|(_, error)| *error == Some(ErrorCode::ThrottledOp)));
         assert_eq!(create(0), Some(ErrorCode::NodeExists));
         let mut operator = open(&server);
         assert!(operator.exists(&format!("/{}", refused[0].0), false).unwrap().is_none());
         created.iter().for_each(|(number, _)| operator.delete(&format!("/{number}")).unwrap());
-        wait_until("it is taken again", || create(0).is_none());
+        wait_until("creates succeed again", || create(0).is_none());
     });
     assert_memory_released(&server);
     // Memory that the allocator releases may end the shortage briefly.

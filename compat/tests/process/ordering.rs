@@ -83,14 +83,14 @@ fn an_event_comes_before_any_reply_that_shows_the_change() {
         }
         let version = data_and_stat(&reply).1.version;
         if let Some(watched) = armed {
-            assert_eq!(version, watched, "a change was seen before it was told");
+            assert_eq!(version, watched, "a change was read before its event");
         }
         armed = Some(version);
         assert!(reply.header.zxid >= last && version >= seen);
         (last, seen) = (reply.header.zxid, version);
     }
     writing.join().unwrap();
-    assert!(event_count > 0, "reads and writes never met");
+    assert!(event_count > 0, "reads and writes never interleaved");
 }
 
 #[test]

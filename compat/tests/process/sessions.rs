@@ -78,7 +78,7 @@ fn server_pause_expires_no_session() {
         assert_eq!(session.connection.next_frame().unwrap().unwrap().header.xid, ping.xid);
     }
     assert!(session.exists("/mine", false).unwrap().is_some());
-    wait_until("it is said", || server.log().contains("ms late"));
+    wait_until("the pause is logged", || server.log().contains("ms late"));
 }
 
 /// Backpressure suspends expiry. Once all replies are sent, the idle session must expire normally.
@@ -96,7 +96,7 @@ fn idle_session_expires_after_backpressure_ends() {
         silent.reply().unwrap();
     }
     let mut other = Session::open(server.addr(), 40_000).unwrap();
-    wait_until("its node is gone", || other.exists("/mine", false).unwrap().is_none());
+    wait_until("the ephemeral is deleted", || other.exists("/mine", false).unwrap().is_none());
     drop(silent);
 }
 
@@ -127,10 +127,13 @@ fn a_session_taken_over_leaves_its_old_connection_and_watches_behind() {
     old.create("/mine", b"", CreateMode::Ephemeral).unwrap();
     old.get_data("/mine", true).unwrap();
     let mut new = old.reconnect(server.addr()).unwrap();
-    assert!(old.connection.drain_to_end().unwrap().is_empty(), "the old connection just ends");
+    assert!(
+        old.connection.drain_to_end().unwrap().is_empty(),
+        "the old connection closes without a reply"
+    );
     new.set_data("/mine", b"x").unwrap();
     new.ping().unwrap();
-    assert!(new.events.is_empty(), "the watch went with its connection");
+    assert!(new.events.is_empty(), "the watch ends with its connection");
     // setWatches triggers the missed events.
     let mut body = Vec::new();
     let missed = SetWatchesRequest {

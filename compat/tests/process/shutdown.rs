@@ -52,9 +52,9 @@ fn check_shutdown_on_signal(signal: Signal, code: i32) {
     server.restart().unwrap();
     let mut session = session.reconnect(server.addr()).unwrap();
     let names = session.children("/", false).unwrap();
-    assert!(names.len() >= answered + 2, "{} of {answered} are there", names.len());
+    assert!(names.len() >= answered + 2, "{} of {answered} znodes exist", names.len());
     assert!((0..answered).all(|n| names.contains(&format!("n{n}"))));
-    assert!(session.exists("/mine", false).unwrap().is_some(), "its session lives on");
+    assert!(session.exists("/mine", false).unwrap().is_some(), "the session survives");
 }
 
 /// Sets the signal dispositions explicitly, because the server would inherit any that the test
@@ -144,7 +144,7 @@ fn shutdown_aborts_a_snapshot_in_progress() {
     while !is_begun() {
         session.create(&format!("/small{written}"), b"", CreateMode::Persistent).unwrap();
         written += 1;
-        assert!(written < 10, "no snapshot is begun");
+        assert!(written < 10, "no snapshot started");
     }
     let before = names();
     server.terminate().unwrap();

@@ -34,7 +34,7 @@ fn assert_start_fails(settings: &Settings, code: i32, words: &[&str]) {
     for word in words {
         assert!(log.contains(word), "{word:?} is missing:\n{log}");
     }
-    assert_eq!(data(), before, "something was touched\n{log}");
+    assert_eq!(data(), before, "the data was modified\n{log}");
 }
 
 /// Populates the data directory by running a server.

@@ -276,7 +276,7 @@ fn a_lock_serializes_scripts() -> Result<()> {
     let scripts = [(); 3].map(|()| ChildProcess::start(&mut script));
     for script in scripts {
         let (status, output) = script?.finish()?;
-        ensure!(status.success(), "a command has failed: {output}");
+        ensure!(status.success(), "a command failed: {output}");
     }
     expect("number", &std::fs::read_to_string(file)?.trim(), &"15")
 }
@@ -337,7 +337,7 @@ fn child_processes_get_the_grace_period() -> Result<()> {
         Ok(client.delete(&format!("/locks/a/{lock}")).await?)
     })?;
     holder.finish()?;
-    ensure!(saved.exists(), "it was killed before its time");
+    ensure!(saved.exists(), "the child was killed within its grace period");
     Ok(())
 }
 
@@ -412,10 +412,10 @@ fn a_queue_worker_exits_on_sigterm() -> Result<()> {
             while queue.count().await? > 0 {}
             Ok::<(), anyhow::Error>(())
         };
-        within("an item done", done).await?
+        within("a processed item", done).await?
     })?;
     worker.signal(Signal::TERM)?;
-    expect("its end", &worker.finish()?.0.code(), &Some(128 + 15))
+    expect("the exit code", &worker.finish()?.0.code(), &Some(128 + 15))
 }
 
 /// A failed job is retried, and the command's output appears in the job's status.
@@ -466,7 +466,7 @@ fn out_of_service_status_survives_session_loss() -> Result<()> {
         expect_output(&server, &["service", "status", "bank", "a", "OUT_OF_SERVICE"], "")?;
         let end = Instant::now() + Duration::from_secs(30);
         while !server.four_letter("wchp")?.contains("/services/bank/a\n") {
-            ensure!(Instant::now() < end, "it does not watch");
+            ensure!(Instant::now() < end, "the instance set no watch");
         }
     }
     program.signal(Signal::STOP)?;

@@ -102,7 +102,7 @@ async fn revocation(sessions: &Sessions, java: &mut ForeignClient) -> Result<()>
     expect("lock", &java.receive()?, &"given back")?;
     let held = mutex.acquire().await?;
     java.call("revoke /locks/wanted")?;
-    within("the wish", held.revoked()).await?;
+    within("the revocation", held.revoked()).await?;
     Ok(held.release().await?)
 }
 
@@ -228,15 +228,15 @@ async fn persistent_nodes(sessions: &Sessions, java: &mut ForeignClient) -> Resu
     };
     java.call("keep /kept java")?;
     client.delete("/kept").await?;
-    within("a node that is kept", wait_for_data("/kept", b"java")).await?;
+    within("the persistent node", wait_for_data("/kept", b"java")).await?;
     java.call("let-go /kept")?;
     let ours = PersistentNode::new(sessions, "/kept", b"rust");
-    within("a node that is kept", wait_for_data("/kept", b"rust")).await?;
+    within("the persistent node", wait_for_data("/kept", b"rust")).await?;
     drop(ours);
 
     java.call("keep-for /touched 1500")?;
     let ours = TtlNode::new(sessions, "/touched", b"rust", Duration::from_millis(1500));
-    within("a node that two keep", wait_for_data("/touched", b"rust")).await?;
+    within("the shared node", wait_for_data("/touched", b"rust")).await?;
     java.call("let-go /touched")?;
     // The `touch` child may not exist yet.
     let touches = async || client.get("/touched/touch").await.map_or(0, |node| node.stat.version);
@@ -255,7 +255,7 @@ async fn persistent_nodes(sessions: &Sessions, java: &mut ForeignClient) -> Resu
             tokio::task::yield_now().await;
         }
     };
-    within("its end", gone).await
+    within("the deletion", gone).await
 }
 
 async fn caches_and_groups(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {

@@ -100,14 +100,14 @@ fn locks_exclude_and_queues_lose_nothing_under_faults() -> Result<()> {
         }
         within("an empty queue", wait_until_empty(&sessions, QUEUE)).await??;
         shared.is_empty.send_replace(true);
-        while let Some(worker) = within("the end of a worker", workers.join_next()).await? {
+        while let Some(worker) = within("a worker's exit", workers.join_next()).await? {
             worker??;
         }
 
         expect("count", &locked(&shared.counter).count, &*shared.counted.borrow())?;
         ensure!(*locked(&shared.taken) == items, "some items were never taken");
         for folder in [LOCK.to_owned(), format!("{QUEUE}-claims")] {
-            within(&format!("nobody at {folder}"), wait_until_empty(&sessions, &folder)).await??;
+            within(&format!("an empty {folder}"), wait_until_empty(&sessions, &folder)).await??;
         }
         Ok(())
     })
@@ -136,7 +136,7 @@ async fn count(sessions: Sessions, shared: Arc<SharedState>) -> Result<()> {
                 rounds += 1;
                 shared.counted.send_modify(|count| *count += 1);
             }
-            Ok(None) => within("word of a loss", held.lost()).await?,
+            Ok(None) => within("the loss of the lock", held.lost()).await?,
             Err(error) => ensure!(matches!(error, Error::Lost { .. }), "{error}"),
         }
         // If the outcome of the release is unknown, the lock is released eventually.
@@ -162,7 +162,7 @@ async fn drain_queue(sessions: Sessions, shared: Arc<SharedState>, number: usize
         // If the claim was lost or the outcome is unknown, the final check of the queue decides.
         if taken.done().await.is_ok() {
             let is_first = locked(&shared.done).insert(item.clone());
-            ensure!(is_first, "two have taken {item:?} out");
+            ensure!(is_first, "two workers removed {item:?}");
         }
     }
 }
@@ -231,7 +231,7 @@ impl FaultInjector<'_> {
                 change.next().await;
             }
         };
-        let gone = within("the end of a session", gone).await;
+        let gone = within("session expiry", gone).await;
         self.cutters[victim].set_blocked(false);
         gone?
     }
@@ -244,7 +244,7 @@ async fn sessions_expiring_on_delete(server: &Server) -> Result<Sessions> {
     let sessions = Sessions::open(client).await?;
     cutter.kill_session_on((
         server.addr(),
-        sessions.client().status().session.context("it has a session")?,
+        sessions.client().status().session.context("the client has no session")?,
         OpCode::Delete,
     ));
     Ok(sessions)
@@ -257,7 +257,7 @@ fn semaphore_returns_no_lease_of_an_expired_session() -> Result<()> {
         let semaphore = Semaphore::new(&sessions_expiring_on_delete(&server).await?, "/leases", 1);
         let _lease = within("a lease", semaphore.acquire()).await??;
         let others = crate::sessions(&server).await?;
-        expect("leases given", &Semaphore::new(&others, "/leases", 1).leases_in_use().await?, &1)
+        expect("leases in use", &Semaphore::new(&others, "/leases", 1).leases_in_use().await?, &1)
     })
 }
 

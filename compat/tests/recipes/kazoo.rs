@@ -106,10 +106,10 @@ async fn barriers(sessions: &Sessions, python: &mut ForeignClient) -> Result<()>
     // kazoo's `leave` hangs if a participant that is still entering creates `ready` again.
     python.send("enter /barriers/two 2")?;
     let barrier = DoubleBarrier::new(sessions, "/barriers/two", 2);
-    let inside = within("the entry", barrier.enter("rust")).await??;
+    let inside = within("entering the barrier", barrier.enter("rust")).await??;
     expect("barrier", &python.receive()?, &"entered")?;
     python.send("leave /barriers/two")?;
-    within("the exit", inside.leave()).await??;
+    within("leaving the barrier", inside.leave()).await??;
     expect("barrier", &python.receive()?, &"left")
 }
 

@@ -20,7 +20,7 @@ fn a_cache_follows_an_old_server() -> Result<()> {
         let mut changes = cache.changes();
         let mut next = async || -> Result<String> {
             let change =
-                within("a change", changes.next()).await?.context("the session is over")?;
+                within("a change", changes.next()).await?.context("the session expired")?;
             Ok(match change {
                 Change::Added(entry) => format!("+{}", entry.path),
                 Change::Updated { new, .. } => format!("={}", new.path),

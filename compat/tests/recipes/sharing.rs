@@ -80,7 +80,7 @@ pub async fn check_read_write_lock(
         let reading = lock.read().await?;
         let (left, right) = (client.get(both[0]).await?.data, client.get(both[1]).await?.data);
         reading.release().await?;
-        expect("what is half written", &left, &right)?;
+        expect("a partial update", &left, &right)?;
         if left == last {
             break;
         }

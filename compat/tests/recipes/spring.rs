@@ -33,7 +33,7 @@ async fn check_configuration(
     spring: &mut ForeignClient,
 ) -> Result<()> {
     expect("inherited", &spring.call("property title")?, &"Shop")?;
-    expect("of its profile", &spring.call("property pool.size")?, &"2")?;
+    expect("the profile's property", &spring.call("property pool.size")?, &"2")?;
     configuration.publish("shop,dev", &[("pool.size", Some("3"))]).await?;
     let follows = async {
         while spring.call("property pool.size")? != "3" {}
@@ -49,7 +49,7 @@ async fn check_spring_discovers_us(sessions: &Sessions, spring: &mut ForeignClie
     let mut mine = services.register(mine.with_metadata(&[("zone", "a")])).await?;
     let found = "[http://127.0.0.1:81 {instance_status=UP, zone=a}]";
     expect("our instance", &spring.call("instances stock")?, &found)?;
-    expect("its choice", &spring.call("choose stock")?, &"http://127.0.0.1:81")?;
+    expect("Spring's choice", &spring.call("choose stock")?, &"http://127.0.0.1:81")?;
     mine.update(|it| it.with_status(OUT_OF_SERVICE)).await?;
     let follows = async {
         while spring.call("choose stock")? != "null" {}
@@ -63,12 +63,13 @@ async fn check_spring_discovers_us(sessions: &Sessions, spring: &mut ForeignClie
 /// The Rust client discovers the Spring instance and can take it out of service.
 async fn check_we_discover_spring(sessions: &Sessions, mut spring: ForeignClient) -> Result<()> {
     let services = Services::new(sessions, "/services");
-    let it = services.instances("shop").await?.pop().context("it is not registered")?;
+    let it =
+        services.instances("shop").await?.pop().context("Spring's instance is not registered")?;
     expect("status", &it.status(), &UP)?;
-    expect("its own view", &spring.call("choose shop")?, &it.uri())?;
+    expect("Spring's view", &spring.call("choose shop")?, &it.uri())?;
     let out = |it: ServiceInstance| it.with_status(OUT_OF_SERVICE);
     expect("an instance", &services.update("shop", &it.id, out).await?, &true)?;
-    expect("its own view", &spring.call("choose shop")?, &"null")?;
+    expect("Spring's view", &spring.call("choose shop")?, &"null")?;
     spring.shutdown()?;
     expect("instances", &services.instances("shop").await?.len(), &0)
 }

@@ -18,11 +18,11 @@ fn run_script(server: &Server, folder: &Path, lines: &str) -> Result<String> {
     shell.args(["shell", "-server", &server.addr().to_string()]).current_dir(folder);
     shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = shell.spawn()?;
-    let mut input = child.stdin.take().context("it listens")?;
+    let mut input = child.stdin.take().context("stdin is not piped")?;
     let script = format!("printwatches off\n{lines}\n");
     let writer = std::thread::spawn(move || input.write_all(script.as_bytes()));
     let output = child.wait_with_output()?;
-    writer.join().map_err(|_| anyhow::anyhow!("nobody types"))??;
+    writer.join().map_err(|_| anyhow::anyhow!("the input thread panicked"))??;
     let printed = String::from_utf8_lossy(&output.stdout).into_owned();
     Ok(printed + &String::from_utf8_lossy(&output.stderr))
 }
@@ -157,9 +157,9 @@ fn handles_large_trees_and_values() -> Result<()> {
     )?;
     ensure!(
         printed.contains("099998, 099999]") && printed.contains("/many/099999\n"),
-        "not all is listed"
+        "the listing is incomplete"
     );
-    ensure!(printed.contains(&format!("{COUNT} znodes")), "not all is drawn");
+    ensure!(printed.contains(&format!("{COUNT} znodes")), "the tree is incomplete");
     // Close to the maximum size of a znode.
     let large = "x".repeat(1_000_000);
     let printed = run_script(
@@ -194,7 +194,7 @@ fn znodes_created_during_a_move_are_not_lost() -> Result<()> {
             }
             created.push(path);
         }
-        let printed = moving.join().map_err(|_| anyhow::anyhow!("nobody moves"))??;
+        let printed = moving.join().map_err(|_| anyhow::anyhow!("the move thread panicked"))??;
         anyhow::Ok((printed, created))
     })?;
     for path in &created {

@@ -110,7 +110,7 @@ fn completion_and_history_work() -> Result<()> {
         if let Some(status) = terminal.shell.try_wait()? {
             break status;
         }
-        ensure!(Instant::now() < end, "it does not end");
+        ensure!(Instant::now() < end, "the shell did not exit");
         thread::sleep(Duration::from_millis(10));
     };
     ensure!(status.code() == Some(127), "{status}: the last command was not found");
@@ -134,7 +134,10 @@ fn watch_event_preserves_the_input_line() -> Result<()> {
     terminal.send_and_expect("", "type:NodeDataChanged path:/app")?;
     terminal.send_and_expect("", "set /app thr")?;
     terminal.send_and_expect("e\r", "2] ")?;
-    ensure!(others.get_data("/app", false)?.0.as_deref() == Some(b"three"), "another line is sent");
+    ensure!(
+        others.get_data("/app", false)?.0.as_deref() == Some(b"three"),
+        "the shell sent the wrong line"
+    );
     Ok(())
 }
 
@@ -178,13 +181,19 @@ fn watch_and_edit_commands_work() -> Result<()> {
     let editor = folder.path().join("editor");
     fs::write(&editor, "printf ', three' >> $1")?;
     terminal.send_and_expect("edit /app\r", "2] ")?;
-    ensure!(others.get_data("/app", false)?.0.as_deref() == Some(b"two, three"), "it is not set");
+    ensure!(
+        others.get_data("/app", false)?.0.as_deref() == Some(b"two, three"),
+        "the edit was not saved"
+    );
     // Another client writes while the editor is open.
     fs::write(&editor, "printf mine > $1; echo typing; read line")?;
     terminal.send_and_expect("edit /app\r", "typing")?;
     others.set_data("/app", b"four")?;
     terminal.send_and_expect("\r", "your edits are saved in")?;
     terminal.send_and_expect("", "version No is not valid : /app")?;
-    ensure!(others.get_data("/app", false)?.0.as_deref() == Some(b"four"), "it is overwritten");
+    ensure!(
+        others.get_data("/app", false)?.0.as_deref() == Some(b"four"),
+        "the concurrent write was lost"
+    );
     Ok(())
 }

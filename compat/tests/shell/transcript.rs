@@ -30,11 +30,11 @@ fn run_lines(mut shell: Command, lines: &[&str]) -> Result<Outputs> {
     for line in ["printwatches"].iter().chain(lines) {
         script += &format!("{line}\nprintwatches\ndelete /end-of-errors\n");
     }
-    let mut input = child.stdin.take().context("it listens")?;
+    let mut input = child.stdin.take().context("stdin is not piped")?;
     // Write from a thread, because the shell produces output before it has read all input.
     let writer = std::thread::spawn(move || input.write_all(script.as_bytes()));
     let output = child.wait_with_output()?;
-    writer.join().map_err(|_| anyhow::anyhow!("nobody types"))??;
+    writer.join().map_err(|_| anyhow::anyhow!("the input thread panicked"))??;
     let parts = |bytes: &[u8], end: &str| -> Vec<String> {
         let text = String::from_utf8_lossy(bytes).into_owned();
         let mut parts = vec![String::new()];
@@ -127,10 +127,10 @@ fn check_survives(line: &str) -> Result<()> {
     let server = super::start(&folder)?;
     let lines = ["create /a one", line, "get /a"];
     let outputs = run_lines(ours(&server)?, &lines).with_context(|| line.to_owned())?;
-    ensure!(!outputs[1].1.is_empty(), "{line}: nothing is said to it");
+    ensure!(!outputs[1].1.is_empty(), "{line}: no error was printed");
     ensure!(outputs[2].0 == "one\n", "{line}: {outputs:?}");
     let theirs = run_lines(theirs(&server)?, &lines);
-    ensure!(theirs.is_err(), "{line}: theirs survives: {theirs:?}");
+    ensure!(theirs.is_err(), "{line}: Apache's shell did not exit: {theirs:?}");
     Ok(())
 }
 
