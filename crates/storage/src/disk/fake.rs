@@ -230,11 +230,14 @@ impl FakeDisk {
         self.state().files.iter().any(|content| content.intact.is_some())
     }
 
-    /// True if no file is corrupt and no silent fault is pending.
+    /// True if no file is corrupt, and no silent fault waits for a write or for its fsync.
     #[must_use]
     pub fn is_healthy(&self) -> bool {
         let state = self.state();
-        state.silent_fault.is_none() && state.files.iter().all(|content| content.intact.is_none())
+        let is_faulty = |change: &Change| matches!(change, Change::FaultyWrite { .. });
+        let is_intact =
+            |file: &Content| file.intact.is_none() && !file.unsynced.iter().any(is_faulty);
+        state.silent_fault.is_none() && state.files.iter().all(is_intact)
     }
 
     /// Restores the content of corrupt files, as if from a backup.
@@ -462,4 +465,20 @@ impl DiskFile for FakeFile {
 
 fn position(offset: u64) -> io::Result<usize> {
     usize::try_from(offset).map_err(io::Error::other)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The simulator injects one silent fault at a time. A second one could hit the watermark that
+    /// would reveal the first.
+    #[test]
+    fn a_lost_write_is_unhealthy_before_its_fsync() {
+        let disk = FakeDisk::new();
+        disk.put(Path::new("/file"), b"");
+        disk.inject_silent_fault(SilentFault::Lost);
+        disk.open(Path::new("/file"), Access::Write).unwrap().write_at(b"entry", 0).unwrap();
+        assert!(!disk.is_healthy());
+    }
 }
