@@ -6,6 +6,45 @@ use core::fmt;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Epoch(pub u32);
 
+impl Epoch {
+    /// The epoch of a server that has never had a leader, and of a standalone server.
+    pub const ZERO: Epoch = Epoch(0);
+
+    /// The highest valid epoch. The zxids of a higher one are negative.
+    pub const MAX: Epoch = Epoch(i32::MAX.cast_unsigned());
+
+    /// The valid epoch nearest to `number`. Votes and epoch files hold any signed 64-bit number.
+    #[must_use]
+    pub fn clamped(number: i64) -> Epoch {
+        u32::try_from(number.max(0)).map_or(Epoch::MAX, Epoch).min(Epoch::MAX)
+    }
+
+    /// The following epoch.
+    #[must_use]
+    pub const fn next(self) -> Epoch {
+        Epoch(self.0.saturating_add(1))
+    }
+
+    /// The zxid with this epoch and counter 0. It names no transaction, and stands for the epoch in
+    /// quorum packets.
+    #[must_use]
+    pub fn start_zxid(self) -> Zxid {
+        Zxid(i64::from(self) << 32)
+    }
+}
+
+impl From<Epoch> for i64 {
+    fn from(epoch: Epoch) -> i64 {
+        i64::from(epoch.0)
+    }
+}
+
+impl fmt::Display for Epoch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
 /// A transaction id: epoch in the high 32 bits, counter in the low 32.
 ///
 /// Signed, as on the wire. -1 means that the server has no database.
@@ -97,5 +136,12 @@ mod tests {
         let zxid = Zxid(0x0000_0005_ffff_fffe);
         assert_eq!((zxid.epoch(), zxid.counter()), (Epoch(5), 0xffff_fffe));
         assert_eq!(zxid.next().counter(), 0xffff_ffff);
+        assert_eq!(Epoch(5).start_zxid(), Zxid(0x0000_0005_0000_0000));
+    }
+
+    #[test]
+    fn numbers_outside_the_range_of_epochs_are_clamped() {
+        let epochs = [i64::MIN, -1, 7, 1 << 31, i64::MAX].map(Epoch::clamped);
+        assert_eq!(epochs, [Epoch::ZERO, Epoch::ZERO, Epoch(7), Epoch::MAX, Epoch::MAX]);
     }
 }

@@ -1,7 +1,7 @@
 //! Fuzz targets for the election and quorum ports. Peers are not authenticated, so any host that
 //! can connect can impersonate a member.
 
-use base::{ServerId, SessionId, Zxid};
+use base::{Epoch, ServerId, SessionId, Zxid};
 use bytes::Bytes;
 use node::zab::{Input, Notification, Packet, State, Vote};
 use node::{Entry, ForwardedRequest, PeerIdentity, PeerInput, PeerMessage, decode_notification};
@@ -61,8 +61,8 @@ pub fn quorum(bytes: &[u8]) {
     };
     let mut server = MemberHarness::start();
     let vote = match is_leader {
-        true => Vote { epoch: 0, zxid: Zxid::ZERO, leader: MemberHarness::ME },
-        false => Vote { epoch: 9, zxid: Zxid(9 << 32), leader: other },
+        true => Vote { epoch: Epoch::ZERO, zxid: Zxid::ZERO, leader: MemberHarness::ME },
+        false => Vote { epoch: Epoch(9), zxid: Epoch(9).start_zxid(), leader: other },
     };
     for from in [1, 3] {
         let message = Notification { state: State::Looking, vote, round: 1 };
@@ -80,17 +80,17 @@ pub fn quorum(bytes: &[u8]) {
 pub fn quorums() -> Vec<Vec<u8>> {
     let encode = |role: u8, id: i64, all: &[PeerMessage]| {
         let mut out = vec![role];
-        let me = PeerIdentity { server: ServerId(id), votes: true };
+        let me = PeerIdentity { server: ServerId(id), votes: true, config_version: Zxid::ZERO };
         all.iter().for_each(|message| message.write(me, &mut out));
         out
     };
-    let (epoch, first, session) = (Zxid(1 << 32), Zxid(1 << 32 | 1), SessionId(5));
+    let (epoch, first, session) = (Epoch(1).start_zxid(), Zxid(1 << 32 | 1), SessionId(5));
     let proposal = || Packet::Proposal(first, Entry::from(payload(first, "/a")));
     let leader_stream = |history: Packet<Entry>| {
         let packets = [
-            Packet::LeaderInfo(1),
+            Packet::LeaderInfo(Epoch(1)),
             history,
-            Packet::NewLeader(1),
+            Packet::NewLeader(Epoch(1)),
             Packet::UpToDate,
             proposal(),
             Packet::Commit(first),
@@ -112,8 +112,8 @@ pub fn quorums() -> Vec<Vec<u8>> {
     };
     let touch = SessionTouch { session, timeout_ms: 6000 };
     let learner_messages = [
-        PeerMessage::Zab(Packet::LearnerInfo { accepted: 0 }),
-        PeerMessage::Zab(Packet::AckEpoch { current: Some(0), last: Zxid::ZERO }),
+        PeerMessage::Zab(Packet::LearnerInfo { accepted: Epoch::ZERO }),
+        PeerMessage::Zab(Packet::AckEpoch { current: Some(Epoch::ZERO), last: Zxid::ZERO }),
         PeerMessage::Zab(Packet::Ack(epoch)),
         forwarded(OpCode::CreateSession, 6000_i32.to_be_bytes().to_vec()),
         PeerMessage::Zab(Packet::Ack(first)),

@@ -42,7 +42,9 @@ pub use gate::ReadGate;
 pub use member::{
     DiskOp, LeaderStats, LocalSessions, MemberEffect, PeerInput, QuorumSettings, Reload, ServerMode,
 };
-pub use message::{Entry, ForwardedRequest, PeerIdentity, PeerMessage, decode_notification};
+pub use message::{
+    Entry, ForwardedRequest, PeerIdentity, PeerMessage, decode_notification, encode_notification,
+};
 pub use pending::AppendBatch;
 pub use read::{ReadContext, ReadResult, is_read, read};
 pub use replica::{Replica, WatchLock};

@@ -9,10 +9,9 @@
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
-use alloc::string::String;
 use alloc::vec::Vec;
 
-use base::{Now, ServerId, Zxid};
+use base::{Epoch, Now, ServerId, Zxid};
 use tree::{Tree, View};
 use zab::{
     Effect, ElectionCause, Epochs, History, Input, LogPosition, Notification, Packet, Peer,
@@ -22,7 +21,7 @@ use zab::{
 use crate::digests::DigestMonitor;
 use crate::leader_state::{LeaderState, SyncWaiter};
 use crate::learner_state::LearnerState;
-use crate::message::{Entry, PeerIdentity, PeerMessage};
+use crate::message::{Entry, PeerMessage};
 use crate::pending::AppendBatch;
 
 /// The shortest interval between sync heartbeats, in milliseconds.
@@ -33,7 +32,7 @@ const SYNC_HEARTBEAT_MS: i64 = 100;
 pub struct QuorumSettings {
     /// This server's id (`myid`).
     pub me: ServerId,
-    /// The voters and observers.
+    /// The ensemble's membership. The core's [`Peer`] takes ownership of it.
     pub ensemble: QuorumConfig,
     /// The protocol's timeouts.
     pub timing: Timing,
@@ -44,8 +43,6 @@ pub struct QuorumSettings {
     /// Time without a leader after which the server enters read-only mode, in milliseconds. `None`
     /// disables read-only mode (`readonlymode.enabled`).
     pub read_only_after_ms: Option<i64>,
-    /// The member list that clients read from `/zookeeper/config`.
-    pub members: String,
     /// The contents of the epoch files.
     pub epochs: Epochs,
     /// True if an earlier run has recorded a [quarantine](DiskOp::Quarantine).
@@ -144,7 +141,7 @@ pub enum MemberEffect {
     /// cause if the server had a role.
     StartElection(Option<ElectionCause>),
     /// Announces that this server now serves clients in this mode and epoch.
-    StartServing(ServerMode, i64),
+    StartServing(ServerMode, Epoch),
     /// Frees a tree that is no longer needed, off the request path.
     DropTree(Box<Tree>),
 }
@@ -161,9 +158,9 @@ pub enum DiskOp {
     /// for a snapshot that did not arrive.
     Reload,
     /// Makes `acceptedEpoch` durable, and reports it.
-    SaveAcceptedEpoch(i64),
+    SaveAcceptedEpoch(Epoch),
     /// Makes `currentEpoch` durable, and reports it.
-    SaveCurrentEpoch(i64),
+    SaveCurrentEpoch(Epoch),
     /// Directs further appends to a log that continues the staged snapshot. The current files stay
     /// in place.
     UseStaged {
@@ -180,7 +177,7 @@ pub enum DiskOp {
     AbortStaged,
     /// Replaces the current files with the staged ones, atomically with saving `currentEpoch`, and
     /// reports it.
-    InstallSnapshot(i64),
+    InstallSnapshot(Epoch),
     /// Stops the server, because the ensemble's member list differs from its own. Two servers with
     /// the old list could form a separate quorum.
     Halt,
@@ -223,17 +220,16 @@ pub(crate) enum ApplyStep {
     SendSnapshot(ServerId, Option<Zxid>),
     Truncate(LogPosition),
     ReceiveSnapshot(LogPosition),
-    SaveCurrentEpoch(i64),
+    SaveCurrentEpoch(Epoch),
     Confirmed(PingSeq),
     /// The leader has answered the oldest pending `sync`.
     Synced,
-    Established(i64),
+    Established(Epoch),
     Looking(Option<ElectionCause>),
     Other(Effect<Entry>),
 }
 
 pub(crate) struct QuorumMember {
-    pub(crate) me: PeerIdentity,
     pub(crate) peer: Peer<Entry>,
     pub(crate) role: Role,
     steps: VecDeque<ApplyStep>,
@@ -256,7 +252,6 @@ pub(crate) struct QuorumMember {
     pub(crate) leader_serves: bool,
     pub(crate) local_sessions: LocalSessions,
     read_only_after_ms: Option<i64>,
-    pub(crate) members: String,
     /// When the server stopped serving, on the monotonic clock.
     pub(crate) looking_since_ms: i64,
 }
@@ -277,9 +272,7 @@ struct AppendBuffer {
 impl QuorumMember {
     pub(crate) fn new(settings: QuorumSettings, now: Now) -> QuorumMember {
         let QuorumSettings { me, ensemble, timing, epochs, history, .. } = settings;
-        let votes = ensemble.quorum.is_voter(me);
         let mut member = QuorumMember {
-            me: PeerIdentity { server: me, votes },
             peer: Peer::new(me, ensemble, timing, epochs, history, now.mono_ms),
             role: Role::Looking,
             steps: VecDeque::new(),
@@ -295,7 +288,6 @@ impl QuorumMember {
             leader_serves: settings.leader_serves,
             local_sessions: settings.local_sessions,
             read_only_after_ms: settings.read_only_after_ms,
-            members: settings.members,
             looking_since_ms: now.mono_ms,
         };
         if settings.is_quarantined {
@@ -310,7 +302,7 @@ impl QuorumMember {
             Role::Looking => ServerMode::Looking,
             Role::ReadOnly => ServerMode::ReadOnly,
             Role::Leading(_) => ServerMode::Leading,
-            Role::Learning(_) if self.me.votes => ServerMode::Following,
+            Role::Learning(_) if self.peer.is_voter() => ServerMode::Following,
             Role::Learning(_) => ServerMode::Observing,
         }
     }
@@ -398,7 +390,7 @@ impl QuorumMember {
         };
         for (learner, is_synced) in self.peer.learners() {
             leadership.learners += 1;
-            let votes = self.peer.ensemble().quorum.is_voter(learner);
+            let votes = self.peer.config().is_voter(learner);
             leadership.synced_followers += usize::from(is_synced && votes);
         }
         Some(leadership)
@@ -565,12 +557,11 @@ mod tests {
         let (tick_ms, init_ms, sync_ms, backoff_ms_max, epoch_txns_max) = (1, 10, 5, 1, 9);
         let settings = QuorumSettings {
             me: ME,
-            ensemble: QuorumConfig { quorum, observers: [].into() },
+            ensemble: QuorumConfig::new(quorum, [].into()),
             timing: Timing { tick_ms, init_ms, sync_ms, backoff_ms_max, election, epoch_txns_max },
             leader_serves: true,
             local_sessions: LocalSessions::Disabled,
             read_only_after_ms: None,
-            members: String::new(),
             epochs: Epochs::default(),
             is_quarantined: false,
             history: History::recovered(
@@ -603,17 +594,18 @@ mod tests {
     #[test]
     fn packets_queued_for_a_closed_link_are_dropped() {
         let (mut member, message) = (one_of_two(), |packet| Input::Received(OTHER, packet));
-        let vote = Vote { epoch: 0, zxid: Zxid::ZERO, leader: ME };
+        let vote = Vote { epoch: Epoch::ZERO, zxid: Zxid::ZERO, leader: ME };
         let discovery = [
             Input::Notified(OTHER, Notification { state: State::Looking, vote, round: 1 }),
-            message(Packet::LearnerInfo { accepted: 0 }),
-            Input::AcceptedEpochSaved(1),
-            message(Packet::AckEpoch { current: Some(0), last: Zxid::ZERO }),
-            Input::CurrentEpochSaved(1),
+            message(Packet::LearnerInfo { accepted: Epoch::ZERO }),
+            Input::AcceptedEpochSaved(Epoch(1)),
+            message(Packet::AckEpoch { current: Some(Epoch::ZERO), last: Zxid::ZERO }),
+            Input::CurrentEpochSaved(Epoch(1)),
         ];
-        assert_eq!(sent_packets(&mut member, discovery).last(), Some(&Packet::NewLeader(1)));
+        assert_eq!(sent_packets(&mut member, discovery).last(), Some(&Packet::NewLeader(Epoch(1))));
         let reconnect =
-            [Packet::Ack(Zxid(1 << 32)), Packet::LearnerInfo { accepted: 1 }].map(message);
-        assert_eq!(sent_packets(&mut member, reconnect), [Packet::LeaderInfo(1)]);
+            [Packet::Ack(Epoch(1).start_zxid()), Packet::LearnerInfo { accepted: Epoch(1) }]
+                .map(message);
+        assert_eq!(sent_packets(&mut member, reconnect), [Packet::LeaderInfo(Epoch(1))]);
     }
 }

@@ -3,15 +3,16 @@
 //! ZAB's own messages are [`Packet`]s. Forwarded requests, session revalidation and digest reports
 //! share the same links.
 
+use alloc::string::String;
 use alloc::vec::Vec;
 
-use base::{ServerId, SessionId, Zxid};
+use base::{Epoch, ServerId, SessionId, Zxid};
 use bytes::Bytes;
 use wire::{
     DecodeError, EXTENSIONS, ElectionNotification, Id, LearnerInfo, Limits, OpCode, PacketKind,
     QuorumPacket, Reader, Record, SessionTouch,
 };
-use zab::{Notification, Packet, State, Vote};
+use zab::{Notification, Packet, QuorumConfig, State, Vote};
 
 use crate::digests::{DigestReport, DigestStatus};
 
@@ -25,6 +26,16 @@ pub struct PeerIdentity {
     pub server: ServerId,
     /// True for a voter, false for an observer.
     pub votes: bool,
+    /// The version of the server's configuration.
+    pub config_version: Zxid,
+}
+
+impl PeerIdentity {
+    /// The identity of `server` in `config`.
+    #[must_use]
+    pub fn new(server: ServerId, config: &QuorumConfig) -> PeerIdentity {
+        PeerIdentity { server, votes: config.is_voter(server), config_version: config.version }
+    }
 }
 
 /// A client request that a learner forwards to its leader.
@@ -70,15 +81,6 @@ pub enum PeerMessage {
     /// Learner to leader: the sync is still in progress. It is sent as an empty PING, which a Java
     /// leader would mistake for the acknowledgement of NEWLEADER (C-052).
     SyncHeartbeat,
-}
-
-/// The zxid that stands for an epoch on the wire: its counter is 0.
-fn epoch_start(epoch: i64) -> Zxid {
-    Zxid(epoch << 32)
-}
-
-fn epoch(zxid: Zxid) -> i64 {
-    zxid.0 >> 32
 }
 
 fn write(out: &mut Vec<u8>, kind: PacketKind, zxid: Zxid, data: Option<&[u8]>) {
@@ -146,10 +148,11 @@ impl PeerMessage {
         let mut data = Reader::new(packet.data.unwrap_or_default(), Limits::default());
         Ok(match kind(packet)? {
             PacketKind::FollowerInfo | PacketKind::ObserverInfo => {
-                PeerMessage::Zab(Packet::LearnerInfo { accepted: epoch(zxid) })
+                PeerMessage::Zab(Packet::LearnerInfo { accepted: zxid.epoch() })
             }
             PacketKind::AckEpoch => {
-                let current = Some(i64::from(data.read::<i32>()?)).filter(|epoch| *epoch >= 0);
+                // -1 means that the learner had already accepted the epoch.
+                let current = u32::try_from(data.read::<i32>()?).ok().map(Epoch);
                 PeerMessage::Zab(Packet::AckEpoch { current, last: zxid })
             }
             PacketKind::Ack => PeerMessage::Zab(Packet::Ack(zxid)),
@@ -203,7 +206,7 @@ impl PeerMessage {
         let zxid = packet.zxid;
         let data = packet.data.unwrap_or_default();
         Ok(match kind(packet)? {
-            PacketKind::LeaderInfo => PeerMessage::Zab(Packet::LeaderInfo(epoch(zxid))),
+            PacketKind::LeaderInfo => PeerMessage::Zab(Packet::LeaderInfo(zxid.epoch())),
             PacketKind::Diff => PeerMessage::Zab(Packet::Diff(zxid)),
             PacketKind::Trunc => PeerMessage::Zab(Packet::Trunc(zxid)),
             PacketKind::Snap => PeerMessage::Zab(Packet::Snap(zxid)),
@@ -223,7 +226,7 @@ impl PeerMessage {
                 let txn = data.get(8..).ok_or_else(|| unexpected(packet))?;
                 PeerMessage::Zab(Packet::Inform(zxid, Bytes::copy_from_slice(txn)))
             }
-            PacketKind::NewLeader => PeerMessage::Zab(Packet::NewLeader(epoch(zxid))),
+            PacketKind::NewLeader => PeerMessage::Zab(Packet::NewLeader(zxid.epoch())),
             PacketKind::UpToDate => PeerMessage::Zab(Packet::UpToDate),
             PacketKind::Ping => PeerMessage::Zab(Packet::Ping(zxid.0)),
             PacketKind::Rejected => PeerMessage::Zab(Packet::Rejected(zxid)),
@@ -253,8 +256,27 @@ pub fn decode_notification(message: &ElectionNotification) -> Notification {
         2 => State::Leading,
         _ => State::Observing,
     };
-    let vote = Vote { epoch: message.peer_epoch, zxid: message.zxid, leader: message.leader };
+    let epoch = Epoch::clamped(message.peer_epoch);
+    let vote = Vote { epoch, zxid: message.zxid, leader: message.leader };
     Notification { state, vote, round: message.round }
+}
+
+/// Converts a notification into the election port's form. `config` is the sender's
+/// [configuration](QuorumConfig::to_text).
+#[must_use]
+pub fn encode_notification(notification: Notification, config: String) -> ElectionNotification {
+    let Notification { state, vote, round } = notification;
+    // A Java observer's empty vote has the minimum in every field.
+    let peer_epoch = if vote == Vote::NONE { i64::MIN } else { vote.epoch.into() };
+    let Vote { leader, zxid, .. } = vote;
+    ElectionNotification {
+        state: state as i32,
+        leader,
+        zxid,
+        round,
+        peer_epoch,
+        config: Some(config),
+    }
 }
 
 fn kind(packet: &QuorumPacket<'_>) -> Result<PacketKind, DecodeError> {
@@ -275,23 +297,23 @@ fn write_packet(packet: &Packet<Entry>, me: PeerIdentity, out: &mut Vec<u8>) {
             let info = LearnerInfo {
                 server: me.server,
                 protocol: LearnerInfo::PROTOCOL,
-                config_version: 0,
+                config_version: me.config_version.0,
             };
             let mut data = Vec::with_capacity(20);
             info.write(&mut data);
             data.extend_from_slice(EXTENSIONS);
             let kind = if me.votes { PacketKind::FollowerInfo } else { PacketKind::ObserverInfo };
-            write(out, kind, epoch_start(*accepted), Some(&data));
+            write(out, kind, accepted.start_zxid(), Some(&data));
         }
         Packet::AckEpoch { current, last } => {
-            let current = current.and_then(|epoch| i32::try_from(epoch).ok()).unwrap_or(-1);
+            let current = current.and_then(|epoch| i32::try_from(epoch.0).ok()).unwrap_or(-1);
             write(out, PacketKind::AckEpoch, *last, Some(&current.to_be_bytes()));
         }
         Packet::Ack(zxid) => write(out, PacketKind::Ack, *zxid, None),
         Packet::Pong(ping_seq) => write_pong(*ping_seq, &[], out),
         Packet::LeaderInfo(epoch) => {
             let data = [&LearnerInfo::PROTOCOL.to_be_bytes(), EXTENSIONS].concat();
-            write(out, PacketKind::LeaderInfo, epoch_start(*epoch), Some(&data));
+            write(out, PacketKind::LeaderInfo, epoch.start_zxid(), Some(&data));
         }
         Packet::Diff(zxid) => write(out, PacketKind::Diff, *zxid, None),
         Packet::Trunc(zxid) => write(out, PacketKind::Trunc, *zxid, None),
@@ -299,7 +321,7 @@ fn write_packet(packet: &Packet<Entry>, me: PeerIdentity, out: &mut Vec<u8>) {
         Packet::Proposal(zxid, entry) => write(out, PacketKind::Proposal, *zxid, Some(entry)),
         Packet::Commit(zxid) => write(out, PacketKind::Commit, *zxid, None),
         Packet::Inform(zxid, entry) => write(out, PacketKind::Inform, *zxid, Some(entry)),
-        Packet::NewLeader(epoch) => write(out, PacketKind::NewLeader, epoch_start(*epoch), None),
+        Packet::NewLeader(epoch) => write(out, PacketKind::NewLeader, epoch.start_zxid(), None),
         Packet::UpToDate => write(out, PacketKind::UpToDate, Zxid::NONE, None),
         Packet::Rejected(end) => write(out, PacketKind::Rejected, *end, None),
         Packet::Ping(ping_seq) => write(out, PacketKind::Ping, Zxid(*ping_seq), None),
@@ -344,7 +366,8 @@ mod tests {
     use std::vec;
     use wire::Packets;
 
-    const ME: PeerIdentity = PeerIdentity { server: ServerId(3), votes: true };
+    const ME: PeerIdentity =
+        PeerIdentity { server: ServerId(3), votes: true, config_version: Zxid::ZERO };
 
     fn round_trip(
         message: &PeerMessage,
@@ -368,10 +391,10 @@ mod tests {
             identities: vec![Id::new("ip", "10.0.0.1")],
         };
         for message in [
-            PeerMessage::Zab(Packet::LearnerInfo { accepted: 4 }),
-            PeerMessage::Zab(Packet::AckEpoch { current: Some(3), last: Zxid(3 << 32 | 9) }),
+            PeerMessage::Zab(Packet::LearnerInfo { accepted: Epoch(4) }),
+            PeerMessage::Zab(Packet::AckEpoch { current: Some(Epoch(3)), last: Zxid(3 << 32 | 9) }),
             PeerMessage::Zab(Packet::AckEpoch { current: None, last: Zxid::ZERO }),
-            PeerMessage::Zab(Packet::Ack(Zxid(5 << 32))),
+            PeerMessage::Zab(Packet::Ack(Epoch(5).start_zxid())),
             PeerMessage::Pong(8, vec![SessionTouch { session: SessionId(1), timeout_ms: 4000 }]),
             PeerMessage::Pong(9, vec![]),
             PeerMessage::Request(request),
@@ -393,14 +416,14 @@ mod tests {
     fn leader_messages_round_trip() {
         let (zxid, entry) = (Zxid(5 << 32 | 1), Bytes::from_static(b"entry"));
         for message in [
-            PeerMessage::Zab(Packet::LeaderInfo(6)),
+            PeerMessage::Zab(Packet::LeaderInfo(Epoch(6))),
             PeerMessage::Zab(Packet::Diff(zxid)),
             PeerMessage::Zab(Packet::Trunc(zxid)),
             PeerMessage::Zab(Packet::Snap(zxid)),
             PeerMessage::Zab(Packet::Proposal(zxid, entry.clone())),
             PeerMessage::Zab(Packet::Commit(zxid)),
             PeerMessage::Zab(Packet::Inform(zxid, entry)),
-            PeerMessage::Zab(Packet::NewLeader(6)),
+            PeerMessage::Zab(Packet::NewLeader(Epoch(6))),
             PeerMessage::Zab(Packet::UpToDate),
             PeerMessage::Zab(Packet::Ping(3)),
             PeerMessage::Zab(Packet::Rejected(zxid)),
@@ -411,6 +434,13 @@ mod tests {
         ] {
             assert_eq!(round_trip(&message, PeerMessage::decode_from_leader), message);
         }
+    }
+
+    #[test]
+    fn an_observers_empty_vote_is_encoded_as_in_java() {
+        let notification = Notification { state: State::Looking, vote: Vote::NONE, round: 1 };
+        let message = encode_notification(notification, String::new());
+        assert_eq!((message.peer_epoch, decode_notification(&message)), (i64::MIN, notification));
     }
 
     #[test]

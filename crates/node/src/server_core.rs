@@ -203,7 +203,7 @@ impl ServerCore {
         now: Now,
         quorum_settings: QuorumSettings,
     ) -> ServerCore {
-        tree.set_config_node(&quorum_settings.members, now.wall_ms);
+        tree.set_config_node(&quorum_settings.ensemble.to_text(), now.wall_ms);
         let mut server_core = ServerCore::new(settings, tree, now);
         server_core.member = Some(QuorumMember::new(quorum_settings, now));
         server_core.stop_serving(tree, now);

@@ -264,13 +264,13 @@ mod tests {
     fn long_backlog_is_written_in_parts_and_in_order() {
         let queue = LogQueue::default();
         (1..=5).for_each(|number| queue.push(append(number, WRITE_BYTES_MAX / 2)));
-        queue.push(DiskOp::SaveCurrentEpoch(1));
+        queue.push(DiskOp::SaveCurrentEpoch(base::Epoch(1)));
         queue.push(append(6, 1));
         assert_eq!(take(&queue), Some(vec![1, 2]));
         assert_eq!(take(&queue), Some(vec![3, 4]));
         assert_eq!(take(&queue), Some(vec![5]));
         assert!(queue.has_disk_ops());
-        assert!(matches!(queue.take(), Some(Work::Op(DiskOp::SaveCurrentEpoch(1)))));
+        assert!(matches!(queue.take(), Some(Work::Op(DiskOp::SaveCurrentEpoch(base::Epoch(1))))));
         assert!(!queue.has_disk_ops());
         assert_eq!(take(&queue), Some(vec![6]));
         queue.mark_written();

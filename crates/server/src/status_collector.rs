@@ -318,7 +318,7 @@ pub(crate) fn quorum_conf(ensemble: &Ensemble) -> Option<four_letter::QuorumConf
         election_port: me.address.election_port,
         quorum_port: me.address.quorum_port,
         votes: me.votes,
-        membership: ensemble.to_text(),
+        membership: ensemble.quorum_config().to_text(),
     })
 }
 

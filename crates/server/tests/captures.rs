@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use base::{ServerId, Zxid};
+use base::{Epoch, ServerId, Zxid};
 use node::zab::{
     Effect, ElectionTimeouts, Epochs, History, Input, Notification, Packet, Peer, Quorum,
     QuorumConfig, Retention, State, Timing, Vote,
@@ -27,7 +27,11 @@ fn fault_19_4787_java_messages_round_trip() {
     assert!(all.len() > 150, "{} messages", all.len());
     let mut written = 0;
     for message in &all {
-        let me = PeerIdentity { server: ServerId(message.from), votes: true };
+        let me = PeerIdentity {
+            server: ServerId(message.from),
+            votes: true,
+            config_version: Zxid::ZERO,
+        };
         let mut bytes = Vec::new();
         match &message.body {
             MessageBody::Handshake(greeting) => greeting.write(&mut bytes),
@@ -70,10 +74,8 @@ struct Member(Peer<Entry>);
 
 impl Member {
     fn new(me: ServerId, epochs: Epochs, last: Zxid) -> Member {
-        let ensemble = QuorumConfig {
-            quorum: Quorum::Majority((1..=3).map(ServerId).collect()),
-            observers: [].into(),
-        };
+        let ensemble =
+            QuorumConfig::new(Quorum::Majority((1..=3).map(ServerId).collect()), [].into());
         let timing = Timing {
             tick_ms: 1000,
             init_ms: 10_000,
@@ -119,7 +121,7 @@ impl Member {
 
     /// Delivers the notifications of an ensemble in which `leader` already leads.
     fn announce_leader(&mut self, leader: ServerId) -> Vec<(ServerId, Packet<Entry>)> {
-        let vote = Vote { epoch: i64::MAX >> 33, zxid: Zxid(i64::MAX), leader };
+        let vote = Vote { epoch: Epoch(u32::MAX >> 2), zxid: Zxid(i64::MAX), leader };
         let others = (1..=3).map(ServerId).filter(|id| *id != leader);
         let mut sent = Vec::new();
         for (from, state) in
@@ -200,7 +202,7 @@ fn leader_sends_the_same_packets_as_java() {
     let first = all.iter().find(|it| matches!(it.body, MessageBody::FromLearner(_)));
     let leader = ServerId(first.expect("somebody learns").to);
     let mut member = Member::new(leader, Epochs::default(), Zxid::ZERO);
-    let vote = Vote { epoch: 0, zxid: Zxid::ZERO, leader };
+    let vote = Vote { epoch: Epoch::ZERO, zxid: Zxid::ZERO, leader };
     for voter in (1..=3).map(ServerId).filter(|id| *id != leader) {
         let sent = Notification { state: State::Looking, vote, round: 1 };
         member.handle(Input::Notified(voter, sent));

@@ -128,18 +128,20 @@ impl ProtocolChecker {
 
 #[cfg(test)]
 mod tests {
+    use base::Epoch;
+
     use super::*;
 
     const FIRST: Zxid = Zxid(1 << 32 | 1);
 
     fn packets() -> Vec<Packet<()>> {
         vec![
-            Packet::LearnerInfo { accepted: 0 },
-            Packet::LeaderInfo(1),
-            Packet::AckEpoch { current: Some(0), last: Zxid::ZERO },
+            Packet::LearnerInfo { accepted: Epoch::ZERO },
+            Packet::LeaderInfo(Epoch(1)),
+            Packet::AckEpoch { current: Some(Epoch::ZERO), last: Zxid::ZERO },
             Packet::Diff(Zxid::ZERO),
-            Packet::NewLeader(1),
-            Packet::Ack(Zxid(1 << 32)),
+            Packet::NewLeader(Epoch(1)),
+            Packet::Ack(Epoch(1).start_zxid()),
             Packet::Ack(FIRST),
         ]
     }

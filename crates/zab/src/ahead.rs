@@ -11,7 +11,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use base::{ServerId, Zxid};
+use base::{Epoch, ServerId, Zxid};
 
 use crate::packet::PingSeq;
 use crate::vote::Vote;
@@ -20,8 +20,8 @@ use crate::vote::Vote;
 /// `end` is the leader's last zxid, or the start of its epoch if that has no transaction yet.
 ///
 /// An uncommitted tail of an older epoch is not ahead, and neither is a server without a database.
-pub(crate) fn is_ahead(current: i64, last: Zxid, end: Zxid) -> bool {
-    last != Zxid::NONE && (current > i64::from(end.epoch().0) || last > end)
+pub(crate) fn is_ahead(current: Epoch, last: Zxid, end: Zxid) -> bool {
+    last != Zxid::NONE && (current > end.epoch() || last > end)
 }
 
 /// What a leader knows about learners that may be ahead of it.

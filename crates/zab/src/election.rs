@@ -15,7 +15,7 @@ mod tests;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use base::{Mutant, ServerId, Zxid, is_planted};
+use base::{Epoch, Mutant, ServerId, Zxid, is_planted};
 
 use crate::config::QuorumConfig;
 use crate::vote::{Notification, State, Vote};
@@ -170,7 +170,7 @@ impl Election {
     }
 
     /// Records the epoch that the elected leader has established. Later replies carry it.
-    pub fn handle_established(&mut self, epoch: i64) {
+    pub fn handle_established(&mut self, epoch: Epoch) {
         if let Stage::Found(found) = &mut self.stage {
             found.notification.vote.epoch = epoch;
             found.defectors = None;

@@ -17,7 +17,7 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
-use base::{Mutant, ServerId, Zxid, is_planted};
+use base::{Epoch, Mutant, ServerId, Zxid, is_planted};
 
 use crate::ahead::{AheadLearners, Rejection, is_ahead};
 use crate::history::{History, SyncMode};
@@ -25,12 +25,9 @@ use crate::packet::{Packet, PingSeq};
 use crate::peer::{Context, Effect, ElectionCause, Epochs, PeerFault, Timing};
 use crate::vote::Vote;
 
-/// An epoch is the upper half of a signed 64-bit zxid.
-const EPOCH_MAX: i64 = i32::MAX as i64;
-
 /// A learner cannot plausibly be further ahead, because each accepted epoch needed a quorum.
 /// Trusting such a claim could exhaust the epochs.
-const EPOCHS_AHEAD_MAX: i64 = 1 << 16;
+const EPOCHS_AHEAD_MAX: u32 = 1 << 16;
 
 /// The longest that a hand-over blocks new writes, in milliseconds, unless a tick is shorter. A
 /// healthy quorum needs less.
@@ -56,7 +53,7 @@ pub(crate) enum Phase {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct LearnerProgress {
     /// The learner's `acceptedEpoch` when it connected.
-    accepted: i64,
+    accepted: Epoch,
     /// The last zxid from the learner's ACKEPOCH; `None` before that.
     last: Option<Zxid>,
     /// True if the learner's zxids come from its own standalone run.
@@ -84,7 +81,7 @@ pub(crate) struct Leader {
     me: ServerId,
     phase: Phase,
     /// The epoch to lead. Until that is chosen, this server's `acceptedEpoch`.
-    epoch: i64,
+    epoch: Epoch,
     learners: BTreeMap<ServerId, LearnerProgress>,
     ahead: AheadLearners,
     /// The voters that have accepted the epoch. An entry stays even if the link is lost.
@@ -92,7 +89,7 @@ pub(crate) struct Leader {
     /// The servers known to share this leader's epoch-0 history, if it has one.
     joined: BTreeSet<ServerId>,
     /// This server's `currentEpoch` when it was elected.
-    previous_epoch: i64,
+    previous_epoch: Epoch,
     /// The last zxid of the history with which the epoch starts.
     initial: Zxid,
     /// The last ping sent. `confirmed` is the last that a quorum has answered.
@@ -169,7 +166,7 @@ impl Leader {
         self.phase == Phase::Leading
     }
 
-    pub(crate) fn epoch(&self) -> i64 {
+    pub(crate) fn epoch(&self) -> Epoch {
         self.epoch
     }
 
@@ -184,7 +181,7 @@ impl Leader {
 
     /// The start zxid of the epoch. An ACK of this zxid acknowledges NEWLEADER.
     fn epoch_start(&self) -> Zxid {
-        Zxid(self.epoch << 32)
+        self.epoch.start_zxid()
     }
 
     fn enter(&mut self, phase: Phase, ctx: &Context<'_, impl Sized>) {
@@ -257,7 +254,7 @@ impl Leader {
     fn handle_learner_info<P: Clone>(
         &mut self,
         from: ServerId,
-        accepted: i64,
+        accepted: Epoch,
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), StepDownReason> {
@@ -265,7 +262,7 @@ impl Leader {
             self.drop_learner(from, PeerFault::DuplicateId, ctx);
             return Ok(());
         }
-        if !(0..(self.epoch + EPOCHS_AHEAD_MAX).min(EPOCH_MAX)).contains(&accepted) {
+        if accepted >= Epoch(self.epoch.0.saturating_add(EPOCHS_AHEAD_MAX)).min(Epoch::MAX) {
             self.drop_learner(from, PeerFault::ImplausibleEpoch, ctx);
             return Ok(());
         }
@@ -349,10 +346,11 @@ impl Leader {
         let is_present = |server| server == self.me || self.learners.contains_key(&server);
         if self.phase == Phase::AwaitingLearners && ctx.ensemble.quorum.is_met(is_present) {
             let promised = self.learners.values().map(|learner| learner.accepted);
-            let next = i64::from(!is_planted(Mutant::EpochUsedAgain));
-            self.epoch = promised.fold(self.epoch, i64::max) + next;
+            let highest = promised.fold(self.epoch, Epoch::max);
+            self.epoch = highest.next();
+            base::mutant!(EpochUsedAgain, self.epoch = highest);
             if is_planted(Mutant::OldEpochJoined) {
-                self.epoch = i64::from(self.initial.epoch().0) + 1;
+                self.epoch = self.initial.epoch().next();
             }
             self.enter(Phase::SavingAcceptedEpoch, ctx);
             ctx.save_accepted_epoch(self.epoch);
@@ -360,7 +358,11 @@ impl Leader {
     }
 
     /// Sends LEADERINFO, now that the leader's own `acceptedEpoch` is durable.
-    pub(crate) fn handle_accepted_epoch_saved<P>(&mut self, epoch: i64, ctx: &mut Context<'_, P>) {
+    pub(crate) fn handle_accepted_epoch_saved<P>(
+        &mut self,
+        epoch: Epoch,
+        ctx: &mut Context<'_, P>,
+    ) {
         if self.phase == Phase::SavingAcceptedEpoch && epoch == self.epoch {
             self.enter(Phase::AwaitingEpochAcks, ctx);
             for server in self.learners.keys() {
@@ -373,7 +375,7 @@ impl Leader {
     fn handle_ack_epoch<P: Clone>(
         &mut self,
         from: ServerId,
-        current: Option<i64>,
+        current: Option<Epoch>,
         last: Zxid,
         history: &History<P>,
         ctx: &mut Context<'_, P>,
@@ -388,7 +390,7 @@ impl Leader {
         if last.epoch().0 == 0 && last > Zxid::ZERO {
             // Only the same `currentEpoch` proves a shared history: a leader saves its epoch before
             // any learner joins, and another epoch may have had another history.
-            if current.is_some_and(|epoch| epoch > 0 && epoch == self.previous_epoch) {
+            if current.is_some_and(|epoch| epoch > Epoch::ZERO && epoch == self.previous_epoch) {
                 self.joined.insert(from);
             }
             learner.was_standalone = !self.joined.contains(&from);
@@ -434,7 +436,7 @@ impl Leader {
     /// Starts synchronizing learners, now that the leader's `currentEpoch` is durable.
     pub(crate) fn handle_current_epoch_saved<P: Clone>(
         &mut self,
-        epoch: i64,
+        epoch: Epoch,
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) {
@@ -635,7 +637,7 @@ impl Leader {
         let mut zxid = last.next();
         if last.counter() >= ctx.timing.epoch_txns_max {
             match is_planted(Mutant::CounterRunsOver) {
-                true => zxid = Zxid((self.epoch + 1) << 32 | 1),
+                true => zxid = self.epoch.next().start_zxid().next(),
                 false => self.hand_over(
                     ElectionCause::SteppedDown(StepDownReason::ZxidRollover),
                     ctx.now_ms,

@@ -7,7 +7,7 @@
 //! - NEWLEADER is acknowledged before any later proposal (ZOOKEEPER-4685).
 //! - A voter never joins an epoch older than its `acceptedEpoch`.
 
-use base::{Mutant, ServerId, Zxid, is_planted};
+use base::{Epoch, Mutant, ServerId, Zxid, is_planted};
 
 use crate::ahead::is_ahead;
 use crate::follower::Follower;
@@ -66,19 +66,23 @@ pub(crate) struct Learner {
     /// The proposals to acknowledge once the epoch is established, if this server votes.
     pending_acks: PendingAcks,
     /// The epoch in which this server's data is unusable, so that it asks for a snapshot.
-    needs_snapshot_in: Option<i64>,
+    needs_snapshot_in: Option<Epoch>,
 }
 
 impl Learner {
     /// Starts discovery on a newly opened link, by sending FOLLOWERINFO or OBSERVERINFO.
     pub(crate) fn start<P>(
         leader: ServerId,
-        needs_snapshot_in: Option<i64>,
+        needs_snapshot_in: Option<Epoch>,
         ctx: &mut Context<'_, P>,
     ) -> Learner {
         ctx.send(leader, Packet::LearnerInfo { accepted: ctx.epochs.accepted });
         Learner {
-            link: LeaderLink { leader, epoch: 0, due_ms: ctx.now_ms + ctx.timing.init_ms },
+            link: LeaderLink {
+                leader,
+                epoch: Epoch::ZERO,
+                due_ms: ctx.now_ms + ctx.timing.init_ms,
+            },
             phase: Phase::AwaitingLeaderInfo,
             committed: Zxid::ZERO,
             pending_acks: PendingAcks::default(),
@@ -87,7 +91,7 @@ impl Learner {
     }
 
     fn epoch_start(&self) -> Zxid {
-        Zxid(self.link.epoch << 32)
+        self.link.epoch.start_zxid()
     }
 
     /// Handles a packet from the leader. Returns the next role once the epoch is established.
@@ -194,14 +198,15 @@ impl Learner {
 
     fn handle_leader_info<P: Clone>(
         &mut self,
-        epoch: i64,
+        epoch: Epoch,
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
         let accepted = ctx.epochs.accepted;
         let goes_back = is_planted(Mutant::OldEpochJoined);
         // An observer's `acceptedEpoch` counts toward no quorum, so it may join an older epoch.
-        if epoch < accepted && ctx.is_voter() && !goes_back {
+        // An epoch above the maximum is negative on the wire, and so older than any other.
+        if epoch < accepted && ctx.is_voter() && !goes_back || epoch > Epoch::MAX {
             return Err(LeaderLostReason::OldEpoch(epoch));
         }
         self.link.epoch = epoch;
@@ -222,7 +227,7 @@ impl Learner {
 
     pub(crate) fn handle_accepted_epoch_saved<P: Clone>(
         &mut self,
-        epoch: i64,
+        epoch: Epoch,
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
@@ -231,7 +236,7 @@ impl Learner {
             let last = self.reported_zxid(history);
             // A Java leader steps down for a learner with a later `currentEpoch`, even one without
             // a database.
-            let current = if last == Zxid::NONE { 0 } else { ctx.epochs.current };
+            let current = if last == Zxid::NONE { Epoch::ZERO } else { ctx.epochs.current };
             ctx.send(self.link.leader, Packet::AckEpoch { current: Some(current), last });
         }
     }
@@ -307,7 +312,7 @@ impl Learner {
         }
     }
 
-    pub(crate) fn handle_current_epoch_saved<P>(&mut self, epoch: i64, ctx: &mut Context<'_, P>) {
+    pub(crate) fn handle_current_epoch_saved<P>(&mut self, epoch: Epoch, ctx: &mut Context<'_, P>) {
         if self.phase == Phase::SavingCurrentEpoch && epoch == self.link.epoch {
             self.phase = Phase::AwaitingUpToDate;
             ctx.send(self.link.leader, Packet::Ack(self.epoch_start()));

@@ -33,7 +33,7 @@ mod role;
 mod tests;
 mod vote;
 
-pub use config::QuorumConfig;
+pub use config::{MemberAddress, QuorumConfig};
 pub use election::ElectionTimeouts;
 pub use history::{History, LogPosition, Retention};
 pub use leader::StepDownReason;

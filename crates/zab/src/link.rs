@@ -3,7 +3,7 @@
 
 use alloc::collections::VecDeque;
 
-use base::{ServerId, Zxid};
+use base::{Epoch, ServerId, Zxid};
 
 use crate::history::History;
 use crate::packet::Packet;
@@ -17,7 +17,7 @@ pub enum LeaderLostReason {
     /// The link closed or could not be opened, or the election result turned out to be stale.
     Disconnected,
     /// The leader's epoch is older than this server's `acceptedEpoch`.
-    OldEpoch(i64),
+    OldEpoch(Epoch),
     /// TRUNC goes back beyond the retained history. The learner reconnects and asks for a snapshot.
     NeedsSnapshot,
     /// This server holds history that the confirmed leader, whose own ends at this zxid, lacks.
@@ -38,7 +38,7 @@ pub enum LeaderLostReason {
 pub(crate) struct LeaderLink {
     pub(crate) leader: ServerId,
     /// The leader's epoch; 0 until LEADERINFO has arrived.
-    pub(crate) epoch: i64,
+    pub(crate) epoch: Epoch,
     /// When the leader times out, on the monotonic clock, in milliseconds.
     pub(crate) due_ms: i64,
 }

@@ -2,7 +2,7 @@
 
 use core::iter;
 
-use base::Zxid;
+use base::{Epoch, Zxid};
 
 /// The sequence number of a leader's ping round. Heartbeats repeat the latest number.
 pub type PingSeq = i64;
@@ -17,14 +17,14 @@ pub enum Packet<P> {
     /// discovery the leader picks an epoch higher than `accepted`.
     LearnerInfo {
         /// The learner's `acceptedEpoch`.
-        accepted: i64,
+        accepted: Epoch,
     },
     /// ACKEPOCH, learner to leader. Sent once `acceptedEpoch` is durable: a voter will reject older
     /// epochs. The leader picks DIFF, TRUNC or SNAP from `last`.
     AckEpoch {
         /// The learner's `currentEpoch`. `None` if it had already accepted this epoch; the packet
         /// then does not count toward the quorum.
-        current: Option<i64>,
+        current: Option<Epoch>,
         /// The last zxid in the learner's log; `Zxid::NONE` requests a snapshot.
         last: Zxid,
     },
@@ -37,7 +37,7 @@ pub enum Packet<P> {
 
     // Leader to learner.
     /// LEADERINFO, leader to learner. The new epoch, which the leader has durably accepted.
-    LeaderInfo(i64),
+    LeaderInfo(Epoch),
     /// DIFF, leader to learner. The learner's log is a prefix of the leader's, and the missing
     /// transactions follow. Carries the commit point.
     Diff(Zxid),
@@ -57,7 +57,7 @@ pub enum Packet<P> {
     Inform(Zxid, P),
     /// NEWLEADER, leader to learner. The history of this epoch has been sent. The learner
     /// acknowledges once that history and `currentEpoch` are durable.
-    NewLeader(i64),
+    NewLeader(Epoch),
     /// UPTODATE, leader to learner. A quorum has acknowledged NEWLEADER, so the learner may serve
     /// clients.
     UpToDate,

@@ -11,7 +11,7 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 
-use base::{Mutant, ServerId, Zxid, is_planted};
+use base::{Epoch, Mutant, ServerId, Zxid, is_planted};
 
 use crate::config::QuorumConfig;
 use crate::election::{self, Election, ElectionTimeouts};
@@ -27,9 +27,18 @@ use crate::vote::{Notification, State, Vote};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Epochs {
     /// The highest epoch that the server has accepted (`acceptedEpoch`).
-    pub accepted: i64,
+    pub accepted: Epoch,
     /// The epoch whose initial history the server has (`currentEpoch`).
-    pub current: i64,
+    pub current: Epoch,
+}
+
+impl Epochs {
+    /// Converts the numbers in the two epoch files. A missing file counts as epoch 0.
+    #[must_use]
+    pub fn from_files(accepted: Option<i64>, current: Option<i64>) -> Epochs {
+        let epoch = |number: Option<i64>| number.map_or(Epoch::ZERO, Epoch::clamped);
+        Epochs { accepted: epoch(accepted), current: epoch(current) }
+    }
 }
 
 /// The base backoff after a failed attempt to lead or learn, in milliseconds. It doubles with each
@@ -74,9 +83,9 @@ pub enum Input<P> {
     /// The log is durable up to this position.
     Persisted(LogPosition),
     /// [`Effect::SaveAcceptedEpoch`] is durable.
-    AcceptedEpochSaved(i64),
+    AcceptedEpochSaved(Epoch),
     /// [`Effect::SaveCurrentEpoch`] is durable.
-    CurrentEpochSaved(i64),
+    CurrentEpochSaved(Epoch),
     /// More of the snapshot that [`Effect::ReceiveSnapshot`] asked for has arrived.
     SnapshotReceiving,
     /// A learner has consumed more of the data that [`Effect::SendSnapshot`] asked for.
@@ -129,17 +138,17 @@ pub enum Effect<P> {
     /// the tree is rebuilt from the whole log.
     ReceiveSnapshot(LogPosition),
     /// Makes `acceptedEpoch` durable.
-    SaveAcceptedEpoch(i64),
+    SaveAcceptedEpoch(Epoch),
     /// Makes `currentEpoch` durable and, atomically with that, installs the staged snapshot if
     /// there is one. An epoch's data must never be on disk without its number.
-    SaveCurrentEpoch(i64),
+    SaveCurrentEpoch(Epoch),
     /// Applies all transactions up to this zxid.
     Commit(Zxid),
     /// A quorum has confirmed that this server still led when [`Peer::confirm_leadership`] returned
     /// this number.
     Confirmed(PingSeq),
     /// The epoch is established, and this server may serve clients.
-    Established(i64),
+    Established(Epoch),
     /// An election starts, with its cause if the server had a role. The caller closes all links and
     /// drops any staged snapshot.
     Looking(Option<ElectionCause>),
@@ -206,13 +215,13 @@ impl<P> Context<'_, P> {
 
     /// Requests that `acceptedEpoch` be made durable. The value is binding at once, so that no
     /// lower epoch is queued after it on a slow disk.
-    pub(crate) fn save_accepted_epoch(&mut self, epoch: i64) {
+    pub(crate) fn save_accepted_epoch(&mut self, epoch: Epoch) {
         self.epochs.accepted = epoch;
         self.effects.push_back(Effect::SaveAcceptedEpoch(epoch));
     }
 
     /// Requests that `currentEpoch` be made durable, which also installs a staged snapshot.
-    pub(crate) fn save_current_epoch(&mut self, epoch: i64) {
+    pub(crate) fn save_current_epoch(&mut self, epoch: Epoch) {
         *self.replaced = None;
         self.effects.push_back(Effect::SaveCurrentEpoch(epoch));
     }
@@ -246,12 +255,12 @@ pub struct Peer<P> {
     role: Role,
     /// Learners that connected while this server was still looking, with their `acceptedEpoch`.
     /// They may finish the election first.
-    early_learners: BTreeMap<ServerId, i64>,
+    early_learners: BTreeMap<ServerId, Epoch>,
     /// The number of consecutive failed attempts to lead or learn.
     failures: u32,
     /// The epoch in which this server cannot synchronize from its own data, and asks for a
     /// snapshot.
-    needs_snapshot_in: Option<i64>,
+    needs_snapshot_in: Option<Epoch>,
     disk: DiskHealth,
     is_shutting_down: bool,
     /// True once this server has been found [ahead](LeaderLostReason::Ahead) of a confirmed leader.
@@ -271,7 +280,7 @@ impl<P: Clone> Peer<P> {
         now_ms: i64,
     ) -> Peer<P> {
         // If the epoch files are lost, the log still gives a lower bound.
-        let least = if history.is_lost() { 0 } else { i64::from(history.last().epoch().0) };
+        let least = if history.is_lost() { Epoch::ZERO } else { history.last().epoch() };
         let current = epochs.current.max(least);
         let epochs = Epochs { accepted: epochs.accepted.max(current), current };
         let mut peer = Peer {
@@ -324,7 +333,7 @@ impl<P: Clone> Peer<P> {
 
     /// The established epoch that this server leads, if any.
     #[must_use]
-    pub fn leading_epoch(&self) -> Option<i64> {
+    pub fn leading_epoch(&self) -> Option<Epoch> {
         self.role.leader().map(Leader::epoch)
     }
 
@@ -347,9 +356,21 @@ impl<P: Clone> Peer<P> {
         matches!(self.role, Role::Looking | Role::Backoff(..))
     }
 
+    /// This server's id.
+    #[must_use]
+    pub fn id(&self) -> ServerId {
+        self.me
+    }
+
+    /// True if this server is a voter in its configuration.
+    #[must_use]
+    pub fn is_voter(&self) -> bool {
+        self.ensemble.is_voter(self.me)
+    }
+
     /// The ensemble's membership, as configured on this server.
     #[must_use]
-    pub fn ensemble(&self) -> &QuorumConfig {
+    pub fn config(&self) -> &QuorumConfig {
         &self.ensemble
     }
 
@@ -389,7 +410,7 @@ impl<P: Clone> Peer<P> {
     /// The zxid that [`Peer::propose`] assigns next, if this server leads.
     #[must_use]
     pub fn next_zxid(&self) -> Option<Zxid> {
-        self.leading_epoch().map(|epoch| self.history.last().max(Zxid(epoch << 32)).next())
+        self.leading_epoch().map(|epoch| self.history.last().max(epoch.start_zxid()).next())
     }
 
     /// Starts a ping round to confirm leadership, because another leader may have been elected
@@ -498,8 +519,11 @@ impl<P: Clone> Peer<P> {
     }
 
     fn connect(&mut self, now_ms: i64, leader: ServerId) {
-        self.role =
-            Role::Connecting(LeaderLink { leader, epoch: 0, due_ms: now_ms + self.timing.init_ms });
+        self.role = Role::Connecting(LeaderLink {
+            leader,
+            epoch: Epoch::ZERO,
+            due_ms: now_ms + self.timing.init_ms,
+        });
         self.effects.push_back(Effect::Connect(leader));
     }
 
@@ -673,14 +697,14 @@ impl<P: Clone> Peer<P> {
         }
     }
 
-    fn handle_accepted_epoch_saved(&mut self, now_ms: i64, epoch: i64) {
+    fn handle_accepted_epoch_saved(&mut self, now_ms: i64, epoch: Epoch) {
         self.record_disk_progress(now_ms);
         self.with_role(now_ms, |role, history, ctx| {
             role.handle_accepted_epoch_saved(epoch, history, ctx)
         });
     }
 
-    fn handle_current_epoch_saved(&mut self, now_ms: i64, epoch: i64) {
+    fn handle_current_epoch_saved(&mut self, now_ms: i64, epoch: Epoch) {
         self.epochs.current = self.epochs.current.max(epoch);
         self.record_disk_progress(now_ms);
         self.with_role(now_ms, |role, history, ctx| {

@@ -1,6 +1,6 @@
 //! The current role of a peer, and the dispatch of inputs to it.
 
-use base::ServerId;
+use base::{Epoch, ServerId};
 
 use crate::follower::Follower;
 use crate::history::History;
@@ -62,7 +62,7 @@ impl Role {
     }
 
     /// The established epoch in which this server serves.
-    pub(crate) fn epoch(&self) -> Option<i64> {
+    pub(crate) fn epoch(&self) -> Option<Epoch> {
         self.leader().map(Leader::epoch).or_else(|| self.serving_link().map(|link| link.epoch))
     }
 
@@ -143,7 +143,7 @@ impl Role {
 
     pub(crate) fn handle_accepted_epoch_saved<P: Clone>(
         &mut self,
-        epoch: i64,
+        epoch: Epoch,
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
@@ -156,7 +156,7 @@ impl Role {
 
     pub(crate) fn handle_current_epoch_saved<P: Clone>(
         &mut self,
-        epoch: i64,
+        epoch: Epoch,
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) {

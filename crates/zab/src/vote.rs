@@ -1,6 +1,6 @@
 //! Votes and notifications of the leader election.
 
-use base::{ServerId, Zxid};
+use base::{Epoch, ServerId, Zxid};
 
 /// A candidate with its position. The greater vote wins: by epoch, then zxid, then server id.
 ///
@@ -8,7 +8,7 @@ use base::{ServerId, Zxid};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Vote {
     /// The candidate's `currentEpoch`.
-    pub epoch: i64,
+    pub epoch: Epoch,
     /// The last zxid in the candidate's log; -1 if it has no database or abstains.
     pub zxid: Zxid,
     /// The candidate.
@@ -18,7 +18,7 @@ pub struct Vote {
 impl Vote {
     /// An observer's vote, which is less than every other.
     pub const NONE: Vote =
-        Vote { epoch: i64::MIN, zxid: Zxid(i64::MIN), leader: ServerId(i64::MIN) };
+        Vote { epoch: Epoch::ZERO, zxid: Zxid(i64::MIN), leader: ServerId(i64::MIN) };
 }
 
 /// A server's state, as reported in notifications.

@@ -4,7 +4,7 @@
 //! Clients get them from members with `localSessionsEnabled`, and from a member in read-only mode
 //! (`readonlymode.enabled`, C-032).
 
-use base::{Now, SessionId};
+use base::{Epoch, Now, SessionId};
 use tree::{ConnId, Tree};
 use wire::{ErrorCode, OpCode, WriteRequest};
 
@@ -157,7 +157,7 @@ impl ServerCore {
             && member.read_only_at_ms().is_some_and(|due_ms| due_ms <= now.mono_ms)
         {
             member.role = Role::ReadOnly;
-            member.push_effect(MemberEffect::StartServing(ServerMode::ReadOnly, 0));
+            member.push_effect(MemberEffect::StartServing(ServerMode::ReadOnly, Epoch::ZERO));
         }
     }
 }

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use core::iter;
 use core::mem;
 
-use base::{Mutant, Now, ServerId, Zxid, is_planted};
+use base::{Epoch, Mutant, Now, ServerId, Zxid, is_planted};
 use tree::{ConnId, Overlay, SessionTracker, Tree};
 use wire::{LogEntry, OpCode, Txn, TxnHeader};
 use zab::{ElectionCause, Input, LeaderLostReason, Packet, PeerFault, QuorumConfig};
@@ -48,7 +48,7 @@ impl ServerCore {
     /// The non-voting learners that are synchronized with this leader.
     pub fn synced_non_voters(&self) -> impl Iterator<Item = ServerId> {
         self.member.iter().flat_map(|member| {
-            let quorum = &member.peer.ensemble().quorum;
+            let quorum = &member.peer.config().quorum;
             let synced = member.peer.learners().filter(|(_, is_synced)| *is_synced);
             synced.map(|(learner, _)| learner).filter(|learner| !quorum.is_voter(*learner))
         })
@@ -63,7 +63,7 @@ impl ServerCore {
     /// The number of voters in the ensemble; `None` on a standalone server.
     #[must_use]
     pub fn voters(&self) -> Option<usize> {
-        self.member.as_ref().map(|member| member.peer.ensemble().quorum.voters().count())
+        self.member.as_ref().map(|member| member.peer.config().quorum.voters().count())
     }
 
     pub(super) fn role(&self) -> Option<&Role> {
@@ -82,8 +82,8 @@ impl ServerCore {
     /// True if this server prepared the transaction itself, so that a digest mismatch is a bug.
     pub(super) fn has_prepared(&self, zxid: Zxid) -> bool {
         self.member.as_ref().is_none_or(|member| {
-            let epoch = i64::from(zxid.epoch().0);
-            matches!(member.role, Role::Leading(_)) && member.peer.leading_epoch() == Some(epoch)
+            matches!(member.role, Role::Leading(_))
+                && member.peer.leading_epoch() == Some(zxid.epoch())
         })
     }
 
@@ -165,7 +165,7 @@ impl ServerCore {
                     self.request_resync(now);
                 }
                 let Some(member) = &mut self.member else { return };
-                match check_packet(&replica.tree, member.peer.ensemble(), &packet) {
+                match check_packet(&replica.tree, member.peer.config(), &packet) {
                     PacketCheck::Valid => {
                         member.handle_zab_input(now, Input::Received(from, packet))
                     }
@@ -383,9 +383,9 @@ impl ServerCore {
     }
 
     /// Starts serving clients in a newly established epoch.
-    fn start_serving(&mut self, tree: &Tree, now: Now, epoch: i64) {
+    fn start_serving(&mut self, tree: &Tree, now: Now, epoch: Epoch) {
         let Some(member) = &mut self.member else { return };
-        member.epoch_start = Zxid(epoch << 32);
+        member.epoch_start = epoch.start_zxid();
         member.digests.handle_epoch_established();
         if let Some(next) = member.peer.next_zxid() {
             member.role = Role::Leading(LeaderState::new(member.epoch_start, now));
@@ -438,7 +438,7 @@ impl ServerCore {
 
 impl QuorumMember {
     fn replace_tree<L>(&mut self, replica: &mut Replica<L>, now: Now, mut tree: Box<Tree>) {
-        tree.set_config_node(&self.members, now.wall_ms);
+        tree.set_config_node(&self.peer.config().to_text(), now.wall_ms);
         mem::swap(&mut replica.tree, &mut *tree);
         self.unloaded = None;
         self.push_effect(MemberEffect::DropTree(tree));
@@ -472,7 +472,7 @@ fn check_packet(tree: &Tree, ensemble: &QuorumConfig, packet: &Packet<Entry>) ->
             match LogEntry::decode(entry, tree.options().limits) {
                 Ok(entry) if entry.header.zxid != *zxid => PacketCheck::Malformed,
                 Ok(LogEntry { txn: Txn::Reconfig(config), .. })
-                    if !matches_config(ensemble, config.data.unwrap_or_default()) =>
+                    if !ensemble.has_same_members(config.data.unwrap_or_default()) =>
                 {
                     PacketCheck::MembershipChanged
                 }
@@ -493,43 +493,5 @@ fn check_packet(tree: &Tree, ensemble: &QuorumConfig, packet: &Packet<Entry>) ->
         | Packet::UpToDate
         | Packet::Rejected(_)
         | Packet::Ping(_) => PacketCheck::Valid,
-    }
-}
-
-/// True if `config`, in the format of `/zookeeper/config`, lists exactly these voters and
-/// observers.
-fn matches_config(ensemble: &QuorumConfig, config: &[u8]) -> bool {
-    let text = core::str::from_utf8(config).unwrap_or_default();
-    let members = text.lines().filter_map(|line| {
-        let (id, address) = line.strip_prefix("server.")?.split_once('=')?;
-        Some((ServerId(id.trim().parse().ok()?), !address.contains(":observer")))
-    });
-    let named: Vec<(ServerId, bool)> = members.collect();
-    let count = ensemble.quorum.voters().count() + ensemble.observers.len();
-    let is_known = |(id, votes): &(ServerId, bool)| {
-        ensemble.contains(*id) && ensemble.quorum.is_voter(*id) == *votes
-    };
-    named.len() == count && named.iter().all(is_known)
-}
-
-#[cfg(test)]
-mod tests {
-    use zab::Quorum;
-
-    use super::*;
-
-    #[test]
-    fn detects_a_different_member_list() {
-        let ensemble = QuorumConfig {
-            quorum: Quorum::Majority((1..=2).map(ServerId).collect()),
-            observers: [ServerId(3)].into(),
-        };
-        let first = "server.1=a:2888:3888:participant;2181\nserver.2=b:2888:3888:participant\n";
-        let is_ours =
-            |rest: &str| matches_config(&ensemble, alloc::format!("{first}{rest}").as_bytes());
-        assert!(is_ours("server.3=c:2888:3888:observer\nversion=200000001"));
-        for other in ["", "server.3=c:2888:3888:participant", "server.4=d:2888:3888:observer"] {
-            assert!(!is_ours(other), "{other}");
-        }
     }
 }

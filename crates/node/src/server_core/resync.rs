@@ -37,8 +37,8 @@ impl ServerCore {
             return;
         }
         let learners: Vec<(ServerId, bool)> = member.peer.learners().collect();
-        let (quorum, ids) = (&member.peer.ensemble().quorum, learners.iter().map(|(id, _)| *id));
-        if leader_state.arbiter.grant(from, member.me.server, quorum, ids) {
+        let (quorum, ids) = (&member.peer.config().quorum, learners.iter().map(|(id, _)| *id));
+        if leader_state.arbiter.grant(from, member.peer.id(), quorum, ids) {
             return member.push_effect(MemberEffect::Send(from, PeerMessage::Resync));
         }
         for (learner, _) in learners.into_iter().filter(|(id, is_synced)| *is_synced && *id != from)

@@ -123,10 +123,10 @@ impl Cluster {
         let mut tree = replay(&disk.log);
         let kept = disk.log.len().saturating_sub(4);
         let base = kept.checked_sub(1).map_or(Zxid::ZERO, |index| disk.log[index].0);
-        let ensemble = QuorumConfig {
-            quorum: Quorum::Majority((1..=self.voters).map(ServerId).collect()),
-            observers: [ServerId(self.voters + 1)].into(),
-        };
+        let ensemble = QuorumConfig::new(
+            Quorum::Majority((1..=self.voters).map(ServerId).collect()),
+            [ServerId(self.voters + 1)].into(),
+        );
         let timing = Timing {
             tick_ms: 100,
             init_ms: 1000,
@@ -138,7 +138,6 @@ impl Cluster {
         let retention = Retention { count: 4, bytes: 10_000 };
         let quorum_settings = QuorumSettings {
             is_quarantined: false,
-            members: String::new(),
             me: id,
             ensemble,
             timing,
@@ -242,7 +241,14 @@ impl Cluster {
             MemberEffect::Disconnect(on, _) => self.disconnect(id, on),
             MemberEffect::Send(to, message) => {
                 let mut bytes = Vec::new();
-                message.write(PeerIdentity { server: id, votes: id.0 <= self.voters }, &mut bytes);
+                message.write(
+                    PeerIdentity {
+                        server: id,
+                        votes: id.0 <= self.voters,
+                        config_version: Zxid::ZERO,
+                    },
+                    &mut bytes,
+                );
                 if let Some(link) = self.links.get_mut(&(id, to)) {
                     link.push_back(Frame::Message(bytes));
                 }
@@ -253,7 +259,11 @@ impl Cluster {
                 let log = process.written.iter().filter(|(zxid, _)| *zxid <= at).cloned().collect();
                 if let Some(link) = self.links.get_mut(&(id, to)) {
                     let mut bytes = Vec::new();
-                    let me = PeerIdentity { server: id, votes: id.0 <= self.voters };
+                    let me = PeerIdentity {
+                        server: id,
+                        votes: id.0 <= self.voters,
+                        config_version: Zxid::ZERO,
+                    };
                     PeerMessage::Zab(Packet::Snap(at)).write(me, &mut bytes);
                     link.extend([Frame::Message(bytes), Frame::Snapshot(at, log)]);
                 }

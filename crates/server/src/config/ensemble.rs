@@ -1,11 +1,12 @@
 //! The ensemble configuration, from the `server.N` lines and related keys.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::net::Ipv6Addr;
 use std::time::Duration;
 
+use base::ServerId;
 use node::LocalSessions;
+use node::zab::{MemberAddress, Quorum, QuorumConfig, WeightedVoter};
 
 use super::error::ConfigError;
 use super::members::{ClientPart, Member, PeerAddress};
@@ -149,33 +150,31 @@ impl Ensemble {
         Duration::from_millis(self.connect_timeout_ms.into())
     }
 
-    /// Formats the membership as members exchange it and as clients read it in `/zookeeper/config`.
+    /// The membership, as the core holds and publishes it.
     #[must_use]
-    pub fn to_text(&self) -> String {
-        let mut text = String::new();
-        for (id, peer) in &self.servers {
-            let role = if peer.votes { "participant" } else { "observer" };
-            let PeerAddress { host, quorum_port, election_port } = &peer.address;
-            let client = peer.client.as_ref().map_or_else(String::new, |(host, port)| {
-                format!(";{}:{port}", java_host(host.as_deref().unwrap_or("0.0.0.0")))
+    pub fn quorum_config(&self) -> QuorumConfig {
+        let ids = |votes: bool| {
+            let servers = self.servers.iter().filter(|(_, peer)| peer.votes == votes);
+            servers.map(|(id, _)| ServerId(*id)).collect()
+        };
+        let quorum = match &self.groups {
+            None => Quorum::Majority(ids(true)),
+            Some(shares) => {
+                let voters = shares.iter().map(|(id, share)| {
+                    (ServerId(*id), WeightedVoter { group: share.group, weight: share.weight })
+                });
+                Quorum::Hierarchical(voters.collect())
+            }
+        };
+        let addresses = self.servers.iter().map(|(id, server)| {
+            let PeerAddress { host, quorum_port, election_port } = &server.address;
+            let peer = format!("{}:{quorum_port}:{election_port}", java_host(host));
+            let client = server.client.as_ref().map(|(host, port)| {
+                format!("{}:{port}", java_host(host.as_deref().unwrap_or("0.0.0.0")))
             });
-            let host = java_host(host);
-            let address = format!("{host}:{quorum_port}:{election_port}:{role}{client}");
-            // Writing to a string does not fail.
-            let _ = writeln!(text, "server.{id}={address}");
-        }
-        let weights = self.groups.iter().flatten();
-        let mut groups: BTreeMap<i64, Vec<String>> = BTreeMap::new();
-        for (id, group_weight) in weights.clone() {
-            groups.entry(group_weight.group).or_default().push(id.to_string());
-        }
-        for (group, members) in groups {
-            let _ = writeln!(text, "group.{group}={}", members.join(":"));
-        }
-        for (id, group_weight) in weights {
-            let _ = writeln!(text, "weight.{id}={}", group_weight.weight);
-        }
-        text + "version=0"
+            (ServerId(*id), MemberAddress { peer, client })
+        });
+        QuorumConfig { addresses: addresses.collect(), ..QuorumConfig::new(quorum, ids(false)) }
     }
 }
 

@@ -44,13 +44,13 @@ impl DiskThread {
                 self.reload()?;
             }
             DiskOp::SaveAcceptedEpoch(epoch) => {
-                self.directory.save_epoch(EpochFile::Accepted, epoch)?;
+                self.directory.save_epoch(EpochFile::Accepted, epoch.into())?;
                 self.report(Input::AcceptedEpochSaved(epoch));
             }
             DiskOp::SaveCurrentEpoch(epoch) => {
                 // A server that joins an epoch has a tree that matches its files.
                 self.member.tree_may_differ = false;
-                self.directory.save_epoch(EpochFile::Current, epoch)?;
+                self.directory.save_epoch(EpochFile::Current, epoch.into())?;
                 self.report(Input::CurrentEpochSaved(epoch));
             }
             DiskOp::UseStaged { snapshot: state, own, is_resync } => {
@@ -95,7 +95,7 @@ impl DiskThread {
                     .staged
                     .take()
                     .expect("a snapshot is staged before it is installed")
-                    .install(epoch, self.member.old_files)?;
+                    .install(epoch.into(), self.member.old_files)?;
                 self.member.tree_may_differ = false;
                 self.reopen_log(Zxid::ZERO);
                 self.since_snapshot = (0, 0);

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use base::ServerId;
 use node::zab::{Input, Notification};
-use node::{PeerInput, decode_notification};
+use node::{PeerInput, decode_notification, encode_notification};
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -388,15 +388,7 @@ impl ElectionLink {
 
     async fn send_vote(&mut self, socket: &mut TcpStream) -> io::Result<()> {
         let Some(message) = *self.vote.borrow_and_update() else { return Ok(()) };
-        let Notification { state, vote, round } = message;
-        let notification = ElectionNotification {
-            state: state as i32,
-            leader: vote.leader,
-            zxid: vote.zxid,
-            round,
-            peer_epoch: vote.epoch,
-            config: Some(self.port.config.clone()),
-        };
+        let notification = encode_notification(message, self.port.config.clone());
         let mut frame = Vec::new();
         let start = begin_frame(&mut frame);
         notification.write(&mut frame);

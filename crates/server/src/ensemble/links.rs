@@ -343,12 +343,13 @@ mod tests {
     #[tokio::test]
     async fn only_the_newest_pending_link_is_admitted() {
         let (jobs, _) = mpsc::unbounded_channel();
-        let me = PeerIdentity { server: ServerId(1), votes: true };
+        let me =
+            PeerIdentity { server: ServerId(1), votes: true, config_version: base::Zxid::ZERO };
         let links = PeerLinks::new(me, BTreeMap::new(), jobs);
         let (inbox, learner) = (Inbox::default(), ServerId(2));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let (old, new) = (link(&listener, learner).await, link(&listener, learner).await);
-        let greeting = || PeerMessage::Zab(Packet::LearnerInfo { accepted: 0 });
+        let greeting = || PeerMessage::Zab(Packet::LearnerInfo { accepted: base::Epoch::ZERO });
         links.add_pending(&old, greeting(), &inbox);
         links.add_pending(&new, greeting(), &inbox);
         let mut waiting = Vec::new();

@@ -9,9 +9,7 @@ use std::sync::Arc;
 
 use base::{ServerId, Zxid};
 use bytes::Bytes;
-use node::zab::{
-    self, ElectionTimeouts, History, Notification, Quorum as Voters, Retention, Timing,
-};
+use node::zab::{self, ElectionTimeouts, History, Notification, Retention, Timing};
 use node::{PeerIdentity, QuorumSettings};
 use storage::{DataDirectory, Origin, Recovered, SnapshotOptions};
 use tokio::net::{TcpListener, lookup_host};
@@ -92,32 +90,11 @@ async fn listen_at(host: &str, port: u16) -> io::Result<TcpListener> {
     TcpListener::bind(&addresses[..]).await
 }
 
-fn quorum_config(ensemble: &Ensemble) -> zab::QuorumConfig {
-    let voters = || ensemble.servers.iter().filter(|(_, peer)| peer.votes);
-    let observers = ensemble.servers.iter().filter(|(_, peer)| !peer.votes);
-    zab::QuorumConfig {
-        quorum: match &ensemble.groups {
-            None => Voters::Majority(voters().map(|(id, _)| ServerId(*id)).collect()),
-            Some(shares) => Voters::Hierarchical(
-                shares
-                    .iter()
-                    .map(|(id, share)| {
-                        let member =
-                            zab::WeightedVoter { group: share.group, weight: share.weight };
-                        (ServerId(*id), member)
-                    })
-                    .collect(),
-            ),
-        },
-        observers: observers.map(|(id, _)| ServerId(*id)).collect(),
-    }
-}
-
 /// Returns true if the other voters can form a quorum without this server.
 #[must_use]
 pub fn has_quorum_without_me(ensemble: &Ensemble) -> bool {
     let me = ServerId(ensemble.my_id);
-    quorum_config(ensemble).quorum.is_met(|server| server != me)
+    ensemble.quorum_config().quorum.is_met(|server| server != me)
 }
 
 /// Builds the core's quorum settings from the configuration and the recovered data.
@@ -138,7 +115,7 @@ pub(crate) fn quorum_settings(
     let ticks = |count: u32| tick_ms * i64::from(count);
     QuorumSettings {
         me: ServerId(ensemble.my_id),
-        ensemble: quorum_config(ensemble),
+        ensemble: ensemble.quorum_config(),
         timing: Timing {
             tick_ms,
             init_ms: ticks(ensemble.init_limit),
@@ -149,16 +126,12 @@ pub(crate) fn quorum_settings(
         },
         leader_serves: ensemble.leader_serves,
         local_sessions: ensemble.local_sessions,
-        members: ensemble.to_text(),
         is_quarantined,
         read_only_after_ms: config
             .features
             .read_only_mode
             .then(|| tick_ms.max(READ_ONLY_DELAY_MS_MIN)),
-        epochs: zab::Epochs {
-            accepted: epochs.accepted.unwrap_or(0),
-            current: epochs.current.unwrap_or(0),
-        },
+        epochs: zab::Epochs::from_files(epochs.accepted, epochs.current),
         history: match recovered.origin {
             Origin::Unformatted => History::lost(retention),
             Origin::Snapshot(_) | Origin::FirstStart | Origin::LogOnly => {
@@ -188,8 +161,7 @@ impl QuorumTasks {
     /// Creates the channels, and returns the driver's ends and the tasks' ends.
     pub(crate) fn new(ensemble: &Ensemble, ports: Ports) -> (PeerLinks, QuorumTasks) {
         let me = ServerId(ensemble.my_id);
-        let votes = ensemble.servers.get(&ensemble.my_id).is_some_and(|peer| peer.votes);
-        let identity = PeerIdentity { server: me, votes };
+        let identity = PeerIdentity::new(me, &ensemble.quorum_config());
         let others = ensemble.servers.keys().map(|id| ServerId(*id)).filter(|id| *id != me);
         let (mut senders, mut receivers) = (BTreeMap::new(), BTreeMap::new());
         for other in others {
@@ -219,7 +191,7 @@ impl QuorumTasks {
             driver: driver.clone(),
             me,
             own_address: own.unwrap_or_default(),
-            config: self.ensemble.to_text(),
+            config: self.ensemble.quorum_config().to_text(),
             is_strict: self.ensemble.strict_membership,
             connect_timeout: self.ensemble.connect_timeout(),
             stage: stage.clone(),
@@ -231,7 +203,7 @@ impl QuorumTasks {
         let quorum = Rc::new(QuorumContext {
             driver: driver.clone(),
             me,
-            ensemble: quorum_config(&self.ensemble),
+            ensemble: self.ensemble.quorum_config(),
             is_strict: self.ensemble.strict_membership,
             endpoints,
             limits,

@@ -8,7 +8,7 @@ use node::{MemberEffect, PeerMessage, ServerCore, ServerMode};
 pub(crate) struct StateLog {
     state: &'static str,
     since_ms: i64,
-    epoch: Option<i64>,
+    epoch: Option<u32>,
     leader: Option<i64>,
 }
 
@@ -39,10 +39,10 @@ impl StateLog {
                 };
                 let (from, after_ms) = self.enter(state, now_ms);
                 let leader = if *mode == ServerMode::Leading { Some(me) } else { core.leader() };
-                (self.epoch, self.leader) = (Some(*epoch), leader.map(|leader| leader.0));
+                (self.epoch, self.leader) = (Some(epoch.0), leader.map(|leader| leader.0));
                 let (myid, zxid) = (me.0, core.last_logged_zxid());
                 tracing::info!(
-                    myid, %from, after_ms, leader = self.leader, epoch, %zxid,
+                    myid, %from, after_ms, leader = self.leader, epoch = epoch.0, %zxid,
                     "state changed to {state}; this server serves clients"
                 );
             }

@@ -1,6 +1,6 @@
 //! The ensemble part of a simulated process: its topology, disk operations and snapshot transfer.
 
-use base::{Now, Prng, ServerId, Zxid};
+use base::{Epoch, Now, Prng, ServerId, Zxid};
 use bytes::Bytes;
 use node::zab::{
     ElectionTimeouts, Epochs, History, Input as ZabInput, Quorum, QuorumConfig, Retention, Timing,
@@ -64,7 +64,7 @@ impl Topology {
         now: Now,
     ) -> ServerCore {
         let observers = (1..=self.observers).map(|number| ServerId(self.voters + number));
-        let ensemble = QuorumConfig { quorum: self.quorum(), observers: observers.collect() };
+        let ensemble = QuorumConfig::new(self.quorum(), observers.collect());
         let timing = Timing {
             tick_ms: 1000,
             init_ms: 5000,
@@ -78,17 +78,13 @@ impl Topology {
         let limits = Retention { count: RETAINED_ENTRIES, bytes: RETAINED_BYTES };
         let membership = QuorumSettings {
             is_quarantined,
-            members: String::new(),
             me: self.me,
             ensemble,
             timing,
             leader_serves: true,
             local_sessions: LocalSessions::Disabled,
             read_only_after_ms: None,
-            epochs: Epochs {
-                accepted: recovered.epochs.accepted.unwrap_or(0),
-                current: recovered.epochs.current.unwrap_or(0),
-            },
+            epochs: Epochs::from_files(recovered.epochs.accepted, recovered.epochs.current),
             history: match recovered.origin {
                 Origin::Unformatted => History::lost(limits),
                 _ => History::recovered(kept.base, entries, Zxid::ZERO, limits),
@@ -142,8 +138,8 @@ impl Process {
         self.inbox.push_back(CoreInput::Peer(input));
     }
 
-    fn on_epoch_saved(&mut self, file: EpochFile, epoch: i64) {
-        self.effects.push_back(HostEffect::EpochSaved(file, epoch));
+    fn on_epoch_saved(&mut self, file: EpochFile, epoch: Epoch) {
+        self.effects.push_back(HostEffect::EpochSaved(file, epoch.into()));
         self.push_input(PeerInput::Zab(match file {
             EpochFile::Accepted => ZabInput::AcceptedEpochSaved(epoch),
             EpochFile::Current => ZabInput::CurrentEpochSaved(epoch),
@@ -209,12 +205,12 @@ impl Process {
                 self.reload(prng)?;
             }
             DiskOp::SaveAcceptedEpoch(epoch) => {
-                self.directory.save_epoch(EpochFile::Accepted, epoch)?;
+                self.directory.save_epoch(EpochFile::Accepted, epoch.into())?;
                 self.on_epoch_saved(EpochFile::Accepted, epoch);
             }
             DiskOp::SaveCurrentEpoch(epoch) => {
                 self.member.has_other_tree = false;
-                self.directory.save_epoch(EpochFile::Current, epoch)?;
+                self.directory.save_epoch(EpochFile::Current, epoch.into())?;
                 self.on_epoch_saved(EpochFile::Current, epoch);
             }
             DiskOp::UseStaged { snapshot: state, .. } => {
@@ -239,7 +235,7 @@ impl Process {
                 self.abort_snapshot();
                 self.log.roll()?;
                 let old = if self.member.is_lost { OldFiles::Kept } else { OldFiles::Removed };
-                self.member.staged.take().expect("it was taken").install(epoch, old)?;
+                self.member.staged.take().expect("it was taken").install(epoch.into(), old)?;
                 self.member.is_repaired |= std::mem::take(&mut self.member.is_lost);
                 self.member.has_other_tree = false;
                 self.durable = self.written;

@@ -245,7 +245,7 @@ impl Simulation {
             MemberEffect::StartServing(mode, epoch) => {
                 self.trace
                     .line(self.now_us, || format!("server {server} serves: {mode:?} {epoch}"));
-                self.on_serving(server, mode, epoch);
+                self.on_serving(server, mode, epoch.into());
             }
             // The process handles these itself.
             MemberEffect::Disk(_)

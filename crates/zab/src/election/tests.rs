@@ -9,14 +9,14 @@ use super::*;
 use crate::quorum::{Quorum, WeightedVoter};
 
 fn ensemble(voters: i64, observers: i64) -> QuorumConfig {
-    QuorumConfig {
-        quorum: Quorum::Majority((1..=voters).map(ServerId).collect()),
-        observers: (voters + 1..=voters + observers).map(ServerId).collect(),
-    }
+    QuorumConfig::new(
+        Quorum::Majority((1..=voters).map(ServerId).collect()),
+        (voters + 1..=voters + observers).map(ServerId).collect(),
+    )
 }
 
-fn vote(epoch: i64, zxid: i64, leader: i64) -> Vote {
-    Vote { epoch, zxid: Zxid(zxid), leader: ServerId(leader) }
+fn vote(epoch: u32, zxid: i64, leader: i64) -> Vote {
+    Vote { epoch: Epoch(epoch), zxid: Zxid(zxid), leader: ServerId(leader) }
 }
 
 /// Servers and their in-flight notifications. A notification replaces an earlier one between the
@@ -122,8 +122,8 @@ fn best_vote_wins_in_any_delivery_order() {
         let mut net = Net::new(seed);
         let voters = 1 + i64::try_from(net.prng.below(5)).unwrap();
         let all = ensemble(voters, 1);
-        let mut draw = || i64::try_from(net.prng.below(3)).unwrap();
-        let own: Vec<Vote> = (1..=voters).map(|me| vote(draw(), draw(), me)).collect();
+        let mut draw = || u32::try_from(net.prng.below(3)).unwrap();
+        let own: Vec<Vote> = (1..=voters).map(|me| vote(draw(), draw().into(), me)).collect();
         own.iter().for_each(|vote| net.start(&all, *vote, vote.leader.0));
         net.start(&all, Vote::NONE, voters + 1);
         net.run();
@@ -140,7 +140,7 @@ fn late_server_follows_the_established_leader() {
         net.run();
         assert_eq!(net.leader(), 2);
         for me in [1, 2] {
-            net.servers.get_mut(&ServerId(me)).unwrap().handle_established(2);
+            net.servers.get_mut(&ServerId(me)).unwrap().handle_established(Epoch(2));
         }
         net.start(&all, vote(1, 9, 3), 3);
         net.run();
@@ -173,7 +173,7 @@ fn vote_is_resent_to_a_server_that_starts_looking_later() {
         let (mut net, all) = (Net::new(seed), ensemble(3, 0));
         (1..=3).for_each(|me| net.start(&all, vote(1, 5, me), me));
         net.run();
-        net.servers.values_mut().for_each(|election| election.handle_established(2));
+        net.servers.values_mut().for_each(|election| election.handle_established(Epoch(2)));
         let start_ms = net.now_ms;
         net.kill(3);
         for me in [first, second] {
@@ -193,10 +193,7 @@ fn zero_weight_voter_does_not_delay_the_election() {
         let mut net = Net::new(seed);
         let members =
             (1..=4).map(|id| (ServerId(id), WeightedVoter { group: 1, weight: u32::from(id < 4) }));
-        let all = QuorumConfig {
-            quorum: Quorum::Hierarchical(members.collect()),
-            observers: BTreeSet::new(),
-        };
+        let all = QuorumConfig::new(Quorum::Hierarchical(members.collect()), BTreeSet::new());
         (1..=4).for_each(|me| net.start(&all, vote(1, 5, me), me));
         net.run();
         assert_eq!((net.leader(), net.now_ms), (3, 0), "seed {seed}");

@@ -1,6 +1,6 @@
 //! A follower that reads a long backlog after its snapshot.
 
-use base::{ServerId, Zxid};
+use base::{Epoch, ServerId, Zxid};
 
 use super::random::TIMING;
 use crate::*;
@@ -10,20 +10,20 @@ const FOLLOWER: ServerId = ServerId(1);
 /// Leads one follower, which has just acknowledged a snapshot and has one proposal to read.
 fn leader() -> Peer<u32> {
     let me = ServerId(2);
-    let config =
-        QuorumConfig { quorum: Quorum::Majority([FOLLOWER, me].into()), observers: [].into() };
+    let config = QuorumConfig::new(Quorum::Majority([FOLLOWER, me].into()), [].into());
     let last = Zxid(1 << 32 | 9);
     let history = History::recovered(last, [], Zxid::ZERO, Retention { count: 9, bytes: 99 });
-    let mut peer = Peer::new(me, config, TIMING, Epochs { accepted: 1, current: 1 }, history, 0);
-    let vote = Vote { epoch: 1, zxid: last, leader: me };
+    let mut peer =
+        Peer::new(me, config, TIMING, Epochs { accepted: Epoch(1), current: Epoch(1) }, history, 0);
+    let vote = Vote { epoch: Epoch(1), zxid: last, leader: me };
     let received = |packet| Input::Received(FOLLOWER, packet);
     for input in [
         Input::Notified(FOLLOWER, Notification { state: State::Looking, vote, round: 1 }),
-        received(Packet::LearnerInfo { accepted: 0 }),
-        Input::AcceptedEpochSaved(2),
-        received(Packet::AckEpoch { current: Some(0), last: Zxid::ZERO }),
-        Input::CurrentEpochSaved(2),
-        received(Packet::Ack(Zxid(2 << 32))),
+        received(Packet::LearnerInfo { accepted: Epoch::ZERO }),
+        Input::AcceptedEpochSaved(Epoch(2)),
+        received(Packet::AckEpoch { current: Some(Epoch::ZERO), last: Zxid::ZERO }),
+        Input::CurrentEpochSaved(Epoch(2)),
+        received(Packet::Ack(Epoch(2).start_zxid())),
     ] {
         peer.handle(0, input);
     }

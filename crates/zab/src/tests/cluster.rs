@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::vec::Vec;
 
-use base::{ServerId, Zxid};
+use base::{Epoch, ServerId, Zxid};
 
 use super::fingerprint::Fingerprinted;
 use crate::*;
@@ -17,13 +17,13 @@ pub(super) type Log = Vec<(Zxid, u32)>;
 enum DiskOp {
     Append(LogPosition, u32),
     Truncate(LogPosition),
-    Accepted(i64),
-    Current(i64),
+    Accepted(Epoch),
+    Current(Epoch),
     /// Stages a snapshot. It and later appends stay staged until they are installed with their
     /// epoch.
     Stage(LogPosition, Log),
     AppendStaged(LogPosition, u32),
-    InstallSnapshot(i64),
+    InstallSnapshot(Epoch),
 }
 
 impl DiskOp {
@@ -67,7 +67,7 @@ impl Server {
     fn check(&self, packet: &Packet<u32>) {
         match packet {
             Packet::Ack(zxid) if zxid.counter() == 0 => {
-                assert!(self.epochs.current >= i64::from(zxid.epoch().0), "{packet:?}: {self:?}");
+                assert!(self.epochs.current >= zxid.epoch(), "{packet:?}: {self:?}");
             }
             Packet::Ack(zxid) => {
                 assert!(self.log.iter().any(|(logged, _)| logged == zxid), "{packet:?}: {self:?}");
@@ -123,7 +123,7 @@ pub(super) struct Cluster {
     /// Every transaction committed on any server, in order.
     pub(super) committed: Log,
     /// The leader of each epoch.
-    pub(super) leaders: BTreeMap<i64, ServerId>,
+    pub(super) leaders: BTreeMap<Epoch, ServerId>,
     proposed: u32,
     /// True if an operator has put old data on a quorum.
     pub(super) was_restored: bool,
@@ -148,10 +148,10 @@ fn truncate(log: &mut Log, to: Zxid) {
 impl Cluster {
     /// Creates servers that have never been started.
     pub(super) fn new(voters: i64, observers: i64, timing: Timing) -> Cluster {
-        let ensemble = QuorumConfig {
-            quorum: Quorum::Majority((1..=voters).map(ServerId).collect()),
-            observers: (voters + 1..=voters + observers).map(ServerId).collect(),
-        };
+        let ensemble = QuorumConfig::new(
+            Quorum::Majority((1..=voters).map(ServerId).collect()),
+            (voters + 1..=voters + observers).map(ServerId).collect(),
+        );
         let servers = (1..=voters + observers).map(|id| (ServerId(id), Fingerprinted::default()));
         Cluster {
             now_ms: 0,
@@ -170,9 +170,9 @@ impl Cluster {
 
     /// Sets the `currentEpoch` and the log of a stopped server. Epoch-0 transactions differ between
     /// servers.
-    pub(super) fn set_disk(&mut self, id: i64, current: i64, log: &[(i64, i64)]) {
+    pub(super) fn set_disk(&mut self, id: i64, current: u32, log: &[(i64, i64)]) {
         let server = self.servers.get_mut(&ServerId(id)).unwrap();
-        server.epochs = Epochs { accepted: current, current };
+        server.epochs = Epochs { accepted: Epoch(current), current: Epoch(current) };
         let zxids = log.iter().map(|(epoch, counter)| Zxid(epoch << 32 | counter));
         let own = 1000 * u32::try_from(id).unwrap();
         let txn = |zxid: Zxid| zxid.counter() + if zxid.epoch().0 == 0 { own } else { 0 };
@@ -180,8 +180,8 @@ impl Cluster {
     }
 
     /// A server that is down has accepted this epoch, without taking part in it.
-    pub(super) fn accept(&mut self, id: i64, epoch: i64) {
-        self.servers.get_mut(&ServerId(id)).unwrap().epochs.accepted = epoch;
+    pub(super) fn accept(&mut self, id: i64, epoch: u32) {
+        self.servers.get_mut(&ServerId(id)).unwrap().epochs.accepted = Epoch(epoch);
     }
 
     /// A server's durable log.
@@ -434,7 +434,7 @@ impl Cluster {
     }
 
     /// Asserts that an epoch has one leader, which has all transactions committed before.
-    fn established(&mut self, id: ServerId, epoch: i64) {
+    fn established(&mut self, id: ServerId, epoch: Epoch) {
         let server = &self.servers[&id];
         if server.peer.as_ref().unwrap().leading_epoch() == Some(epoch) {
             let leader = *self.leaders.entry(epoch).or_insert(id);

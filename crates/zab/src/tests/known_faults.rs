@@ -375,7 +375,7 @@ fn fault_16_582_an_epoch_is_never_reused() {
         run.cluster.committed = run.cluster.logged(ServerId(1));
         run.start(&[1, 2, 3]);
         run.commit(1);
-        assert!(run.cluster.leaders.keys().all(|epoch| *epoch > 5), "{:?}", run.cluster.leaders);
+        assert!(run.cluster.leaders.keys().all(|epoch| epoch.0 > 5), "{:?}", run.cluster.leaders);
         // The reverse case: epochs that appear in no log.
         for _ in 0..2 {
             let epochs = run.cluster.leaders.len();

@@ -3,7 +3,7 @@
 
 use std::vec::Vec;
 
-use base::{ServerId, Zxid};
+use base::{Epoch, ServerId, Zxid};
 
 use super::random::TIMING;
 use crate::*;
@@ -12,12 +12,9 @@ const LEADER: ServerId = ServerId(3);
 
 /// A learner whose log ends at `last`, connected to its leader.
 fn learner(last: Zxid) -> Peer<u32> {
-    let ensemble = QuorumConfig {
-        quorum: Quorum::Majority((1..=3).map(ServerId).collect()),
-        observers: [].into(),
-    };
+    let ensemble = QuorumConfig::new(Quorum::Majority((1..=3).map(ServerId).collect()), [].into());
     let history = History::recovered(last, [], Zxid::ZERO, Retention { count: 9, bytes: 99 });
-    let epochs = Epochs { accepted: 5, current: 5 };
+    let epochs = Epochs { accepted: Epoch(5), current: Epoch(5) };
     let mut peer = Peer::new(ServerId(1), ensemble, TIMING, epochs, history, 0);
     join(&mut peer);
     peer
@@ -25,7 +22,7 @@ fn learner(last: Zxid) -> Peer<u32> {
 
 /// Two servers report that [`LEADER`] leads.
 fn join(peer: &mut Peer<u32>) {
-    let vote = Vote { epoch: 6, zxid: Zxid(6 << 32), leader: LEADER };
+    let vote = Vote { epoch: Epoch(6), zxid: Epoch(6).start_zxid(), leader: LEADER };
     for (from, state) in [(ServerId(2), State::Following), (LEADER, State::Leading)] {
         handle(peer, Input::Notified(from, Notification { state, vote, round: 9 }));
     }
@@ -69,11 +66,12 @@ fn a_leader_that_is_idle_can_be_joined() {
     for missing in [0, 2] {
         let last = 5 << 32 | 12;
         let mut peer = learner(Zxid(last));
-        let mut packets = Vec::from([Packet::LeaderInfo(6), Packet::Diff(Zxid(6 << 32))]);
+        let mut packets =
+            Vec::from([Packet::LeaderInfo(Epoch(6)), Packet::Diff(Epoch(6).start_zxid())]);
         for zxid in (1..=missing).map(|more| Zxid(last + more)) {
             packets.extend([Packet::Proposal(zxid, 7), Packet::Commit(zxid)]);
         }
-        packets.extend([Packet::NewLeader(6), Packet::UpToDate]);
+        packets.extend([Packet::NewLeader(Epoch(6)), Packet::UpToDate]);
         for packet in packets {
             let effects = receive(&mut peer, packet);
             persist(&mut peer, &effects);
@@ -87,14 +85,14 @@ fn a_leader_that_is_idle_can_be_joined() {
 fn a_gap_in_a_diff_makes_the_learner_ask_for_a_snapshot() {
     let last = 5 << 32 | 12;
     let mut peer = learner(Zxid(last));
-    receive(&mut peer, Packet::LeaderInfo(6));
+    receive(&mut peer, Packet::LeaderInfo(Epoch(6)));
     receive(&mut peer, Packet::Diff(Zxid(last + 2)));
     receive(&mut peer, Packet::Proposal(Zxid(last + 2), 7));
     join(&mut peer);
     peer.handle(TIMING.backoff_ms_max + 1, Input::Tick);
     handle(&mut peer, Input::Connected(LEADER));
     let empty = Packet::AckEpoch { current: None, last: Zxid::NONE };
-    assert_eq!(receive(&mut peer, Packet::LeaderInfo(6)), [Effect::Send(LEADER, empty)]);
+    assert_eq!(receive(&mut peer, Packet::LeaderInfo(Epoch(6))), [Effect::Send(LEADER, empty)]);
 }
 
 /// Proposals may arrive faster than the disk fsyncs. Only the entries before NEWLEADER must be
@@ -104,15 +102,15 @@ fn a_learner_need_not_catch_up_with_the_load() {
     let last = 5 << 32 | 12;
     let mut peer = learner(Zxid(last));
     let propose = |peer: &mut _, more| receive(peer, Packet::Proposal(Zxid(last + more), 7));
-    receive(&mut peer, Packet::LeaderInfo(6));
+    receive(&mut peer, Packet::LeaderInfo(Epoch(6)));
     receive(&mut peer, Packet::Diff(Zxid(last + 1)));
     let missing = propose(&mut peer, 1);
     receive(&mut peer, Packet::Commit(Zxid(last + 1)));
-    receive(&mut peer, Packet::NewLeader(6));
+    receive(&mut peer, Packet::NewLeader(Epoch(6)));
     let load = propose(&mut peer, 2);
     let effects = persist(&mut peer, &missing);
-    let ack = Packet::Ack(Zxid(6 << 32));
-    assert!(effects.contains(&Effect::SaveCurrentEpoch(6)), "{effects:?}");
+    let ack = Packet::Ack(Epoch(6).start_zxid());
+    assert!(effects.contains(&Effect::SaveCurrentEpoch(Epoch(6))), "{effects:?}");
     assert!(effects.contains(&Effect::Send(LEADER, ack)), "{effects:?}");
     // Later proposals are acknowledged after NEWLEADER, once they are durable.
     assert!(!sends_ack(&receive(&mut peer, Packet::UpToDate)));
@@ -126,7 +124,8 @@ fn sends_ack(effects: &[Effect<u32>]) -> bool {
 /// The two servers have different election results, which is not a protocol violation.
 #[test]
 fn servers_that_follow_each_other_restart_the_election() {
-    let effects = receive(&mut learner(Zxid(5 << 32 | 1)), Packet::LearnerInfo { accepted: 5 });
+    let effects =
+        receive(&mut learner(Zxid(5 << 32 | 1)), Packet::LearnerInfo { accepted: Epoch(5) });
     assert!(
         effects.contains(&Effect::Looking(Some(ElectionCause::LeaderLost(
             LeaderLostReason::Disconnected

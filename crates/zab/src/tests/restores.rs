@@ -24,7 +24,7 @@ impl Run {
         self.run_holding_back(|_| false, |run| run.cluster.now_ms > end_ms);
     }
 
-    fn assert_stays_out(&mut self, current: i64, log: &[(i64, i64)]) {
+    fn assert_stays_out(&mut self, current: u32, log: &[(i64, i64)]) {
         let leader = self.restore_majority();
         self.cluster.set_disk(STALE.0, current, log);
         let kept = self.cluster.logged(STALE);
