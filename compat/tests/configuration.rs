@@ -17,10 +17,7 @@ fn main() -> ExitCode {
             "the_table_is_large_and_every_file_is_in_it",
             the_table_is_large_and_every_file_is_in_it,
         ),
-        trial(
-            "the_document_shows_the_table_and_the_state_of_every_key",
-            the_document_shows_the_table_and_the_state_of_every_key,
-        ),
+        trial("the_document_lists_the_differences", the_document_lists_the_differences),
     ];
     for case in table() {
         trials.push(trial(&format!("row::{}", case.name), move || check_row(&case)));
@@ -72,7 +69,7 @@ fn the_table_is_large_and_every_file_is_in_it() {
     }
 }
 
-fn the_document_shows_the_table_and_the_state_of_every_key() {
+fn the_document_lists_the_differences() {
     let document = std::fs::read_to_string(document::path()).expect("the document");
     let rendered = document::render(&document, &Table::load().expect("the table"))
         .expect("the document has all section markers");

@@ -1,5 +1,4 @@
-//! Generates sections of `docs/compat/configuration.md` from the code and the case table, so that
-//! they stay accurate.
+//! Generates the differences from Java in `docs/reference/configuration.md` from the case table.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -7,19 +6,17 @@ use std::path::PathBuf;
 
 use crate::workspace;
 use anyhow::{Context, Result};
-use server::config::table::{KEYS, Key, Scope, Support};
 
 use super::{Case, Table};
 
 /// Returns the document's path.
 pub fn path() -> PathBuf {
-    workspace::root().join("docs/compat/configuration.md")
+    workspace::root().join("docs/reference/configuration.md")
 }
 
 /// Returns the document with its generated sections updated.
 pub fn render(document: &str, table: &Table) -> Result<String> {
-    let document = replace(document, "keys", &keys())?;
-    replace(&document, "differences", &differences(table))
+    replace(document, "differences", &differences(table))
 }
 
 /// Updates the generated sections of the document on disk.
@@ -29,42 +26,16 @@ pub fn save(table: &Table) -> Result<()> {
 }
 
 /// Replaces the text between the marker comments of `part` with `generated`.
-fn replace(document: &str, part: &str, generated: &str) -> Result<String> {
+pub fn replace(document: &str, part: &str, generated: &str) -> Result<String> {
     let (begin, end) = (format!("<!-- {part} -->\n"), format!("<!-- end of {part} -->"));
     let (before, rest) = document.split_once(&begin).with_context(|| format!("no {begin}"))?;
     let (_, after) = rest.split_once(&end).with_context(|| format!("no {end}"))?;
     Ok(format!("{before}{begin}{generated}{end}{after}"))
 }
 
-fn keys() -> String {
-    let mut rows = String::from("| key | given | here |\n|---|---|---|\n");
-    for key in KEYS {
-        let _ = writeln!(rows, "| `{}` | {} | {} |", key.name, key_scope(key), key_support(key));
-    }
-    rows
-}
-
-fn key_scope(key: &Key) -> &'static str {
-    match key.scope {
-        Scope::File(_) => "`zoo.cfg`",
-        Scope::Property => "`zoo.cfg`, `-Dzookeeper.`",
-        Scope::Define => "`-D` only",
-    }
-}
-
-fn key_support(key: &Key) -> String {
-    match key.support {
-        Support::Implemented => "implemented".to_owned(),
-        Support::Ensemble => "for members of an ensemble".to_owned(),
-        Support::Client => "for clients and tools".to_owned(),
-        Support::Ignored(reason) => format!("ignored: {reason}"),
-        Support::Unsupported(reason) => format!("ignored with a warning: {reason}"),
-        Support::Refused(reason) => format!("refused unless `false`: {reason}"),
-    }
-}
-
 fn differences(table: &Table) -> String {
-    let mut rows = String::from("| case | Apache ZooKeeper | here | why |\n|---|---|---|---|\n");
+    let mut rows =
+        String::from("| case | Apache ZooKeeper | Rookeeper | reason |\n|---|---|---|---|\n");
     for case in table.case.iter().filter(|case| !case.agrees()) {
         let why = case.why.as_deref().unwrap_or_default();
         let (java, ours) = (outcome(&case.java, case), outcome(&case.ours, case));

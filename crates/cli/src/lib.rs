@@ -25,6 +25,7 @@ mod shell;
 mod walk;
 mod words;
 
+pub use commands::{Command as ShellCommand, all as shell_commands};
 pub use connection::{ConnectionOptions, Credentials};
 pub use invocation::{Invocation, translate_shell_arguments};
 use shell::Shell;

@@ -1,5 +1,8 @@
 //! `rookeeper completions` and `rookeeper man`, generated from the command line's definition.
 
+#[cfg(test)]
+mod pages;
+
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::{fs, io};

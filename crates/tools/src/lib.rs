@@ -16,9 +16,9 @@ pub use encoding::{decode_text, is_utf16};
 pub use escape::{escape_bytes, escape_field, escape_json, escape_lines, escape_on_terminal};
 pub use progress::Progress;
 pub use purge::purge;
-pub use snapshot::{compare, show as show_snapshot, summarize};
+pub use snapshot::{COMPARE as COMPARE_OPTIONS, compare, show as show_snapshot, summarize};
 pub use terminal::{
     ClosedOutput, Color, Failure, eprint_colored, eprint_if_terminal, eprint_line,
     is_output_closed, on_closed_output, print_line, write_output,
 };
-pub use txnlog::run as txnlog;
+pub use txnlog::{OPTIONS as TXNLOG_OPTIONS, run as txnlog};

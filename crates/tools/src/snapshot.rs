@@ -205,7 +205,8 @@ fn sum(tree: &Tree, path: &str, level: usize, depth: usize, text: &mut String) -
     (count, bytes)
 }
 
-const COMPARE: &[OptionSpec] = &[
+/// The options of `rookeeper snapshot-diff`.
+pub const COMPARE: &[OptionSpec] = &[
     value("l", "(Required) The left snapshot file.").with_long("left"),
     value("r", "(Required) The right snapshot file.").with_long("right"),
     value("b", "(Required) The node data delta size threshold, in bytes, for printing the node.")

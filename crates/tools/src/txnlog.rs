@@ -12,7 +12,8 @@ use crate::progress::Progress;
 use crate::records;
 use crate::terminal::{ClosedOutput, Failure, eprint_line, on_closed_output, print_line};
 
-const OPTIONS: &[OptionSpec] = &[
+/// The options of `rookeeper txnlog`.
+pub const OPTIONS: &[OptionSpec] = &[
     flag("h", "Print help message").with_long("help"),
     flag("r", "Recovery mode. Re-calculate CRC for broken entries.").with_long("recover"),
     flag("v", "Be verbose in recovery mode: print all entries, not just fixed ones.")

@@ -61,7 +61,7 @@ const TOPICS: &[(&str, &str, &str)] = &[
 
 pub(super) fn help(_: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let Some(name) = args.words.get(1) else {
-        all().for_each(|command| print_line(&format!("{:22}{}", command.name, topic(command).0)));
+        all().for_each(|command| print_line(&format!("{:22}{}", command.name, command.summary())));
         print_line(
             "\n`help COMMAND` explains its options. A line that starts with # is a comment.",
         );
@@ -114,7 +114,7 @@ fn is_transposed(name: &str, typed: &str) -> bool {
 }
 
 /// The summary and the example of a command.
-fn topic(command: &Command) -> (&'static str, &'static str) {
+pub(super) fn topic(command: &Command) -> (&'static str, &'static str) {
     let topic = TOPICS.iter().find(|(name, ..)| *name == command.name);
     topic.map_or(("", ""), |(_, summary, example)| (summary, example))
 }

@@ -19,11 +19,12 @@ use tools::options::{OptionSpec, Options, ParsedArgs};
 type Handler = fn(&mut Shell, &ParsedArgs) -> Result<(), ShellError>;
 
 /// The definition of a shell command.
-pub(crate) struct Command {
+pub struct Command {
     name: &'static str,
     /// The usage text that follows the name.
     usage: &'static str,
-    options: Options,
+    /// The accepted options.
+    pub options: Options,
     /// The minimum number of arguments.
     words_min: usize,
     /// The maximum number of arguments. Further ones are ignored with a warning.
@@ -32,7 +33,7 @@ pub(crate) struct Command {
     is_offline: bool,
     run: Handler,
     /// True if Apache's shell lacks this command.
-    is_extension: bool,
+    pub is_extension: bool,
 }
 
 impl Command {
@@ -85,13 +86,21 @@ impl Command {
         self
     }
 
-    pub(crate) fn usage(&self) -> String {
+    /// Returns one line that says what the command does.
+    #[must_use]
+    pub fn summary(&self) -> &'static str {
+        help::topic(self).0
+    }
+
+    /// Returns the name, followed by the options and arguments.
+    #[must_use]
+    pub fn usage(&self) -> String {
         format!("{} {}", self.name, self.usage)
     }
 }
 
 /// Returns all commands, sorted by name.
-fn all() -> impl Iterator<Item = &'static Command> {
+pub fn all() -> impl Iterator<Item = &'static Command> {
     let tables = [
         copying::COMMANDS,
         ensemble::COMMANDS,

@@ -137,7 +137,7 @@ pub enum Command {
 /// The connection options of the recipe subcommands.
 #[derive(clap::Args)]
 struct Connection {
-    /// Servers, with an optional chroot: a:2181,b:2181/app.
+    /// Servers, and an optional chroot: a:2181,b:2181/app.
     #[arg(
         long,
         env = "ROOKEEPER_SERVER",

@@ -106,7 +106,7 @@ fn resolve(setting: &Setting, host: &str, env: &impl HostEnv) -> Result<ScopedIp
     }
     env.resolve(host).map(|ip| (ip, 0)).map_err(|error| {
         setting.invalid(format!(
-            "no address is known for this host ({error}); write one of this machine"
+            "cannot resolve this host ({error}); write an address of this machine"
         ))
     })
 }
@@ -181,7 +181,7 @@ fn membership_entries(
     let entries: Vec<Setting> = file.file_entries().collect();
     match entries.iter().find(|setting| !is_membership_key(&setting.key)) {
         Some(setting) => {
-            Err(setting.invalid("a dynamic file holds nothing but server, group and weight lines"))
+            Err(setting.invalid("a dynamic file may have only server, group and weight lines"))
         }
         None => Ok(entries),
     }

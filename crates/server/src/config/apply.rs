@@ -273,10 +273,10 @@ fn compression(settings: &mut Settings) -> Compression {
         "snappy" => Compression::Snappy,
         "" => Compression::None,
         _ => {
-            settings.add_notice(
-                setting
-                    .warning("snapshots are written plain, as ZooKeeper does; write gz or snappy"),
-            );
+            settings
+                .add_notice(setting.warning(
+                    "snapshots are not compressed, as ZooKeeper does; write gz or snappy",
+                ));
             Compression::None
         }
     }
@@ -321,7 +321,7 @@ fn skip_acl(settings: &mut Settings) -> bool {
     };
     let text = match setting.value.as_str() {
         "no" => return false,
-        "yes" => "no ACL is checked, every client may do everything",
+        "yes" => "ACL checks are disabled, so every client has full access",
         _ => "read as no, as ZooKeeper does; write yes or no",
     };
     settings.add_notice(setting.warning(text));
@@ -359,7 +359,7 @@ impl Features {
         self.enforce_quota = settings.flag("zookeeper.enforceQuota", self.enforce_quota);
         self.reconfig = settings.flag_in_file("reconfigEnabled", self.reconfig);
         if let Some(setting) = settings.in_file("reconfigEnabled").filter(|_| self.reconfig) {
-            let what = "reconfig is refused all the same by this version: change the server lines and restart";
+            let what = "reconfig is not implemented; change the server lines and restart";
             settings.add_notice(setting.warning(what));
         }
         self.read_only_mode = settings.flag("readonlymode.enabled", self.read_only_mode);

@@ -10,7 +10,7 @@ use super::settings::{BYTE_ORDER_MARK, Settings};
 use super::system::is_jvm_property;
 use super::table::{self, Key, Scope, Support};
 
-const ENSEMBLE: &str = "it matters to the members of an ensemble only";
+const ENSEMBLE: &str = "it applies only to ensemble members";
 const CLIENT: &str = "only clients and tools read it";
 
 /// Returns one notice per reason, listing the affected keys, and one warning per unknown key.
@@ -60,9 +60,9 @@ impl Diagnostics {
         origin: &Origin,
     ) -> Result<(), ConfigError> {
         let reason = match key.support {
-            Support::Implemented => return Ok(()),
-            Support::Ensemble if self.is_member => return Ok(()),
-            Support::Ensemble => ENSEMBLE,
+            Support::Implemented(_) => return Ok(()),
+            Support::Ensemble(_) if self.is_member => return Ok(()),
+            Support::Ensemble(_) => ENSEMBLE,
             Support::Client => CLIENT,
             Support::Unsupported(reason) if !changes_nothing(key, value) => {
                 self.unsupported.entry(reason).or_default().push(written.to_owned());
@@ -90,8 +90,7 @@ impl Diagnostics {
             suggest_key(key)
                 .map_or_else(|| "it is ignored".to_owned(), |near| format!("did you mean {near}?"))
         };
-        self.mistakes
-            .push(Notice::warning(format!("{origin}: {key} is not a key of ZooKeeper; {hint}")));
+        self.mistakes.push(Notice::warning(format!("{origin}: {key} is not a known key; {hint}")));
     }
 
     fn warn_unknown_property(&mut self, name: &str, origin: &Origin) {
@@ -145,9 +144,8 @@ fn misspelled_server_id(key: &str) -> Option<u64> {
 
 /// Returns a known key that differs from `key` only in case or by one edit.
 fn suggest_key(key: &str) -> Option<&'static str> {
-    let keys = table::KEYS
-        .iter()
-        .filter(|known| known.scope != Scope::Define && !known.name.ends_with('*'));
+    let keys =
+        table::all().filter(|known| known.scope != Scope::Define && !known.name.ends_with('*'));
     keys.map(|known| known.name).find(|name| {
         name.eq_ignore_ascii_case(key)
             || (key.len() > 3 && within_one_edit(name.as_bytes(), key.as_bytes()))
@@ -188,13 +186,13 @@ mod tests {
         check(
             "dataDir=/d\ninitLimit=5\nclientPort=1\nsyncLimit=2",
             &[],
-            &["ignored: initLimit, syncLimit (it matters to the members of an ensemble only)"],
+            &["ignored: initLimit, syncLimit (it applies only to ensemble members)"],
         );
     }
 
     #[test]
     fn a_key_that_would_change_what_java_does_gets_a_warning() {
-        let reason = "(this version does not implement it for ensembles)";
+        let reason = "(this ensemble feature is not implemented)";
         let warning =
             format!("not supported, and ignored: syncEnabled, forceSnapshotSync {reason}");
         check("syncEnabled=false\nforceSnapshotSync=true", &[], &[&warning]);
@@ -208,9 +206,9 @@ mod tests {
             "tickTme=1\nticktime=1\nsome.thing=2",
             &[],
             &[
-                "zoo.cfg, line 3: some.thing is not a key of ZooKeeper; it is ignored",
-                "zoo.cfg, line 1: tickTme is not a key of ZooKeeper; did you mean tickTime?",
-                "zoo.cfg, line 2: ticktime is not a key of ZooKeeper; did you mean tickTime?",
+                "zoo.cfg, line 3: some.thing is not a known key; it is ignored",
+                "zoo.cfg, line 1: tickTme is not a known key; did you mean tickTime?",
+                "zoo.cfg, line 2: ticktime is not a known key; did you mean tickTime?",
             ],
         );
         check(
@@ -218,9 +216,9 @@ mod tests {
             &[("zookeeper.tickTime", "5"), ("snapCount", "3")],
             &[
                 "command line: -DsnapCount has no effect; it is ignored",
-                "zoo.cfg, line 2: jute.maxbuffer is not a key of ZooKeeper; it works as -Djute.maxbuffer only, not in this file",
+                "zoo.cfg, line 2: jute.maxbuffer is not a known key; it works as -Djute.maxbuffer only, not in this file",
                 "command line: -Dzookeeper.tickTime has no effect; it works in zoo.cfg only, without the prefix",
-                "zoo.cfg, line 1: zookeeper.snapCount is not a key of ZooKeeper; in this file the prefix is left out: write snapCount",
+                "zoo.cfg, line 1: zookeeper.snapCount is not a known key; in this file the prefix is left out: write snapCount",
             ],
         );
     }

@@ -26,7 +26,7 @@ pub fn check_whitelist(setting: &Setting) -> Vec<Notice> {
     let warn = |item: &str| {
         let hint = match item.contains([' ', '\t', ';']) {
             true => "separate the words with commas",
-            false => "it is not a four-letter word of ZooKeeper",
+            false => "it is not a known four-letter word",
         };
         setting.warning(format!("{item:?} enables nothing; {hint}"))
     };

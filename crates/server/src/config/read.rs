@@ -222,7 +222,7 @@ fn directory(
     let absolute = env.working_dir().join(path);
     if path.is_relative() && !setting.value.starts_with("./") {
         notices.push(setting.warning(format!(
-            "a relative path, taken as {}; begin it with ./ if it is meant",
+            "a relative path, taken as {}; start it with ./ if that is intended",
             absolute.display()
         )));
     }
@@ -264,8 +264,9 @@ fn purge(settings: &Settings, notices: &mut Vec<Notice>) -> Purge {
     if let Some((count, setting)) = settings.number_in_file("autopurge.snapRetainCount") {
         purge.snap_retain_count = u32::try_from(count).unwrap_or(0).max(minimum);
         if i64::from(count) < i64::from(minimum) {
-            notices
-                .push(setting.warning(format!("{minimum} snapshots are kept, fewer are not safe")));
+            notices.push(
+                setting.warning(format!("{minimum} snapshots are kept, which is the minimum")),
+            );
         }
     }
     let hours = settings.number_in_file("autopurge.purgeInterval").map(|(hours, _)| hours);

@@ -1,7 +1,6 @@
 //! Every key that a ZooKeeper server knows, and this server's support for it.
 //!
-//! `docs/compat/configuration.md` is generated from this table, and a test checks that the two
-//! match.
+//! The tables of `docs/reference/configuration.md` are generated from this file.
 
 use Kind::{Bool, Int, Long, Text};
 use Support::{Client, Ensemble, Ignored, Implemented, Refused, Unsupported};
@@ -45,10 +44,10 @@ pub enum Kind {
 /// How this server treats a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Support {
-    /// Works as in ZooKeeper.
-    Implemented,
-    /// Works as in ZooKeeper, and applies only to ensemble members.
-    Ensemble,
+    /// Has an effect.
+    Implemented(Usage),
+    /// Has an effect on ensemble members only.
+    Ensemble(Usage),
     /// Read by clients and tools, never by a server.
     Client,
     /// Has no effect, for the given reason. The server logs a note at startup.
@@ -58,6 +57,22 @@ pub enum Support {
     Unsupported(&'static str),
     /// Any value but `false` prevents startup, for the given reason.
     Refused(&'static str),
+}
+
+/// The documentation of a key that has an effect, in Markdown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Usage {
+    /// The unit or form of the value.
+    pub unit: &'static str,
+    /// The default. A test checks that a value in backticks is equivalent to omitting the key.
+    pub default: &'static str,
+    /// What the key does.
+    pub meaning: &'static str,
+}
+
+/// Returns all known keys.
+pub fn all() -> impl Iterator<Item = &'static Key> {
+    TOPICS.iter().flat_map(|(_, keys)| *keys).chain(INACTIVE)
 }
 
 /// Looks up a key by its name in `zoo.cfg`.
@@ -76,8 +91,8 @@ pub fn find_property(full_name: &str) -> Option<&'static Key> {
 }
 
 fn find_where(name: &str, filter: impl Fn(&Key) -> bool) -> Option<&'static Key> {
-    let exact = KEYS.iter().find(|key| key.name == name && filter(key));
-    exact.or_else(|| KEYS.iter().find(|key| key.matches_pattern(name) && filter(key)))
+    let exact = all().find(|key| key.name == name && filter(key));
+    exact.or_else(|| all().find(|key| key.matches_pattern(name) && filter(key)))
 }
 
 impl Key {
@@ -98,55 +113,149 @@ const fn define(name: &'static str, support: Support) -> Key {
     Key { name, scope: Scope::Define, support }
 }
 
-const NOT_FOR_ENSEMBLES: Support = Unsupported("this version does not implement it for ensembles");
-const TLS: Support = Unsupported("this version has no TLS, no TLS port is opened");
-const SASL: Support = Unsupported("this version has no SASL");
-const ADMIN: Support = Unsupported("this version has no admin server, no HTTP port is opened");
-const METRICS: Support =
-    Unsupported("this version has no metrics port; the word mntr answers with all metrics");
-const AUDIT: Support = Unsupported("this version writes no audit log");
-const LOGS: Support = Ignored(
-    "lines go to the file that --log-file names, or else to standard error; RUST_LOG chooses them",
-);
-const JAVA_INTERNAL: Support =
-    Ignored("it tunes a part of the Java server that does not exist here");
-const CACHE: Support =
-    Ignored("replies are encoded as fast as a cache answers; long lists of children are kept");
-const WATCHES: Support = Ignored("there is one watch manager, and it knows every kind of watch");
-const JVM: Support = Ignored("there is no JVM that could pause");
-const GROUP_COMMIT: Support = Ignored("group commit tunes its batch size and delay automatically");
-const TESTS: Support = Ignored("it belongs to ZooKeeper's own tests");
+const fn any(unit: &'static str, default: &'static str, meaning: &'static str) -> Support {
+    Implemented(Usage { unit, default, meaning })
+}
 
-/// All known keys, grouped by topic with the most common first.
-pub const KEYS: &[Key] = &[
+const fn member(unit: &'static str, default: &'static str, meaning: &'static str) -> Support {
+    Ensemble(Usage { unit, default, meaning })
+}
+
+const NOT_FOR_ENSEMBLES: Support = Unsupported("this ensemble feature is not implemented");
+const TLS: Support = Unsupported("TLS is not implemented, so no TLS port is opened");
+const SASL: Support = Unsupported("this version has no SASL");
+const ADMIN: Support = Unsupported("there is no admin server, so no HTTP port is opened");
+const METRICS: Support = Unsupported("there is no metrics endpoint; mntr reports all metrics");
+const AUDIT: Support = Unsupported("this version writes no audit log");
+const LOGS: Support = Ignored("use --log-file and RUST_LOG to configure logging");
+const JAVA_INTERNAL: Support = Ignored("it tunes internals of the Java server");
+const CACHE: Support =
+    Ignored("there is no response cache; long child lists are cached automatically");
+const WATCHES: Support = Ignored("there is one watch manager, which supports all watch types");
+const JVM: Support = Ignored("there is no JVM");
+const GROUP_COMMIT: Support = Ignored("group commit tunes its batch size and delay automatically");
+const TESTS: Support = Ignored("only ZooKeeper's own tests use it");
+
+/// The keys that have an effect, by topic.
+#[rustfmt::skip]
+pub const TOPICS: &[(&str, &[Key])] = &[
+    ("Directories", &[
+        file("dataDir", Text, any("path", "required", "Directory for snapshots and `myid`. Data files are in its subdirectory `version-2`.")),
+        file("dataLogDir", Text, any("path", "same as dataDir", "Directory for transaction logs.")),
+        property("datadir.autocreate", any("boolean", "`true`", "Create missing data directories.")),
+        property("db.autocreate", any("boolean", "`true`", "Treat an empty data directory as a new database. If false, that needs a file named `initialize` in `dataDir`.")),
+    ]),
+    ("Client connections", &[
+        file("clientPort", Int, any("port", "required", "Port for clients. It can be omitted if this server's `server.N` line has one.")),
+        file("clientPortAddress", Text, any("host", "all addresses (`0.0.0.0`)", "Address to bind. The default includes IPv6.")),
+        file("clientPortListenBacklog", Int, any("connections", "4096 (`-1`)", "Listen backlog of the client port. The kernel caps it at `net.core.somaxconn`.")),
+        file("maxClientCnxns", Int, any("connections", "`60`", "Limit per client IP address; 0 is unlimited. With `rookeeper server PORT DATADIR`, the default is 0.")),
+        property("maxCnxns", any("connections", "`0`", "Limit for the whole server; 0 is unlimited.")),
+        property("clientTcpKeepAlive", any("boolean", "`false`", "Enable TCP keepalive on client sockets.")),
+        property("nio.sessionlessCnxnTimeout", any("ms", "`10000`", "Close a connection that has not completed its handshake after this time.")),
+        property("nio.numSelectorThreads", any("threads", "half the cores, from 1 to 8", "Number of I/O threads.")),
+        property("4lw.commands.whitelist", any("list", "`srvr`", "Enabled [four-letter words](four-letter-words.md), separated by commas; `*` enables all. `srvr` is always enabled.")),
+    ]),
+    ("Sessions", &[
+        file("tickTime", Int, any("ms", "`3000`", "Base unit for session timeouts, `initLimit` and `syncLimit`.")),
+        file("minSessionTimeout", Int, any("ms", "2 ticks (`6000`)", "Shortest session timeout that the server grants.")),
+        file("maxSessionTimeout", Int, any("ms", "20 ticks (`60000`)", "Longest session timeout that the server grants.")),
+        file("localSessionsEnabled", Bool, member("boolean", "`false`", "Keep a new session on its server only, without a transaction. A local session cannot create ephemeral znodes.")),
+        file("localSessionsUpgradingEnabled", Bool, member("boolean", "`false`", "Make a local session global when it creates an ephemeral znode.")),
+    ]),
+    ("Memory and request limits", &[
+        property("rookeeper.memoryLimit", any("bytes, or k, m, g", "the system's limit", "[Memory limit](limits.md#memory) of the process, at least 32m. A lower limit of the system still applies.")),
+        define("jute.maxbuffer", any("bytes", "`1048575`", "Largest request that the server accepts. Use the same value on all servers.")),
+        property("jute.maxbuffer.extrasize", any("bytes", "same as jute.maxbuffer (`1048575`)", "How far a record from disk or from a peer may exceed `jute.maxbuffer`; at least 1024.")),
+        property("globalOutstandingLimit", any("requests", "`1000`", "Requests in flight before backpressure starts. On a voter, a value that you set is divided by the number of followers.")),
+        property("largeRequestThreshold", any("bytes", "`-1`", "Size above which a request counts as large; 0 or less disables the check.")),
+        property("largeRequestMaxBytes", any("bytes", "`104857600`", "Total size of large requests in flight. A request that would exceed it closes its connection.")),
+    ]),
+    ("Request throttling", &[
+        property("request_throttle_max_requests", any("requests", "`0`", "Requests that are processed at once, while the others wait; 0 is unlimited.")),
+        property("request_throttle_drop_stale", any("boolean", "`true`", "Drop stale requests, if `request_throttle_max_requests` is set.")),
+        property("request_stale_connection_check", any("boolean", "`true`", "A request is stale once its connection has closed.")),
+        property("request_stale_latency_check", any("boolean", "`false`", "A request is stale once it has waited longer than its session timeout.")),
+        property("throttled_op_wait_time", any("ms", "`0`", "Fail a request with THROTTLEDOP if it has waited longer than this; 0 disables the check.")),
+    ]),
+    ("Connection throttling", &[
+        property("connection_throttle_tokens", any("tokens", "`0`", "Size of the token bucket for handshakes; 0 disables the throttle.")),
+        property("connection_throttle_fill_time", any("ms", "`1`", "Interval between refills of the bucket.")),
+        property("connection_throttle_fill_count", any("tokens", "`1`", "Tokens per refill.")),
+        property("connection_throttle_freeze_time", any("ms", "`-1`", "Minimum time between changes of the drop probability; 0 or less disables random drops.")),
+        property("connection_throttle_drop_increase", any("fraction", "`0.02`", "Added to the drop probability when the bucket is empty.")),
+        property("connection_throttle_drop_decrease", any("fraction", "`0.002`", "Subtracted from the drop probability when the bucket is nearly full.")),
+        property("connection_throttle_decrease_ratio", any("fraction", "`0`", "The bucket is nearly full when at most this share of its tokens is missing.")),
+        property("connection_throttle_weight_enabled", any("boolean", "`false`", "Charge the three weights below instead of one token per handshake.")),
+        property("connection_throttle_global_session_weight", any("tokens", "`3`", "Cost of a new global session.")),
+        property("connection_throttle_renew_session_weight", any("tokens", "`2`", "Cost of a reconnect.")),
+        property("connection_throttle_local_session_weight", any("tokens", "`1`", "Cost of a new local session.")),
+    ]),
+    ("Transaction log", &[
+        property("forceSync", any("yes, no", "`yes`", "Fsync the log before acknowledging a write. With `no`, a power loss can lose acknowledged writes.")),
+        property("fsync.warningthresholdms", any("ms", "`1000`", "Log a warning for an fsync that takes longer.")),
+        define("fsync.warningthresholdms", any("ms", "`1000`", "The old name of that key, without the prefix. The new name takes precedence.")),
+        property("preAllocSize", any("KiB", "`65536`", "Step in which a log file is preallocated; 0 disables preallocation.")),
+        property("txnLogSizeLimitInKb", any("KiB", "`-1`", "Start a new log file above this size; 0 or less is unlimited.")),
+    ]),
+    ("Snapshots and purging", &[
+        property("snapCount", any("transactions", "100000, or more for a large tree", "Take a snapshot after a random count between half of this and all of it; at least 2. If unset, the log must also have grown in proportion to the last snapshot.")),
+        property("snapSizeLimitInKb", any("KiB", "`4194304`", "Also take a snapshot after the log has grown by a random size between half of this and all of it; 0 or less disables that.")),
+        property("snapshot.compression.method", any("gz, snappy", "none", "Compression of new snapshots. All formats are always readable.")),
+        property("snapshot.trust.empty", any("boolean", "`false`", "Start from logs without a snapshot, as ZooKeeper 3.4 can leave them.")),
+        property("serializeLastProcessedZxid.enabled", any("boolean", "`true`", "Write the last zxid at the end of a snapshot.")),
+        file("autopurge.purgeInterval", Int, any("hours", "`0`", "Interval between purges of old snapshots and logs; 0 disables purging. With `rookeeper server` and no operands, it is 24.")),
+        file("autopurge.snapRetainCount", Int, any("snapshots", "`3`", "Snapshots that a purge keeps, with the logs that they need; at least 3.")),
+    ]),
+    ("Znodes and transactions", &[
+        property("extendedTypesEnabled", any("boolean", "`false`", "Allow TTL znodes. Server ids must then be at most 254.")),
+        property("emulate353TTLNodes", any("boolean", "`false`", "Encode the owner of a TTL znode as ZooKeeper 3.5.3 did.")),
+        define("znode.container.checkIntervalMs", any("ms", "`60000`", "Interval between scans for empty containers and expired TTL znodes.")),
+        define("znode.container.maxPerMinute", any("znodes", "`10000`", "Limit on the deletions of containers and TTL znodes per minute.")),
+        define("znode.container.maxNeverUsedIntervalMs", any("ms", "`0`", "Age at which a container that never had children is deleted; 0 is never.")),
+        property("enforceQuota", any("boolean", "`false`", "Reject writes that exceed a hard quota.")),
+        property("digest.enabled", any("boolean", "`true`", "Maintain the tree digest, write it to the log and check it.")),
+        property("closeSessionTxn.enabled", any("boolean", "`true`", "List a session's ephemeral znodes in its `closeSession` transaction.")),
+    ]),
+    ("Authentication", &[
+        property("skipACL", any("yes, no", "`no`", "Skip all ACL checks.")),
+        property("DigestAuthenticationProvider.enabled", any("boolean", "`true`", "Enable the `digest` scheme.")),
+        property("DigestAuthenticationProvider.digestAlg", any("algorithm", "`SHA1`", "Hash of digest ids: SHA1, or SHA or SHA3 with -224, -256, -384 or -512.")),
+        property("DigestAuthenticationProvider.superDigest", any("user:hash", "none", "Digest id of the superuser, who passes every ACL check.")),
+        property("authProvider.*", any("class name", "none", "Enable Apache's digest, IP or ensemble provider. Other classes are not loaded, and are reported at startup.")),
+        property("ensembleAuthName", any("list", "none", "Names of this ensemble, separated by commas. A client that sends another name with the `ensemble` scheme is disconnected.")),
+    ]),
+    ("Ensemble membership", &[
+        file("server.*", Text, any("address", "none", "One line per member: `server.N=host:quorumPort:electionPort[:observer][;[clientHost:]clientPort]`.")),
+        file("dynamicConfigFile", Text, any("path", "none", "File that has the `server`, `group` and `weight` lines in place of `zoo.cfg`.")),
+        file("standaloneEnabled", Bool, any("boolean", "`true`", "Run standalone if at most one voter is listed. If false, one voter forms an ensemble.")),
+        file("peerType", Text, member("participant, observer", "from the server line", "This server's role. If the `server.N` line differs, that line wins and the server warns.")),
+        file("group*", Text, member("server ids", "none", "`group.G=1:2:3` puts voters in a group. A quorum is then a majority of the weight in a majority of the groups.")),
+        file("weight*", Text, member("weight", "1", "`weight.N=W` sets the weight of a voter within its group.")),
+        property("rookeeper.strictMembership", member("boolean", "`false`", "Refuse servers that no `server.N` line lists. If false, they can follow without a vote.")),
+        file("reconfigEnabled", Bool, any("boolean", "`false`", "Selects the error for `reconfig`, which is always rejected. To change members, edit the lines and restart.")),
+        define("readonlymode.enabled", any("boolean", "`false`", "Serve reads to read-only clients while there is no quorum. Also enables `isro`.")),
+    ]),
+    ("Election and replication", &[
+        file("initLimit", Int, member("ticks", "required", "Timeout for a learner to connect to the leader and synchronize.")),
+        file("syncLimit", Int, member("ticks", "required", "Timeout for a packet between the leader and a synchronized learner.")),
+        file("electionAlg", Int, member("number", "`3`", "Election algorithm; only 3 is valid.")),
+        property("cnxTimeout", member("ms", "`5000`", "Timeout for each attempt to connect to another member.")),
+        file("quorumListenOnAllIPs", Bool, member("boolean", "`false`", "Bind the quorum and election ports on all addresses instead of the host in `server.N`.")),
+        property("electionPortBindRetry", member("attempts", "`3`", "Attempts to bind those ports, one per second, while the host's name or address is unavailable; 0 is unlimited.")),
+        property("leaderServes", member("yes, no", "`yes`", "Accept clients while this server leads.")),
+        property("commitLogCount", member("transactions", "`50000`", "Recent transactions kept in memory to synchronize learners by DIFF; at least 500.")),
+        property("snapshotSizeFactor", member("fraction", "`1`", "A learner that lags further gets a DIFF from the log if that is at most this share of a snapshot's size; at most 1. A negative value never reads the log.")),
+        property("testingonly.initialZxid", member("transactions", "`0`", "End each epoch this many transactions early, to test zxid rollover.")),
+    ]),
+];
+
+/// The keys that are ignored or refused.
+const INACTIVE: &[Key] = &[
     // Keys that only zoo.cfg can set.
-    file("dataDir", Text, Implemented),
-    file("dataLogDir", Text, Implemented),
-    file("tickTime", Int, Implemented),
-    file("clientPort", Int, Implemented),
-    file("clientPortAddress", Text, Implemented),
-    file("clientPortListenBacklog", Int, Implemented),
-    file("maxClientCnxns", Int, Implemented),
-    file("minSessionTimeout", Int, Implemented),
-    file("maxSessionTimeout", Int, Implemented),
-    file("autopurge.snapRetainCount", Int, Implemented),
-    file("autopurge.purgeInterval", Int, Implemented),
-    file("standaloneEnabled", Bool, Implemented),
-    file("server.*", Text, Implemented),
-    file("dynamicConfigFile", Text, Implemented),
-    file("group*", Text, Ensemble),
-    file("weight*", Text, Ensemble),
-    file("initLimit", Int, Ensemble),
-    file("syncLimit", Int, Ensemble),
     file("connectToLearnerMasterLimit", Int, NOT_FOR_ENSEMBLES),
-    file("peerType", Text, Ensemble),
     file("syncEnabled", Bool, NOT_FOR_ENSEMBLES),
-    file("electionAlg", Int, Ensemble),
-    file("quorumListenOnAllIPs", Bool, Ensemble),
     file("observerMasterPort", Int, NOT_FOR_ENSEMBLES),
-    file("reconfigEnabled", Bool, Implemented),
-    file("localSessionsEnabled", Bool, Ensemble),
-    file("localSessionsUpgradingEnabled", Bool, Ensemble),
     file("quorum.cnxn.threads.size", Int, JAVA_INTERNAL),
     file("multiAddress.enabled", Bool, NOT_FOR_ENSEMBLES),
     file("multiAddress.reachabilityCheckEnabled", Bool, NOT_FOR_ENSEMBLES),
@@ -178,71 +287,32 @@ pub const KEYS: &[Key] = &[
     file("metricsProvider.className", Text, METRICS),
     file("metricsProvider.*", Text, METRICS),
     // Wire, sessions, request handling.
-    define("jute.maxbuffer", Implemented),
-    property("jute.maxbuffer.extrasize", Implemented),
-    property("globalOutstandingLimit", Implemented),
-    property("request_throttle_max_requests", Implemented),
     property(
         "request_throttle_stall_time",
         Ignored("throttled requests resume as soon as others complete"),
     ),
-    property("request_throttle_drop_stale", Implemented),
     property(
         "request_throttler.shutdownTimeout",
         Ignored("at shutdown the server answers requests in flight and drops queued ones"),
     ),
-    property("request_stale_latency_check", Implemented),
-    property("request_stale_connection_check", Implemented),
-    property("throttled_op_wait_time", Implemented),
-    property("connection_throttle_tokens", Implemented),
-    property("connection_throttle_fill_time", Implemented),
-    property("connection_throttle_fill_count", Implemented),
-    property("connection_throttle_freeze_time", Implemented),
-    property("connection_throttle_drop_increase", Implemented),
-    property("connection_throttle_drop_decrease", Implemented),
-    property("connection_throttle_decrease_ratio", Implemented),
-    property("connection_throttle_weight_enabled", Implemented),
-    property("connection_throttle_global_session_weight", Implemented),
-    property("connection_throttle_renew_session_weight", Implemented),
-    property("connection_throttle_local_session_weight", Implemented),
-    property("largeRequestMaxBytes", Implemented),
-    property("largeRequestThreshold", Implemented),
-    property("maxCnxns", Implemented),
-    property("rookeeper.memoryLimit", Implemented),
     property("maxResponseCacheSize", CACHE),
     property("maxGetChildrenResponseCacheSize", CACHE),
     property("intBufferStartingSizeBytes", JAVA_INTERNAL),
     property("enableEagerACLCheck", NOT_FOR_ENSEMBLES),
-    property("skipACL", Implemented),
-    property("enforceQuota", Implemented),
-    property("extendedTypesEnabled", Implemented),
-    property("emulate353TTLNodes", Implemented),
-    property("digest.enabled", Implemented),
-    property("closeSessionTxn.enabled", Implemented),
     property("watchManagerName", WATCHES),
     property("watcherCleanThreshold", WATCHES),
     property("watcherCleanIntervalInSeconds", WATCHES),
     property("watcherCleanThreadsNum", WATCHES),
     property("maxInProcessingDeadWatchers", WATCHES),
     property("bitHashCacheSize", WATCHES),
-    define("readonlymode.enabled", Implemented),
-    define("znode.container.checkIntervalMs", Implemented),
-    define("znode.container.maxPerMinute", Implemented),
-    define("znode.container.maxNeverUsedIntervalMs", Implemented),
-    property("pathStats.*", Unsupported("this version logs no statistics of paths")),
+    property("pathStats.*", Unsupported("path statistics are not implemented")),
     property("messageTracker.Enabled", JAVA_INTERNAL),
     property("messageTracker.BufferSize", JAVA_INTERNAL),
     // Network.
-    property(
-        "serverCnxnFactory",
-        Ignored("there is one kind of client connection, which needs no choice"),
-    ),
-    property("nio.sessionlessCnxnTimeout", Implemented),
-    property("nio.numSelectorThreads", Implemented),
+    property("serverCnxnFactory", Ignored("there is only one connection implementation")),
     property("nio.numWorkerThreads", JAVA_INTERNAL),
     property("nio.directBufferBytes", JAVA_INTERNAL),
     property("nio.shutdownTimeout", JAVA_INTERNAL),
-    property("clientTcpKeepAlive", Implemented),
     property("tcpKeepAlive", Ignored("links between members always use TCP keepalive")),
     property("netty.advancedFlowControl.enabled", JAVA_INTERNAL),
     property("netty.server.outstandingHandshake.limit", TLS),
@@ -259,26 +329,8 @@ pub const KEYS: &[Key] = &[
     property("flushDelay", GROUP_COMMIT),
     property("maxWriteQueuePollTime", GROUP_COMMIT),
     property("maxBatchSize", GROUP_COMMIT),
-    property("preAllocSize", Implemented),
-    property("snapCount", Implemented),
-    property("snapSizeLimitInKb", Implemented),
-    property("txnLogSizeLimitInKb", Implemented),
-    property("commitLogCount", Ensemble),
-    property("snapshotSizeFactor", Ensemble),
-    property("forceSync", Implemented),
-    property("fsync.warningthresholdms", Implemented),
-    define("fsync.warningthresholdms", Implemented),
-    property("snapshot.compression.method", Implemented),
-    property("snapshot.trust.empty", Implemented),
-    property("serializeLastProcessedZxid.enabled", Implemented),
-    property("datadir.autocreate", Implemented),
-    property("db.autocreate", Implemented),
     // Quorum.
-    property("leaderServes", Ensemble),
-    property("cnxTimeout", Ensemble),
-    property("rookeeper.strictMembership", Ensemble),
     property("quorumCnxnTimeoutMs", NOT_FOR_ENSEMBLES),
-    property("electionPortBindRetry", Ensemble),
     property("fastleader.minNotificationInterval", NOT_FOR_ENSEMBLES),
     property("fastleader.maxNotificationInterval", NOT_FOR_ENSEMBLES),
     property("leader.maxConcurrentSnapSyncs", NOT_FOR_ENSEMBLES),
@@ -304,22 +356,16 @@ pub const KEYS: &[Key] = &[
     property("multiAddress.reachabilityCheckTimeoutMs", NOT_FOR_ENSEMBLES),
     property("kerberos.canonicalizeHostNames", SASL),
     property("test.allowDiscontinuousProposals", TESTS),
-    property("testingonly.initialZxid", Ensemble),
     property("controllerPort", TESTS),
     define("zookeeper.clientPortAddress", TESTS),
     property("configuration", TESTS),
     // Authentication and TLS.
-    property("authProvider.*", Implemented),
-    property("DigestAuthenticationProvider.enabled", Implemented),
-    property("DigestAuthenticationProvider.digestAlg", Implemented),
-    property("DigestAuthenticationProvider.superDigest", Implemented),
     property("X509AuthenticationProvider.superUser", TLS),
     property("IPAuthenticationProvider.usexforwardedfor", ADMIN),
     property("SASLAuthenticationProvider.superPassword", SASL),
     property("superUser", SASL),
     property("superUser.*", SASL),
     property("letAnySaslUserDoX", SASL),
-    property("ensembleAuthName", Implemented),
     property("allowSaslFailedClients", SASL),
     property(
         "sessionRequireClientSASLAuth",
@@ -329,7 +375,7 @@ pub const KEYS: &[Key] = &[
         "enforce.auth.enabled",
         Refused("this version does not enforce authentication, so every client would be admitted"),
     ),
-    property("enforce.auth.schemes", Ignored("it matters with enforce.auth.enabled only")),
+    property("enforce.auth.schemes", Ignored("it applies only with enforce.auth.enabled")),
     property("sasl.serverconfig", SASL),
     property("kerberos.removeHostFromPrincipal", SASL),
     property("kerberos.removeRealmFromPrincipal", SASL),
@@ -342,7 +388,6 @@ pub const KEYS: &[Key] = &[
     define("java.security.auth.login.config", SASL),
     define("sun.security.jgss.native", SASL),
     // Operations.
-    property("4lw.commands.whitelist", Implemented),
     property("admin.*", ADMIN),
     property("audit.enable", AUDIT),
     property("audit.impl.class", AUDIT),
@@ -369,12 +414,49 @@ pub const KEYS: &[Key] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::{CommandLine, ServerConfig, SystemEnv};
+
+    #[test]
+    fn documented_defaults_are_the_real_ones() {
+        // With two voters, `globalOutstandingLimit` is divided by one.
+        const ENSEMBLE: &str = "initLimit=5\nsyncLimit=2\nserver.1=a:1:2\nserver.2=b:1:2";
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join("myid"), "1").unwrap();
+        let read = |lines: &str, flags: &str| {
+            let file = dir.path().join("zoo.cfg");
+            let text = format!("dataDir={}\nclientPort=2181\n{lines}", dir.path().display());
+            std::fs::write(&file, text).unwrap();
+            let line = CommandLine::read(&[], |name| (name == "JVMFLAGS").then(|| flags.into()));
+            let env = SystemEnv::current().unwrap();
+            let config = ServerConfig::from_file(&file, &line.unwrap(), &env).unwrap();
+            ServerConfig { upgrade_notes: Vec::new(), ..config }
+        };
+        for Key { name, scope, support } in all() {
+            let (usage, base) = match support {
+                Implemented(usage) if name.ends_with("_session_weight") => {
+                    (usage, "connection_throttle_weight_enabled=true")
+                }
+                Implemented(usage) => (usage, ""),
+                Ensemble(usage) if *name == "localSessionsUpgradingEnabled" => {
+                    (usage, &*format!("{ENSEMBLE}\nlocalSessionsEnabled=true"))
+                }
+                Ensemble(usage) => (usage, ENSEMBLE),
+                _ => continue,
+            };
+            let Some(value) = usage.default.split('`').nth(1) else { continue };
+            let explicit = match scope {
+                Scope::Define => read(base, &format!("-D{name}={value}")),
+                _ => read(&format!("{base}\n{name}={value}"), ""),
+            };
+            assert_eq!(explicit, read(base, ""), "{name}={value}");
+        }
+    }
 
     #[test]
     fn keys_are_unique() {
-        for (index, key) in KEYS.iter().enumerate() {
-            let duplicate = KEYS[index + 1..]
-                .iter()
+        for (index, key) in all().enumerate() {
+            let duplicate = all()
+                .skip(index + 1)
                 .find(|other| other.name == key.name && other.scope == key.scope);
             assert_eq!(duplicate, None);
         }

@@ -3,6 +3,53 @@
 use super::snapshot::{Sampled, ServerStats};
 use super::value::{Entry, Value};
 
+/// The name and meaning of each gauge of `mntr`, for `docs/reference/metrics.md`.
+#[rustfmt::skip]
+pub const GAUGES: &[(&str, &str)] = &[
+    ("version", "Version and build date."),
+    ("server_state", "`standalone`, `leader`, `follower`, `observer` or `read-only`."),
+    ("peer_state", "Members only: the role and the Zab phase, such as `following - broadcast`."),
+    ("observer_master_id", "Observers only: the id of the leader."),
+    ("uptime", "Time since the server started."),
+    ("znode_count", "Znodes in the tree."),
+    ("ephemerals_count", "Ephemeral znodes."),
+    ("watch_count", "Watches set on this server."),
+    ("approximate_data_size", "Bytes of all paths and data."),
+    ("global_sessions", "Sessions that every member knows."),
+    ("local_sessions", "Sessions that only this server knows."),
+    ("num_alive_connections", "Open client connections."),
+    ("connection_drop_probability", "Probability that the connection throttle drops the next handshake."),
+    ("auth_failed_count", "Failed authentications; `srst` does not reset it."),
+    ("outstanding_requests", "Requests received and not yet answered."),
+    ("packets_received", "Packets received from clients."),
+    ("packets_sent", "Packets sent to clients."),
+    ("avg_latency", "Average time from receiving a request to answering it."),
+    ("min_latency", "Shortest time from receiving a request to answering it."),
+    ("max_latency", "Longest time from receiving a request to answering it."),
+    ("last_client_response_size", "Size of a recent reply; -1 before the first."),
+    ("min_client_response_size", "Size of the smallest reply; -1 before the first."),
+    ("max_client_response_size", "Size of the largest reply; -1 before the first."),
+    ("open_file_descriptor_count", "Open file descriptors."),
+    ("max_file_descriptor_count", "Limit on open file descriptors."),
+    ("KEY_quota_count_limit_per_namespace", "Znodes that the quota allows; -1 is unlimited."),
+    ("KEY_quota_count_usage_per_namespace", "Znodes under the quota."),
+    ("KEY_quota_bytes_limit_per_namespace", "Bytes that the quota allows; -1 is unlimited."),
+    ("KEY_quota_bytes_usage_per_namespace", "Bytes under the quota."),
+    ("quorum_size", "Members only: the number of voters."),
+    ("learners", "Leader only: connected learners."),
+    ("synced_followers", "Leader only: synchronized followers that vote."),
+    ("synced_non_voting_followers", "Leader only: synchronized followers without a vote."),
+    ("synced_observers", "Leader only: synchronized observers."),
+    ("pending_syncs", "Leader only: unanswered `sync` requests."),
+    ("leader_uptime", "Leader only: time since it became leader."),
+    ("last_proposal_size", "Leader only: size of the last proposal; -1 before the first."),
+    ("min_proposal_size", "Leader only: size of the smallest proposal; -1 before the first."),
+    ("max_proposal_size", "Leader only: size of the largest proposal; -1 before the first."),
+    ("outstanding_tls_handshake", "Always zero, because there is no TLS."),
+    ("non_mtls_local_conn_count", "Always zero, because there is no TLS."),
+    ("non_mtls_remote_conn_count", "Always zero, because there is no TLS."),
+];
+
 /// The current values of all gauges.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GaugeValues {
@@ -220,5 +267,26 @@ impl ResponseSizes {
         };
         let Sampled { min, max, .. } = server.response_bytes;
         Self { last: last.into(), min: min.into(), max: max.into() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::four_letter::{Mode, answer, mntr};
+
+    #[test]
+    fn every_gauge_is_documented() {
+        let gauges = GaugeValues {
+            quotas: vec![NamespaceQuota { namespace: "KEY".into(), ..NamespaceQuota::default() }],
+            quorum: Some(QuorumGauges { size: 3, leader: Some(LeaderGauges::default()) }),
+            ..GaugeValues::default()
+        };
+        let (entries, leader) = (gauges.entries(&ServerStats::default()), Some(base::ServerId(1)));
+        let text = answer(usize::MAX, |out| mntr(out, "", Mode::Observer, leader, &entries));
+        let names = text.lines().filter_map(|line| line.strip_prefix("zk_")?.split('\t').next());
+        assert_eq!(names.collect::<BTreeSet<_>>(), GAUGES.iter().map(|(name, _)| *name).collect());
     }
 }

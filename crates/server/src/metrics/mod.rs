@@ -22,8 +22,8 @@ mod value;
 
 pub use decimal::{JavaDouble, average};
 pub use gauges::{
-    ConnectionGauges, FileDescriptors, GaugeValues, LeaderGauges, NamespaceQuota, QuorumGauges,
-    SessionGauges, TreeGauges,
+    ConnectionGauges, FileDescriptors, GAUGES, GaugeValues, LeaderGauges, NamespaceQuota,
+    QuorumGauges, SessionGauges, TreeGauges,
 };
 pub use names::{Counter, CounterSet, Summary, SummarySet, namespace};
 pub use recorder::{Recorder, SET_KEYS_MAX};

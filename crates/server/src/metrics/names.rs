@@ -23,6 +23,14 @@ macro_rules! metrics {
                 }
             }
 
+            /// Returns the variant's documentation, for `docs/reference/metrics.md`.
+            #[must_use]
+            pub const fn meaning(self) -> &'static str {
+                match self {
+                    $($enum::$variant => concat!($($doc),+).trim_ascii(),)*
+                }
+            }
+
             pub(super) const fn index(self) -> usize {
                 self as usize
             }
@@ -35,19 +43,19 @@ metrics! {
     Counter {
         /// Bytes of watch events sent.
         WatchBytes = "watch_bytes",
-        /// Requests dropped because their connection had closed or they had timed out.
+        /// Stale requests that the request throttle dropped.
         StaleRequestsDropped = "stale_requests_dropped",
-        /// Requests rejected with ZooKeeper's throttling error.
+        /// Requests rejected with THROTTLEDOP, because memory is short or they waited too long.
         ThrottledOps = "throttled_ops",
         /// Admin requests received without TLS.
         InsecureAdminCount = "insecure_admin_count",
-        /// Connections refused at the handshake or by a limit.
+        /// Connections refused by the connection throttle, or by a connection or file limit.
         ConnectionRejected = "connection_rejected",
         /// Connections closed because no session was set up in time.
         SessionlessConnectionsExpired = "sessionless_connections_expired",
         /// Dead watchers queued for cleanup.
         DeadWatchersQueued = "dead_watchers_queued",
-        /// Requests whose connection had closed or that had timed out.
+        /// Requests processed although their connection had closed or they had timed out.
         StaleRequests = "stale_requests",
         /// Connections that the client closed.
         ConnectionDropCount = "connection_drop_count",
@@ -65,15 +73,15 @@ metrics! {
         ResponsePacketCacheMisses = "response_packet_cache_misses",
         /// Requests passed to the prepare stage.
         PrepProcessorRequestQueued = "prep_processor_request_queued",
-        /// Replies whose connection had closed.
+        /// Requests that were in flight when their connection closed.
         StaleReplies = "stale_replies",
-        /// Bytes of replies sent.
+        /// Bytes of replies sent, except those to pings and authentication.
         ResponseBytes = "response_bytes",
         /// Connections that named another ensemble.
         EnsembleAuthFail = "ensemble_auth_fail",
         /// Learners synchronized by DIFF or TRUNC.
         DiffCount = "diff_count",
-        /// Handshakes that resumed an existing session.
+        /// Admitted handshakes that asked to resume a session.
         ConnectionRevalidateCount = "connection_revalidate_count",
         /// Times that the leader stepped down because too few voters followed.
         QuitLeadingDueToDisloyalVoter = "quit_leading_due_to_disloyal_voter",
@@ -81,7 +89,7 @@ metrics! {
         UnrecoverableErrorCount = "unrecoverable_error_count",
         /// TLS handshakes that failed.
         UnsuccessfulHandshake = "unsuccessful_handshake",
-        /// Transactions committed as leader.
+        /// Commits that the leader announced to its learners.
         CommitCount = "commit_count",
         /// Pending changes added by the prepare stage.
         OutstandingChangesQueued = "outstanding_changes_queued",
@@ -117,7 +125,7 @@ metrics! {
         LearnerCommitReceivedCount = "learner_commit_received_count",
         /// Snapshots that failed.
         SnapshotErrorCount = "snapshot_error_count",
-        /// Handshakes started by clients.
+        /// Handshakes that the connection throttle admitted.
         ConnectionRequestCount = "connection_request_count",
         /// `getChildren` requests that missed the response cache.
         ResponsePacketGetChildrenCacheMisses = "response_packet_get_children_cache_misses",
@@ -133,7 +141,7 @@ metrics! {
         SyncProcessorRequestQueued = "sync_processor_request_queued",
         /// TLS handshakes rejected because too many were in progress.
         TlsHandshakeExceeded = "tls_handshake_exceeded",
-        /// Sessions revalidated by the leader.
+        /// Requests from learners to revalidate a session.
         RevalidateCount = "revalidate_count",
     }
 }
@@ -146,7 +154,7 @@ metrics! {
         SocketClosingTime = "socket_closing_time",
         /// Time to pass a request from the proposal stage to the next.
         ProposalProcessTime = "proposal_process_time",
-        /// Time from losing the leader until a new one serves.
+        /// Time from the start of an election until serving; the same as `unavailable_time`.
         LeaderUnavailableTime = "leader_unavailable_time",
         /// Watches fired by one creation.
         NodeCreatedWatchCount = "node_created_watch_count",
@@ -154,7 +162,7 @@ metrics! {
         SessionQueuesDrained = "session_queues_drained",
         /// Writes waiting at the commit stage.
         WriteCommitProcReqQueued = "write_commit_proc_req_queued",
-        /// Missing tokens of the connection throttle.
+        /// Tokens missing from the connection throttle's bucket at a handshake.
         ConnectionTokenDeficit = "connection_token_deficit",
         /// Reads waiting at the commit stage.
         ReadCommitProcReqQueued = "read_commit_proc_req_queued",
@@ -162,11 +170,11 @@ metrics! {
         NodeDeletedWatchCount = "node_deleted_watch_count",
         /// Time to replay the log at startup.
         StartupTxnsLoadTime = "startup_txns_load_time",
-        /// Requests waiting for the log.
+        /// Transactions taken from the log queue at once.
         SyncProcessorQueueSize = "sync_processor_queue_size",
         /// Time to synchronize as a follower.
         FollowerSyncTime = "follower_sync_time",
-        /// Requests waiting to be prepared.
+        /// Requests taken from the input queue at once.
         PrepProcessorQueueSize = "prep_processor_queue_size",
         /// Time of one fsync of the log.
         FsyncTime = "fsynctime",
@@ -180,7 +188,7 @@ metrics! {
         LearnerRequestProcessorQueueSize = "learner_request_processor_queue_size",
         /// Time to write a snapshot.
         SnapshotTime = "snapshottime",
-        /// Time from losing the quorum until serving again.
+        /// Time from the start of an election until this server serves with a quorum.
         UnavailableTime = "unavailable_time",
         /// Transactions replayed at startup.
         StartupTxnsLoaded = "startup_txns_loaded",
@@ -240,9 +248,9 @@ metrics! {
         UpdateLatency = "updatelatency",
         /// Time from receiving a local client's write to its commit.
         LocalWriteCommittedTimeMs = "local_write_committed_time_ms",
-        /// Time spent waiting for the request throttle.
+        /// Time from receiving a request until it is admitted.
         RequestThrottleQueueTimeMs = "request_throttle_queue_time_ms",
-        /// Time from receiving a read to answering it.
+        /// Time from receiving a read to answering it; 0 for a read that is answered at once.
         ReadLatency = "readlatency",
         /// Time from a proposal until a quorum has acknowledged it.
         QuorumAckLatency = "quorum_ack_latency",
@@ -270,7 +278,7 @@ metrics! {
         ServerWriteCommittedTimeMs = "server_write_committed_time_ms",
         /// Time that a batch waits in the log queue.
         SyncProcessorQueueTimeMs = "sync_processor_queue_time_ms",
-        /// Time spent waiting for the log's fsync.
+        /// Time of one fsync of the log; the same as `fsynctime`.
         SyncProcessorQueueFlushTimeMs = "sync_processor_queue_flush_time_ms",
         /// Time that a write spends in the commit stage.
         WriteCommitProcTimeMs = "write_commitproc_time_ms",
