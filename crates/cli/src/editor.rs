@@ -140,7 +140,7 @@ struct ShellHelper {
 fn colored_prompt(prompt: &str) -> String {
     let is_connected = prompt.contains("(CONNECTED)");
     let color = if is_connected { Color::Green } else { Color::Yellow };
-    color.paint(prompt, &io::stdout())
+    tools::paint(color, prompt, &io::stdout())
 }
 
 impl Highlighter for ShellHelper {

@@ -1,10 +1,9 @@
 //! `rookeeper doctor`.
 
-use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 
 use server::config::{ServerConfig, Severity};
-use server::{DoctorReport, Origin, Progress};
+use server::{DoctorReport, Origin, Progress, ServerError};
 use tools::{escape_field, escape_lines, outln};
 
 use crate::serve::configure;
@@ -35,11 +34,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     };
     print_configuration(&config);
     outln!("\ndata in {}", escape_field(&config.dirs.data_dir.to_string_lossy()));
-    let examined = DoctorReport::collect(&config, &mut show_progress);
-    if std::io::stderr().is_terminal() {
-        eprint!("\r\x1b[K");
-    }
-    match examined {
+    match examine(&config) {
         Ok(report) => {
             print_data_report(&report);
             if !report.problems.is_empty() {
@@ -91,15 +86,13 @@ fn print_data_report(report: &DoctorReport) {
     report.notes.iter().for_each(|note| outln!("  ! {note}"));
 }
 
-/// Shows loading progress if stderr is a terminal, since a large database takes long to read.
-fn show_progress(progress: Progress) {
-    let mut stderr = std::io::stderr();
-    if stderr.is_terminal() {
-        let text = match progress {
-            Progress::Snapshot { read, of } => format!("snapshot: {} %", read * 100 / of.max(1)),
-            Progress::Log { txns, .. } => format!("log: {txns} transactions"),
-        };
-        // A lost progress line does not matter.
-        let _ = write!(stderr, "\r\x1b[K  {text}");
-    }
+/// Loads the data, with a progress line on a terminal, since a large database takes long to read.
+fn examine(config: &ServerConfig) -> Result<DoctorReport, ServerError> {
+    let mut line = tools::Progress::message();
+    DoctorReport::collect(config, &mut |progress| {
+        line.set_label(match progress {
+            Progress::Snapshot { read, of } => format!("  snapshot: {}%", read * 100 / of.max(1)),
+            Progress::Log { txns, .. } => format!("  log: {txns} transactions"),
+        });
+    })
 }

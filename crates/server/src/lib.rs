@@ -9,7 +9,6 @@ mod acceptor;
 mod admission;
 mod auth_gaps;
 mod buffer_pool;
-mod calendar;
 pub mod capture;
 mod client_sink;
 mod clock;

@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use crate::calendar::Utc;
+use jiff::Timestamp;
 
 /// The release of Apache ZooKeeper whose behavior is reproduced.
 pub const ZOOKEEPER_VERSION: &str = "3.9.5";
@@ -30,7 +30,8 @@ pub fn full_version() -> &'static str {
 }
 
 fn format_version(commit: &str, seconds: i64) -> String {
-    let (own, date) = (env!("CARGO_PKG_VERSION"), Utc::from_seconds(seconds).minute());
+    let own = env!("CARGO_PKG_VERSION");
+    let date = Timestamp::from_second(seconds).unwrap_or_default().strftime("%Y-%m-%d %H:%M");
     let warning = if base::HAS_MUTANTS { ".mutants" } else { "" };
     format!("{ZOOKEEPER_VERSION}-rookeeper.{own}-{commit}{warning}, built on {date} UTC")
 }

@@ -12,13 +12,14 @@ mod snapshot;
 mod terminal;
 mod txnlog;
 
+pub use anstyle::AnsiColor as Color;
 pub use encoding::{decode_text, is_utf16};
 pub use escape::{escape_bytes, escape_field, escape_json, escape_lines, escape_on_terminal};
 pub use progress::Progress;
 pub use purge::purge;
 pub use snapshot::{COMPARE as COMPARE_OPTIONS, compare, show as show_snapshot, summarize};
 pub use terminal::{
-    ClosedOutput, Color, Failure, eprint_colored, eprint_if_terminal, eprint_line,
-    is_output_closed, on_closed_output, print_line, write_output,
+    ClosedOutput, Failure, eprint_colored, eprint_if_terminal, eprint_line, is_output_closed,
+    on_closed_output, paint, print_line, write_output,
 };
 pub use txnlog::{OPTIONS as TXNLOG_OPTIONS, run as txnlog};

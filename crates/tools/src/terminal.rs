@@ -10,6 +10,7 @@ use std::sync::{LazyLock, OnceLock};
 
 use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
+use anstyle::{AnsiColor as Color, Style};
 
 use crate::escape::{escape_lines, escape_on_terminal};
 
@@ -103,7 +104,7 @@ pub fn eprint_line(text: &str) {
 
 /// Prints a line on stderr, in color where colors are enabled.
 pub fn eprint_colored(color: Color, text: &str) {
-    write_error(&color.paint(&escape_for_stderr(text), &io::stderr()));
+    write_error(&paint(color, &escape_for_stderr(text), &io::stderr()));
 }
 
 fn escape_for_stderr(text: &str) -> Cow<'_, str> {
@@ -115,29 +116,10 @@ fn write_error(line: &str) {
     let _ = io::stderr().write_all(format!("{line}\n").as_bytes());
 }
 
-/// A text color.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Color {
-    /// A failure.
-    Red,
-    /// A healthy state.
-    Green,
-    /// A warning.
-    Yellow,
-}
-
-impl Color {
-    /// Colors `text` if `stream` takes colors. `anstream` decides that from the stream, `TERM`,
-    /// `NO_COLOR`, `CLICOLOR` and `CLICOLOR_FORCE`.
-    pub fn paint(self, text: &str, stream: &impl RawStream) -> String {
-        if AutoStream::choice(stream) == ColorChoice::Never {
-            return text.to_owned();
-        }
-        let code = match self {
-            Color::Red => 31,
-            Color::Green => 32,
-            Color::Yellow => 33,
-        };
-        format!("\x1b[{code}m{text}\x1b[0m")
-    }
+/// Colors `text` if `stream` takes colors. `anstream` decides that from the stream, `TERM`,
+/// `NO_COLOR`, `CLICOLOR` and `CLICOLOR_FORCE`.
+pub fn paint(color: Color, text: &str, stream: &impl RawStream) -> String {
+    let is_plain = AutoStream::choice(stream) == ColorChoice::Never;
+    let style = if is_plain { Style::new() } else { color.on_default() };
+    format!("{style}{text}{style:#}")
 }

@@ -279,7 +279,7 @@ fn assess(rows: &[Row], has_members: bool) -> (&'static str, u8) {
 
 /// Formats the table, the error of each member, and the summary.
 fn report(rows: &[Row], health: &str, has_members: bool) -> String {
-    let paint = |color: Color, text: &str| color.paint(text, &io::stdout());
+    let paint = |color: Color, text: &str| tools::paint(color, text, &io::stdout());
     let lines: Vec<_> =
         [HEADER.map(String::from)].into_iter().chain(rows.iter().map(Row::cells)).collect();
     let width = |column: usize| lines.iter().map(|line| line[column].len()).max().unwrap_or(0);

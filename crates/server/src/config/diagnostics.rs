@@ -147,16 +147,8 @@ fn suggest_key(key: &str) -> Option<&'static str> {
     let keys =
         table::all().filter(|known| known.scope != Scope::Define && !known.name.ends_with('*'));
     keys.map(|known| known.name).find(|name| {
-        name.eq_ignore_ascii_case(key)
-            || (key.len() > 3 && within_one_edit(name.as_bytes(), key.as_bytes()))
+        name.eq_ignore_ascii_case(key) || (key.len() > 3 && strsim::levenshtein(name, key) == 1)
     })
-}
-
-fn within_one_edit(a: &[u8], b: &[u8]) -> bool {
-    let same_start = a.iter().zip(b).take_while(|(x, y)| x == y).count();
-    let (a, b) = (&a[same_start..], &b[same_start..]);
-    let after = |text: &'_ [u8]| text.get(1..).unwrap_or_default().to_vec();
-    after(a) == b || a == after(b) || after(a) == after(b)
 }
 
 #[cfg(test)]

@@ -7,7 +7,6 @@ use base::SessionId;
 
 use super::address::JavaAddress;
 use super::text::BoundedText;
-use crate::calendar::Utc;
 
 /// Sessions or connections, grouped by the time at which they expire without further activity.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -105,7 +104,9 @@ pub fn dump<Path: AsRef<str>, Paths: IntoIterator<Item = Path>>(
 fn write_sets<T: Display>(out: &mut BoundedText, sets: &ExpirySets<T>) -> fmt::Result {
     writeln!(out, "Sets ({})/({}):", sets.sets.len(), sets.member_count)?;
     for ExpirySet { expires_ms, members } in &sets.sets {
-        writeln!(out, "{} expire at {}:", members.len(), Utc::from_millis(*expires_ms))?;
+        // The format of Java's `Date`, but always in UTC (C-020).
+        let time = jiff::Timestamp::from_millisecond(*expires_ms).unwrap_or_default();
+        writeln!(out, "{} expire at {}:", members.len(), time.strftime("%a %b %d %T UTC %Y"))?;
         members.iter().try_for_each(|member| writeln!(out, "\t{member}"))?;
     }
     Ok(())
