@@ -179,7 +179,7 @@ fn the_doctor_reads_the_data_of_a_running_server() -> Result<()> {
     let before = names()?;
     let doctor = Command::new(binary).arg("doctor").arg(folder.path().join("zoo.cfg")).output()?;
     let stdout = String::from_utf8_lossy(&doctor.stdout);
-    ensure!(doctor.status.success() && stdout.contains("Rookeeper starts here."), "{stdout}");
+    ensure!(doctor.status.success() && stdout.contains("Rookeeper would start."), "{stdout}");
     // The three `/zookeeper` znodes, the root twice, and `/a`.
     ensure!(stdout.contains("\n  6 znodes as of 0x2, 1 sessions"), "{stdout}");
     ensure!(names()? == before, "the doctor created files");

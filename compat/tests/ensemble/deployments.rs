@@ -106,7 +106,7 @@ fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
         let mut rest = String::new();
         stdout.read_to_string(&mut rest)?;
         ensure!(terminal.0.wait()?.success(), "{rest}");
-        ensure!(rest.matches("has ended: exit status").count() == 4, "{rest}");
+        ensure!(rest.matches("exited: exit status").count() == 4, "{rest}");
     }
     Ok(())
 }

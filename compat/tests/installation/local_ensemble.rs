@@ -51,7 +51,7 @@ fn a_member_that_fails_to_start_stops_the_others() -> Result<()> {
     fs::write(folder.path().join("server-2/data/version-2"), "not a directory")?;
     let (status, output) = start(ports::free_with(2, &OFFSETS), folder.path())?.finish()?;
     ensure!(status.code() == Some(1) && output.contains("server 2 failed to start"), "{output}");
-    ensure!(output.contains("server 1 has ended"), "{output}");
+    ensure!(output.contains("server 1 exited"), "{output}");
     Ok(())
 }
 

@@ -442,7 +442,7 @@ fn failed_jobs_are_retried_and_reported() -> Result<()> {
     worker.wait_for_line("good")?;
     let list = ["job", "list", "/tasks"];
     let output = wait_for_output(&server, &list, |output| output.contains("running\t60%\tgood"))?;
-    ensure!(output.contains("waiting") && output.contains("it has ended with 1: last"), "{output}");
+    ensure!(output.contains("waiting") && output.contains("exited with code 1: last"), "{output}");
     worker.signal(Signal::TERM)?;
     worker.finish()?;
     // The worker was stopped, so the job keeps its position and is not marked as failed.

@@ -38,13 +38,13 @@ pub(crate) fn with_decay_thread<R>(every_second: fn(), work: impl FnOnce() -> R)
         if let Err(error) =
             thread::Builder::new().name("memory".into()).spawn_scoped(scope, decay_loop)
         {
-            tracing::warn!(%error, "no thread to give memory back");
+            tracing::warn!(%error, "failed to start the allocator's background thread");
         }
         work()
     })
 }
 
-#[allow(unsafe_code, reason = "no library has a safe call for it")]
+#[allow(unsafe_code, reason = "no library has a safe wrapper")]
 fn decay_arenas() {
     // 4096 selects all arenas (`MALLCTL_ARENAS_ALL`).
     let name = c"arena.4096.decay";

@@ -28,7 +28,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         Ok(config) => config,
         Err(error) => {
             outln!("configuration\n  refused: {}", escape_lines(&error.to_string()));
-            outln!("\nRookeeper does not start with this configuration.");
+            outln!("\nRookeeper would not start with this configuration.");
             return ExitCode::from(error.exit_code());
         }
     };
@@ -39,17 +39,15 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
             print_data_report(&report);
             if !report.problems.is_empty() {
                 report.problems.iter().for_each(|problem| outln!("  error: {problem}"));
-                outln!(
-                    "\nRookeeper starts here, but does not serve all clients. Nothing was changed."
-                );
+                outln!("\nRookeeper would start, but not serve all clients. Nothing was changed.");
                 return ExitCode::FAILURE;
             }
-            outln!("\nRookeeper starts here. Nothing was changed.");
+            outln!("\nRookeeper would start. Nothing was changed.");
             ExitCode::SUCCESS
         }
         Err(error) => {
             outln!("  refused: {error}");
-            outln!("\nRookeeper does not start here. Nothing was changed.");
+            outln!("\nRookeeper would not start. Nothing was changed.");
             ExitCode::from(error.exit_code())
         }
     }
@@ -61,7 +59,7 @@ fn print_configuration(config: &ServerConfig) {
         Some(ensemble) => outln!("  server {} of {}", ensemble.my_id, ensemble.servers.len()),
         None => outln!("  standalone"),
     }
-    outln!("  clients on port {}", config.listen.port);
+    outln!("  client port {}", config.listen.port);
     for note in &config.upgrade_notes {
         outln!("  ! {note}");
     }
@@ -73,8 +71,8 @@ fn print_configuration(config: &ServerConfig) {
 
 fn print_data_report(report: &DoctorReport) {
     match report.origin {
-        Origin::FirstStart => outln!("  nothing yet: a new database"),
-        Origin::Unformatted => outln!("  no database: a member gets one from its leader"),
+        Origin::FirstStart => outln!("  empty; the server creates a new database"),
+        Origin::Unformatted => outln!("  no database; the server gets a snapshot from the leader"),
         Origin::Snapshot(_) | Origin::LogOnly => {
             let DoctorReport { zxid, znodes, sessions, ephemerals, .. } = report;
             outln!("  {znodes} znodes as of {zxid}, {sessions} sessions, {ephemerals} ephemerals");

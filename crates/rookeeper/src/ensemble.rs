@@ -77,7 +77,7 @@ fn serve(arguments: &Arguments) -> io::Result<()> {
     let control = Control::open(&arguments.dir.join("control"))?;
     let addresses: Vec<String> =
         ids.map(|id| format!("127.0.0.1:{}", arguments.port + id - 1)).collect();
-    outln!("clients connect to {}; Ctrl-C ends all servers", addresses.join(","));
+    outln!("clients connect to {}; Ctrl-C stops all servers", addresses.join(","));
     outln!("{}", control::USAGE);
     supervisor::supervise(&mut members, &control)
 }

@@ -96,7 +96,7 @@ fn exit_code(end: Result<ExitReason, Failure>) -> ExitCode {
         Ok(ExitReason::DiskFailed(error)) => {
             tracing::error!("cannot write the transaction log; shutting down: {error}");
             tracing::error!(
-                "nothing acknowledged is lost: make room or repair the disk, and start again"
+                "no acknowledged write is lost; free space or repair the disk, then restart"
             );
             ExitCode::from(DISK_FAILED)
         }

@@ -49,7 +49,7 @@ pub struct Chunk {
 
 /// The error for a line that is not in the capture format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a line is MS quorum|election CONNECTION FROM>TO BYTES, the last in hexadecimal digits")]
+#[error("expected MS quorum|election CONNECTION FROM>TO BYTES, with BYTES in hexadecimal")]
 pub struct ParseChunkError;
 
 impl fmt::Display for Chunk {
@@ -245,7 +245,12 @@ impl fmt::Display for MessageBody {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             MessageBody::Handshake(greeting) => {
-                write!(f, "I am {}, at {}", greeting.server.0, greeting.addresses.join(", "))
+                write!(
+                    f,
+                    "HANDSHAKE server={} address={}",
+                    greeting.server.0,
+                    greeting.addresses.join(", ")
+                )
             }
             MessageBody::Vote(vote) => {
                 let ElectionNotification { state, leader, peer_epoch, zxid, round, .. } = vote;
@@ -257,15 +262,15 @@ impl fmt::Display for MessageBody {
                 };
                 write!(
                     f,
-                    "{state}, for {} of epoch {peer_epoch} at {zxid}, round {round}",
+                    "{state} leader={} epoch={peer_epoch} zxid={zxid} round={round}",
                     leader.0
                 )
             }
             MessageBody::FromLearner(peer_message) | MessageBody::FromLeader(peer_message) => {
                 fmt_peer_message(peer_message, f)
             }
-            MessageBody::Snapshot(nodes) => write!(f, "the whole state, {nodes} nodes"),
-            MessageBody::Malformed(why) => write!(f, "what cannot be understood: {why}"),
+            MessageBody::Snapshot(nodes) => write!(f, "snapshot znodes={nodes}"),
+            MessageBody::Malformed(why) => write!(f, "malformed: {why}"),
         }
     }
 }
@@ -274,14 +279,20 @@ fn fmt_peer_message(peer_message: &PeerMessage, f: &mut fmt::Formatter<'_>) -> f
     match peer_message {
         PeerMessage::Zab(packet) => fmt_packet(packet, f),
         PeerMessage::Pong(_, touched) => {
-            write!(f, "PING, {} sessions were heard of", touched.len())
+            write!(f, "PING sessions={}", touched.len())
         }
         PeerMessage::Request(request) => {
-            write!(f, "REQUEST {} of {}, xid {}", name(request.op), request.session, request.cxid)
+            write!(
+                f,
+                "REQUEST {} session={} xid={}",
+                name(request.op),
+                request.session,
+                request.cxid
+            )
         }
-        PeerMessage::Revalidate(touch) => write!(f, "REVALIDATE {}?", touch.session),
+        PeerMessage::Revalidate(touch) => write!(f, "REVALIDATE session={}", touch.session),
         PeerMessage::Revalidated(session, is_valid) => {
-            write!(f, "REVALIDATE {session}: {is_valid}")
+            write!(f, "REVALIDATE session={session} valid={is_valid}")
         }
         PeerMessage::Synced => write!(f, "SYNC"),
         PeerMessage::DigestReport(report) => match report.status {
@@ -297,18 +308,18 @@ fn fmt_peer_message(peer_message: &PeerMessage, f: &mut fmt::Formatter<'_>) -> f
 
 fn fmt_packet(packet: &Packet<node::Entry>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     match packet {
-        Packet::LearnerInfo { accepted } => write!(f, "FOLLOWERINFO, epoch {accepted} is accepted"),
-        Packet::LeaderInfo(epoch) => write!(f, "LEADERINFO, epoch {epoch} begins"),
+        Packet::LearnerInfo { accepted } => write!(f, "FOLLOWERINFO acceptedEpoch={accepted}"),
+        Packet::LeaderInfo(epoch) => write!(f, "LEADERINFO epoch={epoch}"),
         Packet::AckEpoch { current: Some(current), last } => {
-            write!(f, "ACKEPOCH, of epoch {current} up to {last}")
+            write!(f, "ACKEPOCH currentEpoch={current} lastZxid={last}")
         }
         Packet::AckEpoch { current: None, last } => {
-            write!(f, "ACKEPOCH, given before, up to {last}")
+            write!(f, "ACKEPOCH (repeated) lastZxid={last}")
         }
-        Packet::Diff(zxid) => write!(f, "DIFF up to {zxid}"),
-        Packet::Trunc(zxid) => write!(f, "TRUNC to {zxid}"),
-        Packet::Snap(zxid) => write!(f, "SNAP of {zxid}"),
-        Packet::NewLeader(epoch) => write!(f, "NEWLEADER of epoch {epoch}"),
+        Packet::Diff(zxid) => write!(f, "DIFF {zxid}"),
+        Packet::Trunc(zxid) => write!(f, "TRUNC {zxid}"),
+        Packet::Snap(zxid) => write!(f, "SNAP {zxid}"),
+        Packet::NewLeader(epoch) => write!(f, "NEWLEADER epoch={epoch}"),
         Packet::Rejected(end) => write!(f, "REJECTED, ahead of {end}"),
         Packet::UpToDate => write!(f, "UPTODATE"),
         Packet::Proposal(zxid, entry) => write!(f, "PROPOSAL {zxid} {}", TxnSummary(entry)),
@@ -325,9 +336,9 @@ struct TxnSummary<'e>(&'e [u8]);
 impl fmt::Display for TxnSummary<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Ok(LogEntry { header, txn, .. }) = LogEntry::decode(self.0, Limits::default()) else {
-            return write!(f, "(cannot be read)");
+            return write!(f, "(malformed)");
         };
-        write!(f, "{} of {}", name(header.op), header.session)?;
+        write!(f, "{} session={}", name(header.op), header.session)?;
         match &txn {
             Txn::Create(create) | Txn::Create2(create) => write!(f, " {}", create.path),
             Txn::Delete(delete) | Txn::DeleteContainer(delete) => write!(f, " {}", delete.path),

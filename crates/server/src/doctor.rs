@@ -51,7 +51,7 @@ impl DoctorReport {
         let recovered = directory.recover(&recovery_options(config), progress)?;
         let tree = &recovered.tree;
         let in_use = |address: &String| {
-            format!("{address} is in use, by the server that runs here now or by another process")
+            format!("{address} is in use by a running server or another process")
         };
         let found = recovered.warnings().map(ToString::to_string);
         let quarantine = directory.quarantine_reason()?.filter(|_| config.ensemble.is_some());
@@ -81,6 +81,6 @@ fn check_writable(data_dir: &Path) -> Result<(), Error> {
     access(nearest, Access::WRITE_OK | Access::EXEC_OK).map_err(|error| Error::Directory {
         path: nearest.to_owned(),
         what: format!("not writable by this user: {error}"),
-        remedy: "let the server's user read and write it, or run this command as that user",
+        remedy: "give the server's user read and write access, or run this command as that user",
     })
 }

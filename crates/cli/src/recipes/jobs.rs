@@ -149,7 +149,7 @@ impl Worker {
             // A signal is not a failure of the job, so the job keeps its position in the queue.
             ChildExit::Exited(code) if context.is_interrupted() => (Ok(()), code),
             ChildExit::Exited(code) => {
-                (job.fail(&format!("it has ended with {code}: {result}")).await, code)
+                (job.fail(&format!("exited with code {code}: {result}")).await, code)
             }
             ChildExit::Lost => (Ok(()), ChildExit::Lost.code()),
         };

@@ -95,7 +95,7 @@ impl Member {
         let Some(status) = process.child.try_wait()? else { return Ok(None) };
         let _ = process.output_end.recv_timeout(OUTPUT_TIMEOUT);
         self.process = None;
-        outln!("server {} has ended: {status}", self.id);
+        outln!("server {} exited: {status}", self.id);
         Ok(Some(status))
     }
 }

@@ -200,6 +200,6 @@ mod tests {
     #[test]
     fn cons_output_is_truncated() {
         let text = answer(1000, |out| cons(out, std::iter::repeat_with(requester)));
-        assert!(text.len() < 1100 && text.ends_with("The answer is cut at 1000 bytes.\n"));
+        assert!(text.len() < 1100 && text.ends_with("The response is truncated at 1000 bytes.\n"));
     }
 }

@@ -24,7 +24,7 @@ impl BoundedText {
         if self.is_full {
             let lines = self.text.rfind('\n').map_or(0, |end| end + 1);
             self.text.truncate(lines);
-            self.text += &format!("The answer is cut at {} bytes.\n", self.bytes_max);
+            self.text += &format!("The response is truncated at {} bytes.\n", self.bytes_max);
         }
         self.text
     }
@@ -62,7 +62,7 @@ mod tests {
             }
             Ok(())
         });
-        assert_eq!(text, "a0\na1\na2\nThe answer is cut at 10 bytes.\n");
+        assert_eq!(text, "a0\na1\na2\nThe response is truncated at 10 bytes.\n");
         assert_eq!(written, 3);
     }
 }

@@ -93,7 +93,7 @@ mod tests {
         let mut seen = 0;
         let paths = (0..1_000_000).map(|n| (n, [SESSION])).inspect(|_| seen += 1);
         let text = answer(200, |out| wchp(out, paths));
-        assert!(text.ends_with("\nThe answer is cut at 200 bytes.\n"));
+        assert!(text.ends_with("\nThe response is truncated at 200 bytes.\n"));
         assert!(seen < 20, "{seen}");
     }
 }

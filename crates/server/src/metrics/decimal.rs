@@ -20,7 +20,7 @@ fn round(value: f64) -> f64 {
     format!("{value:.4}").parse().unwrap_or(value)
 }
 
-#[expect(clippy::cast_precision_loss, reason = "beyond 2^53 an average needs no last digit")]
+#[expect(clippy::cast_precision_loss, reason = "an average above 2^53 may be rounded")]
 const fn approximate(value: u64) -> f64 {
     value as f64
 }

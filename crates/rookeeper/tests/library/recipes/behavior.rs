@@ -104,26 +104,26 @@ async fn locks(sessions: &Sessions, other: &Sessions) -> Result<()> {
     let held = mine.acquire().await?;
     let again = held.clone();
     held.release().await?;
-    ensure!(theirs.try_acquire().await?.is_none(), "it was given back too early");
+    ensure!(theirs.try_acquire().await?.is_none(), "the lock was released too early");
     expect("participants", &mine.participants().await?, &vec![again.path().to_owned()])?;
     theirs.revoke(again.path()).await?;
-    within("the wish to have it back", again.revoked()).await?;
+    within("the release request", again.revoked()).await?;
     let first = again.fencing_token();
     again.release().await?;
     let held = theirs.try_acquire().await?;
-    let held = held.ok_or_else(|| anyhow::anyhow!("it was not given back"))?;
-    ensure!(held.fencing_token() > first, "{} behind {first}", held.fencing_token());
+    let held = held.ok_or_else(|| anyhow::anyhow!("the lock was not released"))?;
+    ensure!(held.fencing_token() > first, "token {} does not exceed {first}", held.fencing_token());
     // An operator deletes the lock znode.
     let deletion = async {
         sessions.client().delete(held.path()).await?;
         std::future::pending::<Result<()>>().await
     };
-    let ended = within("the loss", held.run(deletion)).await?;
+    let ended = within("the loss of the lock", held.run(deletion)).await?;
     expect("work", &ended.err(), &Some(Error::Lost { path: held.path().to_owned() }))?;
 
     let both = ["/locks/b", "/locks/c"].map(|path| Mutex::new(sessions, path));
     let all = acquire_all(&both).await?;
-    ensure!(Mutex::new(other, "/locks/c").try_acquire().await?.is_none(), "it was not taken");
+    ensure!(Mutex::new(other, "/locks/c").try_acquire().await?.is_none(), "the lock is not held");
     drop(all);
     within("the lock", Mutex::new(other, "/locks/c").acquire()).await??.release().await?;
     Ok(())
@@ -145,7 +145,7 @@ async fn elections(sessions: &Sessions) -> Result<()> {
         low.lead(|_| record_leader("low")),
         high.lead(|_| record_leader("high"))
     );
-    ensure!(low? && high?, "nobody leads");
+    ensure!(low? && high?, "a candidate never led");
     resigned?;
     expect("leaders", &leaders.into_inner().unwrap_or_default(), &["high", "low"])
 }
@@ -154,7 +154,7 @@ async fn queues(sessions: &Sessions, other: &Sessions) -> Result<()> {
     let queue = Queue::new(sessions, "/letters").attempts_max(2).items_max(2);
     queue.put(b"bad").await?;
     for attempt in 1..=2 {
-        let taken = within("the letter", queue.take()).await??;
+        let taken = within("the item", queue.take()).await??;
         expect("attempts", &taken.attempts(), &attempt)?;
     }
     // A consumer skips an item that is still claimed, so wait until the claim is released.
@@ -163,21 +163,25 @@ async fn queues(sessions: &Sessions, other: &Sessions) -> Result<()> {
         while !client.children("/letters-claims").await?.names.is_empty() {}
         Ok::<(), anyhow::Error>(())
     };
-    within("the letter back", claim_released).await??;
+    within("the release of the claim", claim_released).await??;
     // The failed item now moves to the dead-letter queue, and the next item is returned.
     queue.put(b"good").await?;
-    let taken = within("the next letter", queue.take()).await??;
+    let taken = within("the next item", queue.take()).await??;
     expect("taken", &taken.items()[0], b"good")?;
     taken.done().await?;
     let dead_letters = Queue::new(other, "/letters-aside");
-    expect("aside", &within("what was put aside", dead_letters.take()).await??.items()[0], b"bad")?;
+    expect(
+        "dead letter",
+        &within("the dead letter", dead_letters.take()).await??.items()[0],
+        b"bad",
+    )?;
 
     queue.put(b"1").await?;
     queue.put(b"2").await?;
     let third = queue.put(b"3");
     tokio::pin!(third);
     let waits = tokio::time::timeout(Duration::from_millis(200), &mut third).await;
-    ensure!(waits.is_err(), "there was no room");
+    ensure!(waits.is_err(), "a full queue accepted an item");
     queue.pop().await?;
     within("room", third).await??;
     expect("letters", &queue.count().await?, &2)
@@ -195,13 +199,13 @@ async fn znodes(sessions: &Sessions) -> Result<()> {
         while client.get("/kept/node").await?.data != b"2" {}
         Ok::<(), anyhow::Error>(())
     };
-    within("the znode again", again).await??;
+    within("the recreated znode", again).await??;
     drop(node);
     let gone = async {
         while client.exists("/kept/node").await?.is_some() {}
         Ok::<(), anyhow::Error>(())
     };
-    within("its end", gone).await??;
+    within("the deletion of the znode", gone).await??;
 
     // Of two owners of one path, the later one holds it until it is dropped.
     let first = PersistentNode::create(sessions, "/kept/name", b"first").await?;
@@ -211,23 +215,23 @@ async fn znodes(sessions: &Sessions) -> Result<()> {
     expect("the name", &node.data, b"second")?;
     // The first owner backs off for a second before it tries again.
     let taken = tokio::time::timeout(Duration::from_secs(2), change.next()).await;
-    ensure!(taken.is_err(), "the first does not let it have the name: {taken:?}");
+    ensure!(taken.is_err(), "the first owner took the path back early: {taken:?}");
     drop(second);
     within("the name", first.wait_until_created()).await?;
     let again = async {
         while client.get("/kept/name").await.map_or(true, |node| node.data != b"first again") {}
     };
-    within("its first owner", again).await?;
+    within("the first owner's data", again).await?;
 
     let ttl = TtlNode::new(sessions, "/kept/ttl", b"", Duration::from_millis(600));
     tokio::time::sleep(Duration::from_secs(2)).await;
-    ensure!(client.exists("/kept/ttl").await?.is_some(), "it has gone");
+    ensure!(client.exists("/kept/ttl").await?.is_some(), "the TTL znode expired while maintained");
     drop(ttl);
     let gone = async {
         while client.exists("/kept/ttl").await?.is_some() {}
         Ok::<(), anyhow::Error>(())
     };
-    within("its end", gone).await?
+    within("the deletion of the znode", gone).await?
 }
 
 async fn names(sessions: &Sessions) -> Result<()> {
@@ -240,7 +244,7 @@ async fn names(sessions: &Sessions) -> Result<()> {
     expect("names", &names.list("").await?, &["database", "shop"])?;
     names.bind("a", &Target::alias("b")).await?;
     names.bind("b", &Target::alias("a")).await?;
-    ensure!(names.resolve("a").await.is_err(), "a circle leads somewhere");
+    ensure!(names.resolve("a").await.is_err(), "an alias cycle resolved");
     for expected in 1..=3 {
         expect("number", &names.next_number("orders").await?, &expected)?;
     }
@@ -267,7 +271,7 @@ async fn members(sessions: &Sessions, other: Sessions) -> Result<()> {
     for expected in
         [MemberChange::Recovered("b".into()), MemberChange::Updated("b".into(), b"here".to_vec())]
     {
-        expect("change", &within("b again", monitor.next()).await?, &Some(expected))?;
+        expect("change", &within("the change of b", monitor.next()).await?, &Some(expected))?;
     }
     let all = BTreeMap::from([("a".into(), b"1".to_vec()), ("b".into(), b"here".to_vec())]);
     let seen = async {
@@ -275,20 +279,22 @@ async fn members(sessions: &Sessions, other: Sessions) -> Result<()> {
             tokio::task::yield_now().await
         }
     };
-    within("the same members", seen).await?;
+    within("the expected members", seen).await?;
     // Closing a session removes its members.
     other.close().await;
     drop((heartbeating, silent));
-    let mut left =
-        [within("an end", monitor.next()).await?, within("an end", monitor.next()).await?];
+    let mut left = [
+        within("a member to leave", monitor.next()).await?,
+        within("a member to leave", monitor.next()).await?,
+    ];
     left.sort_by_key(|change| format!("{change:?}"));
     expect("left", &left, &["a", "b"].map(|id| Some(MemberChange::Left(id.into()))))
 }
 
 async fn jobs(sessions: &Sessions) -> Result<()> {
     let jobs = Jobs::new(sessions, "/jobs");
-    ensure!(jobs.assign("report", b"december").await?, "it was not assigned");
-    ensure!(!jobs.assign("report", b"december").await?, "it was assigned twice");
+    ensure!(jobs.assign("report", b"december").await?, "the job was not assigned");
+    ensure!(!jobs.assign("report", b"december").await?, "the job was assigned twice");
     let mut job = within("the job", jobs.take()).await??;
     expect("job", &(job.id(), job.work(), job.attempts()), &("report", &b"december"[..], 1))?;
     // Progress is written at most twice per second, so repeat until it is visible.
@@ -301,9 +307,9 @@ async fn jobs(sessions: &Sessions) -> Result<()> {
             }
         }
     };
-    expect("state", &within("half of it", half).await??, &JobState::Running)?;
+    expect("state", &within("50% progress", half).await??, &JobState::Running)?;
     drop(job);
-    let job = within("the job again", jobs.take()).await??;
+    let job = within("the retried job", jobs.take()).await??;
     expect("attempts", &job.attempts(), &2)?;
     job.done("342 pages").await?;
     let (_, report) = jobs.reports().await?.remove(0);
@@ -323,7 +329,7 @@ async fn shards(sessions: &Sessions) -> Result<()> {
             shard.release_requested().await;
         }
     };
-    within("a wish for half of them", release_requests).await?;
+    within("requests to release half the shards", release_requests).await?;
     let (b, d) = (within("a shard", second.next()).await?, within("a shard", second.next()).await?);
     let mut theirs = [b, d].map(|shard| shard.map(|shard| shard.name().to_owned()));
     theirs.sort();
@@ -335,7 +341,7 @@ async fn cache(sessions: &Sessions) -> Result<()> {
     let client = sessions.client();
     client.create("/secret", b"x").acl(&[Acl::world(Perms::WRITE | Perms::ADMIN)]).await?;
     let cache = Cache::tree(sessions, "/secret");
-    let refused = within("the refusal", cache.wait_until_complete()).await?;
+    let refused = within("the permission error", cache.wait_until_complete()).await?;
     expect("why", &refused.err().and_then(|error| error.code()), &Some(ErrorCode::NoAuth))?;
     let mut changes = cache.changes();
     client.set_acl("/secret", &[Acl::world(Perms::ALL)]).await?;
@@ -355,7 +361,7 @@ fn a_cache_skips_oversized_znodes() -> Result<()> {
         let connect = Client::connect(&server.addr().to_string()).response_bytes_max(10_000);
         let sessions = Sessions::open(connect).await?;
         let cache = Cache::tree(&sessions, "/app");
-        within("the rest", cache.wait_until_complete()).await??;
+        within("the cache to complete", cache.wait_until_complete()).await??;
         let client = sessions.client();
         let wait_until_cached = async |path: &str| {
             while cache.get(path).is_none() {
@@ -363,17 +369,17 @@ fn a_cache_skips_oversized_znodes() -> Result<()> {
             }
         };
         other.create("/app/short", b"").await?;
-        within("what is short", wait_until_cached("/app/short")).await?;
+        within("the small znode", wait_until_cached("/app/short")).await?;
         for _ in 0..500 {
             client.get("/app/short").await?;
         }
-        ensure!(cache.get("/app/long").is_none(), "it cannot be known");
+        ensure!(cache.get("/app/long").is_none(), "an oversized znode was cached");
         other.set("/app/long", b"short by now").await?;
-        within("what is short by now", wait_until_cached("/app/long")).await?;
+        within("the shrunken znode", wait_until_cached("/app/long")).await?;
         other.set("/app/long", &vec![b'x'; 100_000]).await?;
         other.delete("/app/long").await?;
         other.create("/app/long", b"short from the start").await?;
-        within("what is made anew", wait_until_cached("/app/long")).await
+        within("the recreated znode", wait_until_cached("/app/long")).await
     })
 }
 
@@ -400,7 +406,7 @@ async fn services(sessions: &Sessions) -> Result<()> {
     expect("complete", &changes.next().await, &Some(InstanceChange::Complete))?;
     // Another client takes one instance out of service; the second instance's owner does so itself.
     let out = |it: ServiceInstance| it.with_status(OUT_OF_SERVICE);
-    ensure!(services.update("shop/orders", "one", out).await?, "it is not there");
+    ensure!(services.update("shop/orders", "one", out).await?, "the instance is missing");
     let change = within("the change", changes.next()).await?;
     ensure!(matches!(&change, Some(InstanceChange::Updated(it)) if !it.is_up()), "{change:?}");
     expect("ports", &ports(), &[2; 4])?;
@@ -408,7 +414,7 @@ async fn services(sessions: &Sessions) -> Result<()> {
     within("the change", changes.next()).await?;
     expect("ports", &ports(), &[0; 0])?;
     one.unregister().await?;
-    let change = within("the end", changes.next()).await?;
+    let change = within("the removal of the instance", changes.next()).await?;
     ensure!(matches!(&change, Some(InstanceChange::Gone(it)) if it.id == "one"), "{change:?}");
     Ok(())
 }
@@ -443,7 +449,7 @@ async fn configuration(sessions: &Sessions, file: &std::path::Path) -> Result<()
         while settings.load().await?.get("pool.size") != Some("5") {}
         Ok::<(), anyhow::Error>(())
     };
-    within("the one for all", back).await??;
+    within("the shared setting", back).await??;
     // Without servers, the cache file supplies the last known state.
     let offline = Client::connect("127.0.0.1:1").connect_timeout(Duration::from_millis(50));
     let offline = Sessions::start(offline)?;

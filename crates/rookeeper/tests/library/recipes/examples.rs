@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use super::support::{block_on, expect, sessions, start, within};
 
-#[expect(dead_code, reason = "its main is not called here")]
+#[expect(dead_code, reason = "the example's main is not called")]
 #[path = "../../../../recipes/examples/recipes/main.rs"]
 mod recipes;
 

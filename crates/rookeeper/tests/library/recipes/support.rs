@@ -31,7 +31,9 @@ pub fn block_on<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
 /// Awaits `future` for at most 30 seconds.
 pub async fn within<T>(what: &str, future: impl Future<Output = T>) -> Result<T> {
     let limit = std::time::Duration::from_secs(30);
-    tokio::time::timeout(limit, future).await.with_context(|| format!("{what}: it does not come"))
+    tokio::time::timeout(limit, future)
+        .await
+        .with_context(|| format!("timed out waiting for {what}"))
 }
 
 /// Fails unless `found` equals `expected`.
@@ -40,6 +42,6 @@ pub fn expect<T: PartialEq<U> + std::fmt::Debug, U: std::fmt::Debug>(
     found: &T,
     expected: &U,
 ) -> Result<()> {
-    ensure!(found == expected, "{what}: {found:?}, not {expected:?}");
+    ensure!(found == expected, "{what}: found {found:?}, expected {expected:?}");
     Ok(())
 }

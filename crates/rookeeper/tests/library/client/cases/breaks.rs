@@ -53,8 +53,8 @@ impl Write {
             Write::Set => Ok(found.is_some_and(|stat| stat.version == 1)),
             Write::Delete => Ok(found.is_none()),
             Write::Multi => {
-                let stat = found.context("it has gone")?;
-                ensure!(stat.version == stat.num_children, "it was carried out by half");
+                let stat = found.context("the znode is missing")?;
+                ensure!(stat.version == stat.num_children, "the multi was applied partially");
                 Ok(stat.version == 1)
             }
         }
@@ -89,11 +89,11 @@ pub fn write_outcome_is_accurate_after_any_disconnect(fixture: &mut Fixture) -> 
                 outcomes[outcome_index] += 1;
                 ensure!(
                     is_done || outcome_index > 0,
-                    "{write:?}, {cut:?}: it is said to be done, and is not"
+                    "{write:?}, {cut:?}: reported as successful, but not applied"
                 );
                 ensure!(
                     !is_done || outcome_index < 2,
-                    "{write:?}, {cut:?}: it is said not to be sent, and is"
+                    "{write:?}, {cut:?}: reported as not sent, but applied"
                 );
             }
             ensure!(outcomes[0] > 20 && outcomes[1] > 30, "{write:?}: {outcomes:?}");
@@ -126,7 +126,7 @@ pub fn a_protected_create_creates_once(fixture: &mut Fixture) -> Result<()> {
         let timed_out =
             tokio::time::timeout(Duration::from_micros(200), create.into_future()).await;
         if timed_out.is_err() {
-            within("what was given up is deleted", wait_until_empty(&client)).await??;
+            within("deletion of the canceled znode", wait_until_empty(&client)).await??;
         }
         Ok(())
     })
@@ -146,8 +146,11 @@ pub fn dropped_unsent_request_is_never_sent(fixture: &mut Fixture) -> Result<()>
     block_on(async {
         let (client, cutter) = connect(fixture).await?;
         cutter.cut(Cut::Read(0));
-        within("it is noticed", client.status_watch().wait_for(|it| it.state == State::Suspended))
-            .await?;
+        within(
+            "the Suspended state",
+            client.status_watch().wait_for(|it| it.state == State::Suspended),
+        )
+        .await?;
         // Poll the request once, then drop it.
         let create = client.create("/a", b"").into_future();
         tokio::select! {
@@ -177,7 +180,7 @@ pub fn a_session_survives_a_restart(fixture: &mut Fixture) -> Result<()> {
         runtime.block_on(async {
             let retry = Retry::exponential().max_elapsed(Duration::from_secs(30));
             let mine = retry.run(&client, || client.exists("/mine")).await?;
-            ensure!(mine.is_some(), "the session was given up");
+            ensure!(mine.is_some(), "the session did not survive");
             expect(&client.status().session, &session)
         })?;
     }
@@ -198,7 +201,7 @@ pub fn session_loss_is_reported_in_time(fixture: &mut Fixture) -> Result<()> {
     }
     let started = Instant::now();
     let lost = runtime.block_on(within(
-        "it is lost",
+        "the loss of the session",
         client.status_watch().wait_for(|status| status.state == State::Lost),
     ));
     let took = started.elapsed();
@@ -207,7 +210,7 @@ pub fn session_loss_is_reported_in_time(fixture: &mut Fixture) -> Result<()> {
     }
     lost?;
     // The client's timeout counts from the last request that a server can have received.
-    ensure!(took < 2 * TIMEOUT, "only after {took:?}");
+    ensure!(took < 2 * TIMEOUT, "took {took:?}");
     runtime.block_on(client.close());
     fixture.ensemble.wait_until_serving()
 }
@@ -224,7 +227,7 @@ pub fn a_protected_create_ends_without_servers(fixture: &mut Fixture) -> Result<
             server.signal(Signal::STOP)?;
         }
         let create = client.create("/nobody", b"").protected().into_future();
-        within("the end of a create", create).await
+        within("the result of the create", create).await
     });
     for server in servers {
         server.signal(Signal::CONT)?;
@@ -248,7 +251,7 @@ pub fn oversized_messages_fail(fixture: &mut Fixture) -> Result<()> {
         // The request exceeds the server's limit, so the server disconnects without a reply.
         let data = vec![b'x'; 2 << 20];
         let create = client.create("/longer", &data).protected().into_future();
-        let created = within("the end of a create", create).await?;
+        let created = within("the result of the create", create).await?;
         expect(&created.map(drop), &Err(RequestError::ConnectionLost.into()))
     })
 }
@@ -261,9 +264,9 @@ pub fn requests_fail_after_runtime_shutdown(fixture: &mut Fixture) -> Result<()>
         Ok((client, watch))
     })?;
     block_on(async {
-        let read = within("an answer", client.get("/")).await?;
+        let read = within("the result of the read", client.get("/")).await?;
         ensure!(matches!(read, Err(ReadError::Failed(RequestError::SessionOver(_)))), "{read:?}");
-        expect(&within("the end of a watch", watch.next()).await?, &None)?;
-        within("the end", client.close()).await
+        expect(&within("the end of the watch stream", watch.next()).await?, &None)?;
+        within("the client to close", client.close()).await
     })
 }

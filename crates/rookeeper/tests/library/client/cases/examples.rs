@@ -4,13 +4,13 @@ use anyhow::{Error, Result, ensure};
 
 use super::{Fixture, block_on, expect};
 
-#[expect(dead_code, reason = "its main is not called here")]
+#[expect(dead_code, reason = "the example's main is not called")]
 #[path = "../../../../../client/examples/configuration.rs"]
 mod configuration;
-#[expect(dead_code, reason = "its main is not called here")]
+#[expect(dead_code, reason = "the example's main is not called")]
 #[path = "../../../../../client/examples/lock.rs"]
 mod lock;
-#[expect(dead_code, reason = "its main is not called here")]
+#[expect(dead_code, reason = "the example's main is not called")]
 #[path = "../../../../../client/examples/servers.rs"]
 mod servers;
 

@@ -106,11 +106,13 @@ fn settings(folder: &Path) -> Settings {
 /// Awaits `future` for at most 30 seconds.
 async fn within<T>(what: &str, future: impl Future<Output = T>) -> Result<T> {
     let limit = std::time::Duration::from_secs(30);
-    tokio::time::timeout(limit, future).await.with_context(|| format!("{what}: it does not come"))
+    tokio::time::timeout(limit, future)
+        .await
+        .with_context(|| format!("timed out waiting for {what}"))
 }
 
 /// Fails unless `found` equals `expected`.
 fn expect<T: PartialEq + std::fmt::Debug>(found: &T, expected: &T) -> Result<()> {
-    ensure!(found == expected, "{found:?}, not {expected:?}");
+    ensure!(found == expected, "found {found:?}, expected {expected:?}");
     Ok(())
 }

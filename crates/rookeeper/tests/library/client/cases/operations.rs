@@ -21,7 +21,7 @@ pub fn basic_operations_work(fixture: &mut Fixture) -> Result<()> {
         let node = client.get("/a").await?;
         expect(&(node.data.as_slice(), node.is_null, node.stat), &(b"22".as_slice(), false, stat))?;
         let null = client.create("/a/null", b"").without_data().await?;
-        ensure!(client.get(&null.path).await?.is_null, "it has data");
+        ensure!(client.get(&null.path).await?.is_null, "the data is not null");
 
         let numbered = client.create("/a/n-", b"").sequential().ephemeral().await?;
         ensure!(numbered.path.starts_with("/a/n-00"), "{numbered:?}");
@@ -47,18 +47,18 @@ pub fn basic_operations_work(fixture: &mut Fixture) -> Result<()> {
         let many = client.get_many(&["/a", "/b"]).await?;
         ensure!(many[0].as_ref().is_ok_and(|node| node.data == b"22"), "{many:?}");
         expect(&many[1], &Err(ReadError::NoNode))?;
-        ensure!(client.who_am_i().await?.iter().any(|id| id.scheme() == "ip"), "nobody");
+        ensure!(client.who_am_i().await?.iter().any(|id| id.scheme() == "ip"), "no ip identity");
         client.config().await?;
 
         client.close().await;
         expect(&client.status().state, &State::Closed)?;
-        ensure!(client.get("/a").await.is_err(), "it goes on");
+        ensure!(client.get("/a").await.is_err(), "a read succeeded after the close");
         // Ephemeral znodes are gone once the close is confirmed.
         let after = fixture.connect().await?;
         after.sync("/").await?;
         ensure!(
             !after.children("/a").await?.names.iter().any(|name| name.starts_with("n-")),
-            "it stays"
+            "the ephemeral znode outlived its session"
         );
         Ok(())
     })
@@ -147,7 +147,7 @@ pub fn acls_require_credentials(fixture: &mut Fixture) -> Result<()> {
         expect(&other.get("/mine").await?.data, &b"secret".to_vec())?;
         // No server supports this scheme.
         let refused = fixture.connect().credentials("unheard-of", b"").await;
-        ensure!(refused.is_err(), "it is let in");
+        ensure!(refused.is_err(), "invalid credentials were accepted");
         Ok(())
     })
 }

@@ -24,7 +24,7 @@ pub fn one_shot_watches_fire_once(fixture: &mut Fixture) -> Result<()> {
         expect(&absent, &None)?;
         other.create("/a", b"1").await?;
         expect(
-            &kind_and_path(within("a create", created.next()).await?),
+            &kind_and_path(within("the create event", created.next()).await?),
             &expected_event(EventKind::Created, "/a"),
         )?;
         expect(&created.next().await, &None)?;
@@ -36,13 +36,13 @@ pub fn one_shot_watches_fire_once(fixture: &mut Fixture) -> Result<()> {
         other.create("/a/b", b"").await?;
         other.set("/a", b"2").await?;
         for watch in [&mut first, &mut second] {
-            let event = within("a change", watch.next()).await?;
+            let event = within("the data event", watch.next()).await?;
             expect(&kind_and_path(event), &expected_event(EventKind::DataChanged, "/a"))?;
             expect(&watch.next().await, &None)?;
         }
-        let event = within("a child", children.next()).await?;
+        let event = within("the child event", children.next()).await?;
         expect(&kind_and_path(event), &expected_event(EventKind::ChildrenChanged, "/a"))?;
-        ensure!(client.get_and_watch("/x").await.is_err(), "there is no such znode");
+        ensure!(client.get_and_watch("/x").await.is_err(), "reading a missing znode succeeded");
         Ok(())
     })
 }
@@ -61,7 +61,7 @@ pub fn persistent_watches_report_every_change(fixture: &mut Fixture) -> Result<(
         use EventKind::{ChildrenChanged, Created, DataChanged, Deleted};
         for kind in [Created, ChildrenChanged, DataChanged, ChildrenChanged, Deleted] {
             expect(
-                &kind_and_path(within("a change", flat.next()).await?),
+                &kind_and_path(within("the data event", flat.next()).await?),
                 &expected_event(kind, "/a"),
             )?;
         }
@@ -74,7 +74,7 @@ pub fn persistent_watches_report_every_change(fixture: &mut Fixture) -> Result<(
             (Deleted, "/a"),
         ] {
             expect(
-                &kind_and_path(within("a change below", recursive.next()).await?),
+                &kind_and_path(within("a descendant's event", recursive.next()).await?),
                 &expected_event(kind, path),
             )?;
         }
@@ -100,12 +100,12 @@ pub fn dropped_watches_are_removed(fixture: &mut Fixture) -> Result<()> {
         };
         drop(first);
         client.sync("/").await?;
-        ensure!(watched()?, "the second still listens");
+        ensure!(watched()?, "the watch was removed while in use");
         drop((second, absent, persistent, recursive));
         client.sync("/").await?;
         ensure!(
             !watched()?,
-            "the server still has {}",
+            "watches remain on the server: {}",
             fixture.ensemble.servers[0].four_letter("wchp")?
         );
         Ok(())
@@ -128,15 +128,15 @@ pub fn watches_fire_once_across_reconnects(fixture: &mut Fixture) -> Result<()> 
             // Vary whether the change happens before, during or after the reconnect.
             tokio::time::sleep(Duration::from_micros(100 * (number % 30))).await;
             other.create(&path, b"").await?;
-            let event = within("a create", created.next()).await?;
+            let event = within("the create event", created.next()).await?;
             expect(&kind_and_path(event), &expected_event(EventKind::Created, &path))?;
-            let event = within("a child", children.next()).await?;
+            let event = within("the child event", children.next()).await?;
             expect(&kind_and_path(event), &expected_event(EventKind::ChildrenChanged, "/"))?;
             expect(&created.next().await, &None)?;
         }
         let disconnects = client.status().connections - before;
-        ensure!(disconnects >= disconnects_min, "only {disconnects} breaks");
-        client.get("/0").await.context("the last reads")?;
+        ensure!(disconnects >= disconnects_min, "only {disconnects} disconnects");
+        client.get("/0").await.context("the final read")?;
         Ok(())
     })
 }
