@@ -21,48 +21,31 @@
 //! # Ok::<(), bench::BenchError>(())
 //! ```
 
-mod blocking_session;
-mod clear;
-mod connection;
-mod decoder;
-mod encoder;
 mod error;
-mod fan_out;
-mod frame;
-mod load;
-mod measure;
 mod mix;
-mod null;
-mod pace;
-mod phase;
-mod random;
-mod read_buffer;
-mod report;
-mod run;
-mod session_pool;
-mod sessions;
-mod subtree;
-mod target;
-mod traffic;
-mod tree;
-mod tree_shape;
-mod value;
-mod watches;
 
-pub use clear::{ClearReport, clear};
+mod protocol;
+mod report;
+
+mod null;
+mod workloads;
+
 pub use error::BenchError;
-pub use fan_out::{DeliveryTimes, FanOut, FanOutReport, fan_out};
-pub use load::{Limit, Load};
-pub use measure::{ProgressFn, ProgressUpdate};
 pub use mix::{Mix, Operation};
 pub use null::{NullServer, NullSettings, NullStopper};
-pub use pace::Pace;
+pub use protocol::target::{Target, parse_servers};
+pub use report::recorder::{ProgressFn, ProgressUpdate};
 pub use report::{Latency, Report, SecondStats};
-pub use run::{run, run_with_progress};
-pub use session_pool::SessionPool;
-pub use sessions::{Sessions, SessionsReport, open_sessions};
-pub use subtree::{Fill, fill};
-pub use target::{Target, parse_servers};
-pub use tree::Keys;
-pub use tree_shape::TreeShape;
-pub use watches::{RegisteredWatches, WatchDistribution, Watches, WatchesReport, register_watches};
+pub use workloads::clear::{ClearReport, clear};
+pub use workloads::fan_out::{DeliveryTimes, FanOut, FanOutReport, fan_out};
+pub use workloads::load::{Limit, Load};
+pub use workloads::pace::Pace;
+pub use workloads::run::{run, run_with_progress};
+pub use workloads::session_pool::SessionPool;
+pub use workloads::sessions::{Sessions, SessionsReport, open_sessions};
+pub use workloads::subtree::{Fill, fill};
+pub use workloads::tree::Keys;
+pub use workloads::tree_shape::TreeShape;
+pub use workloads::watches::{
+    RegisteredWatches, WatchDistribution, Watches, WatchesReport, register_watches,
+};

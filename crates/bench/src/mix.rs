@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::random::Random;
+use base::Prng;
 
 /// An operation that a load can send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -111,16 +111,16 @@ impl Mix {
     }
 
     #[inline]
-    pub(crate) fn pick(&self, random: &mut Random) -> Operation {
+    pub(crate) fn pick(&self, random: &mut Prng) -> Operation {
         let [(first, _), rest @ ..] = self.weights.as_slice() else {
             unreachable!("a mix has an operation")
         };
         if rest.is_empty() {
             return *first;
         }
-        let mut drawn = random.below(self.total);
+        let mut drawn = random.below(self.total.into());
         for (operation, weight) in &self.weights {
-            match drawn.checked_sub(*weight) {
+            match drawn.checked_sub(u64::from(*weight)) {
                 None => return *operation,
                 Some(left) => drawn = left,
             }
@@ -194,7 +194,7 @@ mod tests {
     #[test]
     fn operations_are_drawn_by_their_weights() {
         let mix: Mix = "get=90,set=9,sync=1".parse().unwrap();
-        let mut random = Random(3);
+        let mut random = Prng::new(3);
         let mut drawn = [0_u32; 13];
         for _ in 0..100_000 {
             drawn[mix.pick(&mut random).index()] += 1;

@@ -7,7 +7,7 @@ use mio::net::TcpStream;
 use super::log::Log;
 use super::responder::{Effect, Responder, WatchSlot};
 use crate::error::BenchError;
-use crate::read_buffer::ReadBuffer;
+use crate::protocol::read_buffer::ReadBuffer;
 
 /// Initial read size: enough for an idle session. A busy session's buffer grows.
 const FIRST_READ_BYTES: usize = 1024;

@@ -1,9 +1,9 @@
 //! Builds the null server's replies from constants.
 
-use crate::decoder::{Decoder, STAT_BYTES, skip_multi_op};
-use crate::encoder::Encoder;
 use crate::error::BenchError;
-use crate::frame::{AUTH_XID, PING_XID, code, opcode};
+use crate::protocol::decoder::{Decoder, STAT_BYTES, skip_multi_op};
+use crate::protocol::encoder::Encoder;
+use crate::protocol::frame::{AUTH_XID, PING_XID, code, opcode};
 
 const PASSWORD: [u8; 16] = [7; 16];
 
@@ -251,7 +251,7 @@ impl Body {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::encoder::{CreateMode, text};
+    use crate::protocol::encoder::{CreateMode, text};
 
     /// Returns the body of the reply to a request with xid 1.
     fn answered(opcode: i32, body: impl FnOnce(&mut Encoder<'_>)) -> Vec<u8> {

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use crate::error::BenchError;
 use crate::mix::{Mix, Operation};
-use crate::pace::Pace;
-use crate::target::Target;
-use crate::tree::Keys;
+use crate::protocol::target::Target;
+use crate::workloads::pace::Pace;
+use crate::workloads::tree::Keys;
 
 /// ZooKeeper's default `jute.maxbuffer`, minus room for the rest of the request.
 const VALUE_BYTES_MAX: usize = 0xf_ffff - 512;

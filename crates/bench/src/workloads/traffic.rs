@@ -3,18 +3,19 @@
 use std::collections::VecDeque;
 use std::time::Instant;
 
-use crate::blocking_session::names;
-use crate::connection::{Connection, Reply};
-use crate::decoder::Decoder;
-use crate::encoder::{CreateMode, text};
+use base::Prng;
+
 use crate::error::BenchError;
-use crate::frame::opcode;
 use crate::mix::{Mix, Operation};
-use crate::phase::Workload;
-use crate::random::Random;
-use crate::tree::Tree;
-use crate::tree_shape::append_digits;
-use crate::value;
+use crate::protocol::blocking_session::names;
+use crate::protocol::connection::{Connection, Reply};
+use crate::protocol::decoder::Decoder;
+use crate::protocol::encoder::{CreateMode, text};
+use crate::protocol::frame::opcode;
+use crate::workloads::phase::Workload;
+use crate::workloads::tree::Tree;
+use crate::workloads::tree_shape::append_digits;
+use crate::workloads::value;
 
 /// Identifies a pending request: its operation and the number of its key, directory or new znode.
 #[derive(Debug, Clone, Copy)]
@@ -52,20 +53,20 @@ pub(crate) struct TrafficOptions {
 pub(crate) struct Traffic {
     tree: Tree,
     options: TrafficOptions,
-    random: Random,
+    random: Prng,
     created: Vec<CreatedNodes>,
     scratch: Vec<u8>,
 }
 
 impl Traffic {
     pub(crate) fn new(tree: Tree, options: TrafficOptions, connections: usize) -> Self {
-        let random = Random(options.seed);
+        let random = Prng::new(options.seed);
         let created = (0..connections).map(|_| CreatedNodes::default()).collect();
         Self { tree, options, random, created, scratch: Vec::new() }
     }
 
     fn key(&mut self) -> u32 {
-        self.random.below(self.tree.keys.count)
+        u32::try_from(self.random.below(self.tree.keys.count.into())).expect("below a u32")
     }
 
     /// `getData`, `exists`, `sync` and `getChildren2`.
@@ -82,11 +83,9 @@ impl Traffic {
                 connection.request(opcode::SYNC, tag, since, |e| e.buffer_with(path));
             }
             Operation::Children => {
-                let count = u32::try_from(self.tree.directories().len()).unwrap_or(u32::MAX);
-                let directory_index = self.random.below(count);
-                let tag = RequestTag { operation, number: directory_index.into() };
-                let directory =
-                    &self.tree.directories()[usize::try_from(directory_index).unwrap_or(0)];
+                let index = self.random.pick(self.tree.directories().len());
+                let tag = RequestTag { operation, number: index as u64 };
+                let directory = &self.tree.directories()[index];
                 let path = text(directory.path.trim_end_matches('/'));
                 connection.request(opcode::CHILDREN2, tag, since, |e| e.read(path, false));
             }

@@ -2,20 +2,20 @@
 
 use std::time::{Duration, Instant};
 
-use crate::blocking_session::BlockingSession;
-use crate::clear::clear;
-use crate::connection::{Connection, Reply};
-use crate::encoder::{CreateMode, text};
 use crate::error::BenchError;
-use crate::frame::opcode;
-use crate::load::{Limit, check_concurrency, check_keys};
-use crate::measure::{PhaseStats, ProgressFn};
 use crate::mix::Operation;
-use crate::pace::Pace;
-use crate::phase::{PhaseConfig, Workload, run_phase};
+use crate::protocol::blocking_session::BlockingSession;
+use crate::protocol::connection::{Connection, Reply};
+use crate::protocol::encoder::{CreateMode, text};
+use crate::protocol::frame::opcode;
+use crate::protocol::target::Target;
 use crate::report::Report;
-use crate::target::Target;
-use crate::tree::{Keys, Tree};
+use crate::report::recorder::{PhaseStats, ProgressFn};
+use crate::workloads::clear::clear;
+use crate::workloads::load::{Limit, check_concurrency, check_keys};
+use crate::workloads::pace::Pace;
+use crate::workloads::phase::{PhaseConfig, Workload, run_phase};
+use crate::workloads::tree::{Keys, Tree};
 
 /// The parent of every run's subtree.
 pub(crate) const ROOT: &str = "/bench";

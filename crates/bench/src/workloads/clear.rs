@@ -6,15 +6,15 @@
 
 use std::time::{Duration, Instant};
 
-use crate::blocking_session::names;
-use crate::connection::{Connection, Reply};
-use crate::decoder::Decoder;
-use crate::encoder::text;
 use crate::error::BenchError;
-use crate::frame::{code, opcode};
-use crate::measure::ProgressFn;
-use crate::phase::{PhaseConfig, Workload, run_phase};
-use crate::target::Target;
+use crate::protocol::blocking_session::names;
+use crate::protocol::connection::{Connection, Reply};
+use crate::protocol::decoder::Decoder;
+use crate::protocol::encoder::text;
+use crate::protocol::frame::{code, opcode};
+use crate::protocol::target::Target;
+use crate::report::recorder::ProgressFn;
+use crate::workloads::phase::{PhaseConfig, Workload, run_phase};
 
 /// Requests outstanding on the one connection.
 const OUTSTANDING: usize = 512;

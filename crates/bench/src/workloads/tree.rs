@@ -3,8 +3,8 @@
 use std::fmt;
 
 use crate::error::BenchError;
-use crate::tree_shape::{Directory, Layout, TreeShape, append_key_name, value_bytes};
-use crate::value;
+use crate::workloads::tree_shape::{Directory, Layout, TreeShape, append_key_name, value_bytes};
+use crate::workloads::value;
 
 /// Prefix of the tree description that is stored in a subtree's root.
 const DESCRIPTION_PREFIX: &str = "rookeeper-bench";

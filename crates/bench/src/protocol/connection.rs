@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 
 use mio::net::TcpStream;
 
-use crate::decoder::Decoder;
-use crate::encoder::Encoder;
 use crate::error::BenchError;
-use crate::frame::{EVENT_XID, PING_XID, REPLY_HEADER_BYTES, code, opcode};
-use crate::read_buffer::{READ_BYTES_MAX, ReadBuffer};
-use crate::target::Target;
+use crate::protocol::decoder::Decoder;
+use crate::protocol::encoder::Encoder;
+use crate::protocol::frame::{EVENT_XID, PING_XID, REPLY_HEADER_BYTES, code, opcode};
+use crate::protocol::read_buffer::{READ_BYTES_MAX, ReadBuffer};
+use crate::protocol::target::Target;
 
 /// Requested session timeout. Far longer than any pause of a busy connection, which therefore needs
 /// no pings.
@@ -314,7 +314,7 @@ impl<T, S: Read + Write> Connection<T, S> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::encoder::text;
+    use crate::protocol::encoder::text;
 
     /// A fake socket that yields these bytes and discards writes.
     struct Peer(io::Cursor<Vec<u8>>);

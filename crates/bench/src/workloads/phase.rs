@@ -11,13 +11,13 @@ use rustix::time::{
     timerfd_settime,
 };
 
-use crate::connection::{Connection, Message, Reply};
 use crate::error::BenchError;
-use crate::frame::EVENT_XID;
-use crate::load::Limit;
-use crate::measure::{PhaseStats, ProgressFn, Recorder};
-use crate::pace::{Pace, Schedule};
-use crate::target::Target;
+use crate::protocol::connection::{Connection, Message, Reply};
+use crate::protocol::frame::EVENT_XID;
+use crate::protocol::target::Target;
+use crate::report::recorder::{PhaseStats, ProgressFn, Recorder};
+use crate::workloads::load::Limit;
+use crate::workloads::pace::{Pace, Schedule};
 
 /// Token of the open-loop timer. A connection's token is its index.
 const TIMER: Token = Token(usize::MAX);

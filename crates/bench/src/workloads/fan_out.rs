@@ -8,17 +8,17 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
-use crate::blocking_session::BlockingSession;
-use crate::connection::{Connection, Reply};
-use crate::decoder::Decoder;
-use crate::encoder::{CreateMode, text};
 use crate::error::BenchError;
-use crate::frame::opcode;
-use crate::measure::{ProgressFn, ProgressUpdate, in_us};
-use crate::session_pool::{SessionPool, SessionTask};
-use crate::sessions::{Sessions, open_sessions};
-use crate::subtree::{create_numbered, remove, with_leftover_path};
-use crate::target::Target;
+use crate::protocol::blocking_session::BlockingSession;
+use crate::protocol::connection::{Connection, Reply};
+use crate::protocol::decoder::Decoder;
+use crate::protocol::encoder::{CreateMode, text};
+use crate::protocol::frame::opcode;
+use crate::protocol::target::Target;
+use crate::report::recorder::{ProgressFn, ProgressUpdate, in_us};
+use crate::workloads::session_pool::{SessionPool, SessionTask};
+use crate::workloads::sessions::{Sessions, open_sessions};
+use crate::workloads::subtree::{create_numbered, remove, with_leftover_path};
 
 /// The watch event type `NodeDataChanged`.
 const NODE_DATA_CHANGED: i32 = 3;

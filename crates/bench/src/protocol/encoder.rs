@@ -1,6 +1,6 @@
 //! A minimal Jute encoder that writes frames directly into an output buffer.
 
-use crate::frame::{AUTH_XID, PING_XID, opcode};
+use crate::protocol::frame::{AUTH_XID, PING_XID, opcode};
 
 const PASSWORD_BYTES: usize = 16;
 
@@ -162,7 +162,7 @@ fn wire_length(length: usize) -> i32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::frame::hex;
+    use crate::protocol::frame::hex;
 
     fn check(encode: impl FnOnce(&mut Encoder<'_>), expect: &str) {
         let mut out = Vec::new();

@@ -5,10 +5,10 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 
 use crate::error::BenchError;
-use crate::measure::ProgressFn;
+use crate::protocol::target::Target;
+use crate::report::recorder::ProgressFn;
 use crate::report::{Latency, Report, row};
-use crate::session_pool::SessionPool;
-use crate::target::Target;
+use crate::workloads::session_pool::SessionPool;
 
 /// Default limit on concurrent connects. More would only fill the server's listen backlog.
 pub(crate) const IN_FLIGHT_DEFAULT: usize = 2000;
@@ -95,7 +95,7 @@ pub fn open_sessions(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::measure::new_histogram;
+    use crate::report::recorder::new_histogram;
 
     #[test]
     fn json_has_every_field() {

@@ -1,7 +1,7 @@
 //! A minimal Jute decoder for the replies and requests that the benchmark uses.
 
 use crate::error::BenchError;
-use crate::frame::opcode;
+use crate::protocol::frame::opcode;
 
 /// Encoded size of a `Stat`.
 pub(crate) const STAT_BYTES: usize = 68;
@@ -193,8 +193,8 @@ pub(crate) fn skip_multi_op<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::encoder::Encoder;
-    use crate::frame::hex;
+    use crate::protocol::encoder::Encoder;
+    use crate::protocol::frame::hex;
 
     fn get_body(value: &[u8], data_length: u8) -> Vec<u8> {
         let mut body = Vec::new();

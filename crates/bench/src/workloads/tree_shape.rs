@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::random::Random;
+use base::Prng;
 
 /// Keys per directory in a deep tree, and the length of its directory chains.
 const DEEP_KEYS: u32 = 64;
@@ -176,9 +176,9 @@ pub(crate) fn append_key_name(out: &mut Vec<u8>, shape: TreeShape, key: u32) {
         TreeShape::Production => {
             append_digits::<8>(out, u64::from(key));
             out.push(b'-');
-            let mut random = Random(u64::from(key));
+            let mut random = Prng::new(u64::from(key));
             // With the nine bytes already written, names have 18 to 30 bytes, 24 on average.
-            let letters = 9 + index(random.below(13));
+            let letters = 9 + draw(&mut random, 13);
             append_letters(out, &mut random, letters);
         }
     }
@@ -190,9 +190,9 @@ pub(crate) fn value_bytes(shape: TreeShape, key: u32) -> usize {
     match shape {
         TreeShape::Flat | TreeShape::Deep => 100,
         TreeShape::Production => {
-            let mut random = Random(u64::from(key) ^ 0x5eed);
+            let mut random = Prng::new(u64::from(key) ^ 0x5eed);
             // Non-empty values have 62 to 100 bytes, so the overall mean is 46.
-            if random.below(100) < 43 { 0 } else { index(62 + random.below(39)) }
+            if draw(&mut random, 100) < 43 { 0 } else { 62 + draw(&mut random, 39) }
         }
     }
 }
@@ -210,11 +210,18 @@ pub(crate) fn append_digits<const N: usize>(out: &mut Vec<u8>, number: u64) {
     out.extend_from_slice(&digits[at.min(20 - N)..]);
 }
 
-fn append_letters(out: &mut Vec<u8>, random: &mut Random, count: usize) {
+/// Draws a number below `bound`. `Prng::below` would give other numbers, and `load --at` must find
+/// the names and value lengths of a tree that an earlier release filled.
+#[inline]
+fn draw(random: &mut Prng, bound: u64) -> usize {
+    usize::try_from(random.bits() % bound).unwrap_or(0)
+}
+
+fn append_letters(out: &mut Vec<u8>, random: &mut Prng, count: usize) {
     let mut bits = 0;
     for position in 0..count {
         if position % 12 == 0 {
-            bits = random.next();
+            bits = random.bits();
         }
         out.push(LETTERS[index(u32::try_from(bits & 31).unwrap_or(0))]);
         bits >>= 5;
@@ -225,7 +232,7 @@ fn append_letters(out: &mut Vec<u8>, random: &mut Random, count: usize) {
 fn directory_name(word: &str, number: u32) -> String {
     let mut name = format!("{word}-{number}-").into_bytes();
     let missing = DIRECTORY_NAME_BYTES.saturating_sub(name.len());
-    append_letters(&mut name, &mut Random(u64::from(number)), missing);
+    append_letters(&mut name, &mut Prng::new(u64::from(number)), missing);
     String::from_utf8(name).expect("letters and digits")
 }
 
@@ -264,7 +271,7 @@ mod tests {
         for shape in SHAPES {
             let paths = paths(shape, 30_000);
             assert_eq!(paths.iter().collect::<HashSet<_>>().len(), 30_000, "{shape}");
-            assert_eq!(paths, self::paths(shape, 30_000), "{shape} is not the same twice");
+            assert_eq!(paths, self::paths(shape, 30_000), "{shape} is not deterministic");
         }
     }
 

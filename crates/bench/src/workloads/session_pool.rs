@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 use hdrhistogram::Histogram;
 use mio::{Events, Interest, Poll, Token};
 
-use crate::connection::{Connection, Message, Reply};
-use crate::decoder::Decoder;
 use crate::error::BenchError;
-use crate::measure::{ProgressFn, ProgressUpdate, in_us, new_histogram};
-use crate::phase::poll;
-use crate::target::Target;
+use crate::protocol::connection::{Connection, Message, Reply};
+use crate::protocol::decoder::Decoder;
+use crate::protocol::target::Target;
+use crate::report::recorder::{ProgressFn, ProgressUpdate, in_us, new_histogram};
+use crate::workloads::phase::poll;
 
 /// Maximum outstanding requests per session.
 const OUTSTANDING: usize = 64;

@@ -1,16 +1,16 @@
 //! Runs a load from start to finish: setup, measurement and cleanup.
 
 use crate::error::BenchError;
-use crate::load::Load;
-use crate::measure::{PhaseStats, ProgressFn, ProgressUpdate};
 use crate::mix::Operation;
-use crate::phase::{PhaseConfig, run_phase};
 use crate::report::Report;
-use crate::subtree::{
+use crate::report::recorder::{PhaseStats, ProgressFn, ProgressUpdate};
+use crate::workloads::load::Load;
+use crate::workloads::phase::{PhaseConfig, run_phase};
+use crate::workloads::subtree::{
     Fill, create_numbered, create_root, fill_tree, find, remove, with_leftover_path,
 };
-use crate::traffic::{Traffic, TrafficOptions};
-use crate::tree::Tree;
+use crate::workloads::traffic::{Traffic, TrafficOptions};
+use crate::workloads::tree::Tree;
 
 /// Connections, and outstanding requests per connection, for creating a load's keys.
 const FILL_CONNECTIONS: usize = 2;

@@ -2,16 +2,16 @@
 
 use std::time::{Duration, Instant};
 
-use crate::connection::{Connection, Reply};
-use crate::encoder::text;
 use crate::error::BenchError;
-use crate::frame::{code, opcode};
-use crate::measure::ProgressFn;
-use crate::session_pool::{SessionPool, SessionTask};
-use crate::sessions::{Sessions, open_sessions};
-use crate::subtree::{Fill, create_root, fill_tree, find, remove, with_leftover_path};
-use crate::target::Target;
-use crate::tree::{Keys, Tree};
+use crate::protocol::connection::{Connection, Reply};
+use crate::protocol::encoder::text;
+use crate::protocol::frame::{code, opcode};
+use crate::protocol::target::Target;
+use crate::report::recorder::ProgressFn;
+use crate::workloads::session_pool::{SessionPool, SessionTask};
+use crate::workloads::sessions::{Sessions, open_sessions};
+use crate::workloads::subtree::{Fill, create_root, fill_tree, find, remove, with_leftover_path};
+use crate::workloads::tree::{Keys, Tree};
 
 /// Parameters for registering and holding many watches.
 #[derive(Debug, Clone)]

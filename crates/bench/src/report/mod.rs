@@ -1,13 +1,15 @@
 //! The result of a load, as a table or as JSON.
 
+pub(crate) mod recorder;
+
 use std::fmt::Write;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-use crate::measure::{PhaseStats, new_histogram};
 use crate::mix::Operation;
+use crate::report::recorder::{PhaseStats, new_histogram};
 
 /// Width of the name column.
 const NAME_COLUMNS: usize = 24;
@@ -112,7 +114,7 @@ impl Report {
         if self.missed > 0 {
             let _ = writeln!(
                 table,
-                "The server did not keep up: {} requests were due and could not be sent. The latencies are those of the others.",
+                "The server did not keep up: {} requests were due and could not be sent. Latencies exclude them.",
                 self.missed
             );
         }

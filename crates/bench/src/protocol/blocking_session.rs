@@ -3,12 +3,12 @@
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
-use crate::connection::{Connection, Message, Reply};
-use crate::decoder::Decoder;
-use crate::encoder::{CreateMode, Encoder, text};
 use crate::error::BenchError;
-use crate::frame::{code, opcode};
-use crate::target::Target;
+use crate::protocol::connection::{Connection, Message, Reply};
+use crate::protocol::decoder::Decoder;
+use crate::protocol::encoder::{CreateMode, Encoder, text};
+use crate::protocol::frame::{code, opcode};
+use crate::protocol::target::Target;
 
 /// A session that has one request outstanding at a time.
 pub(crate) struct BlockingSession {

@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 
 use crate::error::BenchError;
-use crate::frame::{FRAME_HEADER_BYTES, first_frame};
+use crate::protocol::frame::{FRAME_HEADER_BYTES, first_frame};
 
 /// Largest read size, which busy sockets use.
 pub(crate) const READ_BYTES_MAX: usize = 64 * 1024;

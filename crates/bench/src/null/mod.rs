@@ -19,9 +19,9 @@ use mio::{Events, Interest, Poll, Token, Waker};
 use self::client::Client;
 use self::log::Log;
 use self::responder::{Effect, Responder};
-use crate::encoder::Encoder;
 use crate::error::BenchError;
-use crate::frame::EVENT_XID;
+use crate::protocol::encoder::Encoder;
+use crate::protocol::frame::EVENT_XID;
 
 const LISTENER: Token = Token(usize::MAX);
 const WAKER: Token = Token(usize::MAX - 1);
