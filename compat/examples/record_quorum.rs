@@ -57,7 +57,7 @@ fn main() -> Result<()> {
 
     // Hold the leader's outgoing traffic, so that its next proposal reaches no follower.
     let mut isolated = Session::open(ensemble.addr(leader), 30_000)?;
-    let proxy = ensemble.proxy.as_ref().context("it is wired")?;
+    let proxy = ensemble.proxy.as_ref().context("the ensemble has no proxy")?;
     proxy.hold(&[(leader, near), (leader, far)]);
     isolated.queue(OpCode::Create, &create_body("/lost", Some(b""), CreateMode::Persistent));
     isolated.connection.flush()?;
@@ -73,13 +73,13 @@ fn main() -> Result<()> {
     ensemble.wait_until_serving()?;
     Session::open(ensemble.addr(second), 30_000)?.create("/b", b"", CreateMode::Persistent)?;
 
-    let proxy = ensemble.proxy.as_ref().context("it is wired")?;
+    let proxy = ensemble.proxy.as_ref().context("the ensemble has no proxy")?;
     let mut text = String::new();
     for chunk in proxy.recorded() {
         writeln!(text, "{chunk}")?;
     }
     let path = root().join(RECORD);
-    fs::create_dir_all(path.parent().context("it lies in a folder")?)?;
+    fs::create_dir_all(path.parent().context("the path has no parent")?)?;
     fs::write(path, text)?;
     Ok(())
 }

@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use base::{SessionId, Zxid};
 use wire::{Limits, OpCode, PacketKind, Packets};
 
-use crate::strace::{Call, Event};
+use crate::faults::strace::{Call, Event};
 
 /// The strace filter for the system calls that the checker needs.
 pub const CALLS: &str = "trace=fsync,fdatasync,write,pwrite64,writev,sendto,sendmsg";
@@ -110,7 +110,7 @@ impl TraceChecker {
                 self.findings.syncs += 1;
                 return Ok(());
             }
-            let offset = call.args.rsplit_once(", ").context("a write without a place")?.1;
+            let offset = call.args.rsplit_once(", ").context("pwrite without an offset")?.1;
             let offset = offset.split(')').next().unwrap_or_default().trim().parse()?;
             let opened = log.write(offset, &call.bytes[..result]);
             self.sessions.extend(opened);
@@ -156,7 +156,8 @@ impl TraceChecker {
                 FrameHeader::Ack(zxid) => ("an ACK".to_owned(), Some(zxid)),
             };
             if zxid.is_none_or(|zxid| zxid > durable) {
-                let early = format!("{socket}: {what} as of {zxid:?} left, synced was {durable:?}");
+                let early =
+                    format!("{socket}: sent {what} for {zxid:?}, durable up to {durable:?}");
                 self.findings.early.push(early);
             }
         }

@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::client::Session;
-use crate::kind::Kind;
+use crate::faults::network::Network;
+use crate::faults::quorum_proxy::QuorumProxy;
+use crate::harness::client::Session;
+use crate::harness::kind::Kind;
+use crate::harness::ports;
+use crate::harness::server::{Server, Settings, four_letter_word};
 use crate::load::{self, Load, ObservedTree, observed};
-use crate::network::Network;
-use crate::ports;
-use crate::quorum_proxy::QuorumProxy;
-use crate::server::{Server, Settings, four_letter_word};
 
 /// Time limit for electing a leader.
 const ELECTION_DEADLINE: Duration = Duration::from_secs(60);
@@ -189,7 +189,7 @@ impl Ensemble {
             }
             thread::sleep(POLL_INTERVAL);
         }
-        bail!("nobody leads\n{}", self.logs())
+        bail!("no leader was elected\n{}", self.logs())
     }
 
     /// Returns all member indices, starting with the leader.
@@ -210,7 +210,12 @@ impl Ensemble {
         for member in members {
             let srvr = || self.servers[*member].four_letter("srvr");
             while !srvr().is_ok_and(|it| it.contains("not currently serving")) {
-                ensure!(Instant::now() < end, "server {} goes on\n{}", member + 1, self.logs());
+                ensure!(
+                    Instant::now() < end,
+                    "server {} is still serving\n{}",
+                    member + 1,
+                    self.logs()
+                );
                 thread::sleep(POLL_INTERVAL);
             }
         }
@@ -235,7 +240,7 @@ impl Ensemble {
             }
             thread::sleep(POLL_INTERVAL);
         }
-        bail!("clients are connected to none, or to several\n{}", self.logs())
+        bail!("expected clients on exactly one server\n{}", self.logs())
     }
 
     /// Reads a member's whole tree.

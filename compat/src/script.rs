@@ -8,7 +8,7 @@ use std::fs::File;
 use std::process::Command;
 use std::time::Duration;
 
-use crate::process::run_lines;
+use crate::harness::process::run_lines;
 use anyhow::{Context, Result, ensure};
 
 use crate::Server;
@@ -72,8 +72,8 @@ pub fn run(command: &mut Command, server: &mut (impl Target + Send)) -> Result<V
         }
         lines.push(line.to_owned());
     });
-    restarted.context("the server does not come back")?;
-    let told = || {
+    restarted.context("the server failed to restart")?;
+    let output_tail = || {
         format!(
             "{}\n{}\n{}",
             lines.join("\n"),
@@ -81,8 +81,8 @@ pub fn run(command: &mut Command, server: &mut (impl Target + Send)) -> Result<V
             server.log_excerpt()
         )
     };
-    let status = status.with_context(told)?;
+    let status = status.with_context(output_tail)?;
     let done = lines.last().is_some_and(|line| line == "done");
-    ensure!(status.success() && done, "the program ended with {status}:\n{}", told());
+    ensure!(status.success() && done, "the program ended with {status}:\n{}", output_tail());
     Ok(lines.iter().filter_map(|line| line.strip_prefix("ok ")).map(String::from).collect())
 }

@@ -93,7 +93,7 @@ fn checker_detects_lost_writes() -> Result<()> {
         .verify(&observed::read(server.addr())?)
         .err()
         .context("the checker missed the lost writes")?;
-    assert!(error.to_string().contains("behind none of its writes"), "{error}");
+    assert!(error.to_string().contains("matches no prefix of its writes"), "{error}");
     Ok(())
 }
 

@@ -16,7 +16,9 @@ const DEADLINE: Duration = Duration::from_secs(12 * 3600);
 /// Runs the benchmark with these arguments.
 pub fn run_bench(arguments: &[String]) -> Result<()> {
     // Optimized, because some rows run our client library in this process.
-    let build = cargo::command("build --quiet --profile simulation --package compat --bin measure");
+    let build = cargo::command(
+        "build --quiet --profile simulation --package rookeeper-measure --bin measure",
+    );
     build_and_run(build, &target().join("simulation/measure"), arguments)
 }
 

@@ -46,7 +46,7 @@ const CAMPAIGNS: &[Campaign] = &[
         variable: "ROOKEEPER_ROUNDS",
         slice: 10,
         total: 100,
-        unit: "rounds between Java and ours",
+        unit: "round trips between Apache ZooKeeper and Rookeeper",
     },
     Campaign {
         name: "crash",
@@ -62,7 +62,7 @@ const CAMPAIGNS: &[Campaign] = &[
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 1000,
-        unit: "kills under load, judged by the simulator's checkers",
+        unit: "kills under load, with history checks",
     },
     Campaign {
         name: "members",
@@ -70,7 +70,7 @@ const CAMPAIGNS: &[Campaign] = &[
         variable: "ROOKEEPER_ROUNDS",
         slice: 1,
         total: 13,
-        unit: "times 24 kills, 12 partitions and 2 standstills of three and five hosts, judged by the simulator's checkers",
+        unit: "rounds of 24 kills, 12 partitions and 2 pauses on three and five hosts, with history checks",
     },
     Campaign {
         name: "kills",
@@ -78,7 +78,7 @@ const CAMPAIGNS: &[Campaign] = &[
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 300,
-        unit: "kills among three servers and among five, each on a host of its own",
+        unit: "kills in ensembles of three and five hosts",
     },
     Campaign {
         name: "partitions",
@@ -86,7 +86,7 @@ const CAMPAIGNS: &[Campaign] = &[
         variable: "ROOKEEPER_PARTITIONS",
         slice: 1,
         total: 9,
-        unit: "times through eight partitions of three hosts and four of five",
+        unit: "rounds of eight partitions of three hosts and four of five",
     },
     Campaign {
         name: "lines",
@@ -94,7 +94,7 @@ const CAMPAIGNS: &[Campaign] = &[
         variable: "ROOKEEPER_LINES",
         slice: 4,
         total: 4,
-        unit: "older lines of Apache ZooKeeper replaced, and back",
+        unit: "migrations from older Apache ZooKeeper releases and back",
     },
     Campaign {
         name: "failovers",
@@ -102,7 +102,7 @@ const CAMPAIGNS: &[Campaign] = &[
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 300,
-        unit: "kills beside an Apache ZooKeeper",
+        unit: "kills in an ensemble with Apache ZooKeeper",
     },
     Campaign {
         name: "worlds",
@@ -110,7 +110,7 @@ const CAMPAIGNS: &[Campaign] = &[
         variable: "ROOKEEPER_WORLDS",
         slice: 2000,
         total: 100_000,
-        unit: "simulated worlds of one server",
+        unit: "simulator runs of one server",
     },
     Campaign {
         name: "ensembles",
@@ -118,7 +118,7 @@ const CAMPAIGNS: &[Campaign] = &[
         variable: "ROOKEEPER_WORLDS",
         slice: 1000,
         total: 200_000,
-        unit: "simulated worlds of two to eight servers",
+        unit: "simulator runs of two to eight servers",
     },
     Campaign {
         name: "recipes",
@@ -126,7 +126,7 @@ const CAMPAIGNS: &[Campaign] = &[
         variable: "ROOKEEPER_WORLDS",
         slice: 1000,
         total: 10_000,
-        unit: "simulated worlds in which recipes are used",
+        unit: "simulator runs with recipes",
     },
     Campaign {
         name: "orders",

@@ -67,7 +67,7 @@ pub fn run() -> Result<()> {
     let archive: PathBuf = dist.join(format!("{name}.tar.gz"));
     let mut tar = Command::new("tar");
     tar.current_dir(&dist).args(["-czf".as_ref(), archive.as_os_str()]).arg(&name);
-    ensure!(tar.status()?.success(), "tar fails");
+    ensure!(tar.status()?.success(), "tar failed");
     println!("{} ({} KB)", archive.display(), archive.metadata()?.len() / 1024);
     Ok(())
 }

@@ -21,10 +21,13 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The compiler flags that the release profile must produce for each of our crates.
 const FLAGS: &[&str] = &["-C overflow-checks=on", "-C panic=abort", "-C opt-level=3"];
 
+/// Cargo also packages unpublished crates, and fails on one that depends on another.
+const PACKAGE: &str = "package --workspace --exclude rookeeper-measure --allow-dirty";
+
 /// Packages the published crates without compiling them.
 pub(crate) fn command_without_build() -> Command {
-    let mut package = cargo::command("package --quiet --workspace --allow-dirty --no-verify");
-    package.arg("--target-dir").arg(folder());
+    let mut package = cargo::command(PACKAGE);
+    package.args(["--quiet", "--no-verify"]).arg("--target-dir").arg(folder());
     package
 }
 
@@ -73,7 +76,7 @@ pub(crate) fn check_contents() -> Result<()> {
 
 /// Verifies the packages, installs the binary from them and from git, and tests both binaries.
 pub fn check_install() -> Result<()> {
-    let mut verify = cargo::command("package --workspace --allow-dirty");
+    let mut verify = cargo::command(PACKAGE);
     succeed(verify.arg("--target-dir").arg(folder()))?;
     check_contents()?;
 

@@ -1,6 +1,5 @@
 //! Runs child processes with a deadline, and kills their descendants when they exit.
 
-use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -196,19 +195,13 @@ struct Process {
 
 /// All processes that have not exited.
 fn processes() -> Vec<Process> {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries
-        .filter_map(|entry| {
-            let pid = entry.file_name().to_str()?.parse().ok()?;
-            let stat = fs::read_to_string(entry.path().join("stat")).ok()?;
-            // The name before ')' may contain anything. State, parent and group follow it.
-            let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
-            let ended = matches!(fields.next()?, "Z" | "X");
-            let mut next = || Pid::from_raw(fields.next()?.parse().ok()?);
-            let (parent, group) = (next()?, next()?);
-            (!ended).then_some(Process { pid: Pid::from_raw(pid)?, parent, group })
-        })
-        .collect()
+    let all = procfs::process::all_processes().into_iter().flatten().flatten();
+    all.filter_map(|process| {
+        let stat = process.stat().ok().filter(|stat| !matches!(stat.state, 'Z' | 'X'))?;
+        let [pid, parent, group] = [stat.pid, stat.ppid, stat.pgrp].map(Pid::from_raw);
+        Some(Process { pid: pid?, parent: parent?, group: group? })
+    })
+    .collect()
 }
 
 /// Reads to the end and keeps the last few kilobytes.
@@ -254,9 +247,8 @@ mod tests {
             },
         );
         assert!(run.unwrap_err().to_string().contains("timed out after 3 s"));
-        let grandchild = grandchild.try_recv().expect("it has started");
-        let state = fs::read_to_string(format!("/proc/{grandchild}/stat")).unwrap_or_default();
-        assert!(state.is_empty() || state.contains(") Z "), "{state}");
+        let grandchild = grandchild.try_recv().expect("the grandchild has started");
+        assert!(!procfs::process::Process::new(grandchild).is_ok_and(|it| it.is_alive()));
     }
 
     #[test]

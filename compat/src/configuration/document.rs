@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::PathBuf;
 
-use crate::workspace;
+use crate::harness::workspace;
 use anyhow::{Context, Result};
 
 use super::{Case, Table};

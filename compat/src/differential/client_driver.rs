@@ -12,7 +12,7 @@ use wire::{
 
 use super::step::{Handshake, Request, Step};
 use super::transcript::{Context, Observation, ObservationKind};
-use crate::client::{Connection, Frame, watch_body};
+use crate::harness::client::{Connection, Frame, watch_body};
 
 /// Time limit for one step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -83,18 +83,18 @@ impl ClientDriver {
             let Some(frame) = self.next_frame(slot, seen) else {
                 break;
             };
-            let place =
+            let position =
                 waiting.iter().position(|(_, request)| request.reply_xid() == frame.header.xid);
-            let Some(place) = place else {
-                seen.push(other(slot, format!("answer to nothing: {frame:?}")));
+            let Some(position) = position else {
+                seen.push(other(slot, format!("unexpected reply: {frame:?}")));
                 continue;
             };
-            let (n, request) = waiting.remove(place);
+            let (n, request) = waiting.remove(position);
             self.slots[slot].expects_close |= request.ends_connection(frame.header.err);
             let text = format!(
                 "{}{}",
                 self.context.format_reply(request.op, &frame),
-                if place == 0 { "" } else { " out of turn" }
+                if position == 0 { "" } else { " out of order" }
             );
             let fact = ObservationKind::Reply {
                 request: n,
@@ -106,7 +106,7 @@ impl ClientDriver {
         }
         if std::mem::take(&mut self.slots[slot].expects_close) {
             while self.next_frame(slot, seen).is_some() {
-                seen.push(other(slot, "more than the last answer".into()));
+                seen.push(other(slot, "data after the last reply".into()));
             }
         }
     }
@@ -149,9 +149,9 @@ impl ClientDriver {
         let header = RequestHeader { xid: i32::MAX, op: OpCode::Exists.code() };
         connection.queue(header, &watch_body(path, false));
         connection.flush()?;
-        let reply = connection.next_frame()?.context("hung up")?;
+        let reply = connection.next_frame()?.context("disconnected")?;
         let code = reply.header.err;
-        ensure!(code == 0 || code == ErrorCode::NoNode.code(), "{path} cannot be seen: {code}");
+        ensure!(code == 0 || code == ErrorCode::NoNode.code(), "failed to read {path}: {code}");
         Ok(code == 0)
     }
 
@@ -165,7 +165,7 @@ impl ClientDriver {
         let mut seen = Vec::new();
         self.slots[slot].silent = false;
         while let Some(frame) = self.next_frame(slot, &mut seen) {
-            seen.push(other(slot, format!("answer to nothing: {frame:?}")));
+            seen.push(other(slot, format!("unexpected reply: {frame:?}")));
         }
         seen
     }
@@ -201,7 +201,7 @@ impl ClientDriver {
                     self.slots[slot].connection = None;
                     seen.push(Observation {
                         slot,
-                        text: "hung up".into(),
+                        text: "disconnected".into(),
                         kind: ObservationKind::Closed,
                     });
                     return None;
@@ -344,8 +344,8 @@ impl ClientDriver {
         let Some(mut connection) = connection else {
             return;
         };
-        let text = match connection.drain_to_end().context("not hung up") {
-            Ok(frames) => format!("hung up after {} more frames", frames.len()),
+        let text = match connection.drain_to_end().context("the server did not disconnect") {
+            Ok(frames) => format!("disconnected after {} more frames", frames.len()),
             Err(error) => format!("{error:#}"),
         };
         seen.push(other(slot, text));

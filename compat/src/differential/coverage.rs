@@ -8,7 +8,7 @@ use wire::{ErrorCode, Limits, MultiResult, OpCode, WriteRequest, read_results};
 use super::reachable::REACHABLE;
 use super::step::{Request, Step};
 use super::transcript::{Observation, ObservationKind};
-use crate::client::reader;
+use crate::harness::client::reader;
 
 /// Minimum number of times that each reachable result must occur.
 pub const TIMES_MIN: usize = 20;

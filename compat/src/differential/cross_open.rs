@@ -35,7 +35,7 @@ pub fn cross_open(server: &mut Server, kind: Kind) -> Result<CrossOpenReport> {
     let after = tree::read(server.addr())?;
     let differences =
         tree::differences(&before, &after, |node| format!("{node:?}"), |node| format!("{node:?}"));
-    ensure!(differences.is_empty(), "{name} serves another tree\n{}", differences.join("\n"));
+    ensure!(differences.is_empty(), "{name} serves a different tree\n{}", differences.join("\n"));
     let mut digests_compared = 0;
     for (zxid, digest) in digests(&server.four_letter("hash")?)? {
         let Some(known) = reported.get(&zxid) else {
@@ -51,14 +51,15 @@ pub fn cross_open(server: &mut Server, kind: Kind) -> Result<CrossOpenReport> {
 fn mismatches(server: &Server) -> Result<usize> {
     let mntr = server.four_letter("mntr")?;
     let count = mntr.lines().find_map(|line| line.strip_prefix("zk_digest_mismatches_count\t"));
-    Ok(count.context("mntr tells no digest mismatches")?.parse()?)
+    Ok(count.context("mntr lacks the digest mismatch count")?.parse()?)
 }
 
 /// Parses the reply to `hash`: one `zxid: digest` line per recent digest.
 fn digests(answer: &str) -> Result<BTreeMap<String, String>> {
     let lines = answer.lines().map(|line| {
-        let (zxid, digest) =
-            line.split_once(": ").with_context(|| format!("hash tells {line:?}"))?;
+        let (zxid, digest) = line
+            .split_once(": ")
+            .with_context(|| format!("unexpected output of hash: {line:?}"))?;
         Ok((zxid.to_owned(), digest.to_owned()))
     });
     lines.collect()

@@ -9,7 +9,7 @@ use super::model::Model;
 use super::sampler::Sampler;
 use super::step::{Handshake, Request, Step};
 use super::transcript::{Observation, ObservationKind};
-use crate::client::encoded;
+use crate::harness::client::encoded;
 
 /// Number of client connections.
 pub const SLOTS: usize = 6;
@@ -323,8 +323,8 @@ impl Generator {
                 null_password: false,
             },
         });
-        let proof = self.auth_step(SUPER);
-        self.planned.push_back(proof);
+        let auth = self.auth_step(SUPER);
+        self.planned.push_back(auth);
         self.plan_quotas();
     }
 

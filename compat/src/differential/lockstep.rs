@@ -48,9 +48,9 @@ impl StepResults {
                 let (reference, candidate) =
                     (line(self.reference.get(n)), line(self.candidate.get(n)));
                 if reference == candidate {
-                    format!("  both  {reference}\n")
+                    format!("  both      {reference}\n")
                 } else {
-                    format!("! judge {reference}\n! tried {candidate}\n")
+                    format!("! reference {reference}\n! candidate {candidate}\n")
                 }
             })
             .collect()

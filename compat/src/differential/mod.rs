@@ -60,13 +60,15 @@ impl ServerPair {
     pub fn start(phase: &Profile) -> Result<ServerPair> {
         let folder = TempDir::new()?;
         // The reference server's responses do not depend on fsync.
-        let reference_settings = phase.settings(&folder.path().join("judge")).line("forceSync=no");
-        let candidate_settings = phase.settings(&folder.path().join("tried"));
+        let reference_settings =
+            phase.settings(&folder.path().join("reference")).line("forceSync=no");
+        let candidate_settings = phase.settings(&folder.path().join("candidate"));
         let reference = std::thread::spawn(move || {
             Server::start(Kind::Java(Release::V3_9), &reference_settings)
         });
         let candidate = Server::start(Kind::under_test(), &candidate_settings);
-        let reference = reference.join().ok().context("the judge's start panicked")??;
+        let reference =
+            reference.join().ok().context("starting the reference server panicked")??;
         let candidate = candidate?;
         Ok(ServerPair {
             lockstep: Lockstep::new(reference.addr(), candidate.addr()),

@@ -11,7 +11,7 @@ use wire::{
 
 use super::sampler::Sampler;
 use super::step::Request;
-use crate::client::reader;
+use crate::harness::client::reader;
 
 /// Znodes with quotas. They are left out of the model so that they are rarely deleted.
 const QUOTA_ROOTS: [&str; 3] = ["/q", "/q/n", "/q/b"];

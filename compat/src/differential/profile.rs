@@ -50,7 +50,7 @@ impl Profile {
             lines: &[],
         },
         Profile {
-            name: "another hash",
+            name: "another digest algorithm",
             properties: &[
                 NO_REAPER,
                 "zookeeper.DigestAuthenticationProvider.digestAlg=SHA-256",

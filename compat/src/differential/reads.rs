@@ -4,7 +4,7 @@ use base::Zxid;
 use wire::{Buffer, MultiHeader, OpCode, PathRequest, Record as _, SetWatchesRequest, Text};
 
 use super::generator::Generator;
-use crate::client::{encoded, watch_body};
+use crate::harness::client::{encoded, watch_body};
 
 impl Generator {
     /// Generates the body of a read for `slot`.

@@ -14,7 +14,7 @@ use super::lockstep::{StepResults, sort_events};
 use super::step::{Handshake, Request, Step};
 use super::transcript::{Observation, ObservationKind};
 use super::{Profile, ServerPair};
-use crate::client::{encoded, watch_body};
+use crate::harness::client::{encoded, watch_body};
 
 /// Frequent reaper runs and short sessions. The interval leaves room for a busy machine: Java's
 /// reaper repeats a delete that it has not yet seen applied, and each repeat uses a zxid.

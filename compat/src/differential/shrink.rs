@@ -9,7 +9,7 @@ use wire::OpCode;
 use super::lockstep::StepResults;
 use super::step::{Request, Step};
 use super::{Profile, ServerPair};
-use crate::client;
+use crate::harness::client;
 
 /// The shortest failing run found.
 #[derive(Debug)]

@@ -137,7 +137,7 @@ impl fmt::Display for Step {
                 Ok(())
             }
             Step::Connect { how, .. } => write!(f, "#{slot} connects: {how:?}"),
-            Step::Disconnect { .. } => write!(f, "#{slot} hangs up"),
+            Step::Disconnect { .. } => write!(f, "#{slot} disconnects"),
             Step::Garbage { bytes, .. } => write!(f, "#{slot} sends {bytes:02x?}"),
         }
     }

@@ -11,7 +11,7 @@ use wire::{
     read_results, session_password,
 };
 
-use crate::client::{self, Frame, reader};
+use crate::harness::client::{self, Frame, reader};
 
 /// Longer data is shown as its length and a hash.
 const SHOWN_BYTES: usize = 48;
@@ -87,7 +87,7 @@ impl Context {
     /// Formats a handshake response.
     pub fn format_handshake(&mut self, answer: Option<&ConnectResponse>) -> String {
         let Some(answer) = answer else {
-            return "hung up at the handshake".into();
+            return "disconnected during the handshake".into();
         };
         let ConnectResponse { protocol_version, timeout_ms, session, password, read_only } = answer;
         let end =

@@ -8,7 +8,7 @@ use wire::{Acl, Buffer, OpCode, PathRequest, Stat};
 
 use super::generator::SUPER_CREDENTIALS;
 use super::transcript::{acl as told_acl, data};
-use crate::client::{Session, encoded, reader};
+use crate::harness::client::{Session, encoded, reader};
 
 /// A znode as a client sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ fn node(session: &mut Session, path: &str) -> Result<ObservedNode> {
     let acl: Vec<Acl<'_>> = input.read()?;
     let again: Stat = input.read()?;
     if again != stat {
-        bail!("the stat of getACL is another: {stat:?}, {again:?}");
+        bail!("getACL returned a different stat: {stat:?}, {again:?}");
     }
     let bytes: Buffer<'_> = bytes.as_deref();
     Ok(ObservedNode { data: data(bytes), acl: told_acl(&acl), stat })

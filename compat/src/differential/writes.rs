@@ -6,7 +6,7 @@ use wire::{
 };
 
 use super::generator::Generator;
-use crate::client::encoded;
+use crate::harness::client::encoded;
 
 const ALICE: &str = "alice:aYXlLOpEooaV1cRAvUL1fp9Qt7E=";
 const BOB: &str = "bob:fyVmFCwVbTJYrznoSu1koqYEYF0=";
@@ -333,5 +333,5 @@ const TTLS_MS: [i64; 3] = [10_000_000, 0xff_ffff_ffff, 86_400_000];
 
 /// Encodes the body of a create of a persistent znode with an open ACL.
 pub(super) fn open_create(path: &str, data: &[u8]) -> Vec<u8> {
-    crate::client::create_body(path, Some(data), wire::CreateMode::Persistent)
+    crate::harness::client::create_body(path, Some(data), wire::CreateMode::Persistent)
 }

@@ -18,7 +18,7 @@ use std::sync::mpsc::{self, Sender};
 use std::thread;
 use std::time::Duration;
 
-use crate::availability_probe::AvailabilityProbe;
+use crate::harness::availability_probe::AvailabilityProbe;
 use crate::{Kind, Settings};
 use anyhow::{Context, Result, ensure};
 use base::Zxid;
@@ -144,7 +144,9 @@ impl Load {
                     let _ = control.reached.send(worker.run(address, control));
                 });
             }
-            let reached = results.recv_timeout(BURST_TIMEOUT).context("too few answers in time");
+            let reached = results
+                .recv_timeout(BURST_TIMEOUT)
+                .context("timed out waiting for acknowledgments");
             let flag =
                 if how == BurstEnd::Interrupted { &control.interrupted } else { &control.draining };
             flag.store(true, Ordering::Release);
@@ -174,7 +176,7 @@ impl Load {
             path == "/" || path == AvailabilityProbe::PATH || path.starts_with("/zookeeper")
         };
         let unexpected = tree.keys().find(|path| !ours(path) && !others(path));
-        ensure!(unexpected.is_none(), "nobody wrote {unexpected:?}");
+        ensure!(unexpected.is_none(), "no worker created {unexpected:?}");
         self.assert_unique_zxids()
     }
 
@@ -183,7 +185,7 @@ impl Load {
         let mut zxids: Vec<Zxid> = self.workers.iter().flat_map(Worker::zxids).collect();
         zxids.sort_unstable();
         let twice = zxids.windows(2).find(|pair| pair[0] == pair[1]);
-        ensure!(twice.is_none(), "two writes are {twice:?}");
+        ensure!(twice.is_none(), "two writes have the same zxid: {twice:?}");
         Ok(())
     }
 

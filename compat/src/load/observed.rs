@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use anyhow::{Context, Result, ensure};
 use wire::{Acl, AclResponse, Buffer, OpCode, PathRequest, Stat, Text};
 
-use crate::client::{Session, encoded, reader, watch_body};
+use crate::harness::client::{Session, encoded, reader, watch_body};
 
 /// A znode as a client sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use super::generator::WriteGenerator;
 use super::observed::{ObservedNode, ObservedTree};
 use super::subtree::{Node, Ordinal, Subtree, Writer};
 use super::write::{Reply, Write};
-use crate::client::{Frame, Session};
+use crate::harness::client::{Frame, Session};
 
 /// Maximum number of writes that a worker keeps in flight.
 pub const DEPTH: usize = 64;
@@ -109,7 +109,7 @@ impl Worker {
         match self.run_to_end(address, control) {
             Ok(true) => Ok(()),
             Ok(false) if control.is_interrupted() => Ok(()),
-            Ok(false) => bail!("{label}: the server hung up"),
+            Ok(false) => bail!("{label}: the server disconnected"),
             // An interruption during the handshake can produce many different errors.
             Err(_) if control.is_interrupted() && self.session.is_none() => Ok(()),
             Err(error) => Err(error.context(label)),
@@ -160,7 +160,7 @@ impl Worker {
     fn take_reply(&mut self, control: &Control) -> Result<bool> {
         let session = self.session.as_mut().context("no session")?;
         let Some(frame) = session.connection.next_frame()? else { return Ok(false) };
-        let sent = self.outstanding.pop_front().context("a reply to nothing")?;
+        let sent = self.outstanding.pop_front().context("a reply without a request")?;
         let before = std::mem::replace(&mut session.last_zxid, frame.header.zxid);
         sent.check(&frame, before).with_context(|| format!("{sent:?}\n{frame:?}"))?;
         self.successes += usize::from(sent.expected.is_success());
@@ -183,7 +183,7 @@ impl Worker {
         let mut trail = vec![self.describe(&differing, None, tree)];
         while !differing.is_empty() {
             let Some(sent) = self.outstanding.pop_front() else {
-                bail!("{} is as behind none of its writes:\n{}", self.root, trail.join("\n"));
+                bail!("{} matches no prefix of its writes:\n{}", self.root, trail.join("\n"));
             };
             if sent.write == Write::Close {
                 self.session = None;
@@ -218,12 +218,12 @@ impl Worker {
         tree: &ObservedTree,
     ) -> String {
         let mut text = match by {
-            None => "behind the last acknowledged write:".to_owned(),
-            Some(sent) => format!("behind write {}, {:?}:", sent.writer.ordinal, sent.write),
+            None => "after the last acknowledged write:".to_owned(),
+            Some(sent) => format!("after write {}, {:?}:", sent.writer.ordinal, sent.write),
         };
         for path in differing.iter().take(SHOWN) {
             let (expected, seen) = (self.verified.nodes.get(path), tree.get(path));
-            text += &format!("\n  {path}\n    due  {expected:?}\n    seen {seen:?}");
+            text += &format!("\n  {path}\n    expected {expected:?}\n    found    {seen:?}");
         }
         text
     }
@@ -245,7 +245,7 @@ impl Worker {
         let zxids: Vec<Zxid> = self.zxids().collect();
         ensure!(
             zxids.windows(2).all(|pair| pair[0] < pair[1]),
-            "the writes of {} have lost their order",
+            "the writes of {} were reordered",
             self.root
         );
         Ok(())
@@ -277,7 +277,7 @@ impl Worker {
 impl SentWrite {
     fn check(&self, frame: &Frame, before: Zxid) -> Result<()> {
         ensure!(frame.header.xid == self.xid, "the reply to another request");
-        ensure!(frame.header.zxid > before, "zxid {before:?} came before");
+        ensure!(frame.header.zxid > before, "the zxid did not increase after {before:?}");
         let answer = Reply::decode(&self.write, frame)?;
         ensure!(answer == self.expected, "{answer:?}");
         Ok(())

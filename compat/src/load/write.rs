@@ -6,7 +6,7 @@ use wire::{
     OpCode, SetAclRequest, SetDataRequest, Stat, Text, WriteRequest, read_results,
 };
 
-use crate::client::{Frame, reader};
+use crate::harness::client::{Frame, reader};
 
 /// The ACLs that the workload uses. Each grants the worker all permissions.
 const LISTS: [&[(i32, &str, &str)]; 4] = [

@@ -9,7 +9,7 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
-use crate::client::Session;
+use crate::harness::client::Session;
 use crate::{Kind, Server, Settings, ports};
 use tree::Tree;
 

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use wire::{Acl, OpCode, PathRequest, Stat};
 
 use super::superuser_session;
-use crate::client::{Session, encoded, reader};
+use crate::harness::client::{Session, encoded, reader};
 
 /// Maps each path to `DATA | ACL | STAT`, with the stat's fields in protocol order.
 pub type Tree = BTreeMap<String, String>;

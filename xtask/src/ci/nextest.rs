@@ -59,7 +59,7 @@ fn packages_list() -> PathBuf {
 pub(super) fn build(job: &mut Job) -> Result<()> {
     let mut build = cargo::test_build("test --no-run");
     let status = job.execute(&mut build, |line| !line.trim_start().starts_with("Executable "))?;
-    ensure!(status.success(), "the tests do not build");
+    ensure!(status.success(), "failed to build the tests");
 
     let flags = cargo::test_build("");
     let mut list = Command::new(fetch::nextest());

@@ -214,7 +214,7 @@ fn build_allocator(job: &mut Job) -> Result<()> {
         }
         false
     })?;
-    ensure!(status.success(), "jemalloc does not build");
+    ensure!(status.success(), "failed to build jemalloc");
     let built = built.context("cargo did not report where it built jemalloc")?;
     let (library, copy) =
         (fs::read(built.join("lib/libjemalloc_pic.a"))?, cargo::allocator_library());

@@ -27,13 +27,15 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("cli", &["recipes", "tools", "client"]),
     ("sim", &["node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
     ("fuzz", &[]),
+    ("measure", &["recipes", "client", "wire"]),
     ("rookeeper", &["server", "cli", "bench", "tools", "console"]),
 ];
 
 /// External libraries that only the listed crates may use.
 ///
 /// The recipes use tokio's channels and the simulator its I/O traits. Neither uses its runtime.
-const CONFINED: &[(&str, &[&str])] = &[("tokio", &["server", "client", "recipes", "cli", "sim"])];
+const CONFINED: &[(&str, &[&str])] =
+    &[("tokio", &["server", "client", "recipes", "cli", "sim", "measure"])];
 
 /// A crate and its direct dependencies, without dev-dependencies. Workspace crates are named by
 /// folder, and others by package.

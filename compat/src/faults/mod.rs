@@ -1,0 +1,16 @@
+//! Injects faults into the network, the clients and the disk of a real server.
+
+// Between servers.
+pub mod network;
+pub mod partitions;
+pub mod quorum_proxy;
+
+// Between a client and a server.
+pub mod bad_clients;
+pub mod connection_cutter;
+
+// On disk.
+pub mod fixtures;
+pub mod slow_disk;
+pub mod small_disk;
+pub mod strace;

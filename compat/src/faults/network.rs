@@ -1,0 +1,122 @@
+//! Virtual hosts in network namespaces, connected by a router that can drop packets.
+//!
+//! This covers what the [proxy](crate::faults::quorum_proxy) cannot: connection attempts that get no
+//! response, and connections on which even the kernel receives nothing.
+
+use std::env;
+use std::fs;
+use std::io::{Read, Write};
+use std::net::Ipv4Addr;
+use std::process::{Child, Command, Stdio};
+
+use anyhow::{Context, Result, ensure};
+
+use crate::faults::quorum_proxy::Link;
+
+/// Set in the process that acts as the router.
+const IS_ROUTER: &str = "ROOKEEPER_ROUTER";
+
+/// A set of hosts. This process is their router, and can reach each host whatever is dropped
+/// between them.
+#[derive(Debug)]
+pub struct Network {
+    /// One process per host keeps its namespace alive. Each exits when its standard input closes.
+    holders: Vec<Child>,
+}
+
+impl Network {
+    /// Runs `test` on a network of `hosts` hosts.
+    ///
+    /// The calling test, whose full name is `name`, is run again in new user and network
+    /// namespaces. This needs no root privileges and leaves the machine's network untouched.
+    ///
+    /// # Errors
+    /// Returns an error if unprivileged namespaces are unavailable or the test fails.
+    pub fn run_isolated(
+        name: &str,
+        hosts: usize,
+        test: impl FnOnce(&Network) -> Result<()>,
+    ) -> Result<()> {
+        if env::var_os(IS_ROUTER).is_some() {
+            return test(&Network::new(hosts)?);
+        }
+        let mut again = Command::new("unshare");
+        again.args(["--net", "--map-root-user"]).arg(env::current_exe()?);
+        again.args(["--exact", name, "--nocapture"]).env(IS_ROUTER, "");
+        let output = again.env("PATH", env::var("PATH")? + ":/usr/sbin:/sbin").output()?;
+        let [stdout, errors] =
+            [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+        ensure!(stdout.contains("test result: ok. 1 passed"), "{stdout}{errors}");
+        let is_own = |line: &&str| !["test ", "running "].iter().any(|it| line.starts_with(it));
+        stdout.lines().filter(is_own).filter(|it| !it.is_empty()).for_each(|it| println!("{it}"));
+        Ok(())
+    }
+
+    fn new(hosts: usize) -> Result<Network> {
+        fs::write("/proc/sys/net/ipv4/ip_forward", "1")?;
+        let mut network = Network { holders: Vec::new() };
+        for host in 0..hosts {
+            let mut holder = Command::new("unshare");
+            holder.args(["--net", "sh", "-c", "echo; read line"]);
+            let mut holder = holder.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+            holder.stdout.take().context("no pipe")?.read_exact(&mut [0])?;
+            let (pid, router, own) =
+                (holder.id(), format!("10.0.{host}.1"), Network::address(host));
+            network.holders.push(holder);
+            let here = [
+                format!("link add host{host} type veth peer name router netns {pid}"),
+                format!("address add {router}/24 dev host{host}"),
+                format!("link set host{host} up"),
+            ];
+            ip(&[], here)?;
+            let there = [
+                format!("address add {own}/24 dev router"),
+                "link set router up".to_owned(),
+                format!("route add default via {router}"),
+            ];
+            ip(&network.wrapper(host), there)?;
+        }
+        Ok(network)
+    }
+
+    /// Returns the address of a host, counted from 0.
+    #[must_use]
+    pub fn address(host: usize) -> Ipv4Addr {
+        Ipv4Addr::new(10, 0, host.to_le_bytes()[0], 2)
+    }
+
+    /// Returns the command prefix that runs a program on `host`.
+    #[must_use]
+    pub fn wrapper(&self, host: usize) -> Vec<String> {
+        vec!["nsenter".into(), format!("--net=/proc/{}/ns/net", self.holders[host].id())]
+    }
+
+    /// Silently drops all packets on `links`, and restores all other links.
+    ///
+    /// # Errors
+    /// Returns an error if `ip` fails.
+    pub fn drop_packets(&self, links: &[Link]) -> Result<()> {
+        let rules = links.iter().map(|&link| {
+            let [from, to] = <[usize; 2]>::from(link).map(Network::address);
+            format!("rule add priority 1 from {from} to {to} blackhole")
+        });
+        ip(&[], ["rule flush priority 1".to_owned()])?;
+        ip(&[], rules)
+    }
+}
+
+impl Drop for Network {
+    fn drop(&mut self) {
+        // `wait` closes the child's standard input.
+        self.holders.iter_mut().for_each(|holder| drop(holder.wait()));
+    }
+}
+
+fn ip(wrapper: &[String], lines: impl IntoIterator<Item = String>) -> Result<()> {
+    let lines: String = lines.into_iter().map(|line| line + "\n").collect();
+    let mut ip = Command::new("env");
+    let mut ip = ip.args(wrapper).args(["ip", "-batch", "-"]).stdin(Stdio::piped()).spawn()?;
+    ip.stdin.take().context("no pipe")?.write_all(lines.as_bytes())?;
+    ensure!(ip.wait()?.success(), "ip (of iproute2) failed on\n{lines}");
+    Ok(())
+}

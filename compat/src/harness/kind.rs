@@ -1,0 +1,114 @@
+//! The server implementations and releases, and the commands that start them.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::harness::workspace;
+
+/// An Apache ZooKeeper release line, as downloaded by `xtask fetch`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Release {
+    /// The oldest client still in use. Tested only as a client.
+    V3_4,
+    /// The oldest release that supports a rolling migration to Rookeeper.
+    V3_5,
+    /// The 3.6 line.
+    V3_6,
+    /// The 3.7 line.
+    V3_7,
+    /// The line before the current one.
+    V3_8,
+    /// The current line, which is the reference for compatibility.
+    V3_9,
+}
+
+impl Release {
+    /// Major and minor version.
+    pub fn line(self) -> &'static str {
+        match self {
+            Self::V3_4 => "3.4",
+            Self::V3_5 => "3.5",
+            Self::V3_6 => "3.6",
+            Self::V3_7 => "3.7",
+            Self::V3_8 => "3.8",
+            Self::V3_9 => "3.9",
+        }
+    }
+
+    /// Returns this release's class path, with its logging configuration first.
+    pub fn class_path(self) -> String {
+        class_path(self.line())
+    }
+}
+
+/// Returns the class path of the libraries that `xtask fetch` stored as `name`, with their logging
+/// configuration first.
+#[must_use]
+pub fn class_path(name: &str) -> String {
+    let folder = workspace::cache().join("java").join(name);
+    format!("{}:{}/*", folder.join("conf").display(), folder.join("lib").display())
+}
+
+/// Returns a `java` command tuned for short programs: a small heap and fast startup.
+pub fn java(class_path: &str, class: &str) -> Command {
+    let mut java = Command::new("java");
+    java.args(["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
+    java.args(["-cp", class_path, class]);
+    java
+}
+
+/// Which server to start.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Kind {
+    /// Rookeeper, with the path of its binary.
+    Rookeeper(PathBuf),
+    /// Apache ZooKeeper.
+    Java(Release),
+}
+
+impl Kind {
+    /// The binary under test.
+    pub fn rookeeper() -> Self {
+        Self::Rookeeper(workspace::binary())
+    }
+
+    /// Returns the server under test: Rookeeper, or Apache ZooKeeper if `ROOKEEPER_JUDGE=java`. The
+    /// latter validates a suite's expectations.
+    pub fn under_test() -> Self {
+        match std::env::var("ROOKEEPER_JUDGE") {
+            Ok(name) if name == "java" => Self::Java(Release::V3_9),
+            _ => Self::rookeeper(),
+        }
+    }
+
+    /// The command that starts a server on the configuration file `config`.
+    pub(crate) fn command(&self, config: &Path, properties: &[String], jvm: &[String]) -> Command {
+        let properties = properties.iter().map(|property| format!("-D{property}"));
+        let mut command;
+        match self {
+            Self::Rookeeper(binary) => {
+                command = Command::new(binary);
+                command.arg("server").args(properties).arg(config);
+            }
+            Self::Java(release) => {
+                command = Command::new("java");
+                command.args(["-cp", &release.class_path()]).args(properties).args(jvm);
+                command.arg("org.apache.zookeeper.server.quorum.QuorumPeerMain").arg(config);
+            }
+        }
+        for flags in ["JVMFLAGS", "SERVER_JVMFLAGS", "CLASSPATH"] {
+            command.env_remove(flags);
+        }
+        command
+    }
+}
+
+impl fmt::Display for Kind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Rookeeper(binary) => write!(f, "{}", binary.display()),
+            Self::Java(release) => write!(f, "Apache ZooKeeper {}", release.line()),
+        }
+    }
+}

@@ -1,0 +1,22 @@
+//! Starts servers and client programs as processes, connects to them and observes them.
+
+// These two are links to the files of `xtask`. Cargo cannot package a crate that depends on an
+// unpublished one.
+pub mod process;
+pub mod workspace;
+
+// Servers.
+pub mod dir_checksum;
+pub mod kind;
+pub mod ports;
+pub mod server;
+pub mod usage;
+
+// Clients in this process.
+pub mod availability_probe;
+pub mod client;
+
+// Clients in other processes.
+pub mod child_process;
+pub mod foreign_client;
+pub mod javac;

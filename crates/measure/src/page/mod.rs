@@ -1,0 +1,174 @@
+//! Generates `docs/benchmarks.md` and its plots from the records.
+
+mod plot;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+
+use crate::record::{Record, RecordStore};
+use crate::rows::ROWS;
+use crate::subject::Subject::{Java, Rookeeper};
+use crate::summary::{self, Spread, Summary};
+
+/// The loads on the page. The table has their throughput, and a plot their p99 latency.
+const LOADS: &[&str] =
+    &["R4", "X1", "W4", "W3", "W1", "W3-10KB", "W3-2ms", "W1-2ms", "Q1-leader", "Q2-1x1", "STEADY"];
+
+/// The other figures on the page, as row id and metric key.
+const MEMORY_AND_TIME: &[(&str, &str)] = &[
+    ("W1", "p99_9_us"),
+    ("M1", "rss_bytes"),
+    ("M3", "bytes_each"),
+    ("M4-sparse", "bytes_each"),
+    ("H1", "last_us"),
+    ("T1", "start_s"),
+    ("T2-snapshot", "start_s"),
+    ("F1", "pause_s"),
+    ("F3", "back_s"),
+    ("N1-20M", "rss_bytes"),
+    ("N1-20M", "start_s"),
+];
+
+/// Writes the page and its plots below `docs`.
+///
+/// # Errors
+/// Returns an error, and writes nothing, if the records lack a figure of the page. A partial run
+/// therefore cannot remove published figures.
+pub fn write(docs: &Path, store: &RecordStore) -> Result<()> {
+    let throughput = summarize(LOADS.iter().map(|&id| (id, "ops_per_s")), store)?;
+    let latency = summarize(LOADS.iter().map(|&id| (id, "p99_us")), store)?;
+    let others = summarize(MEMORY_AND_TIME.iter().copied(), store)?;
+    let all = [&throughput[..], &others[..]].concat();
+    let missing: BTreeSet<&str> =
+        all.iter().filter(|it| !is_measured(it)).map(|it| it.row.id).collect();
+    ensure!(
+        missing.is_empty(),
+        "the page is unchanged, because some of its rows have no records; run `cargo xtask bench {}`",
+        Vec::from_iter(missing).join(" ")
+    );
+    let steady = throughput.iter().find(|it| it.row.id == "STEADY").context("no steady load")?;
+    // The p99.9 latency is neither memory nor the duration of an event.
+    let costs = others.iter().filter(|it| it.metric.key != "p99_9_us");
+    let plots = [
+        (
+            "throughput",
+            plot::ratios("Throughput relative to Apache ZooKeeper", &Vec::from_iter(&throughput))?,
+        ),
+        ("latency", plot::latencies("99th percentile latency (ms)", &Vec::from_iter(&latency))?),
+        (
+            "memory-and-time",
+            plot::ratios(
+                "Memory and time: improvement over Apache ZooKeeper",
+                &Vec::from_iter(costs),
+            )?,
+        ),
+        ("steady", plot::timeline("Operations per second, 90% get 32×16", steady)?),
+    ];
+    fs::create_dir_all(docs.join("benchmarks"))?;
+    for (name, svg) in plots {
+        fs::write(docs.join(format!("benchmarks/{name}.svg")), svg)?;
+    }
+    let page = include_str!("template.md").replace("{table}", &summary::table(&all));
+    Ok(fs::write(docs.join("benchmarks.md"), page.replace("{hardware}", &hardware(&all)))?)
+}
+
+fn summarize<'a>(
+    figures: impl Iterator<Item = (&'a str, &'a str)>,
+    store: &RecordStore,
+) -> Result<Vec<Summary>> {
+    let summary = |(id, key)| {
+        let row = ROWS.iter().find(|row| row.id == id)?;
+        Some(Summary::of(row, *row.metrics.iter().find(|metric| metric.key == key)?, store))
+    };
+    figures.map(|it| summary(it).with_context(|| format!("unknown figure {it:?}"))).collect()
+}
+
+/// Returns true if each real server of the row has a result or a recorded failure.
+fn is_measured(summary: &Summary) -> bool {
+    let mut servers =
+        [Java, Rookeeper].into_iter().filter(|it| summary.row.setup.subjects.contains(it));
+    servers.all(|server| summary.median(server).is_some() || summary.has_failed(server))
+}
+
+/// Lists each machine, with the commits that were measured on it and the conditions meanwhile.
+fn hardware(summaries: &[Summary]) -> String {
+    let mut machines = BTreeMap::<_, Vec<&Record>>::new();
+    for record in summaries.iter().flat_map(|summary| &summary.records) {
+        machines.entry(&record.machine).or_default().push(record);
+    }
+    let lines = machines.iter().map(|(machine, records)| {
+        let range = |decimals: usize, value: fn(&Record) -> f64| {
+            let spread = Spread::of(&records.iter().map(|it| value(it)).collect::<Vec<_>>());
+            let ends = spread.iter().flat_map(|it| [it.min, it.max]);
+            let mut ends: Vec<String> = ends.map(|end| format!("{end:.decimals$}")).collect();
+            ends.dedup();
+            ends.join("–")
+        };
+        let commits: BTreeSet<_> =
+            records.iter().map(|it| format!("{:.7} ({})", it.commit, it.day)).collect();
+        format!(
+            "- {}:\n  {}, {};\n  fdatasync {} ms, sequential writes {} MB/s, CPU steal {}%.\n",
+            Vec::from_iter(commits).join(", "),
+            machine.cpu,
+            machine.system,
+            range(2, |it| it.disk.sync_ms),
+            range(0, |it| it.disk.write_mb_per_s),
+            range(0, |it| it.stolen * 100.0),
+        )
+    });
+    lines.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Records three rounds of all rows except `skipped`, with Rookeeper's values 8 times Java's.
+    fn store(folder: &Path, skipped: &str) -> RecordStore {
+        let mut store = RecordStore::open(folder.join("records.jsonl")).unwrap();
+        for row in ROWS.iter().filter(|row| row.id != skipped) {
+            for (round, (subject, value)) in
+                (0..3).flat_map(|n| [(n, (Java, 1e5)), (n, (Rookeeper, 8e5))])
+            {
+                let figures = row
+                    .metrics
+                    .iter()
+                    .map(|it| (it.key.into(), value + f64::from(round)))
+                    .collect();
+                store
+                    .add(Record { subject, figures, ..Record::example(row.id, round, "abc") })
+                    .unwrap();
+            }
+        }
+        store
+    }
+
+    #[test]
+    fn the_page_has_figures_hardware_and_plots() {
+        let folder = tempfile::tempdir().unwrap();
+        write(folder.path(), &store(folder.path(), "R1")).unwrap();
+        let read = |name| fs::read_to_string(folder.path().join(name)).unwrap();
+        for line in [
+            "| get 32×16 | throughput | 100,001/s | 800,001/s | **8.0×** (8.0–8.0) |  | 3 | abc |",
+            "| 1M znodes of 100 B | memory | 97.7 KiB | 781 KiB | **0.1×** (0.1–0.1) |  | 3 | abc |",
+            "- abc (2026-01-31):\n  a processor, a system;\n  fdatasync 0.10 ms",
+        ] {
+            assert!(read("benchmarks.md").contains(line), "{line}");
+        }
+        assert!(read("benchmarks/throughput.svg").contains("8.0×"));
+    }
+
+    #[test]
+    fn incomplete_records_leave_the_page_unchanged() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut store = store(folder.path(), "F1");
+        // An interrupted run at a newer commit hides the older records of its row.
+        store.add(Record { subject: Java, ..Record::example("W3", 0, "def") }).unwrap();
+        let error = write(folder.path(), &store).unwrap_err().to_string();
+        assert!(error.ends_with("`cargo xtask bench F1 W3`"), "{error}");
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+    }
+}

@@ -1,0 +1,196 @@
+//! Declarative definitions of benchmark rows.
+
+use crate::subject::Subject;
+
+/// A benchmark row: a workload and its metrics.
+#[derive(Debug)]
+pub struct Row {
+    /// The id used on the command line and in the records.
+    pub id: &'static str,
+    /// A short description.
+    pub title: &'static str,
+    /// The server configuration and initial tree.
+    pub setup: &'static Setup,
+    /// The workload.
+    pub work: Work,
+    /// The metrics to report.
+    pub metrics: &'static [Metric],
+}
+
+/// A freshly started server with its initial tree. Rows with the same setup share the server.
+#[derive(Debug, PartialEq)]
+pub struct Setup {
+    /// The name shown in progress output.
+    pub name: &'static str,
+    /// The initial tree.
+    pub tree: Option<TreeSpec>,
+    /// Lines of `zoo.cfg`, for both kinds of server.
+    pub lines: &'static [&'static str],
+    /// The JVM's maximum heap, in `-Xmx` syntax.
+    pub heap: &'static str,
+    /// Delay injected into each fsync and fdatasync, in microseconds.
+    pub sync_delay_us: u32,
+    /// Number of servers. One means standalone.
+    pub members: usize,
+    /// The servers to measure, in order.
+    pub subjects: &'static [Subject],
+    /// The default number of rounds.
+    pub rounds: u32,
+}
+
+impl Setup {
+    /// Returns the size of each value in bytes, or 100 if the tree does not fix it.
+    pub fn value_bytes(&self) -> u32 {
+        self.tree.and_then(|tree| tree.value_bytes).unwrap_or(100)
+    }
+}
+
+/// The parameters of `rookeeper bench fill`.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct TreeSpec {
+    /// Number of znodes.
+    pub keys: u32,
+    /// `flat`, `deep` or `production`.
+    pub shape: &'static str,
+    /// Size of each value in bytes. `None` lets the shape decide.
+    pub value_bytes: Option<u32>,
+}
+
+/// The parameters of a sustained load.
+#[derive(Debug, Clone, Copy)]
+pub struct Traffic {
+    /// The operations and their weights, in `--mix` syntax.
+    pub mix: &'static str,
+    /// Number of connections.
+    pub connections: u32,
+    /// Requests in flight per connection.
+    pub outstanding: u32,
+    /// Operations per multi.
+    pub multi_size: u32,
+}
+
+/// The workload of a row.
+#[derive(Debug, Clone, Copy)]
+pub enum Work {
+    /// Reports the performance of the setup's fill, and the memory use after it.
+    Fill,
+    /// A load on the setup's tree.
+    Load(Traffic),
+    /// A load sent through a follower.
+    LoadOnFollower(Traffic),
+    /// The leader stops and later rejoins.
+    Failover(FailoverCause),
+    /// A killed follower rejoins after missing this many operations, while a low-rate client
+    /// measures the leader's latency.
+    Rejoin(Traffic, u64),
+    /// Measures how much a load delays a low-rate client.
+    Interference(Traffic),
+    /// Measures the server's CPU time for this many operations.
+    Cpu(Traffic, u64),
+    /// Measures CPU time with different numbers of I/O threads, each on a new server.
+    CpuByThreads(Traffic, u64),
+    /// Runs a load for this many seconds, and compares throughput and memory at the start and the
+    /// end.
+    Steady(Traffic, u32),
+    /// Measures the memory per session for this many idle sessions.
+    IdleSessions(u32),
+    /// Measures the memory per watch.
+    Watches(WatchLayout),
+    /// Changes one znode that this many sessions watch.
+    FanOut(u32),
+    /// Measures a low-rate client's latency before and while this many misbehaving clients connect.
+    BadClients(u32),
+    /// Opens this many sessions at once.
+    Burst(u32),
+    /// Compares a load with and without continuous snapshots.
+    Snapshots(Traffic),
+    /// Measures the time from process start until the server serves.
+    Start(StartData),
+    /// Measures the installed size: the stripped binary, or the jars without a JVM.
+    Size,
+    /// This many clients wait for one lock: Curator's on Apache ZooKeeper, Rookeeper's recipe on
+    /// Rookeeper.
+    Waiters(u32),
+    /// Watches a service with this many instances: with Curator on Apache ZooKeeper, with
+    /// Rookeeper's recipe on Rookeeper.
+    Instances(u32),
+    /// Measures memory, throughput, startup and snapshot time at the setup's tree size.
+    Growth,
+}
+
+/// The event that triggers a failover.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FailoverCause {
+    /// SIGKILL.
+    Killed,
+    /// SIGTERM.
+    Terminated,
+    /// SIGTERM to each member in turn, leader first, once the previous one is back.
+    RollingRestart,
+    /// The epoch's zxid counter is exhausted.
+    ZxidRollover,
+}
+
+/// The distribution of watches over sessions and paths.
+#[derive(Debug, Clone, Copy)]
+pub enum WatchLayout {
+    /// One session watches this many distinct znodes.
+    Sparse(u32),
+    /// One session watches this many nonexistent paths, which the server must also store.
+    Missing(u32),
+    /// Every session watches every path.
+    Shared {
+        /// Number of sessions.
+        sessions: u32,
+        /// Number of paths.
+        paths: u32,
+    },
+}
+
+/// The content of the data directory at startup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StartData {
+    /// An empty directory.
+    Nothing,
+    /// A snapshot of this many znodes.
+    Snapshot(u32),
+    /// A log of this many creates, and no snapshot.
+    Log(u32),
+}
+
+/// A reported metric of a row.
+#[derive(Debug, Clone, Copy)]
+pub struct Metric {
+    /// The key in the records.
+    pub key: &'static str,
+    /// A short display name.
+    pub name: &'static str,
+    /// The unit, which also determines whether more is better.
+    pub unit: Unit,
+}
+
+/// The unit of a metric.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unit {
+    /// Per second; more is better.
+    PerSecond,
+    /// Microseconds, shown as milliseconds; less is better.
+    Microseconds,
+    /// Seconds; less is better.
+    Seconds,
+    /// Bytes, shown in a suitable unit; less is better.
+    Bytes,
+    /// A plain number; less is better.
+    Count,
+    /// A fraction, shown as a percentage; less is better.
+    Share,
+    /// A fraction of the achievable value, shown as a percentage; more is better.
+    Attained,
+}
+
+impl Unit {
+    /// Whether more is better.
+    pub fn more_is_better(self) -> bool {
+        matches!(self, Self::PerSecond | Self::Attained)
+    }
+}

@@ -1,0 +1,512 @@
+//! The benchmark rows and their setups.
+
+use crate::row::Unit::{Attained, Bytes, Count, Microseconds, PerSecond, Seconds, Share};
+use crate::row::{
+    FailoverCause, Metric, Row, Setup, StartData, Traffic, TreeSpec, Unit, WatchLayout, Work,
+};
+use crate::subject::Subject::{self, Java, Null, Rookeeper};
+
+const BOTH: &[Subject] = &[Java, Rookeeper];
+const ALL: &[Subject] = &[Java, Rookeeper, Null];
+/// Number of operations over which CPU time is measured.
+const CPU_OPERATIONS: u64 = 2_000_000;
+
+const EMPTY: Setup = Setup {
+    name: "an empty server",
+    tree: None,
+    lines: &[],
+    heap: "4g",
+    sync_delay_us: 0,
+    members: 1,
+    subjects: BOTH,
+    rounds: 5,
+};
+
+const fn flat(keys: u32, value_bytes: u32) -> Option<TreeSpec> {
+    Some(TreeSpec { keys, shape: "flat", value_bytes: Some(value_bytes) })
+}
+
+const fn production(keys: u32) -> Option<TreeSpec> {
+    Some(TreeSpec { keys, shape: "production", value_bytes: None })
+}
+
+static MILLION: Setup =
+    Setup { name: "1M znodes of 100 B", tree: flat(1_000_000, 100), subjects: ALL, ..EMPTY };
+static PRODUCTION: Setup =
+    Setup { name: "1M znodes of the production shape", tree: production(1_000_000), ..EMPTY };
+static DIRECTORY: Setup =
+    Setup { name: "100k children of one znode", tree: flat(100_000, 100), ..EMPTY };
+static KILOBYTES: Setup =
+    Setup { name: "100k znodes of 1 KB", tree: flat(100_000, 1024), subjects: ALL, ..EMPTY };
+static TEN_KILOBYTES: Setup =
+    Setup { name: "20k znodes of 10 KB", tree: flat(20_000, 10_240), subjects: ALL, ..EMPTY };
+static SLOW_DISK: Setup = Setup {
+    name: "100k znodes, 2 ms added to each fsync",
+    tree: flat(100_000, 100),
+    sync_delay_us: 2000,
+    ..EMPTY
+};
+/// A long listen backlog for rows that do not measure connecting. With Java's default of 50,
+/// connecting takes minutes.
+const LONG_QUEUE: &[&str] = &["clientPortListenBacklog=4096"];
+static IDLE: Setup = Setup { name: "idle sessions", lines: LONG_QUEUE, ..EMPTY };
+static SPARSE: Setup = Setup { name: "sparse watches", ..EMPTY };
+static MISSING: Setup = Setup { name: "watches on missing paths", ..EMPTY };
+static SHARED: Setup = Setup { name: "shared watches", lines: LONG_QUEUE, ..EMPTY };
+static FAN_OUT: Setup = Setup { name: "watchers", lines: LONG_QUEUE, subjects: ALL, ..EMPTY };
+static BAD_CLIENTS: Setup = Setup { name: "misbehaving clients", lines: LONG_QUEUE, ..EMPTY };
+static LOCK: Setup = Setup { name: "one lock", ..EMPTY };
+static SERVICE: Setup = Setup { name: "one service", ..EMPTY };
+static BURST: Setup = Setup { name: "a burst of sessions", subjects: ALL, ..EMPTY };
+static SNAPSHOTS: Setup = Setup {
+    name: "1M znodes, no automatic snapshots",
+    tree: flat(1_000_000, 100),
+    lines: &["snapCount=1000000000"],
+    subjects: ALL,
+    ..EMPTY
+};
+static START_EMPTY: Setup = Setup { name: "start of an empty server", ..EMPTY };
+static START_SNAPSHOT: Setup = Setup { name: "start from a snapshot", ..EMPTY };
+static START_LOG: Setup = Setup { name: "start from a log", ..EMPTY };
+static SIZE: Setup = Setup { name: "installed files", rounds: 1, ..EMPTY };
+static THREADS: Setup = Setup { name: "I/O threads", subjects: &[Rookeeper], rounds: 9, ..EMPTY };
+static STEADY: Setup =
+    Setup { name: "100k znodes of 100 B", tree: flat(100_000, 100), rounds: 1, ..EMPTY };
+
+static THREE: Setup = Setup {
+    name: "three servers, 100k znodes of 100 B",
+    tree: flat(100_000, 100),
+    heap: "2g",
+    members: 3,
+    ..EMPTY
+};
+static THREE_SHORT_EPOCHS: Setup = Setup {
+    name: "three servers, 2,000 zxids per epoch",
+    lines: &["testingonly.initialZxid=4294965295"],
+    members: 3,
+    subjects: &[Rookeeper],
+    ..EMPTY
+};
+
+/// More writes than either implementation keeps in memory. The count is fixed, so it does not
+/// depend on a server's speed.
+const MISSED_WRITES: u64 = 100_000;
+
+static THREE_WITH_MILLION: Setup = Setup {
+    name: "three servers, 1M znodes of 100 B",
+    tree: flat(1_000_000, 100),
+    heap: "4g",
+    members: 3,
+    rounds: 3,
+    ..EMPTY
+};
+
+static THREE_SLOW_DISKS: Setup = Setup {
+    name: "three servers, 2 ms added to each fsync",
+    tree: flat(100_000, 100),
+    heap: "2g",
+    members: 3,
+    sync_delay_us: 2000,
+    rounds: 3,
+    ..EMPTY
+};
+
+static THREE_SLOW_WITH_MILLION: Setup = Setup {
+    name: "three servers, 1M znodes of 100 B, 2 ms added to each fsync",
+    sync_delay_us: 2000,
+    ..THREE_WITH_MILLION
+};
+
+const fn growth(name: &'static str, keys: u32, subjects: &'static [Subject]) -> Setup {
+    Setup { name, tree: production(keys), heap: "14g", subjects, rounds: 1, ..EMPTY }
+}
+
+static GROWTH_1K: Setup = Setup { rounds: 3, ..growth("1k znodes", 1000, BOTH) };
+static GROWTH_100K: Setup = Setup { rounds: 3, ..growth("100k znodes", 100_000, BOTH) };
+static GROWTH_1M: Setup = Setup { rounds: 3, ..growth("1M znodes", 1_000_000, BOTH) };
+static GROWTH_10M: Setup = growth("10M znodes", 10_000_000, BOTH);
+static GROWTH_20M: Setup = growth("20M znodes", 20_000_000, &[Rookeeper]);
+
+const fn traffic(mix: &'static str, connections: u32, outstanding: u32) -> Traffic {
+    Traffic { mix, connections, outstanding, multi_size: 1000 }
+}
+
+const fn metric(key: &'static str, name: &'static str, unit: Unit) -> Metric {
+    Metric { key, name, unit }
+}
+
+const THROUGHPUT: Metric = metric("ops_per_s", "throughput", PerSecond);
+const P50: Metric = metric("p50_us", "p50 latency", Microseconds);
+const P99: Metric = metric("p99_us", "p99 latency", Microseconds);
+const P99_9: Metric = metric("p99_9_us", "p99.9 latency", Microseconds);
+const BASELINE_P99: Metric = metric("baseline_p99_us", "undisturbed p99 latency", Microseconds);
+const MEMORY: Metric = metric("rss_bytes", "memory", Bytes);
+const STARTUP: Metric = metric("start_s", "startup time", Seconds);
+const PAUSE: Metric = metric("pause_s", "pause in writes", Seconds);
+const REJOIN: Metric = metric("back_s", "time to rejoin", Seconds);
+
+const LOAD: &[Metric] = &[THROUGHPUT, P50, P99, P99_9];
+const CPU: &[Metric] = &[metric("cpu_s_per_million", "CPU time per 1M operations", Seconds)];
+const INTERFERENCE: &[Metric] =
+    &[THROUGHPUT, P50, metric("others_p99_us", "p99 latency of another client", Microseconds)];
+const PER_WATCH: &[Metric] = &[metric("bytes_each", "memory per watch", Bytes)];
+const CATCH_UP: &[Metric] = &[REJOIN, BASELINE_P99, P99];
+const GROWTH_AND_SNAPSHOT: &[Metric] = &[
+    MEMORY,
+    metric("fill_per_s", "create throughput", PerSecond),
+    metric("get_per_s", "get throughput", PerSecond),
+    metric("get_p99_us", "get p99 latency", Microseconds),
+    metric("set_per_s", "set throughput", PerSecond),
+    metric("set_p99_us", "set p99 latency", Microseconds),
+    STARTUP,
+    metric("snapshot_s", "snapshot time", Seconds),
+];
+/// The snapshot time is measured only for Rookeeper, which logs it.
+const GROWTH: &[Metric] = GROWTH_AND_SNAPSHOT.split_at(GROWTH_AND_SNAPSHOT.len() - 1).0;
+
+const GET: &str = "get=100";
+const SET: &str = "set=100";
+const MIXED: &str = "get=90,set=10";
+
+const fn row(
+    id: &'static str,
+    title: &'static str,
+    setup: &'static Setup,
+    work: Work,
+    metrics: &'static [Metric],
+) -> Row {
+    Row { id, title, setup, work, metrics }
+}
+
+const fn load(
+    id: &'static str,
+    title: &'static str,
+    setup: &'static Setup,
+    traffic: Traffic,
+) -> Row {
+    row(id, title, setup, Work::Load(traffic), LOAD)
+}
+
+/// All rows. Rows with the same setup must be adjacent. In a title, 32×16 means 32 connections with
+/// 16 requests in flight each.
+pub static ROWS: &[Row] = &[
+    row("W4", "create 32×16", &MILLION, Work::Fill, LOAD),
+    row(
+        "M1",
+        "1M znodes of 100 B",
+        &MILLION,
+        Work::Fill,
+        &[MEMORY, metric("peak_of_rss", "peak memory relative to final", Share)],
+    ),
+    load("R1", "get 1×1", &MILLION, traffic(GET, 1, 1)),
+    load("R2", "get 1×64", &MILLION, traffic(GET, 1, 64)),
+    load("R3", "get 32×1", &MILLION, traffic(GET, 32, 1)),
+    load("R4", "get 32×16", &MILLION, traffic(GET, 32, 16)),
+    load("R5", "get 200×10", &MILLION, traffic(GET, 200, 10)),
+    load("W1", "set 1×1", &MILLION, traffic(SET, 1, 1)),
+    load("W2", "set 32×1", &MILLION, traffic(SET, 32, 1)),
+    load("W3", "set 32×16", &MILLION, traffic(SET, 32, 16)),
+    load("X1", "90% get 32×16", &MILLION, traffic(MIXED, 32, 16)),
+    load("X2", "90% get 32×1", &MILLION, traffic(MIXED, 32, 1)),
+    row("E1-get", "2M gets 32×16", &MILLION, Work::Cpu(traffic(GET, 32, 16), CPU_OPERATIONS), CPU),
+    row("E1-set", "2M sets 32×16", &MILLION, Work::Cpu(traffic(SET, 32, 16), CPU_OPERATIONS), CPU),
+    row("M2", "fill 1M production-like znodes", &PRODUCTION, Work::Fill, &[MEMORY, THROUGHPUT]),
+    load("R4-production", "get 32×16, production-like znodes", &PRODUCTION, traffic(GET, 32, 16)),
+    row(
+        "L1-children",
+        "list 100k children",
+        &DIRECTORY,
+        Work::Interference(traffic("children=100", 1, 1)),
+        INTERFERENCE,
+    ),
+    row(
+        "L1-multi",
+        "multi of 1,000 sets",
+        &DIRECTORY,
+        Work::Interference(traffic("multi-set=100", 1, 1)),
+        INTERFERENCE,
+    ),
+    row(
+        "M3",
+        "18k idle sessions",
+        &IDLE,
+        Work::IdleSessions(18_000),
+        &[metric("bytes_each", "memory per session", Bytes)],
+    ),
+    row(
+        "M4-sparse",
+        "1M watches on distinct znodes",
+        &SPARSE,
+        Work::Watches(WatchLayout::Sparse(1_000_000)),
+        PER_WATCH,
+    ),
+    row(
+        "M4-missing",
+        "1M watches on missing paths",
+        &MISSING,
+        Work::Watches(WatchLayout::Missing(1_000_000)),
+        PER_WATCH,
+    ),
+    row(
+        "M4-shared",
+        "10k sessions watch the same 100 paths",
+        &SHARED,
+        Work::Watches(WatchLayout::Shared { sessions: 10_000, paths: 100 }),
+        PER_WATCH,
+    ),
+    row(
+        "H1",
+        "one event to 10k watchers",
+        &FAN_OUT,
+        Work::FanOut(10_000),
+        &[
+            metric("last_us", "time to notify all", Microseconds),
+            metric("ping_late_us", "maximum ping latency", Microseconds),
+        ],
+    ),
+    row(
+        "H2",
+        "low-rate client among 10k misbehaving ones",
+        &BAD_CLIENTS,
+        Work::BadClients(10_000),
+        &[BASELINE_P99, P99],
+    ),
+    row(
+        "H3",
+        "1,000 waiters for one lock",
+        &LOCK,
+        Work::Waiters(1000),
+        &[
+            metric("handover_us", "handover time", Microseconds),
+            metric("woken", "watch events per release", Count),
+        ],
+    ),
+    row(
+        "H4",
+        "watch a service with 10k instances",
+        &SERVICE,
+        Work::Instances(10_000),
+        &[
+            metric("known_s", "initial load time", Seconds),
+            metric("change_us", "time to see a change", Microseconds),
+            metric("woken", "watch events per change", Count),
+        ],
+    ),
+    row(
+        "C1",
+        "burst of 10k new sessions",
+        &BURST,
+        Work::Burst(10_000),
+        &[
+            metric("elapsed_s", "time to open all", Seconds),
+            metric("listen_drops", "listen queue drops", Count),
+        ],
+    ),
+    row(
+        "S1",
+        "set 8×1 during snapshots",
+        &SNAPSHOTS,
+        Work::Snapshots(traffic(SET, 8, 1)),
+        &[
+            metric("loss", "throughput loss", Share),
+            metric("quiet_max_us", "undisturbed maximum latency", Microseconds),
+            metric("max_us", "maximum latency", Microseconds),
+            metric("quiet_p99_us", "undisturbed p99 latency", Microseconds),
+            P99,
+        ],
+    ),
+    row(
+        "T1",
+        "start without data",
+        &START_EMPTY,
+        Work::Start(StartData::Nothing),
+        &[STARTUP, MEMORY],
+    ),
+    row(
+        "T2-snapshot",
+        "start from a snapshot of 1M znodes",
+        &START_SNAPSHOT,
+        Work::Start(StartData::Snapshot(1_000_000)),
+        &[STARTUP, MEMORY],
+    ),
+    row(
+        "T2-log",
+        "start from a log of 1M creates",
+        &START_LOG,
+        Work::Start(StartData::Log(1_000_000)),
+        &[STARTUP, MEMORY],
+    ),
+    row(
+        "B1",
+        "stripped binary, or jars without a JVM",
+        &SIZE,
+        Work::Size,
+        &[metric("installed_bytes", "size", Bytes)],
+    ),
+    load("R4-1KB", "get 32×16, 1 KiB values", &KILOBYTES, traffic(GET, 32, 16)),
+    load("W3-1KB", "set 32×16, 1 KiB values", &KILOBYTES, traffic(SET, 32, 16)),
+    load("R4-10KB", "get 32×16, 10 KiB values", &TEN_KILOBYTES, traffic(GET, 32, 16)),
+    load("W3-10KB", "set 32×16, 10 KiB values", &TEN_KILOBYTES, traffic(SET, 32, 16)),
+    load("W1-2ms", "set 1×1, slow disk", &SLOW_DISK, traffic(SET, 1, 1)),
+    load("W3-2ms", "set 32×16, slow disk", &SLOW_DISK, traffic(SET, 32, 16)),
+    load("X1-2ms", "90% get 32×16, slow disk", &SLOW_DISK, traffic(MIXED, 32, 16)),
+    load("R4-2ms", "get 32×16, slow disk", &SLOW_DISK, traffic(GET, 32, 16)),
+    row(
+        "IO",
+        "2M gets 32×16 by I/O threads",
+        &THREADS,
+        Work::CpuByThreads(traffic(GET, 32, 16), CPU_OPERATIONS),
+        &[
+            metric("threads_1", "CPU time per 1M, 1 thread", Seconds),
+            metric("threads_2", "CPU time per 1M, 2 threads", Seconds),
+            metric("threads_4", "CPU time per 1M, 4 threads", Seconds),
+        ],
+    ),
+    row(
+        "STEADY",
+        "90% get 32×16, ten minutes",
+        &STEADY,
+        Work::Steady(traffic(MIXED, 32, 16), 600),
+        &[
+            THROUGHPUT,
+            P99,
+            P99_9,
+            metric("last_to_first", "throughput, last minute relative to first", Attained),
+            metric("memory_growth", "memory, end relative to first minute", Share),
+        ],
+    ),
+    load("Q1-leader", "set 32×16, ensemble", &THREE, traffic(SET, 32, 16)),
+    row(
+        "Q1-follower",
+        "set 32×16 via a follower",
+        &THREE,
+        Work::LoadOnFollower(traffic(SET, 32, 16)),
+        LOAD,
+    ),
+    load("Q2", "set 32×1, ensemble", &THREE, traffic(SET, 32, 1)),
+    load("Q2-1x1", "set 1×1, ensemble", &THREE, traffic(SET, 1, 1)),
+    load("Q3", "90% get 32×16, ensemble", &THREE, traffic(MIXED, 32, 16)),
+    row("F1", "leader killed", &THREE, Work::Failover(FailoverCause::Killed), &[PAUSE, REJOIN]),
+    row(
+        "F4",
+        "leader shut down",
+        &THREE,
+        Work::Failover(FailoverCause::Terminated),
+        &[PAUSE, REJOIN],
+    ),
+    row(
+        "F4-all",
+        "rolling restart",
+        &THREE,
+        Work::Failover(FailoverCause::RollingRestart),
+        &[PAUSE],
+    ),
+    row(
+        "F4-epoch",
+        "zxid rollover",
+        &THREE_SHORT_EPOCHS,
+        Work::Failover(FailoverCause::ZxidRollover),
+        &[PAUSE],
+    ),
+    row(
+        "F2",
+        "leader killed, 1M znodes",
+        &THREE_WITH_MILLION,
+        Work::Failover(FailoverCause::Killed),
+        &[PAUSE, REJOIN],
+    ),
+    row(
+        "F3-1k",
+        "follower lags 1k writes, 1M znodes",
+        &THREE_WITH_MILLION,
+        Work::Rejoin(traffic(SET, 32, 16), 1000),
+        CATCH_UP,
+    ),
+    row(
+        "F3",
+        "follower lags 100k writes, 1M znodes",
+        &THREE_WITH_MILLION,
+        Work::Rejoin(traffic(SET, 32, 16), MISSED_WRITES),
+        CATCH_UP,
+    ),
+    load("Q1-2ms", "set 32×16, ensemble, slow disks", &THREE_SLOW_DISKS, traffic(SET, 32, 16)),
+    load("Q2-2ms", "set 32×1, ensemble, slow disks", &THREE_SLOW_DISKS, traffic(SET, 32, 1)),
+    row(
+        "Q1-follower-2ms",
+        "set 32×16 via a follower, slow disks",
+        &THREE_SLOW_DISKS,
+        Work::LoadOnFollower(traffic(SET, 32, 16)),
+        LOAD,
+    ),
+    load("Q2-1x1-2ms", "set 1×1, ensemble, slow disks", &THREE_SLOW_DISKS, traffic(SET, 1, 1)),
+    load(
+        "Q3-2ms",
+        "90% get 32×16, ensemble, slow disks",
+        &THREE_SLOW_DISKS,
+        traffic(MIXED, 32, 16),
+    ),
+    row(
+        "F1-2ms",
+        "leader killed, slow disks",
+        &THREE_SLOW_DISKS,
+        Work::Failover(FailoverCause::Killed),
+        &[PAUSE, REJOIN],
+    ),
+    row(
+        "F4-2ms",
+        "leader shut down, slow disks",
+        &THREE_SLOW_DISKS,
+        Work::Failover(FailoverCause::Terminated),
+        &[PAUSE, REJOIN],
+    ),
+    row(
+        "F4-all-2ms",
+        "rolling restart, slow disks",
+        &THREE_SLOW_DISKS,
+        Work::Failover(FailoverCause::RollingRestart),
+        &[PAUSE],
+    ),
+    row(
+        "F2-2ms",
+        "leader killed, 1M znodes, slow disks",
+        &THREE_SLOW_WITH_MILLION,
+        Work::Failover(FailoverCause::Killed),
+        &[PAUSE, REJOIN],
+    ),
+    row(
+        "F3-2ms",
+        "follower lags 100k writes, 1M znodes, slow disks",
+        &THREE_SLOW_WITH_MILLION,
+        Work::Rejoin(traffic(SET, 32, 16), MISSED_WRITES),
+        CATCH_UP,
+    ),
+    row("N1-1k", "1k production-like znodes", &GROWTH_1K, Work::Growth, GROWTH),
+    row("N1-100k", "100k production-like znodes", &GROWTH_100K, Work::Growth, GROWTH),
+    row("N1-1M", "1M production-like znodes", &GROWTH_1M, Work::Growth, GROWTH),
+    row("N1-10M", "10M production-like znodes", &GROWTH_10M, Work::Growth, GROWTH),
+    row("N1-20M", "20M production-like znodes", &GROWTH_20M, Work::Growth, GROWTH_AND_SNAPSHOT),
+];
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use super::*;
+
+    #[test]
+    fn ids_are_unique() {
+        let ids: HashSet<_> = ROWS.iter().map(|row| row.id).collect();
+        assert_eq!(ids.len(), ROWS.len());
+    }
+
+    #[test]
+    fn rows_of_a_setup_are_adjacent() {
+        let mut seen: Vec<&str> = Vec::new();
+        for row in ROWS {
+            if seen.last() != Some(&row.setup.name) {
+                assert!(!seen.contains(&row.setup.name), "{}", row.id);
+                seen.push(row.setup.name);
+            }
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! Summarizes the rounds of a row.
+
+use std::collections::BTreeMap;
+
+use crate::record::{Record, RecordStore};
+use crate::row::{Metric, Row, Unit};
+use crate::subject::Subject;
+
+/// The minimum, median and maximum over several rounds.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Spread {
+    /// The minimum.
+    pub min: f64,
+    /// The median. For an even count, this is the upper of the two middle values.
+    pub median: f64,
+    /// The maximum.
+    pub max: f64,
+}
+
+impl Spread {
+    /// Returns the spread of `values`, or `None` if there are none.
+    pub fn of(values: &[f64]) -> Option<Self> {
+        let mut sorted = values.to_vec();
+        sorted.sort_by(f64::total_cmp);
+        let (&min, &max) = (sorted.first()?, sorted.last()?);
+        Some(Self { min, median: sorted[sorted.len() / 2], max })
+    }
+}
+
+/// One metric of a row, for all subjects.
+#[derive(Debug, Clone)]
+pub struct Summary {
+    pub row: &'static Row,
+    pub metric: Metric,
+    /// The records of the row's newest run.
+    pub records: Vec<Record>,
+}
+
+impl Summary {
+    pub fn of(row: &'static Row, metric: Metric, store: &RecordStore) -> Self {
+        Self { row, metric, records: store.newest(row.id).into_iter().cloned().collect() }
+    }
+
+    /// Returns the subject's value in each round that did not fail.
+    fn values(&self, subject: Subject) -> BTreeMap<u32, f64> {
+        let records = self.records.iter().filter(|record| record.subject == subject);
+        records.filter_map(|it| Some((it.round, *it.figures.get(self.metric.key)?))).collect()
+    }
+
+    /// Returns the subject's median over all rounds.
+    pub fn median(&self, subject: Subject) -> Option<f64> {
+        Some(Spread::of(&self.values(subject).into_values().collect::<Vec<_>>())?.median)
+    }
+
+    /// Returns Rookeeper's improvement factor over Apache ZooKeeper, computed per round.
+    pub fn ratio(&self) -> Option<Spread> {
+        let java = self.values(Subject::Java);
+        let ratios = self.values(Subject::Rookeeper).into_iter().filter_map(|(round, ours)| {
+            let java = java.get(&round)?;
+            Some(if self.metric.unit.more_is_better() { ours / java } else { java / ours })
+        });
+        // A ratio with a zero or negative value is meaningless.
+        Spread::of(&ratios.filter(|it| it.is_finite() && *it > 0.0).collect::<Vec<_>>())
+    }
+
+    /// Returns true if the subject failed in any round.
+    pub fn has_failed(&self, subject: Subject) -> bool {
+        self.records.iter().any(|it| it.subject == subject && it.failure.is_some())
+    }
+
+    fn table_row(&self) -> String {
+        let [java, ours, null] =
+            [Subject::Java, Subject::Rookeeper, Subject::Null].map(|subject| {
+                match (self.median(subject), self.has_failed(subject)) {
+                    (Some(median), false) => format_value(median, self.metric.unit),
+                    (Some(median), true) => {
+                        format_value(median, self.metric.unit) + ", some rounds failed"
+                    }
+                    (None, true) => "failed".into(),
+                    (None, false) => String::new(),
+                }
+            });
+        let ratio = self.ratio().map_or(String::new(), |Spread { min, median, max }| {
+            format!("**{median:.1}×** ({min:.1}–{max:.1})")
+        });
+        let (title, name) = (self.row.title, self.metric.name);
+        let rounds = self.values(Subject::Rookeeper).len();
+        let commit = self.records.first().map_or("", |record| &record.commit);
+        format!(
+            "| {title} | {name} | {java} | {ours} | {ratio} | {null} | {rounds} | {commit:.7} |\n"
+        )
+    }
+}
+
+/// Formats a Markdown table with one row per summary.
+pub fn table(summaries: &[Summary]) -> String {
+    let heading = "| workload | metric | Apache ZooKeeper | Rookeeper | ratio | null server | rounds | commit |\n\
+                   |---|---|--:|--:|--:|--:|--:|---|\n";
+    heading.to_owned() + &summaries.iter().map(Summary::table_row).collect::<String>()
+}
+
+/// Formats a value for display.
+pub fn format_value(value: f64, unit: Unit) -> String {
+    match unit {
+        Unit::PerSecond => grouped(value) + "/s",
+        Unit::Microseconds => format!("{} ms", digits(value / 1000.0)),
+        Unit::Seconds if value < 1.0 => format!("{} ms", digits(value * 1000.0)),
+        Unit::Seconds => format!("{} s", digits(value)),
+        Unit::Bytes if value < 10_000.0 => format!("{} B", digits(value)),
+        Unit::Bytes if value < 1024.0 * 1024.0 => format!("{} KiB", digits(value / 1024.0)),
+        Unit::Bytes => format!("{} MiB", digits(value / 1024.0 / 1024.0)),
+        Unit::Count => grouped(value),
+        Unit::Share | Unit::Attained => format!("{}%", digits(value * 100.0)),
+    }
+}
+
+/// Formats a value with about three significant digits.
+fn digits(value: f64) -> String {
+    match value.abs() {
+        size if size >= 100.0 => format!("{value:.0}"),
+        size if size >= 10.0 => format!("{value:.1}"),
+        _ => format!("{value:.2}"),
+    }
+}
+
+/// Formats a whole number with thousands separators.
+fn grouped(value: f64) -> String {
+    let plain = format!("{value:.0}");
+    let mut text = String::new();
+    for (index, digit) in plain.chars().enumerate() {
+        if index > 0 && (plain.len() - index).is_multiple_of(3) && digit.is_ascii_digit() {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_spread_has_its_median() {
+        let spread = Spread::of(&[3.0, 1.0, 2.0, 9.0, 4.0]).unwrap();
+        assert_eq!((spread.min, spread.median, spread.max), (1.0, 3.0, 9.0));
+        assert_eq!(Spread::of(&[]), None);
+    }
+
+    #[test]
+    fn values_are_formatted_in_a_suitable_unit() {
+        let formatted = [
+            format_value(1_234_567.4, Unit::PerSecond),
+            format_value(123.0, Unit::PerSecond),
+            format_value(1850.0, Unit::Microseconds),
+            format_value(0.0124, Unit::Seconds),
+            format_value(3.25, Unit::Seconds),
+            format_value(31.5, Unit::Bytes),
+            format_value(200.0 * 1024.0 * 1024.0, Unit::Bytes),
+            format_value(1.126, Unit::Share),
+        ];
+        let expected =
+            ["1,234,567/s", "123/s", "1.85 ms", "12.4 ms", "3.25 s", "31.5 B", "200 MiB", "113%"];
+        assert_eq!(formatted, expected);
+    }
+}

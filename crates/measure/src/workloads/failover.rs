@@ -1,0 +1,63 @@
+//! Measures the write unavailability during a leader failover.
+
+use std::collections::BTreeSet;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use compat::availability_probe::AvailabilityProbe;
+use compat::client::Session;
+use compat::ensemble::Ensemble;
+
+use crate::row::FailoverCause;
+
+/// How long the probe writes before the failover, and at least how long after it.
+const MARGIN: Duration = Duration::from_millis(500);
+
+/// Time limit for a nearly exhausted epoch to roll over.
+const EPOCH_DEADLINE: Duration = Duration::from_secs(60);
+
+/// Triggers a failover and returns the longest gap between one client's acknowledged writes.
+///
+/// # Errors
+/// Returns an error if the leader does not stop or no new leader is elected.
+pub(super) fn longest_pause(
+    ensemble: &mut Ensemble,
+    leader: usize,
+    cause: FailoverCause,
+) -> Result<Duration> {
+    let count = ensemble.servers.len();
+    // The probe starts at the next member, which is a follower.
+    let probe = AvailabilityProbe::start(
+        (1..=count).map(|n| ensemble.addr((leader + n) % count)).collect(),
+    );
+    thread::sleep(MARGIN);
+    let server = &mut ensemble.servers[leader];
+    match cause {
+        FailoverCause::Killed => server.kill9()?,
+        FailoverCause::Terminated => server.terminate().map(drop)?,
+        FailoverCause::ZxidRollover => wait_for_new_epoch(ensemble)?,
+        FailoverCause::RollingRestart => {
+            for member in (leader..leader + count).map(|n| n % count) {
+                ensemble.servers[member].terminate()?;
+                ensemble.servers[member].respawn()?;
+                ensemble.wait_until_serving()?;
+            }
+        }
+    }
+    probe.longest_pause(Instant::now() + MARGIN)
+}
+
+fn wait_for_new_epoch(ensemble: &Ensemble) -> Result<()> {
+    let epoch = || {
+        let mut session = Session::open(ensemble.addr(0), 10_000).ok()?;
+        session.exists("/", false).ok().map(|_| session.last_zxid.epoch())
+    };
+    let (end, mut seen) = (Instant::now() + EPOCH_DEADLINE, BTreeSet::new());
+    while seen.len() < 2 {
+        ensure!(Instant::now() < end, "the epoch did not roll over: {seen:?}");
+        seen.extend(epoch());
+        thread::sleep(MARGIN);
+    }
+    Ok(())
+}

@@ -1,0 +1,126 @@
+//! Starts and observes the server that is being measured.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use anyhow::{Context, Result, bail};
+use compat::ensemble::Ensemble;
+use compat::harness::usage::Usage;
+use compat::slow_disk::with_fsync_delay;
+use compat::workspace;
+use compat::{Server, Settings};
+
+use crate::row::Setup;
+use crate::subject::Subject;
+
+/// Returns the settings of a server for `setup` in `folder`.
+pub fn settings(setup: &Setup, folder: &Path) -> Settings {
+    let mut settings =
+        Settings { jvm: vec![format!("-Xmx{}", setup.heap)], ..Settings::new(folder) };
+    settings.lines.extend(setup.lines.iter().map(|&line| line.to_owned()));
+    if setup.sync_delay_us > 0 {
+        settings = with_fsync_delay(settings, setup.sync_delay_us);
+    }
+    settings
+}
+
+/// A running server or ensemble, which is killed on drop.
+#[derive(Debug)]
+pub enum RunningServer {
+    /// A standalone Rookeeper or Apache ZooKeeper server.
+    Standalone(Server),
+    /// An ensemble and the index of its leader.
+    Replicated(Ensemble, usize),
+    /// The null server.
+    Null(NullServer),
+}
+
+/// The process of a null server.
+#[derive(Debug)]
+pub struct NullServer {
+    child: Child,
+    address: SocketAddr,
+}
+
+impl RunningServer {
+    /// Starts the server or ensemble for `setup`.
+    ///
+    /// # Errors
+    /// Returns an error if it does not start serving.
+    pub fn start(subject: Subject, setup: &Setup, folder: &Path) -> Result<Self> {
+        match subject.kind() {
+            Some(kind) if setup.members > 1 => {
+                let kinds = vec![kind; setup.members];
+                let all =
+                    (1..=setup.members).map(|id| settings(setup, &folder.join(id.to_string())));
+                let ensemble = Ensemble::start_with_settings(&kinds, all.collect())?;
+                let leader = ensemble.leader()?;
+                Ok(Self::Replicated(ensemble, leader))
+            }
+            Some(kind) => Ok(Self::Standalone(Server::start(kind, &settings(setup, folder))?)),
+            None => Ok(Self::Null(NullServer::start(setup, folder)?)),
+        }
+    }
+
+    /// Returns the client address of the server, or of the ensemble's leader.
+    pub fn address(&self) -> SocketAddr {
+        match self {
+            Self::Standalone(server) => server.addr(),
+            Self::Replicated(ensemble, leader) => ensemble.addr(*leader),
+            Self::Null(server) => server.address,
+        }
+    }
+
+    /// Returns the client address of a follower, if there is one.
+    pub fn follower(&self) -> Option<SocketAddr> {
+        match self {
+            Self::Replicated(ensemble, leader) => {
+                Some(ensemble.addr((leader + 1) % ensemble.servers.len()))
+            }
+            Self::Standalone(_) | Self::Null(_) => None,
+        }
+    }
+
+    /// Returns the resource usage of the server, or of the ensemble's leader.
+    ///
+    /// # Errors
+    /// Returns an error if the process no longer exists.
+    pub fn usage(&self) -> Result<Usage> {
+        Usage::of(match self {
+            Self::Standalone(server) => server.pid(),
+            Self::Replicated(ensemble, leader) => ensemble.servers[*leader].pid(),
+            Self::Null(server) => server.child.id(),
+        })
+    }
+}
+
+impl NullServer {
+    fn start(setup: &Setup, folder: &Path) -> Result<Self> {
+        fs::create_dir_all(folder)?;
+        let value_bytes = setup.value_bytes();
+        let mut command = Command::new(workspace::binary());
+        command.args(["bench", "null", "--port", "0", "--value-bytes", &value_bytes.to_string()]);
+        command.arg("--dir").arg(folder).stdin(Stdio::null()).stdout(Stdio::piped());
+        let mut child = command.spawn().context("failed to start the null server")?;
+        let mut line = String::new();
+        let stdout = child.stdout.take().context("no pipe")?;
+        BufReader::new(stdout).read_line(&mut line)?;
+        let Some(address) = line.trim().strip_prefix("listening on ") else {
+            // The child has printed the reason to stderr.
+            let _ = child.kill();
+            bail!("the null server is not listening: {line}");
+        };
+        Ok(Self { address: address.parse()?, child })
+    }
+}
+
+impl Drop for NullServer {
+    fn drop(&mut self) {
+        // The process may have exited already.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
