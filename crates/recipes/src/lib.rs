@@ -29,58 +29,52 @@
 //! Dropping a future removes it from the wait queue and releases anything that it had just
 //! acquired. You can use these futures in `select!` or with a timeout.
 
-mod backlog;
-mod barrier;
-mod cache;
-mod configuration;
-mod counter;
-mod deprecated;
-mod discovery;
-mod election;
+// What every recipe builds on.
 mod error;
-mod jobs;
-mod layout;
-mod lock;
-mod members;
-mod named_ephemeral;
-mod naming;
-mod node;
-mod owned_node;
-mod queue;
-mod read_write;
-mod reader;
-mod semaphore;
 mod sessions;
-mod shards;
-mod subtree;
-mod task;
-mod ttl;
-mod value;
-mod waiter;
 
-pub use barrier::{Barrier, BarrierGuard, DoubleBarrier};
+mod internal;
+mod layout;
+
+// Basic recipes.
+mod cache;
+mod locks;
+mod nodes;
+
+// Recipes that build on other recipes.
+mod configuration;
+mod discovery;
+mod groups;
+mod queue;
+mod values;
+
+mod naming;
+
+mod deprecated;
+
 pub use cache::{Cache, Change, Changes, Entry};
 pub use configuration::{Configuration, SettingChange, Settings, SettingsWatch};
-pub use counter::{Counter, IdAllocator};
 pub use discovery::{
     InstanceChange, InstanceChanges, Instances, OUT_OF_SERVICE, Provider, Registration,
     ServiceInstance, ServiceType, Services, Strategy, UP, UriSpec,
 };
-pub use election::{Candidate, LeaderLatch, LeaderSelector, Role};
 pub use error::Error;
-pub use jobs::{Job, JobState, JobStatus, Jobs};
+pub use groups::members::{Member, MemberChange, Monitor};
+pub use groups::shards::{Shard, Shards};
 pub use layout::Layout;
-pub use lock::{LockGuard, Mutex, acquire_all};
-pub use members::{Member, MemberChange, Monitor};
+pub use locks::barrier::{Barrier, BarrierGuard, DoubleBarrier};
+pub use locks::election::{Candidate, LeaderLatch, LeaderSelector, Role};
+pub use locks::mutex::{LockGuard, Mutex, acquire_all};
+pub use locks::read_write::{ReadWriteLock, WriteGuard};
+pub use locks::semaphore::Semaphore;
 pub use naming::{Names, Target};
-pub use node::PersistentNode;
+pub use nodes::persistent::PersistentNode;
+pub use nodes::ttl::TtlNode;
+pub use queue::jobs::{Job, JobState, JobStatus, Jobs};
 pub use queue::{ById, ByPriority, Delayed, Fifo, Kazoo, Order, Plain, Queue, QueueItem};
-pub use read_write::{ReadWriteLock, WriteGuard};
-pub use semaphore::Semaphore;
 pub use sessions::Sessions;
-pub use shards::{Shard, Shards};
-pub use ttl::TtlNode;
-pub use value::SharedValue;
+pub use values::counter::{Counter, IdAllocator};
+pub use values::shared::SharedValue;
 
 #[allow(deprecated, reason = "exports the old names")]
 pub use deprecated::{Arrival, ByDue, Held, Inside, Numbers, Report, Taken, Writing};

@@ -6,10 +6,10 @@ use rookeeper_client::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 use crate::cache::{Cache, Change};
-use crate::counter::Counter;
 use crate::error::Error;
-use crate::node::PersistentNode;
+use crate::nodes::persistent::PersistentNode;
 use crate::sessions::{SessionHandle, Sessions, join};
+use crate::values::counter::Counter;
 
 /// Maximum number of lookups when following a chain of aliases.
 const ALIASES_MAX: usize = 8;

@@ -13,47 +13,32 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-mod acl_table;
-mod apply;
-mod auth;
-mod child_list_cache;
-mod chunk;
-mod compaction;
-mod digest;
-mod ephemerals;
-mod expiry;
-mod index;
-mod loader;
-mod missing_paths;
-mod options;
-mod overlay;
-mod owner;
-mod paged;
-mod permission;
-mod pre_images;
-mod prepare;
-mod quota;
-mod record;
+// In reading order. A module imports only from those above it.
+mod acl;
 mod store;
-mod tree;
-mod view;
-mod watch_table;
-mod watches;
 
-pub use acl_table::AclList;
-pub use apply::{Change, ChangeKind, Outcome, Replayed};
-pub use auth::{AuthError, Authenticator, DigestAlgorithm, DigestScheme};
-pub use compaction::Compaction;
-pub use digest::NodeDigest;
-pub use ephemerals::EphemeralCursor;
+mod state;
+mod txn;
+mod watch;
+
+mod snapshot;
+
+mod expiry;
+
+pub use acl::auth::{AuthError, Authenticator, DigestAlgorithm, DigestScheme};
+pub use acl::permission::{AclCache, mask_digests, permits};
+pub use acl::table::AclList;
 pub use expiry::{ExpiryQueue, SessionTracker, TrackedSession};
-pub use loader::{LoadError, Loader, deny_all_acl};
-pub use options::Options;
-pub use overlay::Overlay;
-pub use owner::{ExtendedTypes, Owner, TTL_MS_MAX, is_ttl_owner};
-pub use permission::{AclCache, mask_digests, permits};
-pub use prepare::{Rules, TxnContext};
-pub use quota::Limits as QuotaLimits;
-pub use tree::{NodeRef, Tree};
-pub use view::{NodeView, ReleasedView, View};
-pub use watches::{ConnId, WatchSummary, Watches};
+pub use snapshot::loader::{LoadError, Loader, deny_all_acl};
+pub use snapshot::view::{NodeView, ReleasedView, View};
+pub use state::compaction::Compaction;
+pub use state::digest::NodeDigest;
+pub use state::ephemerals::EphemeralCursor;
+pub use state::options::Options;
+pub use state::owner::{ExtendedTypes, Owner, TTL_MS_MAX, is_ttl_owner};
+pub use state::quota::Limits as QuotaLimits;
+pub use state::tree::{NodeRef, Tree};
+pub use txn::apply::{Change, ChangeKind, Outcome, Replayed};
+pub use txn::overlay::Overlay;
+pub use txn::prepare::{Rules, TxnContext};
+pub use watch::{ConnId, WatchSummary, Watches};

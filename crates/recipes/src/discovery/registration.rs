@@ -4,7 +4,7 @@ use rookeeper_client::{Node, SetError};
 
 use super::instance::{ServiceInstance, ServiceType};
 use crate::error::{At, Error};
-use crate::node::PersistentNode;
+use crate::nodes::persistent::PersistentNode;
 use crate::sessions::Sessions;
 
 /// A registered service instance.

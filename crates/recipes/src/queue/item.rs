@@ -8,7 +8,7 @@ use rookeeper_client::{
 };
 
 use crate::error::{At, Error};
-use crate::owned_node::OwnedNode;
+use crate::internal::owned_node::OwnedNode;
 use crate::sessions::{RETRY_TIMEOUT, SessionHandle};
 
 /// Delay between attempts to acknowledge an item.

@@ -9,6 +9,8 @@ mod item;
 mod listing;
 mod order;
 
+pub(crate) mod jobs;
+
 use std::collections::HashSet;
 use std::marker::PhantomData;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

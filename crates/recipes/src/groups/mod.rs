@@ -1,0 +1,4 @@
+//! Groups of live processes, and the distribution of work among them.
+
+pub(crate) mod members;
+pub(crate) mod shards;

@@ -1,0 +1,6 @@
+//! Building blocks that several recipes share. None of them is public.
+
+pub(crate) mod owned_node;
+
+pub(crate) mod named_ephemeral;
+pub(crate) mod task;

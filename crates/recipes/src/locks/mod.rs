@@ -1,0 +1,10 @@
+//! Recipes that make a process wait for others: locks, semaphores, elections and barriers.
+
+mod waiter;
+
+pub(crate) mod mutex;
+pub(crate) mod read_write;
+pub(crate) mod semaphore;
+
+pub(crate) mod barrier;
+pub(crate) mod election;

@@ -1,0 +1,518 @@
+//! The data tree: znodes and sessions, their read accessors, and the primitives that change them
+//! (Java: `DataTree`).
+//!
+//! # Invariants
+//! - The digest and the byte counts are updated with every change to a node.
+//! - `ephemerals` and `reapable` hold exactly the live ephemeral, container and TTL nodes.
+//! - Each node holds one reference to its ACL in the ACL table.
+
+use alloc::collections::VecDeque;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use base::{SessionId, Zxid};
+use foldhash::quality::FixedState;
+use hashbrown::{HashMap, HashSet};
+use wire::{Acl, Perms, Record, Stat, StatPersisted};
+
+use crate::acl::table::{AclId, AclList, AclTable};
+use crate::state::digest::{self, NodeDigest};
+use crate::state::options::Options;
+use crate::state::owner::Owner;
+use crate::state::quota::{self, LimitedPaths};
+use crate::store::chunk::{Content, Node};
+use crate::store::{NodeId, PREFETCH_MAX, PathLookup, Store, fill_from};
+
+/// The system nodes, which cannot be deleted.
+pub(crate) const PROTECTED: [&str; 4] = ["/", "/zookeeper", quota::ROOT, CONFIG];
+/// The node that holds the ensemble's configuration.
+pub(crate) const CONFIG: &str = "/zookeeper/config";
+
+/// The interval of the digest log, in transactions.
+const DIGEST_LOG_INTERVAL: i64 = 128;
+/// The maximum length of the digest log.
+const DIGEST_LOG_LEN: usize = 1024;
+
+/// A node to insert.
+#[derive(Clone, Copy)]
+pub(crate) struct NewNode<'a> {
+    pub(crate) path: &'a str,
+    /// The last component of `path`.
+    pub(crate) name: &'a str,
+    pub(crate) data: Option<&'a [u8]>,
+    /// The caller has already acquired a reference to this ACL.
+    pub(crate) acl: AclId,
+    pub(crate) stat: StatPersisted,
+    pub(crate) digest: NodeDigest,
+}
+
+pub(crate) type IdSet = HashSet<NodeId, FixedState>;
+
+/// The replicated state of a server: znodes and sessions.
+///
+/// Reads take `&self`. The state changes only through transactions: see
+/// [`Tree::apply`](crate::Tree::apply).
+pub struct Tree {
+    pub(crate) options: Options,
+    pub(crate) store: Store,
+    pub(crate) acls: AclTable,
+    pub(crate) sessions: HashMap<SessionId, i32, FixedState>,
+    pub(crate) ephemerals: HashMap<SessionId, IdSet, FixedState>,
+    /// Container and TTL nodes, which the reaper checks.
+    pub(crate) reapable: IdSet,
+    pub(crate) limited: LimitedPaths,
+    pub(crate) digest: u64,
+    pub(crate) last_zxid: Zxid,
+    pub(crate) digest_log: VecDeque<(Zxid, u64)>,
+    pub(crate) path_bytes: usize,
+    pub(crate) data_bytes: usize,
+}
+
+impl Tree {
+    /// Creates the tree of a new database, with the system nodes.
+    #[must_use]
+    pub fn new(options: Options) -> Tree {
+        let mut tree = Tree::root_only(options);
+        let open = StatPersisted::default();
+        let read_only = tree.acls.acquire(Some(&[Acl::world(Perms::READ)]));
+        let zookeeper = tree.insert_empty(NodeId::ROOT, "/zookeeper", AclId::OPEN, open);
+        tree.insert_empty(zookeeper, quota::ROOT, AclId::OPEN, open);
+        let config = StatPersisted { aversion: -1, ..open };
+        tree.insert_empty(zookeeper, CONFIG, read_only, config);
+        tree
+    }
+
+    /// Creates a tree that has only a root.
+    pub(crate) fn root_only(options: Options) -> Tree {
+        let hasher = || FixedState::with_seed(options.hash_seed);
+        let stat = StatPersisted::default();
+        let prefix = digest::prefix("", Some(b""));
+        let root =
+            Content { name: "", data: Some(b""), stat, acl: AclId::OPEN, digest_prefix: prefix };
+        Tree {
+            options,
+            store: Store::new(options.hash_seed, &root),
+            acls: AclTable::new(options.hash_seed),
+            sessions: HashMap::with_hasher(hasher()),
+            ephemerals: HashMap::with_hasher(hasher()),
+            reapable: HashSet::with_hasher(hasher()),
+            limited: LimitedPaths::new(options.hash_seed),
+            digest: if options.digest_disabled { 0 } else { digest::contribution(prefix, &stat) },
+            last_zxid: Zxid::ZERO,
+            digest_log: VecDeque::new(),
+            path_bytes: 1,
+            data_bytes: 0,
+        }
+    }
+
+    /// The zxid of the last applied transaction.
+    #[must_use]
+    pub fn last_zxid(&self) -> Zxid {
+        self.last_zxid
+    }
+
+    /// The options that the tree was created with.
+    #[must_use]
+    pub fn options(&self) -> &Options {
+        &self.options
+    }
+
+    /// The digest over all nodes; 0 when digests are disabled.
+    #[must_use]
+    pub fn digest(&self) -> u64 {
+        self.digest
+    }
+
+    /// The digests of every 128th transaction, the latest 1024 of them, for comparing servers.
+    pub fn digest_log(&self) -> impl Iterator<Item = (Zxid, u64)> + '_ {
+        self.digest_log.iter().copied()
+    }
+
+    /// Records that the transaction `zxid` was applied.
+    pub(crate) fn advance_zxid(&mut self, zxid: Zxid) {
+        self.last_zxid = self.last_zxid.max(zxid);
+    }
+
+    /// Adds the current digest to the digest log if `zxid` falls on the interval.
+    pub(crate) fn log_digest(&mut self, zxid: Zxid) {
+        if zxid.0 % DIGEST_LOG_INTERVAL == 0 && !self.options.digest_disabled {
+            self.digest_log.push_back((zxid, self.digest));
+            if self.digest_log.len() > DIGEST_LOG_LEN {
+                self.digest_log.pop_front();
+            }
+        }
+    }
+
+    /// The number of nodes as Java reports it, with the root counted twice.
+    #[must_use]
+    pub fn node_count(&self) -> usize {
+        self.store.len() + 1
+    }
+
+    /// Length of all paths and all data, in bytes.
+    #[must_use]
+    pub fn data_size(&self) -> usize {
+        self.path_bytes + self.data_bytes
+    }
+
+    /// The schemes that the ACLs of this tree use.
+    #[must_use]
+    pub fn acl_schemes(&self) -> alloc::collections::BTreeSet<String> {
+        let mut schemes = alloc::collections::BTreeSet::new();
+        for (_, list) in self.acls.all() {
+            schemes.extend(list.iter().map(|entry| entry.id.scheme().into()));
+        }
+        schemes
+    }
+
+    /// Number of ephemeral nodes.
+    #[must_use]
+    pub fn ephemeral_count(&self) -> usize {
+        self.ephemerals.values().map(HashSet::len).sum()
+    }
+
+    /// All sessions with their timeouts in milliseconds.
+    pub fn sessions(&self) -> impl Iterator<Item = (SessionId, i32)> + '_ {
+        self.sessions.iter().map(|(id, timeout_ms)| (*id, *timeout_ms))
+    }
+
+    /// Whether the session exists, as of the last transaction.
+    #[must_use]
+    pub fn has_session(&self, session: SessionId) -> bool {
+        self.sessions.contains_key(&session)
+    }
+
+    /// The node at `path`. As in Java the empty path names the root.
+    #[must_use]
+    pub fn node(&self, path: &str) -> Option<NodeRef<'_>> {
+        self.store.find(path).map(|id| self.node_ref(id))
+    }
+
+    /// The size of a prefetch batch: more than the cache misses that a CPU can overlap, and few
+    /// enough that the fetched data is still cached when it is used.
+    pub const PREFETCH_MAX: usize = PREFETCH_MAX;
+
+    /// Prefetches the nodes at the first [`Tree::PREFETCH_MAX`] of these paths, for lookups that
+    /// follow immediately. The paths need not exist or be valid.
+    pub fn prefetch<'p>(&self, paths: impl Iterator<Item = &'p [u8]>) {
+        let mut batch = [&[][..]; PREFETCH_MAX];
+        let batch = fill_from(&mut batch, paths);
+        // A single lookup gains nothing.
+        if batch.len() > 1 {
+            self.store.prefetch(batch);
+        }
+    }
+
+    /// Paths of the session's ephemeral nodes, in no order.
+    pub fn ephemerals(&self, session: SessionId) -> impl Iterator<Item = String> + '_ {
+        self.ephemerals.get(&session).into_iter().flatten().map(|id| self.store.path(*id))
+    }
+
+    /// Sessions that own ephemeral nodes, in no order.
+    pub fn ephemeral_owners(&self) -> impl Iterator<Item = SessionId> + '_ {
+        self.ephemerals.keys().copied()
+    }
+
+    /// Each path with a quota, with its limits and its usage, for the quota metrics.
+    pub fn quotas(&self) -> impl Iterator<Item = (&str, quota::Limits, quota::Limits)> {
+        let read = |path: &str| Some(quota::Limits::parse(self.node(path)?.data()?));
+        self.limited.iter().filter_map(move |path| {
+            let limits = read(&quota::limits_path(path))?;
+            let used = read(&quota::stats_path(path)).unwrap_or(quota::Limits::usage(0, 0));
+            Some((path, limits, used))
+        })
+    }
+
+    /// The container and TTL nodes that are due for deletion: childless, and unused for long
+    /// enough.
+    ///
+    /// `never_used_ms` is the lifetime of a container that never had a child; 0 means forever.
+    #[must_use]
+    pub fn reap_candidates(&self, wall_ms: i64, never_used_ms: i64) -> Vec<String> {
+        let due = |id: &&NodeId| self.is_due(**id, wall_ms, never_used_ms);
+        self.reapable.iter().filter(due).map(|id| self.store.path(*id)).collect()
+    }
+
+    /// True if `reap_candidates` would return `path`.
+    #[must_use]
+    pub fn is_reap_candidate(&self, path: &str, wall_ms: i64, never_used_ms: i64) -> bool {
+        self.store.find(path).is_some_and(|id| self.is_due(id, wall_ms, never_used_ms))
+    }
+
+    fn is_due(&self, id: NodeId, wall_ms: i64, never_used_ms: i64) -> bool {
+        let node = self.store.node(id);
+        let stat = node.stat();
+        let idle_ms = wall_ms.saturating_sub(stat.mtime);
+        node.links().children == 0
+            && match Owner::read(stat.ephemeral_owner, self.options.types) {
+                Owner::Container if stat.cversion > 0 => true,
+                Owner::Container => never_used_ms > 0 && idle_ms > never_used_ms,
+                Owner::Ttl(ttl_ms) => idle_ms > ttl_ms,
+                Owner::Persistent | Owner::Session(_) => false,
+            }
+    }
+
+    pub(crate) fn node_ref(&self, id: NodeId) -> NodeRef<'_> {
+        NodeRef { tree: self, id }
+    }
+
+    fn insert_empty(
+        &mut self,
+        parent: NodeId,
+        path: &str,
+        acl: AclId,
+        stat: StatPersisted,
+    ) -> NodeId {
+        let lookup = self.store.lookup(path);
+        let (name, data) = (path.rsplit_once('/').map_or(path, |(_, name)| name), Some(&b""[..]));
+        let digest = self.digest_of(path, data, &stat);
+        self.insert_node(parent, lookup, &NewNode { path, name, data, acl, stat, digest })
+    }
+
+    /// Adds a node below `parent`, without touching the parent's stat.
+    pub(crate) fn insert_node(
+        &mut self,
+        parent: NodeId,
+        lookup: PathLookup,
+        new_node: &NewNode<'_>,
+    ) -> NodeId {
+        let id = self.insert_unindexed(parent, new_node);
+        self.store.index(id, lookup);
+        id
+    }
+
+    /// Like `insert_node`, but does not add the node to the index.
+    pub(crate) fn insert_unindexed(&mut self, parent: NodeId, new_node: &NewNode<'_>) -> NodeId {
+        let NewNode { path, name, data, acl, stat, digest } = *new_node;
+        self.digest = self.digest.wrapping_add(digest.contribution);
+        let content = Content { name, data, stat, acl, digest_prefix: digest.prefix };
+        let id = self.store.insert(parent, &content);
+        self.path_bytes += path.len();
+        self.data_bytes += data.map_or(0, <[u8]>::len);
+        match Owner::read(stat.ephemeral_owner, self.options.types) {
+            Owner::Persistent => {}
+            Owner::Session(session) => {
+                let new = || HashSet::with_hasher(FixedState::with_seed(self.options.hash_seed));
+                self.ephemerals.entry(session).or_insert_with(new).insert(id);
+            }
+            Owner::Container | Owner::Ttl(_) => {
+                self.reapable.insert(id);
+            }
+        }
+        id
+    }
+
+    /// Removes a childless node, without touching its parent's stat. Returns the length of its data
+    /// in bytes.
+    pub(crate) fn remove_node(&mut self, id: NodeId, path: &str) -> usize {
+        let node = self.store.node(id);
+        let (stat, data_len, acl) = (node.stat(), node.data_len(), node.acl());
+        if self.is_in_digest(path) {
+            let removed = digest::contribution(node.digest_prefix(), &stat);
+            self.digest = self.digest.wrapping_sub(removed);
+        }
+        self.store.remove(id, path);
+        self.acls.release(acl);
+        self.path_bytes -= path.len();
+        self.data_bytes -= data_len;
+        match Owner::read(stat.ephemeral_owner, self.options.types) {
+            Owner::Persistent => {}
+            Owner::Session(session) => self.remove_ephemeral(session, id),
+            Owner::Container | Owner::Ttl(_) => {
+                self.reapable.remove(&id);
+            }
+        }
+        data_len
+    }
+
+    fn remove_ephemeral(&mut self, session: SessionId, id: NodeId) {
+        if let Some(ids) = self.ephemerals.get_mut(&session) {
+            ids.remove(&id);
+            if ids.is_empty() {
+                self.ephemerals.remove(&session);
+            }
+        }
+    }
+
+    /// Changes a node's stat, and updates the digest.
+    pub(crate) fn update_stat(
+        &mut self,
+        id: NodeId,
+        path: &str,
+        f: impl FnOnce(&mut StatPersisted),
+    ) {
+        let node = self.store.node(id);
+        let (before, prefix) = (node.stat(), node.digest_prefix());
+        let mut after = before;
+        f(&mut after);
+        self.store.set_stat(id, &after);
+        self.update_digest(path, (prefix, &before), (prefix, &after));
+    }
+
+    /// Replaces a node's data, changes its stat, and updates the digest. Returns the length of the
+    /// old data in bytes.
+    pub(crate) fn update_data(
+        &mut self,
+        id: NodeId,
+        path: &str,
+        data: Option<&[u8]>,
+        f: impl FnOnce(&mut StatPersisted),
+    ) -> usize {
+        let node = self.store.node(id);
+        let (before, old_prefix, old_len) = (node.stat(), node.digest_prefix(), node.data_len());
+        let mut after = before;
+        f(&mut after);
+        let prefix = if self.is_in_digest(path) { digest::prefix(path, data) } else { 0 };
+        self.store.set(id, data, &after, prefix);
+        self.data_bytes = self.data_bytes - old_len + data.map_or(0, <[u8]>::len);
+        self.update_digest(path, (old_prefix, &before), (prefix, &after));
+        old_len
+    }
+
+    /// Replaces a node's old contribution to the digest with its new one.
+    fn update_digest(
+        &mut self,
+        path: &str,
+        before: (u32, &StatPersisted),
+        after: (u32, &StatPersisted),
+    ) {
+        if self.is_in_digest(path) {
+            let removed = digest::contribution(before.0, before.1);
+            let added = digest::contribution(after.0, after.1);
+            self.digest = self.digest.wrapping_sub(removed).wrapping_add(added);
+        }
+    }
+
+    /// A new node's contribution to the digest.
+    pub(crate) fn digest_of(
+        &self,
+        path: &str,
+        data: Option<&[u8]>,
+        stat: &StatPersisted,
+    ) -> NodeDigest {
+        match self.options.digest_disabled {
+            true => NodeDigest::default(),
+            false => NodeDigest::of(path, data, stat),
+        }
+    }
+
+    /// True if the node at `path` is part of the digest.
+    pub(crate) fn is_in_digest(&self, path: &str) -> bool {
+        !self.options.digest_disabled && digest::is_included(path)
+    }
+
+    /// Recounts the usage of the subtree at `path` into its stats node, if there is one.
+    pub(crate) fn recount_quota(&mut self, path: &str) {
+        let Some(stats) = self.store.find(&quota::stats_path(path)) else {
+            return;
+        };
+        let used = self.store.find(path).map_or((0, 0), |top| self.usage(top));
+        let text = quota::Limits::usage(used.0, used.1).to_string();
+        self.update_data(stats, &quota::stats_path(path), Some(text.as_bytes()), |_| {});
+    }
+
+    /// The number of nodes and bytes of data in a subtree.
+    fn usage(&self, top: NodeId) -> (i64, i64) {
+        let (mut count, mut bytes) = (0, 0);
+        let mut at = Some(top);
+        while let Some(id) = at {
+            count += 1;
+            bytes += self.store.node(id).data().map_or(0, length);
+            at = self.store.next_preorder(id, top);
+        }
+        (count, bytes)
+    }
+}
+
+/// A length as the signed integer that the protocol and the files use.
+pub(crate) fn length(bytes: &[u8]) -> i64 {
+    signed(bytes.len())
+}
+
+pub(crate) fn signed(length: usize) -> i64 {
+    i64::try_from(length).unwrap_or(i64::MAX)
+}
+
+/// A read-only reference to a node.
+#[derive(Clone, Copy)]
+pub struct NodeRef<'t> {
+    tree: &'t Tree,
+    id: NodeId,
+}
+
+impl<'t> NodeRef<'t> {
+    fn node(&self) -> Node<'t> {
+        self.tree.store.node(self.id)
+    }
+
+    /// The node's data, or `None` if it is null.
+    #[must_use]
+    pub fn data(&self) -> Option<&'t [u8]> {
+        self.node().data()
+    }
+
+    /// The node's ACL. Open to all if none was stored.
+    #[must_use]
+    pub fn acl(&self) -> &'t AclList {
+        self.tree.acls.list(self.node().acl())
+    }
+
+    /// The node's stat as clients see it.
+    #[must_use]
+    pub fn stat(&self) -> Stat {
+        let node = self.node();
+        let stat = node.stat();
+        let owner = Owner::read(stat.ephemeral_owner, self.tree.options.types);
+        let length = i32::try_from(node.data_len()).unwrap_or(i32::MAX);
+        let children = i32::try_from(node.links().children).unwrap_or(i32::MAX);
+        stat.shown(owner.client_visible(), length, children)
+    }
+
+    /// The node's stat as it is stored.
+    #[must_use]
+    pub fn stat_persisted(&self) -> StatPersisted {
+        self.node().stat()
+    }
+
+    /// The number of children.
+    #[must_use]
+    pub fn child_count(&self) -> i32 {
+        i32::try_from(self.node().links().children).unwrap_or(i32::MAX)
+    }
+
+    /// The names of the children, in no order.
+    pub fn children(&self) -> impl Iterator<Item = &'t str> + use<'t> {
+        self.tree.store.children(self.id).map(Node::name)
+    }
+
+    /// Appends the names of the children in wire format. Returns the total length of the names in
+    /// bytes.
+    pub fn write_children(&self, out: &mut Vec<u8>) -> usize {
+        const LENGTH_BYTES: usize = size_of::<i32>();
+        let (store, begin) = (&self.tree.store, out.len());
+        if let Some(encoded) = store.child_lists.find(self.id) {
+            out.extend_from_slice(encoded);
+        } else {
+            self.child_count().write(out);
+            // There may be millions of names, so write each as a buffer, without UTF-8 validation.
+            store.children(self.id).for_each(|child| Some(child.name_bytes()).write(out));
+            store.child_lists.insert(self.id, &out[begin..]);
+        }
+        out.len() - begin - LENGTH_BYTES * (1 + self.node().links().children as usize)
+    }
+
+    /// The number of descendants.
+    #[must_use]
+    pub fn descendant_count(&self) -> usize {
+        if self.id == NodeId::ROOT {
+            return self.tree.store.len() - 1;
+        }
+        let (count, _) = self.tree.usage(self.id);
+        usize::try_from(count - 1).unwrap_or(usize::MAX)
+    }
+
+    /// The cached CRC-32 of path and data.
+    pub(crate) fn digest_prefix(&self) -> u32 {
+        self.node().digest_prefix()
+    }
+}

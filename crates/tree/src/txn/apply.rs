@@ -1,0 +1,510 @@
+//! Applies transactions to the tree (Java: `DataTree.processTxn`).
+//!
+//! Applying is deterministic: transactions were validated when they were prepared, and every server
+//! gets the same result. It also tolerates transactions that a fuzzy snapshot already contains.
+
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use base::{SessionId, Zxid};
+use wire::{
+    Acl, Buffer, CreateContainerTxn, CreateTtlTxn, CreateTxn, ErrorCode, LogEntry, OpCode,
+    SetAclTxn, SetDataTxn, Stat, StatPersisted, SubTxn, Text, Txn, TxnHeader,
+};
+
+use crate::acl::table::AclList;
+use crate::state::owner::{Owner, TTL_MS_MAX};
+use crate::state::quota;
+use crate::state::tree::{CONFIG, NewNode, Tree, length, signed};
+use crate::store::{NodeId, PREFETCH_MAX, Store};
+
+/// What happened to a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChangeKind {
+    /// It was created.
+    Created,
+    /// It was deleted.
+    Deleted,
+    /// Its data was set.
+    DataChanged,
+}
+
+/// A change that may trigger watches, with the ACLs that decide which watchers are notified.
+#[derive(Clone, Copy)]
+pub struct Change<'a> {
+    /// What happened.
+    pub kind: ChangeKind,
+    /// The node's path.
+    pub path: &'a str,
+    /// The node's ACL; for a deleted node, its last one.
+    pub acl: &'a [Acl<'static>],
+    /// Its parent's ACL.
+    pub parent_acl: &'a [Acl<'static>],
+    /// The length of the written data in bytes; 0 for a deleted node.
+    pub data_bytes: usize,
+    /// The node's id; for a deleted node, its last one.
+    pub(crate) node: NodeId,
+    /// The parent's id. The root is its own parent.
+    pub(crate) parent: NodeId,
+    /// The store that the ids refer to.
+    pub(crate) store: &'a Store,
+}
+
+/// The common fields of the four create transactions.
+struct Creation<'t, 'a> {
+    path: &'t Text<'a>,
+    data: Buffer<'a>,
+    acl: Option<&'t [Acl<'a>]>,
+    parent_cversion: i32,
+    owner: Owner,
+    plain: bool,
+}
+
+impl<'t, 'a> Creation<'t, 'a> {
+    fn node(create: &'t CreateTxn<'a>, session: SessionId, plain: bool) -> Creation<'t, 'a> {
+        Creation {
+            path: &create.path,
+            data: create.data,
+            acl: create.acl.as_deref(),
+            parent_cversion: create.parent_cversion,
+            owner: if create.ephemeral { Owner::Session(session) } else { Owner::Persistent },
+            plain,
+        }
+    }
+
+    fn container(create: &'t CreateContainerTxn<'a>) -> Creation<'t, 'a> {
+        Creation {
+            path: &create.path,
+            data: create.data,
+            acl: create.acl.as_deref(),
+            parent_cversion: create.parent_cversion,
+            owner: Owner::Container,
+            plain: false,
+        }
+    }
+
+    fn with_ttl(create: &'t CreateTtlTxn<'a>) -> Creation<'t, 'a> {
+        Creation {
+            path: &create.path,
+            data: create.data,
+            acl: create.acl.as_deref(),
+            parent_cversion: create.parent_cversion,
+            owner: Owner::Ttl(create.ttl_ms),
+            plain: false,
+        }
+    }
+}
+
+/// The result of a transaction, from which the reply is built.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome<'a> {
+    /// A node was created, with its full path and its stat.
+    Created {
+        /// The path, sequence number included.
+        path: Text<'a>,
+        /// The new node's stat.
+        stat: Stat,
+        /// Whether the request was a plain create, whose reply has no stat.
+        plain: bool,
+    },
+    /// A node was deleted.
+    Deleted,
+    /// Data or ACL was set; the node's stat afterwards.
+    Set(Stat),
+    /// A reconfig was applied: the new configuration, and the stat of the config node.
+    Configured(Option<&'a [u8]>, Stat),
+    /// A version check passed.
+    Checked,
+    /// A session was created or closed.
+    Session,
+    /// Nothing changed. Holds the error code, or 0 for an operation of a multi that a later one
+    /// rolled back.
+    Failed(i32),
+    /// The results of a multi's operations.
+    Multi(Vec<Outcome<'a>>),
+}
+
+impl Outcome<'_> {
+    fn error(code: ErrorCode) -> Outcome<'static> {
+        Outcome::Failed(code.code())
+    }
+}
+
+/// The result of replaying a log entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Replayed {
+    /// The entry was applied, and its digest, if any, matches.
+    Applied,
+    /// The tree's digest differs from the entry's.
+    DigestMismatch {
+        /// The entry's digest.
+        expected: u64,
+        /// The tree's digest.
+        actual: u64,
+    },
+}
+
+impl Tree {
+    /// Applies a transaction, and calls `on_change` for every change, in order.
+    pub fn apply<'a>(
+        &mut self,
+        header: &TxnHeader,
+        txn: &Txn<'a>,
+        on_change: &mut dyn FnMut(Change<'_>),
+    ) -> Outcome<'a> {
+        let outcome = self.apply_one(header, txn, on_change);
+        self.advance_zxid(header.zxid);
+        self.log_digest(header.zxid);
+        outcome
+    }
+
+    /// Applies a log entry. Entries that a fuzzy snapshot already contains are harmless. Until the
+    /// replay has caught up with such a snapshot, the tree's digest matches no real state, so only
+    /// digests that an entry confirms enter the digest log.
+    pub fn replay(&mut self, entry: &LogEntry<'_>) -> Replayed {
+        let zxid = entry.header.zxid;
+        self.apply_one(&entry.header, &entry.txn, &mut |_| {});
+        self.advance_zxid(zxid);
+        let expected = entry.digest.map(|digest| digest.tree_digest.cast_unsigned());
+        match expected {
+            Some(expected) if !self.options.digest_disabled && expected != self.digest => {
+                return Replayed::DigestMismatch { expected, actual: self.digest };
+            }
+            Some(_) => self.log_digest(zxid),
+            None => {}
+        }
+        Replayed::Applied
+    }
+
+    fn apply_one<'a>(
+        &mut self,
+        header: &TxnHeader,
+        txn: &Txn<'a>,
+        on_change: &mut dyn FnMut(Change<'_>),
+    ) -> Outcome<'a> {
+        let zxid = header.zxid;
+        match txn {
+            Txn::Create(create) => {
+                self.create(header, &Creation::node(create, header.session, true), on_change)
+            }
+            Txn::Create2(create) => {
+                self.create(header, &Creation::node(create, header.session, false), on_change)
+            }
+            Txn::CreateContainer(create) => {
+                self.create(header, &Creation::container(create), on_change)
+            }
+            Txn::CreateTtl(create) => self.create(header, &Creation::with_ttl(create), on_change),
+            Txn::Delete(delete) | Txn::DeleteContainer(delete) => {
+                self.delete(zxid, &delete.path, on_change)
+            }
+            Txn::SetData(set) => self.set_data(header, set, on_change),
+            Txn::Reconfig(set) => {
+                let outcome = self.set_data(header, set, on_change);
+                if let Outcome::Set(stat) = outcome {
+                    Outcome::Configured(set.data, stat)
+                } else {
+                    outcome
+                }
+            }
+            Txn::SetAcl(set) => self.set_acl(set),
+            Txn::Check(_) => Outcome::Checked,
+            Txn::CreateSession(timeout_ms) => {
+                self.sessions.insert(header.session, *timeout_ms);
+                Outcome::Session
+            }
+            Txn::CloseSession(closing) => {
+                let paths = closing.as_ref().map(|closing| closing.paths.as_slice());
+                self.close_session(header.session, zxid, paths.unwrap_or_default(), on_change);
+                Outcome::Session
+            }
+            Txn::Error(code) => Outcome::Failed(*code),
+            Txn::Multi(parts) => self.multi(header, parts, on_change),
+        }
+    }
+
+    fn create<'a>(
+        &mut self,
+        header: &TxnHeader,
+        creation: &Creation<'_, 'a>,
+        on_change: &mut dyn FnMut(Change<'_>),
+    ) -> Outcome<'a> {
+        let path = creation.path;
+        // Java logs a create with an out-of-range TTL and then fails on it at every start (C-004).
+        // Such a node is unusable, so it is not created.
+        if matches!(creation.owner, Owner::Ttl(ttl_ms) if !(1..=TTL_MS_MAX).contains(&ttl_ms)) {
+            return Outcome::error(ErrorCode::BadArguments);
+        }
+        let Some((parent, name)) = wire::path::split(path) else {
+            return Outcome::error(ErrorCode::NodeExists);
+        };
+        let Some(parent_id) = self.store.find_parent(parent) else {
+            return Outcome::error(ErrorCode::NoNode);
+        };
+        // The node can exist only if a fuzzy snapshot contained it. Restore its ACL and, as in
+        // Java, for a plain create (type 1) the parent's stat.
+        let lookup = self.store.lookup(path);
+        if let Some(id) = lookup.node {
+            self.replace_acl(id, creation.acl);
+            if creation.plain {
+                self.update_parent_on_create(
+                    parent_id,
+                    parent,
+                    creation.parent_cversion,
+                    header.zxid,
+                );
+            }
+            return Outcome::error(ErrorCode::NodeExists);
+        }
+        self.update_parent_on_create(parent_id, parent, creation.parent_cversion, header.zxid);
+        let stat = StatPersisted {
+            czxid: header.zxid,
+            mzxid: header.zxid,
+            pzxid: header.zxid,
+            ctime: header.time_ms,
+            mtime: header.time_ms,
+            ephemeral_owner: creation.owner.write(),
+            ..StatPersisted::default()
+        };
+        let acl = self.acls.acquire(creation.acl);
+        let (data, digest) = (creation.data, self.digest_of(path, creation.data, &stat));
+        let new_node = NewNode { path, name, data, acl, stat, digest };
+        let id = self.insert_node(parent_id, lookup, &new_node);
+        // Read the stat first: the quota update overwrites a new stats node at once.
+        let stat = self.node_ref(id).stat();
+        self.quota_after_create(parent, name, path, creation.data);
+        on_change(Change {
+            kind: ChangeKind::Created,
+            path,
+            acl: self.acl_of(id),
+            parent_acl: self.acl_of(parent_id),
+            data_bytes: creation.data.map_or(0, <[u8]>::len),
+            node: id,
+            parent: parent_id,
+            store: &self.store,
+        });
+        Outcome::Created { path: path.clone(), stat, plain: creation.plain }
+    }
+
+    fn update_parent_on_create(&mut self, parent: NodeId, path: &str, cversion: i32, zxid: Zxid) {
+        self.update_stat(parent, path, |stat| {
+            let cversion = if cversion == -1 { stat.cversion.wrapping_add(1) } else { cversion };
+            // Wrapping order: after 2147483647 comes -2147483648, which is newer.
+            if cversion.wrapping_sub(stat.cversion) > 0 {
+                stat.cversion = cversion;
+                stat.pzxid = zxid;
+            }
+        });
+    }
+
+    fn delete(
+        &mut self,
+        zxid: Zxid,
+        path: &str,
+        on_change: &mut dyn FnMut(Change<'_>),
+    ) -> Outcome<'static> {
+        let Some((parent, name)) = wire::path::split(path) else {
+            return Outcome::error(ErrorCode::BadArguments);
+        };
+        let Some(parent_id) = self.store.find_parent(parent) else {
+            return Outcome::error(ErrorCode::NoNode);
+        };
+        self.update_stat(parent_id, parent, |stat| stat.pzxid = stat.pzxid.max(zxid));
+        let Some(id) = self.store.find(path) else {
+            return Outcome::error(ErrorCode::NoNode);
+        };
+        self.delete_descendants(id);
+        let acl = self.acl_of(id).clone();
+        let data_len = self.remove_node(id, path);
+        self.quota_after_delete(parent, name, path, data_len);
+        on_change(Change {
+            kind: ChangeKind::Deleted,
+            path,
+            acl: &acl,
+            parent_acl: self.acl_of(parent_id),
+            data_bytes: 0,
+            node: id,
+            parent: parent_id,
+            store: &self.store,
+        });
+        Outcome::Deleted
+    }
+
+    /// A prepared delete has no descendants. Only a fuzzy snapshot can hold children of a node that
+    /// is yet to be deleted. They belong to a later node at the same path, and the log recreates
+    /// both.
+    fn delete_descendants(&mut self, top: NodeId) {
+        let mut descendants = Vec::new();
+        let mut at = top;
+        while let Some(id) = self.store.next_preorder(at, top) {
+            descendants.push(id);
+            at = id;
+        }
+        for id in descendants.into_iter().rev() {
+            let path = self.store.path(id);
+            let data_len = self.remove_node(id, &path);
+            self.count_usage(&path, -signed(data_len), -1);
+        }
+    }
+
+    fn set_data(
+        &mut self,
+        header: &TxnHeader,
+        set: &SetDataTxn<'_>,
+        on_change: &mut dyn FnMut(Change<'_>),
+    ) -> Outcome<'static> {
+        let Some(id) = self.store.find(&set.path) else {
+            return Outcome::error(ErrorCode::NoNode);
+        };
+        let before = self.update_data(id, &set.path, set.data, |stat| {
+            stat.version = set.version;
+            stat.mzxid = header.zxid;
+            stat.mtime = header.time_ms;
+        });
+        self.count_usage(&set.path, set.data.map_or(0, length) - signed(before), 0);
+        let parent = self.store.node(id).links().parent;
+        let parent = if parent == NodeId::NONE { id } else { parent };
+        on_change(Change {
+            kind: ChangeKind::DataChanged,
+            path: &set.path,
+            acl: self.acl_of(id),
+            parent_acl: self.acl_of(parent),
+            data_bytes: set.data.map_or(0, <[u8]>::len),
+            node: id,
+            parent,
+            store: &self.store,
+        });
+        Outcome::Set(self.node_ref(id).stat())
+    }
+
+    /// Publishes the ensemble's members in `/zookeeper/config`. Each server does this locally,
+    /// without a transaction, and the node is not part of the digest.
+    pub fn set_config_node(&mut self, list: &str, wall_ms: i64) {
+        let header = TxnHeader {
+            session: SessionId::NONE,
+            cxid: 0,
+            zxid: Zxid::ZERO,
+            time_ms: wall_ms,
+            op: OpCode::Reconfig.code(),
+        };
+        let set = SetDataTxn { path: CONFIG.into(), data: Some(list.as_bytes()), version: -1 };
+        // Data from an old server may lack the node, which then stays absent.
+        let _ = self.set_data(&header, &set, &mut |_| {});
+    }
+
+    fn set_acl(&mut self, set: &SetAclTxn<'_>) -> Outcome<'static> {
+        let Some(id) = self.store.find(&set.path) else {
+            return Outcome::error(ErrorCode::NoNode);
+        };
+        self.replace_acl(id, set.acl.as_deref());
+        self.update_stat(id, &set.path, |stat| stat.aversion = set.version);
+        Outcome::Set(self.node_ref(id).stat())
+    }
+
+    fn replace_acl(&mut self, id: NodeId, acl: Option<&[Acl<'_>]>) {
+        let acl = self.acls.acquire(acl);
+        let old = self.store.set_acl(id, acl);
+        self.acls.release(old);
+    }
+
+    fn close_session(
+        &mut self,
+        session: SessionId,
+        zxid: Zxid,
+        listed: &[Text<'_>],
+        on_change: &mut dyn FnMut(Change<'_>),
+    ) {
+        self.sessions.remove(&session);
+        for path in listed {
+            self.delete(zxid, path, on_change);
+        }
+        // Delete the ephemerals that the transaction does not list. That is all of them if it
+        // carries no paths.
+        let mut rest: Vec<String> = self.ephemerals(session).collect();
+        rest.sort_unstable();
+        for path in rest {
+            self.delete(zxid, &path, on_change);
+        }
+    }
+
+    fn multi<'a>(
+        &mut self,
+        header: &TxnHeader,
+        parts: &[SubTxn<'a>],
+        on_change: &mut dyn FnMut(Change<'_>),
+    ) -> Outcome<'a> {
+        let limits = self.options.limits;
+        let error = OpCode::Error.code();
+        // In a failed multi only the error records are decoded. The other operations never ran, and
+        // their records may be undecodable.
+        if parts.iter().any(|part| part.op == error) {
+            return Outcome::Multi(failed_parts(parts, limits));
+        }
+        let mut outcomes = Vec::with_capacity(parts.len());
+        for (index, part) in parts.iter().enumerate() {
+            if index % PREFETCH_MAX == 0 {
+                let next = parts[index..].iter().take(PREFETCH_MAX).filter_map(|part| part.data);
+                self.prefetch(next.filter_map(wire::path::leading));
+            }
+            let header = TxnHeader { op: part.op, ..*header };
+            outcomes.push(match part.txn(limits) {
+                Ok(txn) => self.apply_one(&header, &txn, on_change),
+                Err(_) => Outcome::error(ErrorCode::MarshallingError),
+            });
+        }
+        Outcome::Multi(outcomes)
+    }
+
+    fn acl_of(&self, id: NodeId) -> &AclList {
+        self.acls.list(self.store.node(id).acl())
+    }
+
+    fn quota_after_create(&mut self, parent: &str, name: &str, path: &str, data: Option<&[u8]>) {
+        if let Some(quota_path) = quota::limited_path(parent) {
+            match name {
+                quota::LIMITS => self.limited.insert(quota_path),
+                quota::STATS => self.recount_quota(quota_path),
+                _ => {}
+            }
+        }
+        self.count_usage(path, data.map_or(0, length), 1);
+    }
+
+    fn quota_after_delete(&mut self, parent: &str, name: &str, path: &str, data_len: usize) {
+        if let (Some(quota_path), quota::LIMITS) = (quota::limited_path(parent), name) {
+            self.limited.remove(quota_path);
+        }
+        self.count_usage(path, -signed(data_len), -1);
+    }
+
+    /// Adds to the usage of the deepest quota that covers `path`.
+    fn count_usage(&mut self, path: &str, bytes: i64, count: i64) {
+        let Some(top) = self.limited.covering(path) else {
+            return;
+        };
+        let stats = quota::stats_path(top);
+        let Some(id) = self.store.find(&stats) else {
+            return;
+        };
+        let used = quota::Limits::parse(self.store.node(id).data().unwrap_or_default());
+        let used = used.plus(count, bytes);
+        self.update_data(id, &stats, Some(used.to_string().as_bytes()), |_| {});
+    }
+}
+
+fn failed_parts(parts: &[SubTxn<'_>], limits: wire::Limits) -> Vec<Outcome<'static>> {
+    let mut failed = false;
+    let code_of = |part: &SubTxn<'_>| {
+        if part.op == OpCode::Error.code() {
+            failed = true;
+            match part.txn(limits) {
+                Ok(Txn::Error(code)) => code,
+                Ok(_) | Err(_) => ErrorCode::MarshallingError.code(),
+            }
+        } else if failed {
+            ErrorCode::RuntimeInconsistency.code()
+        } else {
+            0
+        }
+    };
+    parts.iter().map(code_of).map(Outcome::Failed).collect()
+}

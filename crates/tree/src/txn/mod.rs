@@ -1,0 +1,6 @@
+//! The write path: a request is prepared against the overlay, then applied to the tree.
+
+pub(crate) mod overlay;
+pub(crate) mod prepare;
+
+pub(crate) mod apply;

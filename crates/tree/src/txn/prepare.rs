@@ -1,0 +1,518 @@
+//! Validates write requests and turns them into transactions (Java: `PrepRequestProcessor`).
+//!
+//! # Invariants
+//! - Preparing reads the tree and changes only the overlay.
+//! - Every request yields exactly one log entry. A rejected request yields an error transaction.
+//! - Checks run in ZooKeeper's order, so clients get the same error codes.
+
+use alloc::format;
+use alloc::vec::Vec;
+
+use base::{SessionId, Zxid};
+use wire::{
+    CheckTxn, CheckVersionRequest, CloseSessionTxn, CreateContainerTxn, CreateMode, CreateRequest,
+    CreateTtlTxn, CreateTxn, DeleteRequest, DeleteTxn, ErrorCode, Id, OpCode, Perms, Record,
+    SetAclRequest, SetAclTxn, SetDataRequest, SetDataTxn, StatPersisted, Text, Txn, TxnDigest,
+    TxnHeader, WriteRequest,
+};
+
+use crate::acl::auth::Authenticator;
+use crate::acl::permission::{AclCache, effective_acl};
+use crate::acl::table::AclList;
+use crate::state::digest;
+use crate::state::owner::{Owner, TTL_MS_MAX};
+use crate::state::quota;
+use crate::state::tree::{PROTECTED, Tree, length};
+use crate::store::PREFETCH_MAX;
+use crate::txn::overlay::{Overlay, PendingNode};
+
+/// The settings that decide whether a request is accepted.
+#[derive(Clone, Debug, Default)]
+pub struct Rules {
+    /// The authentication schemes.
+    pub schemes: Authenticator,
+    /// Whether ACL checks are skipped (`zookeeper.skipACL`).
+    pub skip_acl: bool,
+    /// Whether hard quotas are enforced (`zookeeper.enforceQuota`).
+    pub enforce_quota: bool,
+    /// Whether closeSession transactions omit the paths (`closeSessionTxn.enabled=false`).
+    pub close_session_without_paths: bool,
+    /// Whether reconfig is enabled (`reconfigEnabled`).
+    pub reconfig_enabled: bool,
+    /// The longest log entry that every reader of the log accepts, in bytes; 0 means no limit. A
+    /// request that would exceed it is rejected (C-005). Java writes such an entry, and then fails
+    /// to restart (ZOOKEEPER-4306) or loses its quorum (ZOOKEEPER-3496).
+    pub entry_bytes_max: usize,
+}
+
+/// The sender of a request, and the zxid and time of its transaction.
+#[derive(Clone, Copy, Debug)]
+pub struct TxnContext<'r> {
+    /// The session; 0 for the server itself.
+    pub session: SessionId,
+    /// The request's xid; 0 for the server itself.
+    pub cxid: i32,
+    /// The transaction's zxid.
+    pub zxid: Zxid,
+    /// The wall clock, in milliseconds.
+    pub wall_ms: i64,
+    /// The authenticated identities of the connection.
+    pub identities: &'r [Id<'static>],
+}
+
+impl TxnContext<'_> {
+    fn header(&self, op: OpCode) -> TxnHeader {
+        TxnHeader {
+            session: self.session,
+            cxid: self.cxid,
+            zxid: self.zxid,
+            time_ms: self.wall_ms,
+            op: op.code(),
+        }
+    }
+}
+
+/// A multi that triggers more quota recounts than this is rejected (C-039).
+const RECOUNTS_MAX: usize = 16;
+
+/// The read-only inputs for preparing one request.
+struct Preparer<'p> {
+    tree: &'p Tree,
+    rules: &'p Rules,
+    context: &'p TxnContext<'p>,
+    acl_cache: AclCache,
+}
+
+impl Overlay {
+    /// Appends the log entry for `request` to `out`. A request that fails becomes an error
+    /// transaction, which uses a zxid like any other.
+    ///
+    /// Checks run in ZooKeeper's order (`PrepRequestProcessor`), and the first failure wins.
+    pub fn prepare(
+        &mut self,
+        tree: &Tree,
+        rules: &Rules,
+        context: &TxnContext<'_>,
+        request: &WriteRequest<'_>,
+        out: &mut Vec<u8>,
+    ) {
+        let start = out.len();
+        context.header(request.op()).write(out);
+        let preparer = Preparer { tree, rules, context, acl_cache: AclCache::default() };
+        self.begin();
+        let prepared = if let WriteRequest::Multi(parts) = request {
+            self.multi(&preparer, parts, out)
+        } else {
+            preparer.single(self, request).map(|txn| txn.write(out))
+        };
+        let entry_bytes = out.len() - start + digest::LOGGED_LEN;
+        let too_long = rules.entry_bytes_max > 0 && entry_bytes > rules.entry_bytes_max;
+        match prepared {
+            // A closeSession cannot be rejected. Omit the paths: each server then finds the
+            // ephemerals itself.
+            Ok(()) if too_long && matches!(request, WriteRequest::CloseSession) => {
+                out.truncate(start);
+                context.header(OpCode::CloseSession).write(out);
+            }
+            Ok(()) if !too_long => self.write_digest(tree, out),
+            refused => {
+                let code = refused.err().unwrap_or(ErrorCode::BadArguments);
+                self.rollback(tree);
+                out.truncate(start);
+                Self::prepare_error(context, code, out);
+            }
+        }
+        self.clear_undo();
+    }
+
+    /// Appends the error transaction for a request that has already failed.
+    pub fn prepare_error(context: &TxnContext<'_>, code: ErrorCode, out: &mut Vec<u8>) {
+        context.header(OpCode::Error).write(out);
+        Txn::Error(code.code()).write(out);
+    }
+
+    /// Appends the log entry that creates a session with the given timeout in milliseconds.
+    pub fn prepare_session(
+        &mut self,
+        tree: &Tree,
+        context: &TxnContext<'_>,
+        timeout_ms: i32,
+        out: &mut Vec<u8>,
+    ) {
+        context.header(OpCode::CreateSession).write(out);
+        Txn::CreateSession(timeout_ms).write(out);
+        self.write_digest(tree, out);
+    }
+
+    fn write_digest(&self, tree: &Tree, out: &mut Vec<u8>) {
+        if !tree.options().digest_disabled {
+            let tree_digest = self.digest().cast_signed();
+            TxnDigest { version: digest::VERSION, tree_digest }.write(out);
+        }
+    }
+
+    /// Prepares a multi atomically: the first operation that fails rolls back the earlier ones.
+    ///
+    /// # Errors
+    /// Returns an error for the whole request if an operation is undecodable, or if the multi is
+    /// too long or triggers too many quota recounts.
+    fn multi(
+        &mut self,
+        preparer: &Preparer<'_>,
+        parts: &[WriteRequest<'_>],
+        out: &mut Vec<u8>,
+    ) -> Result<(), ErrorCode> {
+        let recounted = parts.iter().filter(|part| quota::triggers_recount(part));
+        if recounted.count() > RECOUNTS_MAX {
+            return Err(ErrorCode::BadArguments);
+        }
+        let (mut has_failed, begin) = (false, out.len());
+        // A multi decoded from a frame always has a count that fits.
+        i32::try_from(parts.len()).unwrap_or(i32::MAX).write(out);
+        for (index, part) in parts.iter().enumerate() {
+            if index % PREFETCH_MAX == 0 {
+                let next = parts[index..].iter().take(PREFETCH_MAX);
+                preparer.tree.prefetch(next.filter_map(|part| part.path().map(str::as_bytes)));
+            }
+            let prepared = match preparer.single_unless_failed(has_failed, self, part) {
+                Err(ErrorCode::MarshallingError) => return Err(ErrorCode::MarshallingError),
+                prepared => prepared,
+            };
+            let txn = prepared.unwrap_or_else(|code| {
+                has_failed = true;
+                Txn::Error(code.code())
+            });
+            txn.op().code().write(out);
+            let start = wire::begin_frame(out);
+            txn.write(out);
+            wire::end_frame(out, start);
+            let bytes_max = preparer.rules.entry_bytes_max;
+            if bytes_max > 0 && out.len() - begin > bytes_max {
+                return Err(ErrorCode::BadArguments);
+            }
+        }
+        if has_failed {
+            self.rollback(preparer.tree);
+        }
+        Ok(())
+    }
+}
+
+impl Preparer<'_> {
+    /// Prepares one operation of a multi. Operations after a failed one are not evaluated.
+    fn single_unless_failed<'a>(
+        &self,
+        has_failed: bool,
+        overlay: &mut Overlay,
+        part: &WriteRequest<'a>,
+    ) -> Result<Txn<'a>, ErrorCode> {
+        if has_failed { Err(ErrorCode::RuntimeInconsistency) } else { self.single(overlay, part) }
+    }
+
+    fn single<'a>(
+        &self,
+        overlay: &mut Overlay,
+        request: &WriteRequest<'a>,
+    ) -> Result<Txn<'a>, ErrorCode> {
+        match request {
+            WriteRequest::Create(create) => self.create(overlay, create),
+            WriteRequest::Delete(delete) => self.delete(overlay, delete),
+            WriteRequest::DeleteContainer(delete) => self.reap(overlay, &delete.path),
+            WriteRequest::SetData(set) => self.set_data(overlay, set),
+            WriteRequest::SetAcl(set) => self.set_acl(overlay, set),
+            WriteRequest::Check(check) => self.check(overlay, check),
+            WriteRequest::CloseSession => Ok(self.close_session(overlay)),
+            WriteRequest::Reconfig(_) if !self.rules.reconfig_enabled => {
+                Err(ErrorCode::ReconfigDisabled)
+            }
+            WriteRequest::Reconfig(_) | WriteRequest::Multi(_) => Err(ErrorCode::Unimplemented),
+        }
+    }
+
+    fn create<'a>(
+        &self,
+        overlay: &mut Overlay,
+        create: &CreateRequest<'a>,
+    ) -> Result<Txn<'a>, ErrorCode> {
+        let zxid = self.context.zxid;
+        let mode = self.create_mode(create)?;
+        let parent_path = parent_of(&create.path)?;
+        let acl =
+            effective_acl(&self.rules.schemes, create.acl.as_deref(), self.context.identities)?;
+        let mut parent = overlay.node(self.tree, parent_path)?;
+        self.check_permission(Perms::CREATE, &parent.acl)?;
+        let path = match mode.is_sequential() {
+            true => Text::Owned(format!("{}{:010}", create.path, parent.stat.cversion)),
+            false => create.path.clone(),
+        };
+        validate(&path)?;
+        if overlay.node(self.tree, &path).is_ok() {
+            return Err(ErrorCode::NodeExists);
+        }
+        if let Owner::Session(_) = self.owner_of(&parent) {
+            return Err(ErrorCode::NoChildrenForEphemerals);
+        }
+        let data_len = create.data.map_or(0, length);
+        self.check_quota(overlay, &path, data_len, 1)?;
+
+        parent.stat.cversion = parent.stat.cversion.wrapping_add(1);
+        parent.stat.pzxid = zxid;
+        parent.children += 1;
+        let parent_cversion = parent.stat.cversion;
+        let owner = self.owner_for(create, mode);
+        let node = PendingNode {
+            zxid,
+            exists: true,
+            stat: self.new_stat(owner),
+            children: 0,
+            acl: overlay.to_acl_list(&acl),
+            digest_prefix: self.digest_prefix(&path, create.data),
+            data_len,
+            digest_contribution: 0,
+        };
+        overlay.change(self.tree, parent_path, zxid, parent);
+        overlay.change(self.tree, &path, zxid, node);
+
+        let (data, acl) = (create.data, Some(acl));
+        let ephemeral = matches!(owner, Owner::Session(_));
+        Ok(match (create.op, owner) {
+            (_, Owner::Container) => {
+                Txn::CreateContainer(CreateContainerTxn { path, data, acl, parent_cversion })
+            }
+            (_, Owner::Ttl(ttl_ms)) => {
+                Txn::CreateTtl(CreateTtlTxn { path, data, acl, parent_cversion, ttl_ms })
+            }
+            (OpCode::Create, _) => {
+                Txn::Create(CreateTxn { path, data, acl, ephemeral, parent_cversion })
+            }
+            (_, _) => Txn::Create2(CreateTxn { path, data, acl, ephemeral, parent_cversion }),
+        })
+    }
+
+    /// Returns the create mode if it is valid for the operation. Java accepts a createTTL with a
+    /// non-TTL mode and a negative TTL, which no server can apply (C-004). Rookeeper rejects it.
+    fn create_mode(&self, create: &CreateRequest<'_>) -> Result<CreateMode, ErrorCode> {
+        let mode = CreateMode::from_code(create.flags).ok_or(ErrorCode::BadArguments)?;
+        if mode.has_ttl() && !self.tree.options().types.enabled {
+            return Err(ErrorCode::Unimplemented);
+        }
+        let with_ttl = create.op == OpCode::CreateTtl;
+        let in_range = (1..=TTL_MS_MAX).contains(&create.ttl_ms);
+        match (with_ttl, mode.has_ttl()) {
+            (true, true) if in_range => Ok(mode),
+            (false, false) => Ok(mode),
+            (true | false, _) => Err(ErrorCode::BadArguments),
+        }
+    }
+
+    /// The opcode, not the mode, makes a container or TTL node.
+    fn owner_for(&self, create: &CreateRequest<'_>, mode: CreateMode) -> Owner {
+        if create.op == OpCode::CreateContainer {
+            Owner::Container
+        } else if create.op == OpCode::CreateTtl {
+            Owner::Ttl(create.ttl_ms)
+        } else if mode.is_ephemeral() {
+            Owner::Session(self.context.session)
+        } else {
+            Owner::Persistent
+        }
+    }
+
+    fn new_stat(&self, owner: Owner) -> StatPersisted {
+        let (zxid, time) = (self.context.zxid, self.context.wall_ms);
+        StatPersisted {
+            czxid: zxid,
+            mzxid: zxid,
+            pzxid: zxid,
+            ctime: time,
+            mtime: time,
+            ephemeral_owner: owner.write(),
+            ..StatPersisted::default()
+        }
+    }
+
+    fn delete<'a>(
+        &self,
+        overlay: &mut Overlay,
+        delete: &DeleteRequest<'a>,
+    ) -> Result<Txn<'a>, ErrorCode> {
+        let parent_path = deletable_parent_of(&delete.path)?;
+        let parent = overlay.node(self.tree, parent_path)?;
+        self.check_permission(Perms::DELETE, &parent.acl)?;
+        let node = overlay.node(self.tree, &delete.path)?;
+        next_version(node.stat.version, delete.version)?;
+        if node.children > 0 {
+            return Err(ErrorCode::NotEmpty);
+        }
+        self.remove(overlay, &delete.path, parent_path, node);
+        Ok(Txn::Delete(DeleteTxn { path: delete.path.clone() }))
+    }
+
+    /// Prepares the deletion of an expired container or TTL node. Fails if the node now has
+    /// children or is ephemeral.
+    fn reap<'a>(&self, overlay: &mut Overlay, path: &Text<'a>) -> Result<Txn<'a>, ErrorCode> {
+        let parent_path = deletable_parent_of(path)?;
+        let parent = overlay.node(self.tree, parent_path)?;
+        if self.context.session != SessionId::NONE {
+            // A client can send this request too, and needs the permission of a delete (C-049).
+            self.check_permission(Perms::DELETE, &parent.acl)?;
+        }
+        let node = overlay.node(self.tree, path)?;
+        if node.children > 0 {
+            return Err(ErrorCode::NotEmpty);
+        }
+        if let Owner::Session(_) = self.owner_of(&node) {
+            return Err(ErrorCode::BadVersion);
+        }
+        self.remove(overlay, path, parent_path, node);
+        Ok(Txn::DeleteContainer(DeleteTxn { path: path.clone() }))
+    }
+
+    fn remove(&self, overlay: &mut Overlay, path: &str, parent_path: &str, node: PendingNode) {
+        let zxid = self.context.zxid;
+        overlay.change(self.tree, path, zxid, PendingNode { exists: false, ..node });
+        if let Ok(mut parent) = overlay.node(self.tree, parent_path) {
+            parent.children -= 1;
+            parent.stat.pzxid = zxid;
+            overlay.change(self.tree, parent_path, zxid, parent);
+        }
+    }
+
+    fn set_data<'a>(
+        &self,
+        overlay: &mut Overlay,
+        set: &SetDataRequest<'a>,
+    ) -> Result<Txn<'a>, ErrorCode> {
+        validate(&set.path)?;
+        let mut node = overlay.node(self.tree, &set.path)?;
+        self.check_permission(Perms::WRITE, &node.acl)?;
+        let data_len = set.data.map_or(0, length);
+        self.check_quota(overlay, &set.path, data_len - node.data_len, 0)?;
+        let version = next_version(node.stat.version, set.version)?;
+        node.stat.version = version;
+        node.stat.mzxid = self.context.zxid;
+        node.stat.mtime = self.context.wall_ms;
+        node.data_len = data_len;
+        node.digest_prefix = self.digest_prefix(&set.path, set.data);
+        overlay.change(self.tree, &set.path, self.context.zxid, node);
+        Ok(Txn::SetData(SetDataTxn { path: set.path.clone(), data: set.data, version }))
+    }
+
+    fn set_acl<'a>(
+        &self,
+        overlay: &mut Overlay,
+        set: &SetAclRequest<'a>,
+    ) -> Result<Txn<'a>, ErrorCode> {
+        validate(&set.path)?;
+        let acl = effective_acl(&self.rules.schemes, set.acl.as_deref(), self.context.identities)?;
+        let mut node = overlay.node(self.tree, &set.path)?;
+        self.check_permission(Perms::ADMIN, &node.acl)?;
+        let version = next_version(node.stat.aversion, set.version)?;
+        node.stat.aversion = version;
+        // Later requests are checked against the new ACL even before it is applied (C-027).
+        node.acl = overlay.to_acl_list(&acl);
+        overlay.change(self.tree, &set.path, self.context.zxid, node);
+        Ok(Txn::SetAcl(SetAclTxn { path: set.path.clone(), acl: Some(acl), version }))
+    }
+
+    fn check<'a>(
+        &self,
+        overlay: &Overlay,
+        check: &CheckVersionRequest<'a>,
+    ) -> Result<Txn<'a>, ErrorCode> {
+        validate(&check.path)?;
+        let node = overlay.node(self.tree, &check.path)?;
+        self.check_permission(Perms::READ, &node.acl)?;
+        let version = next_version(node.stat.version, check.version)?;
+        Ok(Txn::Check(CheckTxn { path: check.path.clone(), version }))
+    }
+
+    /// The parents' pending state is updated along with the deleted ephemerals (C-019).
+    fn close_session(&self, overlay: &mut Overlay) -> Txn<'static> {
+        let paths = overlay.ephemerals(self.tree, self.context.session);
+        for path in &paths {
+            if let (Ok(parent), Ok(node)) = (parent_of(path), overlay.node(self.tree, path)) {
+                self.remove(overlay, path, parent, node);
+            }
+        }
+        let listed = || paths.iter().map(|path| Text::Owned((&**path).into())).collect();
+        let without = self.rules.close_session_without_paths;
+        Txn::CloseSession((!without).then(|| CloseSessionTxn { paths: listed() }))
+    }
+
+    fn owner_of(&self, node: &PendingNode) -> Owner {
+        Owner::read(node.stat.ephemeral_owner, self.tree.options().types)
+    }
+
+    fn digest_prefix(&self, path: &str, data: Option<&[u8]>) -> u32 {
+        if self.tree.is_in_digest(path) { digest::prefix(path, data) } else { 0 }
+    }
+
+    fn check_permission(&self, perms: i32, acl: &AclList) -> Result<(), ErrorCode> {
+        let (schemes, identities) = (&self.rules.schemes, self.context.identities);
+        let permitted =
+            self.rules.skip_acl || self.acl_cache.permits(schemes, acl, perms, identities);
+        permitted.then_some(()).ok_or(ErrorCode::NoAuth)
+    }
+
+    /// Enforces hard limits against the applied usage, as in Java. Soft limits are only for
+    /// monitoring.
+    fn check_quota(
+        &self,
+        overlay: &mut Overlay,
+        path: &str,
+        bytes: i64,
+        count: i64,
+    ) -> Result<(), ErrorCode> {
+        if !self.rules.enforce_quota {
+            return Ok(());
+        }
+        let Some(top) = self.tree.limited.covering(path) else {
+            return Ok(());
+        };
+        let read = |path: &str| Some(quota::Limits::parse(self.tree.node(path)?.data()?));
+        // A quota without both a limits and a stats node is not enforced.
+        let read = (read(&quota::limits_path(top)), read(&quota::stats_path(top)));
+        let (Some(limits), Some(used)) = read else {
+            return Ok(());
+        };
+        let projected = used.plus(count, bytes);
+        let exceeds = |limit: Option<(i64, bool)>, projected: i64, more: i64| {
+            more != 0 && matches!(limit, Some((limit, true)) if projected > limit)
+        };
+        let exceeded = exceeds(limits.count_limit(), projected.count, count)
+            || exceeds(limits.bytes_limit(), projected.bytes, bytes);
+        if !exceeded {
+            return Ok(());
+        }
+        overlay.exceeded_quota = Some(path.into());
+        Err(ErrorCode::QuotaExceeded)
+    }
+}
+
+fn validate(path: &str) -> Result<(), ErrorCode> {
+    wire::path::validate(path).map_err(|_| ErrorCode::BadArguments)
+}
+
+/// The part before the last slash. Empty for the root and its children.
+fn parent_of(path: &str) -> Result<&str, ErrorCode> {
+    match path.rsplit_once('/') {
+        Some((parent, _)) if !path.contains('\0') => Ok(parent),
+        Some(_) | None => Err(ErrorCode::BadArguments),
+    }
+}
+
+fn deletable_parent_of(path: &str) -> Result<&str, ErrorCode> {
+    match parent_of(path) {
+        Ok(_) if PROTECTED.contains(&path) => Err(ErrorCode::BadArguments),
+        parent => parent,
+    }
+}
+
+/// Returns the next version if `expected` is the current one, or -1 for any.
+fn next_version(current: i32, expected: i32) -> Result<i32, ErrorCode> {
+    if expected != -1 && expected != current {
+        return Err(ErrorCode::BadVersion);
+    }
+    Ok(current.wrapping_add(1))
+}

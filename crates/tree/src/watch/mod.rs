@@ -1,0 +1,463 @@
+//! Watch registration and triggering (Java: `WatchManager`).
+//!
+//! A watch on a node refers to the node's id, which is much smaller than its path. A watch on a
+//! path without a node refers to an interned path. Watches that remain when a node is created or
+//! deleted move between the two forms.
+//!
+//! # Invariants
+//! - No watch refers to a deleted node, or to a missing path that has a node. The empty path counts
+//!   as missing.
+//! - A connection's sets hold exactly the targets for which the tables list that connection.
+
+mod table;
+
+mod missing_paths;
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use base::{Mutant, is_planted};
+use foldhash::quality::FixedState;
+use hashbrown::HashMap;
+use roaring::RoaringBitmap;
+use wire::{Acl, AddWatchMode, EventType, WatchedKind};
+
+use crate::state::tree::Tree;
+use crate::store::{NodeId, Store};
+use crate::txn::apply::{Change, ChangeKind};
+use missing_paths::MissingPaths;
+use table::{Table, WatchKinds, WatchTarget, Watcher};
+
+/// Identifies a client connection on this server. Never reused while the server runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ConnId(pub u64);
+
+/// The counts that `wchs` reports.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WatchSummary {
+    /// Connections with at least one watch.
+    pub connections: usize,
+    /// Paths that are watched.
+    pub paths: usize,
+    /// Pairs of connection and path.
+    pub watches: usize,
+}
+
+/// The targets that one connection watches.
+struct ConnWatches {
+    conn: ConnId,
+    data: RoaringBitmap,
+    child: RoaringBitmap,
+    /// Insertions left until the sets are compacted.
+    until_compaction: u64,
+}
+
+/// The fewest insertions between two compactions.
+const COMPACTION_INTERVAL_MIN: u64 = 32;
+
+impl ConnWatches {
+    fn new(conn: ConnId) -> ConnWatches {
+        let (data, child) = (RoaringBitmap::new(), RoaringBitmap::new());
+        ConnWatches { conn, data, child, until_compaction: COMPACTION_INTERVAL_MIN }
+    }
+
+    /// Znodes that were created in a row have consecutive ids, which compact into runs. Compacting
+    /// and counting both visit every run, so they happen only after as many insertions.
+    fn insert(&mut self, table_kind: TableKind, target: WatchTarget) {
+        self.set(table_kind).insert(target.0);
+        self.until_compaction -= 1;
+        if self.until_compaction == 0 {
+            self.data.optimize();
+            self.child.optimize();
+            self.until_compaction =
+                (self.data.len() + self.child.len()).max(COMPACTION_INTERVAL_MIN);
+        }
+    }
+
+    fn set(&mut self, table_kind: TableKind) -> &mut RoaringBitmap {
+        match table_kind {
+            TableKind::Data => &mut self.data,
+            TableKind::Child => &mut self.child,
+        }
+    }
+}
+
+/// Selects the data table or the child table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum TableKind {
+    Data,
+    Child,
+}
+
+const BOTH_TABLES: [TableKind; 2] = [TableKind::Data, TableKind::Child];
+
+/// All watches of a server, in two tables: data watches and child watches.
+pub struct Watches {
+    data: Table,
+    child: Table,
+    missing: MissingPaths,
+    numbers: HashMap<ConnId, u32, FixedState>,
+    holders: Vec<Option<ConnWatches>>,
+    free_holders: Vec<u32>,
+}
+
+impl Watches {
+    /// Creates an empty set of watches.
+    #[must_use]
+    pub fn new(hash_seed: u64) -> Watches {
+        Watches {
+            data: Table::new(hash_seed),
+            child: Table::new(hash_seed),
+            missing: MissingPaths::new(hash_seed),
+            numbers: HashMap::with_hasher(FixedState::with_seed(hash_seed)),
+            holders: Vec::new(),
+            free_holders: Vec::new(),
+        }
+    }
+
+    /// Adds a one-shot watch on a node's data, or on the creation of a missing node.
+    pub fn watch_data(&mut self, tree: &Tree, conn: ConnId, path: &str) {
+        self.add(tree, conn, path, &[(TableKind::Data, WatchKinds::STANDARD)]);
+    }
+
+    /// Adds a one-shot watch on a node's children.
+    pub fn watch_children(&mut self, tree: &Tree, conn: ConnId, path: &str) {
+        self.add(tree, conn, path, &[(TableKind::Child, WatchKinds::STANDARD)]);
+    }
+
+    /// Adds a persistent watch, recursive or not.
+    pub fn watch_persistent(&mut self, tree: &Tree, conn: ConnId, path: &str, mode: AddWatchMode) {
+        let persistent = WatchKinds::PERSISTENT;
+        match mode {
+            AddWatchMode::Persistent => {
+                let both = [(TableKind::Data, persistent), (TableKind::Child, persistent)];
+                self.add(tree, conn, path, &both);
+            }
+            AddWatchMode::PersistentRecursive => {
+                self.add(tree, conn, path, &[(TableKind::Data, WatchKinds::RECURSIVE)]);
+            }
+        }
+    }
+
+    /// True if the connection has a watch of this kind on `path`.
+    #[must_use]
+    pub fn contains(&self, tree: &Tree, conn: ConnId, path: &str, kind: WatchedKind) -> bool {
+        let watched = self.target(tree, path).zip(self.number(conn));
+        watched.is_some_and(|(target, watcher)| {
+            let (in_data, in_child) = kinds_by_table(kind);
+            self.data.kinds(target, watcher).has_any(in_data)
+                || self.child.kinds(target, watcher).has_any(in_child)
+        })
+    }
+
+    /// Removes the connection's watches of this kind on `path`. Returns whether there were any.
+    pub fn remove(&mut self, tree: &Tree, conn: ConnId, path: &str, kind: WatchedKind) -> bool {
+        let Some((target, watcher)) = self.target(tree, path).zip(self.number(conn)) else {
+            return false;
+        };
+        let (in_data, in_child) = kinds_by_table(kind);
+        let child = self.remove_kinds(TableKind::Child, target, watcher, in_child);
+        let data = self.remove_kinds(TableKind::Data, target, watcher, in_data);
+        self.release_if_unwatched(target);
+        self.release_if_idle(watcher);
+        data || child
+    }
+
+    /// Removes all watches of a closed connection.
+    pub fn remove_conn(&mut self, conn: ConnId) {
+        let Some(watcher) = self.number(conn) else { return };
+        let Some(holder) = self.holders[watcher.0 as usize].take() else { return };
+        for (table_kind, targets) in
+            [(TableKind::Data, holder.data), (TableKind::Child, holder.child)]
+        {
+            for target in targets.iter().map(WatchTarget) {
+                self.table(table_kind).remove(target, watcher, WatchKinds::ALL);
+                self.release_if_unwatched(target);
+            }
+        }
+        self.numbers.remove(&conn);
+        self.free_holders.push(watcher.0);
+    }
+
+    /// Triggers the watches that `change` affects. `notify` receives the connections, the event,
+    /// its path, and the ACL that must grant a connection READ.
+    pub fn fire<'c>(
+        &mut self,
+        change: &Change<'c>,
+        mut notify: impl FnMut(&[ConnId], EventType, &'c str, &'c [Acl<'static>]),
+    ) {
+        let path = change.path;
+        let (event, target) = match change.kind {
+            ChangeKind::Created => (EventType::NodeCreated, self.missing.find(path)),
+            ChangeKind::Deleted => (EventType::NodeDeleted, Some(change.node.watch_target())),
+            ChangeKind::DataChanged => {
+                (EventType::NodeDataChanged, Some(change.node.watch_target()))
+            }
+        };
+        let mut notified = self.trigger(TableKind::Data, target, Some(change));
+        if change.kind == ChangeKind::Deleted {
+            // A connection with both a data and a child watch gets one deletion event.
+            let mut rest = self.trigger(TableKind::Child, target, None);
+            rest.retain(|conn| notified.binary_search(conn).is_err());
+            notified.append(&mut rest);
+        }
+        notify(&notified, event, path, change.acl);
+        self.retarget(change, target);
+        if change.kind != ChangeKind::DataChanged {
+            let changed = EventType::NodeChildrenChanged;
+            let parent = wire::path::split(path).map_or("/", |(parent, _)| parent);
+            let mut watchers =
+                self.trigger(TableKind::Child, Some(change.parent.watch_target()), None);
+            if is_planted(Mutant::DeepWatchToldOfChildren) {
+                let all = self.table(TableKind::Data).watchers(change.parent.watch_target());
+                let deep = all.iter().filter(|(_, kinds)| kinds.has_any(WatchKinds::RECURSIVE));
+                watchers.extend(deep.filter_map(|(watcher, _)| self.conn(*watcher)));
+            }
+            notify(&watchers, changed, parent, change.parent_acl);
+        }
+    }
+
+    /// Moves the remaining watches from a deleted node to its path, or from a path to its new node.
+    fn retarget(&mut self, change: &Change<'_>, target: Option<WatchTarget>) {
+        let Some(old) = target.filter(|_| change.kind != ChangeKind::DataChanged) else { return };
+        if self.data.is_watched(old) || self.child.is_watched(old) {
+            let new = match change.kind {
+                ChangeKind::Deleted => self.missing.find_or_add(change.path),
+                ChangeKind::Created | ChangeKind::DataChanged => change.node.watch_target(),
+            };
+            BOTH_TABLES.iter().for_each(|table_kind| self.move_watches(*table_kind, old, new));
+        }
+        self.release_if_unwatched(old);
+    }
+
+    fn move_watches(&mut self, table_kind: TableKind, old: WatchTarget, new: WatchTarget) {
+        for (watcher, kinds) in self.table(table_kind).watchers(old) {
+            self.remove_kinds(table_kind, old, watcher, WatchKinds::ALL);
+            self.add_kinds(table_kind, new, watcher, kinds);
+        }
+    }
+
+    /// Returns the connections to notify of a change to `target`, sorted and deduplicated, and
+    /// removes their one-shot watches. With `recursive_change`, includes the recursive watchers of
+    /// the ancestors.
+    fn trigger(
+        &mut self,
+        table_kind: TableKind,
+        target: Option<WatchTarget>,
+        recursive_change: Option<&Change<'_>>,
+    ) -> Vec<ConnId> {
+        let mut notified =
+            target.map_or(Vec::new(), |target| self.table(table_kind).watchers(target));
+        for (target, (watcher, kinds)) in target.iter().cycle().zip(&notified) {
+            if kinds.has_any(WatchKinds::STANDARD) {
+                self.remove_kinds(table_kind, *target, *watcher, WatchKinds::STANDARD);
+            }
+        }
+        if let Some(change) = recursive_change.filter(|_| self.table(table_kind).has_recursive()) {
+            for above in self_and_ancestors(change.store, change.parent) {
+                let watchers = self.table(table_kind).watchers(above.watch_target());
+                let recursive = |(_, kinds): &(_, WatchKinds)| kinds.has_any(WatchKinds::RECURSIVE);
+                notified.extend(watchers.into_iter().filter(recursive));
+            }
+        }
+        let mut conns: Vec<ConnId> =
+            notified.iter().filter_map(|(watcher, _)| self.conn(*watcher)).collect();
+        notified.iter().for_each(|(watcher, _)| self.release_if_idle(*watcher));
+        conns.sort_unstable();
+        conns.dedup();
+        conns
+    }
+
+    /// True if there are no watches, so that callers can skip triggering.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.data.is_empty() && self.child.is_empty()
+    }
+
+    /// Number of watches in both tables.
+    #[must_use]
+    pub fn count(&self) -> usize {
+        self.data.count() + self.child.count()
+    }
+
+    /// If the watched missing paths use more than `bytes_max`, returns the connections to close:
+    /// the largest users, until a quarter of the limit is free. Watching a missing path needs no
+    /// permission, and nothing else bounds this memory.
+    #[must_use]
+    pub fn largest_watchers(&self, bytes_max: usize) -> Vec<ConnId> {
+        let mut left = self.missing.bytes();
+        if left <= bytes_max {
+            return Vec::new();
+        }
+        let holders = self.holders.iter().flatten();
+        let mut shares: Vec<_> =
+            holders.map(|it| (self.missing.bytes_of(&it.data), it.conn)).collect();
+        shares.sort_unstable();
+        let mut hoarders = Vec::new();
+        while let Some((bytes, conn)) = shares.pop_if(|_| left > bytes_max / 4 * 3) {
+            left = left.saturating_sub(bytes);
+            hoarders.push(conn);
+        }
+        hoarders
+    }
+
+    /// The counts of the data table, the only one that ZooKeeper's `wchs` reports.
+    #[must_use]
+    pub fn summary(&self) -> WatchSummary {
+        let holders = self.holders.iter().flatten();
+        WatchSummary {
+            connections: holders.filter(|holder| !holder.data.is_empty()).count(),
+            paths: self.data.len(),
+            watches: self.data.count(),
+        }
+    }
+
+    /// Watched paths of the data table by connection.
+    pub fn by_connection<'w>(
+        &'w self,
+        tree: &'w Tree,
+    ) -> impl Iterator<Item = (ConnId, Vec<String>)> + 'w {
+        let holders = self.holders.iter().flatten().filter(|holder| !holder.data.is_empty());
+        holders.map(|holder| {
+            let paths = holder.data.iter().map(|target| self.path(tree, WatchTarget(target)));
+            (holder.conn, paths.collect())
+        })
+    }
+
+    /// Connections of the data table by watched path.
+    pub fn by_path<'w>(
+        &'w self,
+        tree: &'w Tree,
+    ) -> impl Iterator<Item = (String, Vec<ConnId>)> + 'w {
+        self.data.targets().map(|target| {
+            let watchers = self.data.watchers(target);
+            let conns = watchers.iter().filter_map(|(watcher, _)| self.conn(*watcher));
+            (self.path(tree, target), conns.collect())
+        })
+    }
+
+    fn add(&mut self, tree: &Tree, conn: ConnId, path: &str, kinds: &[(TableKind, WatchKinds)]) {
+        let target = match self.target(tree, path) {
+            Some(target) => target,
+            None => self.missing.find_or_add(path),
+        };
+        let watcher = self.number_or_new(conn);
+        for (table_kind, kinds) in kinds {
+            self.add_kinds(*table_kind, target, watcher, *kinds);
+        }
+    }
+
+    /// The target for `path`, or `None` if it has neither a node nor a watch.
+    ///
+    /// A lookup of the empty path finds the root, but no event has that path. As in Java, a watch
+    /// on it never fires.
+    fn target(&self, tree: &Tree, path: &str) -> Option<WatchTarget> {
+        let node = tree.store.find(path).filter(|_| !path.is_empty()).map(NodeId::watch_target);
+        node.or_else(|| self.missing.find(path))
+    }
+
+    fn path(&self, tree: &Tree, target: WatchTarget) -> String {
+        match NodeId::from_watch_target(target) {
+            Some(node) => tree.store.path(node),
+            None => self.missing.path(target),
+        }
+    }
+
+    fn table(&mut self, table_kind: TableKind) -> &mut Table {
+        match table_kind {
+            TableKind::Data => &mut self.data,
+            TableKind::Child => &mut self.child,
+        }
+    }
+
+    fn add_kinds(
+        &mut self,
+        table_kind: TableKind,
+        target: WatchTarget,
+        watcher: Watcher,
+        kinds: WatchKinds,
+    ) {
+        let is_new = self.table(table_kind).add(target, watcher, kinds);
+        if let Some(holder) = self.holders[watcher.0 as usize].as_mut().filter(|_| is_new) {
+            holder.insert(table_kind, target);
+        }
+    }
+
+    /// Removes watch kinds. Returns whether any of them was set.
+    fn remove_kinds(
+        &mut self,
+        table_kind: TableKind,
+        target: WatchTarget,
+        watcher: Watcher,
+        kinds: WatchKinds,
+    ) -> bool {
+        let (any, is_gone) = self.table(table_kind).remove(target, watcher, kinds);
+        if let Some(holder) = self.holders[watcher.0 as usize].as_mut().filter(|_| is_gone) {
+            holder.set(table_kind).remove(target.0);
+        }
+        any
+    }
+
+    fn number(&self, conn: ConnId) -> Option<Watcher> {
+        self.numbers.get(&conn).copied().map(Watcher)
+    }
+
+    fn number_or_new(&mut self, conn: ConnId) -> Watcher {
+        if let Some(known) = self.number(conn) {
+            return known;
+        }
+        let number = self.free_holders.pop().unwrap_or_else(|| {
+            self.holders.push(None);
+            u32::try_from(self.holders.len() - 1).expect("fewer than 2^28 connections")
+        });
+        self.holders[number as usize] = Some(ConnWatches::new(conn));
+        self.numbers.insert(conn, number);
+        Watcher(number)
+    }
+
+    fn conn(&self, watcher: Watcher) -> Option<ConnId> {
+        self.holders[watcher.0 as usize].as_ref().map(|holder| holder.conn)
+    }
+
+    /// Frees the number of a connection that has no watches left.
+    fn release_if_idle(&mut self, watcher: Watcher) {
+        let holder = &mut self.holders[watcher.0 as usize];
+        let idle = holder.take_if(|holder| holder.data.is_empty() && holder.child.is_empty());
+        if let Some(idle) = idle {
+            self.numbers.remove(&idle.conn);
+            self.free_holders.push(watcher.0);
+        }
+    }
+
+    /// Frees a missing path that has no watches left.
+    fn release_if_unwatched(&mut self, target: WatchTarget) {
+        if NodeId::from_watch_target(target).is_none()
+            && !self.data.is_watched(target)
+            && !self.child.is_watched(target)
+        {
+            self.missing.remove(target);
+        }
+    }
+}
+
+/// A node and its ancestors, up to the root.
+fn self_and_ancestors(store: &Store, node: NodeId) -> impl Iterator<Item = NodeId> + '_ {
+    core::iter::successors(Some(node), |node| {
+        Some(store.node(*node).links().parent).filter(|parent| *parent != NodeId::NONE)
+    })
+}
+
+/// The watch kinds that `kind` selects in the data table and in the child table.
+fn kinds_by_table(kind: WatchedKind) -> (WatchKinds, WatchKinds) {
+    let none = WatchKinds::NONE;
+    match kind {
+        WatchedKind::Children => (none, WatchKinds::STANDARD),
+        WatchedKind::Data => (WatchKinds::STANDARD, none),
+        WatchedKind::Any => (WatchKinds::ALL, WatchKinds::ALL),
+        WatchedKind::Persistent => (WatchKinds::PERSISTENT, WatchKinds::PERSISTENT),
+        WatchedKind::PersistentRecursive => (WatchKinds::RECURSIVE, none),
+    }
+}
+
+#[cfg(test)]
+mod tests;
