@@ -9,6 +9,7 @@ use core::net::IpAddr;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use sha1::Digest;
+use subtle::ConstantTimeEq;
 use wire::Id;
 
 /// The hash of the digest scheme (`zookeeper.DigestAuthenticationProvider.digestAlg`).
@@ -172,8 +173,7 @@ fn add(identities: &mut Vec<Id<'static>>, id: Id<'static>) {
 
 /// Compares in constant time for equal lengths, to prevent timing attacks.
 fn constant_time_eq(a: &str, b: &str) -> bool {
-    let differ = |acc: u8, (x, y): (u8, u8)| acc | (x ^ y);
-    a.len() == b.len() && a.bytes().zip(b.bytes()).fold(0, differ) == 0
+    a.as_bytes().ct_eq(b.as_bytes()).into()
 }
 
 /// The number of parts from Java's `split(":")`, which drops trailing empty parts.
