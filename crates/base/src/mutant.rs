@@ -28,8 +28,8 @@ macro_rules! mutant {
 
 macro_rules! mutants {
     ($($name:ident $what:literal)*) => {
-        /// A bug that can be enabled. Numbers in the descriptions are Apache ZooKeeper issues;
-        /// mutants without one are synthetic.
+        /// A bug that can be enabled. A description cites the Apache ZooKeeper issues that the
+        /// mutant reproduces; mutants without one are synthetic.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Mutant {
             $(#[doc = $what] $name,)*
@@ -56,86 +56,87 @@ macro_rules! mutants {
 
 mutants! {
     // Storage.
-    FailedSyncTriedAgain "a sync that failed is tried again, and that succeeds (fsyncgate)"
-    LogGoesOnAfterError "the log goes on after an error (2247, 3701)"
-    SnapshotNotSynced "a snapshot counts before it is durable (2872)"
-    NameNotSynced "a log is durable and its name is not"
-    TailNotWrittenAgain "what a killed process left unsynced is built on"
-    MarkRunsAhead "more is said to be durable than is"
-    TailCutAtMark "what is cut off begins at the mark, not behind the last whole entry"
-    LostEndOverlooked "a log that ends too early counts as whole (32)"
-    CutLogStays "what is to be cut off a log stays there (1489, 3701)"
-    OldNumberRefused "who was killed between an epoch's history and its number does not start (1653, 2354)"
+    FailedSyncTriedAgain "a failed fsync is retried, and the retry succeeds (fsyncgate)"
+    LogGoesOnAfterError "the log writer continues after an I/O error (ZOOKEEPER-2247, ZOOKEEPER-3701)"
+    SnapshotNotSynced "a snapshot gets its final name without an fsync (ZOOKEEPER-2872)"
+    NameNotSynced "the directory is not fsynced after a log file is created"
+    TailNotWrittenAgain "recovery does not rewrite the log tail that may not be durable"
+    MarkRunsAhead "the watermark advances before the log is fsynced"
+    TailCutAtMark "recovery truncates at the watermark, not after the last complete entry"
+    LostEndOverlooked "recovery accepts a log whose durable end is missing (ZOOKEEPER-32)"
+    CutLogStays "truncation leaves the entries in the last log file (ZOOKEEPER-1489, ZOOKEEPER-3701)"
+    OldNumberRefused "a server that crashed before it saved currentEpoch refuses to start (ZOOKEEPER-1653, ZOOKEEPER-2354)"
 
     // Ordering of writes and reads.
     AnsweredBeforeDurable "writes are answered before they are durable"
-    CommitRunsAhead "what is written later is committed with what is durable"
-    ReadsOvertakeWrites "reads do not wait for the writes before them (1863)"
-    GateCountsToSixteen "the read gate counts in four bits: behind sixteen requests it is open again"
-    RenewalDoesNotWait "a session goes on while writes of its old connection are under way"
+    CommitRunsAhead "an fsync also commits the batches that were appended after it began"
+    ReadsOvertakeWrites "reads do not wait for earlier writes of the same connection (ZOOKEEPER-1863)"
+    GateCountsToSixteen "the read gate's counter wraps, and opens it at 16 requests in flight"
+    RenewalDoesNotWait "a session resumes while writes of its old connection are in flight"
 
     // Sessions.
-    SilenceSinceConnect "what a session said before its connection broke does not count"
-    WallClock "sessions end by the wall clock (1366)"
-    ClosingSessionCreates "a session whose end is under way is still served (1144, 4541)"
-    SessionsForgotten "a server that starts does not know its sessions"
-    OldConnectionStays "a session's old connection is served beside the new one"
-    HalfTimeAfterStart "a server that starts gives sessions half of their time"
-    HalfFrameKept "a client puts half a frame of its old connection before the new one's bytes"
+    SilenceSinceConnect "activity on a connection is forgotten when the connection closes"
+    WallClock "sessions expire by the wall clock (ZOOKEEPER-1366)"
+    ClosingSessionCreates "requests of a closing session are still served (ZOOKEEPER-1144, ZOOKEEPER-4541)"
+    SessionsForgotten "a restarted server does not track the recovered sessions"
+    OldConnectionStays "a session's old connection stays open after a reconnect"
+    HalfTimeAfterStart "a restarted server gives sessions only half of their timeout"
+    HalfFrameKept "a client keeps a partial frame from its old connection"
 
     // Watches and ephemerals.
-    MissedDeletionUntold "a deletion that a client slept through is not told (1412)"
-    MissedChildrenUntold "children that came while a client slept are not told"
-    AbsenceToldAsDeletion "a client that waits for a node comes back and hears that it is deleted"
-    DeepWatchSetAgainFlat "a client that comes back watches a node, and no longer what is below it"
-    AwaitedNodeForgotten "a client that comes back does not wait for a node any more"
-    RemovedWatchSetAgain "a client that comes back sets a watch that it had removed"
-    DeepWatchToldOfChildren "a watch of a whole subtree is also told that its root's children are others (4475)"
-    FreshEphemeralsStay "ephemerals that are created while their session ends stay (3144)"
-    SnapshotShowsLater "a snapshot shows what was changed while it was written (3144)"
-    AclUsesUncounted "a start does not count who uses an access control list (3306)"
+    MissedDeletionUntold "a restored data watch does not fire for a missed deletion (ZOOKEEPER-1412)"
+    MissedChildrenUntold "a restored child watch does not fire for missed changes"
+    AbsenceToldAsDeletion "a client restores an exists watch as a data watch"
+    DeepWatchSetAgainFlat "a client restores a recursive watch as a non-recursive one"
+    AwaitedNodeForgotten "a client does not restore its exists watches"
+    RemovedWatchSetAgain "a client restores a persistent watch that it had removed"
+    DeepWatchToldOfChildren "a recursive watch also receives NodeChildrenChanged (ZOOKEEPER-4475)"
+    FreshEphemeralsStay "closing a session misses the ephemerals whose creation is pending (ZOOKEEPER-3144)"
+    SnapshotShowsLater "a snapshot includes changes made while it was written (ZOOKEEPER-3144)"
+    AclUsesUncounted "loading a snapshot does not count the references to ACLs (ZOOKEEPER-3306)"
 
     // Replication and elections.
     AckedBeforeLogged "a follower acknowledges a transaction before it is durable"
-    TailNotTakenBack "a server that comes back keeps what nobody else has (1154)"
-    LeaderCountsEarly "a leader counts itself before it has logged"
-    TouchesUntold "followers do not tell their leader whom they have heard"
-    DamagedServerVotes "a server whose files are damaged counts for a quorum"
-    MovedSessionWrites "a session's old server may go on writing for it"
-    SyncAsksNobody "a sync is answered from the server's own state (1675, 3600)"
-    SyncUnconfirmed "a leader answers a sync without asking whether it still leads (1675)"
-    MovedSessionUnsynced "a session goes on at a server that is behind its writes"
-    LeaderCommitsAlone "what the leader has logged is committed"
-    HalfIsEnough "half of the voters are a quorum"
-    UndecidedShown "a learner applies what was proposed before its leader's epoch is established (1549)"
-    CutTreeStays "a tree keeps what was cut off the log (2845)"
-    PartByLength "whoever holds less than its leader counts as a part of it (2832)"
-    DifferenceFromAfar "a learner that lacks more than is remembered gets what is remembered (4352)"
-    HistoryOutlivesState "a state whose leader is lost is dropped, and its history stays (3642)"
-    HoleInDifference "a learner does not get the first transaction that it lacks (4925)"
-    StateGetsNoRest "what is decided while a state is on its way does not follow it (3104)"
-    LeaderStaysAlone "a leader that nobody follows any more goes on (4203)"
-    EpochNotAwaited "a learner serves before a quorum has come as far (3023)"
-    GreatestIdWins "votes go by the server's id alone (1419)"
-    AnyAckCounts "a follower that has acknowledged anything counts for everything"
-    MovedSessionUnowned "a session that has moved may not write"
-    EndingSessionMoves "a session whose end is under way goes on at another server (2355)"
-    ProofNotRepeated "a client that comes back does not prove again who it is"
-    HistoryAckedEarly "a learner acknowledges the history before it is durable (3911, 4646)"
-    ProposalsAckedFirst "a learner acknowledges proposals before the history (4685)"
-    LeadersUnheard "whoever looks for a leader does not listen to those who have one (975)"
-    EpochBeforeHistory "a learner takes part in an epoch before it has the history (4643)"
-    EpochUsedAgain "a leader takes an epoch that others have promised to somebody already (335, 1081)"
-    CounterRunsOver "a leader without zxids goes on with those of the next epoch (1277, 2789)"
-    OldEpochJoined "a leader counts epochs by its log alone, and learners go back to that one (582)"
-    ClientsOutliveLeader "clients keep their connections when their server loses its leader"
-    ShownBeforeSynced "a sync does not wait for what was proposed before it"
-    AheadMemberDeposes "a member that is ahead of a restored quorum deposes its leader"
+    TailNotTakenBack "the leader sends DIFF to a learner that needs TRUNC (ZOOKEEPER-1154)"
+    LeaderCountsEarly "the leader counts itself toward a quorum before its own fsync"
+    TouchesUntold "learners do not report session activity to the leader"
+    DamagedServerVotes "a server with damaged files counts toward a quorum"
+    MovedSessionWrites "the leader accepts writes from a session's previous server"
+    SyncAsksNobody "a `sync` is answered locally, without the leader (ZOOKEEPER-1675, ZOOKEEPER-3600)"
+    SyncUnconfirmed "the leader answers a `sync` without confirming its leadership (ZOOKEEPER-1675)"
+    MovedSessionUnsynced "a session resumes on a server that has not applied its writes"
+    LeaderCommitsAlone "the leader commits after its own fsync, without a quorum"
+    HalfIsEnough "half of the voters count as a quorum"
+    UndecidedShown "a learner applies proposals before the leader's epoch is established (ZOOKEEPER-1549)"
+    CutTreeStays "the tree keeps transactions that were truncated from the log (ZOOKEEPER-2845)"
+    PartByLength "a learner with a lower zxid is assumed to have a prefix of the leader's log (ZOOKEEPER-2832)"
+    DifferenceFromAfar "a learner that is behind the retained history gets DIFF, not SNAP (ZOOKEEPER-4352)"
+    HistoryOutlivesState "a staged snapshot is discarded, but the history is not rolled back (ZOOKEEPER-3642)"
+    HoleInDifference "a DIFF omits the first transaction that the learner lacks (ZOOKEEPER-4925)"
+    StateGetsNoRest "the transactions after a snapshot are not sent to the learner (ZOOKEEPER-3104)"
+    LeaderStaysAlone "a leader that has lost its quorum does not step down (ZOOKEEPER-4203)"
+    EpochNotAwaited "a learner serves before a quorum has acknowledged NEWLEADER (ZOOKEEPER-3023)"
+    GreatestIdWins "the election compares only server ids (ZOOKEEPER-1419)"
+    AnyAckCounts "any ACK from a follower counts for all proposals"
+    MovedSessionUnowned "the leader does not record the new server of a moved session"
+    EndingSessionMoves "a closing session resumes on another server (ZOOKEEPER-2355)"
+    ProofNotRepeated "a client does not authenticate again after a reconnect"
+    HistoryAckedEarly "a learner acknowledges NEWLEADER before the history is durable (ZOOKEEPER-3911, ZOOKEEPER-4646)"
+    ProposalsAckedFirst "a learner acknowledges proposals before NEWLEADER (ZOOKEEPER-4685)"
+    LeadersUnheard "a LOOKING server ignores the votes of followers and leaders (ZOOKEEPER-975)"
+    EpochBeforeHistory "a learner saves currentEpoch before it has the history (ZOOKEEPER-4643)"
+    EpochUsedAgain "a leader reuses an epoch that other servers have already accepted (ZOOKEEPER-335, ZOOKEEPER-1081)"
+    CounterRunsOver "a leader whose zxid counter is exhausted uses zxids of the next epoch (ZOOKEEPER-1277, ZOOKEEPER-2789)"
+    OldEpochJoined "a leader derives its epoch from its log alone, and learners accept it (ZOOKEEPER-582)"
+    ClientsOutliveLeader "clients stay connected when their server loses its leader"
+    ShownBeforeSynced "a `sync` does not wait for earlier proposals"
+    AheadMemberDeposes "a member that is ahead of a restored quorum makes its leader step down"
+
     // The client library and the recipes.
-    LostCreateMadeAgain "what may have been created is created again, and nobody looks for the first"
-    DeletionTriedOnce "what could not be deleted stays for as long as its session"
-    LossOverlooked "a client hears only from a server that its session may be over"
-    GapUntold "a client that was without a server does not tell that watches may have missed something"
+    LostCreateMadeAgain "a protected create is retried without a search for the first znode"
+    DeletionTriedOnce "a guaranteed delete is not retried"
+    LossOverlooked "a disconnected client does not report that its session may have expired"
+    GapUntold "a client does not report that persistent watches may have missed events"
 }
 
 #[cfg(rookeeper_mutants)]
@@ -152,7 +153,7 @@ mod planted {
     fn from_environment() -> Option<Mutant> {
         let name = std::env::var("ROOKEEPER_MUTANT").ok()?;
         let named = Mutant::ALL.iter().find(|mutant| mutant.name() == name);
-        Some(*named.unwrap_or_else(|| panic!("ROOKEEPER_MUTANT: there is no {name}")))
+        Some(*named.unwrap_or_else(|| panic!("ROOKEEPER_MUTANT: unknown mutant {name}")))
     }
 
     /// Enables a mutant on the current thread. `None` disables it.

@@ -7,7 +7,7 @@ use std::collections::{HashMap, VecDeque};
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
-use base::{Mutant, Zxid, is_planted};
+use base::{Zxid, mutant};
 use futures_core::Stream;
 use session::{State, WatchEvent, WatchKind};
 use slab::Slab;
@@ -226,8 +226,8 @@ impl Watchers {
 
     /// Finishes all watchers when the session ends, and reports `Missed` after a reconnect.
     pub(crate) fn handle_state_change(&mut self, state: State, woken: &mut Vec<Waker>) {
-        let is_reconnected = matches!(state, State::Connected(_) | State::ReadOnly(_))
-            && !is_planted(Mutant::GapUntold);
+        let is_reconnected = matches!(state, State::Connected(_) | State::ReadOnly(_));
+        mutant!(GapUntold, let is_reconnected = false);
         for (_, watcher) in &mut self.all {
             if state.is_terminal() {
                 watcher.state = WatcherState::Finished;

@@ -11,7 +11,7 @@
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-use base::{Mutant, Prng, SessionId, Zxid, is_planted};
+use base::{Prng, SessionId, Zxid, mutant};
 use wire::{
     AuthPacket, ConnectRequest, ConnectResponse, ErrorCode, EventType, FrameError, Frames, Limits,
     OpCode, PASSWORD_LEN, PathRequest, Reader, Record, ReplyHeader, RequestHeader, WatcherEvent,
@@ -359,9 +359,8 @@ impl Session {
     /// Reports `Lost` as soon as the session may have expired, so that a process resuming from a
     /// long pause stops at once.
     fn check_session_lost(&mut self, now_ms: i64) {
-        let is_overlooked = is_planted(Mutant::LossOverlooked);
-        if self.state == State::Suspended && now_ms >= self.session_deadline_ms() && !is_overlooked
-        {
+        mutant!(LossOverlooked, return);
+        if self.state == State::Suspended && now_ms >= self.session_deadline_ms() {
             self.set_state(State::Lost);
         }
     }
@@ -425,10 +424,8 @@ impl Session {
         self.handle_connection_loss(now_ms);
     }
 
-    fn handle_connection_loss(&mut self, now_ms: i64) {
-        if !is_planted(Mutant::HalfFrameKept) {
-            self.input.clear();
-        }
+    /// Fails the requests in flight, and drops the bytes of the closed connection.
+    fn discard_in_flight(&mut self) {
         self.output.clear();
         self.unnumbered_ms.clear();
         for sent in core::mem::take(&mut self.sent) {
@@ -437,6 +434,12 @@ impl Session {
                 self.effects.push_back(Effect::Done(request_id, Outcome::ConnectionLost));
             }
         }
+        mutant!(HalfFrameKept, return);
+        self.input.clear();
+    }
+
+    fn handle_connection_loss(&mut self, now_ms: i64) {
+        self.discard_in_flight();
         if self.link == Link::Finished {
             return;
         }
@@ -456,7 +459,7 @@ impl Session {
     fn finish(&mut self, state: State) {
         self.link = Link::Finished;
         self.effects.push_back(Effect::Disconnect);
-        self.handle_connection_loss(0);
+        self.discard_in_flight();
         for (request_id, ..) in core::mem::take(&mut self.waiting) {
             self.effects.push_back(Effect::Done(request_id, Outcome::SessionOver));
         }
@@ -606,8 +609,13 @@ impl Session {
             self.set_state(State::Connected(self.id));
         }
         let credentials = core::mem::take(&mut self.credentials);
-        let is_silent = is_planted(Mutant::ProofNotRepeated) && self.zxid > Zxid::ZERO;
-        for auth_body in credentials.iter().filter(|_| !is_silent) {
+        for auth_body in &credentials {
+            mutant!(
+                ProofNotRepeated,
+                if self.zxid > Zxid::ZERO {
+                    break;
+                }
+            );
             self.send(now_ms, ReplyHeader::AUTH_XID, OpCode::Auth, auth_body);
         }
         self.credentials = credentials;

@@ -4,7 +4,7 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use base::{Mutant, Zxid, is_planted};
+use base::{Zxid, mutant};
 use wire::{EventType, OpCode, SetWatchesRequest, Text, WatchedKind};
 
 /// The kind of a watch.
@@ -87,13 +87,12 @@ impl Watches {
         let kinds: &[WatchKind] = match watched_kind {
             WatchedKind::Children => &[Children],
             WatchedKind::Data => &[Data, Exist],
-            WatchedKind::Any if is_planted(Mutant::RemovedWatchSetAgain) => {
-                &[Data, Exist, Children]
-            }
             WatchedKind::Any => &[Data, Exist, Children, Persistent, Recursive],
             WatchedKind::Persistent => &[Persistent],
             WatchedKind::PersistentRecursive => &[Recursive],
         };
+        mutant!(RemovedWatchSetAgain, let kinds =
+            if watched_kind == WatchedKind::Any { &[Data, Exist, Children] } else { kinds });
         self.0.retain(|watch| watch.path != path || !kinds.contains(&watch.kind));
     }
 
@@ -105,20 +104,23 @@ impl Watches {
             let mut request =
                 SetWatchesRequest { relative_zxid: seen, ..SetWatchesRequest::default() };
             let mut bytes = 0;
-            while let Some(watch) = rest.next_if(|_| bytes < SET_BYTES_MAX) {
-                bytes += size_of::<i32>() + watch.path.len();
-                let path = Text::Borrowed(&watch.path);
-                match watch.kind {
-                    WatchKind::Exist if is_planted(Mutant::AwaitedNodeForgotten) => {}
-                    WatchKind::Exist if is_planted(Mutant::AbsenceToldAsDeletion) => {
-                        request.data.push(path);
+            while let Some(&Watch { kind, ref path }) = rest.next_if(|_| bytes < SET_BYTES_MAX) {
+                bytes += size_of::<i32>() + path.len();
+                mutant!(
+                    AwaitedNodeForgotten,
+                    if kind == WatchKind::Exist {
+                        continue;
                     }
+                );
+                mutant!(AbsenceToldAsDeletion, let kind =
+                    if kind == WatchKind::Exist { WatchKind::Data } else { kind });
+                mutant!(DeepWatchSetAgainFlat, let kind =
+                    if kind == WatchKind::Recursive { WatchKind::Persistent } else { kind });
+                let path = Text::Borrowed(path);
+                match kind {
                     WatchKind::Data => request.data.push(path),
                     WatchKind::Exist => request.exist.push(path),
                     WatchKind::Children => request.child.push(path),
-                    WatchKind::Recursive if is_planted(Mutant::DeepWatchSetAgainFlat) => {
-                        request.persistent.push(path);
-                    }
                     WatchKind::Persistent => request.persistent.push(path),
                     WatchKind::Recursive => request.persistent_recursive.push(path),
                 }

@@ -3,7 +3,7 @@
 use std::future::IntoFuture;
 use std::time::Duration;
 
-use base::{Mutant, is_planted};
+use base::mutant;
 use wire::{
     Acl, CreateMode, CreateRequest, ErrorCode, OpCode, Perms, Stat, Text, WriteRequest, path,
 };
@@ -183,7 +183,8 @@ impl<'a> Create<'a, &'a Client> {
         let mut may_exist = false;
         // Limit the attempts: the request itself may be why the server closes the connection.
         for attempt in 0..ATTEMPTS_MAX {
-            if may_exist && !is_planted(Mutant::LostCreateMadeAgain) {
+            mutant!(LostCreateMadeAgain, let attempt = 0);
+            if attempt > 0 {
                 client.shared().runtime.sleep(BACKOFF_STEP * attempt).await;
                 match guard.find().await {
                     Ok(None) => {}

@@ -2,7 +2,7 @@
 
 use std::future::IntoFuture;
 
-use base::{Mutant, is_planted};
+use base::mutant;
 use wire::{DeleteRequest, OpCode, WriteRequest};
 
 use crate::client::Client;
@@ -76,13 +76,13 @@ impl Client {
     pub fn delete_guaranteed(&self, path: &str) {
         let (client, path) = (self.clone(), path.to_owned());
         self.shared().runtime.spawn(Box::pin(async move {
+            mutant!(DeletionTriedOnce, {
+                let _ = client.delete(&path).await;
+                return;
+            });
             let retry = Retry::exponential();
             // Permanent errors are ignored: a retry would not help.
-            let _ = if is_planted(Mutant::DeletionTriedOnce) {
-                client.delete(&path).await
-            } else {
-                retry.run(&client, || client.delete(&path).into_future()).await
-            };
+            let _ = retry.run(&client, || client.delete(&path).into_future()).await;
         }));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use base::{Mutant, Zxid, is_planted};
+use base::{Zxid, mutant};
 
 use super::watermark::remove_watermark;
 use super::{LogReader, LogStep};
@@ -62,9 +62,7 @@ fn truncate_file(disk: &dyn Disk, path: &Path, upto: Zxid) -> Result<(), Error> 
             LogStep::End { offset, .. } => break offset,
         }
     };
-    if is_planted(Mutant::CutLogStays) {
-        return Ok(());
-    }
+    mutant!(CutLogStays, return Ok(()));
     let file = disk.open(path, Access::Write).map_err(Error::io("open", path))?;
     file.set_len(length).map_err(Error::io("truncate", path))?;
     file.sync_data().map_err(Error::io("sync", path))

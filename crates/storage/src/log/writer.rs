@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use base::{Mutant, Zxid, is_planted};
+use base::{Zxid, mutant};
 
 use super::watermark::{WatermarkFile, record_log_name};
 use super::{UNSYNCED_BYTES_MAX, header_after};
@@ -189,12 +189,13 @@ impl LogWriter {
             log.write(chunk)?;
         }
         (log.last, self.last) = (*zxids.end(), *zxids.end());
-        match &mut self.watermark {
-            Some(watermark) if is_planted(Mutant::MarkRunsAhead) => {
-                watermark.advance(log.position, log.last)
+        mutant!(
+            MarkRunsAhead,
+            if let Some(watermark) = &mut self.watermark {
+                watermark.advance(log.position, log.last)?;
             }
-            _ => Ok(()),
-        }
+        );
+        Ok(())
     }
 
     /// Creates a log file and records it in the watermark.
@@ -228,9 +229,7 @@ impl LogWriter {
     }
 
     fn record_failure(&mut self, result: Result<(), Error>) -> Result<(), Error> {
-        if is_planted(Mutant::LogGoesOnAfterError) {
-            return Ok(());
-        }
+        mutant!(LogGoesOnAfterError, return Ok(()));
         if result.is_err() {
             let file = self.open.take().map(|log| log.path);
             self.failed = Some(file.unwrap_or_else(|| self.dir.clone()));
@@ -254,9 +253,7 @@ impl OpenLog {
     fn sync_header(&self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
         let synced = self.file.sync_data();
         synced.map_err(Error::io("sync", &self.path))?;
-        if is_planted(Mutant::NameNotSynced) {
-            return Ok(());
-        }
+        mutant!(NameNotSynced, return Ok(()));
         disk.sync_dir(dir).map_err(Error::io("sync", dir))
     }
 
@@ -300,10 +297,8 @@ impl OpenLog {
     }
 
     fn sync(&mut self) -> Result<(), Error> {
-        let mut synced = self.file.sync_data();
-        if is_planted(Mutant::FailedSyncTriedAgain) {
-            synced = synced.or_else(|_| self.file.sync_data());
-        }
+        let synced = self.file.sync_data();
+        mutant!(FailedSyncTriedAgain, let synced = synced.or_else(|_| self.file.sync_data()));
         synced.map_err(Error::io("sync", &self.path))?;
         self.unsynced = 0;
         Ok(())

@@ -17,7 +17,7 @@ mod scan;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use base::{Mutant, SessionId, Zxid, is_planted};
+use base::{SessionId, Zxid, mutant};
 use tree::Tree;
 use wire::{OpCode, Txn, TxnHeader};
 
@@ -291,11 +291,10 @@ impl Recovery<'_> {
             };
             replay.replay_file(disk, &path, position, progress)?;
         }
+        mutant!(LostEndOverlooked, return Ok(()));
         match synced.filter(|synced| synced.last > replay.last()) {
-            Some(synced) if !is_planted(Mutant::LostEndOverlooked) => {
-                Err(replay.lost_finding(&layout.log(synced.log), synced.last).into())
-            }
-            _ => Ok(()),
+            Some(synced) => Err(replay.lost_finding(&layout.log(synced.log), synced.last).into()),
+            None => Ok(()),
         }
     }
 
@@ -459,15 +458,15 @@ impl Recovery<'_> {
             }
             opened => opened.map_err(Error::io("open", &path))?,
         };
-        let unknown = replay.end.saturating_sub(UNSYNCED_BYTES_MAX as u64);
+        let end = replay.end;
+        let unknown = end.saturating_sub(UNSYNCED_BYTES_MAX as u64);
         let from = replay.durable_bytes.unwrap_or(unknown);
-        if !is_planted(Mutant::TailNotWrittenAgain) {
-            rewrite_range(&*file, from, replay.end).map_err(Error::io("write", &path))?;
-        }
+        mutant!(TailNotWrittenAgain, let from = end);
+        rewrite_range(&*file, from, end).map_err(Error::io("write", &path))?;
         if replay.has_trailing_data && replay.durable_bytes.is_some() {
             // Truncate the torn write. Once the watermark names another log, it would look like
             // corruption.
-            let end = if is_planted(Mutant::TailCutAtMark) { from } else { replay.end };
+            mutant!(TailCutAtMark, let end = from);
             file.set_len(end).map_err(Error::io("truncate", &path))?;
         }
         file.sync_data().map_err(Error::io("sync", &path))?;
@@ -477,8 +476,7 @@ impl Recovery<'_> {
             true => 0,
             false => read_fingerprint(&*file).map_err(Error::io("read", &path))?,
         };
-        let synced =
-            Watermark { log: *newest, bytes: replay.end, last: replay.last(), fingerprint };
+        let synced = Watermark { log: *newest, bytes: end, last: replay.last(), fingerprint };
         synced.save(self.disk, &self.layout.log_dir)
     }
 

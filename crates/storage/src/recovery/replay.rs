@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
-use base::{Mutant, Zxid, is_planted};
+use base::{Zxid, mutant};
 use tree::{Replayed, Tree};
 use wire::{Limits, LogEntry, Txn};
 
@@ -196,8 +196,8 @@ impl Replay {
 
     /// True if the entries end before the watermark.
     fn ends_too_early(&self, offset: u64) -> bool {
-        let ends = self.durable_bytes.is_some_and(|synced| offset < synced);
-        ends && !is_planted(Mutant::LostEndOverlooked)
+        mutant!(LostEndOverlooked, return false);
+        self.durable_bytes.is_some_and(|synced| offset < synced)
     }
 
     /// True if apparent corruption lies after the watermark, and so counts as a torn write.
@@ -239,7 +239,8 @@ impl Replay {
     fn check_prev_zxid(&self, before: Zxid, path: &Path) -> Result<(), Error> {
         let name = path.file_name().and_then(|name| name.to_str()).and_then(FileName::parse);
         let is_present = before <= self.last || name.is_none_or(|name| before >= name.zxid());
-        if is_present || is_planted(Mutant::LostEndOverlooked) {
+        mutant!(LostEndOverlooked, let is_present = true);
+        if is_present {
             return Ok(());
         }
         let detail =

@@ -4,7 +4,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use base::{Mutant, Zxid, is_planted};
+use base::{Zxid, mutant};
 
 use super::{Case, Epochs, Finding};
 use crate::directory::{LOCK_FILE, Layout, QUARANTINE_FILE};
@@ -177,9 +177,7 @@ pub(super) fn epochs(
             let detail = format!("currentEpoch {current}, acceptedEpoch {accepted}");
             let finding =
                 Finding { zxid: Some(last), detail, ..new_finding(Case::EpochOrder, path) };
-            if is_planted(Mutant::OldNumberRefused) {
-                return Err(finding.into());
-            }
+            mutant!(OldNumberRefused, return Err(finding.into()));
             findings.push(finding);
         }
     }

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::path::Path;
 
-use base::{Mutant, is_planted};
+use base::mutant;
 use simd_adler32::Adler32;
 use tree::{NodeView, View};
 use wire::{Acl, Record, Text};
@@ -95,9 +95,8 @@ fn write_file(
     };
     write_content(&mut sink, source, options).map_err(Error::io("write", path))?;
     let file = sink.out.finish().map_err(Error::io("write", path))?;
-    if !is_planted(Mutant::SnapshotNotSynced) {
-        file.sync().map_err(Error::io("sync", path))?;
-    }
+    mutant!(SnapshotNotSynced, return Ok(file.position()));
+    file.sync().map_err(Error::io("sync", path))?;
     Ok(file.position())
 }
 

@@ -6,7 +6,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use base::{Mutant, SessionId, Zxid, is_planted};
+use base::{SessionId, Zxid, mutant};
 use foldhash::quality::FixedState;
 use hashbrown::HashMap;
 use wire::{Acl, StatPersisted};
@@ -173,8 +173,10 @@ impl Loader {
     fn acl_of(&mut self, path: &str, number: i64) -> AclId {
         let acls = &mut self.tree.acls;
         match (number, self.acls.get(&number)) {
-            (_, Some(id)) if is_planted(Mutant::AclUsesUncounted) => *id,
-            (_, Some(id)) => acls.add_ref(*id),
+            (_, Some(id)) => {
+                mutant!(AclUsesUncounted, return *id);
+                acls.add_ref(*id)
+            }
             (-1, None) => AclId::OPEN,
             (_, None) => {
                 self.missing_acls.push(path.into());

@@ -22,7 +22,7 @@ use alloc::borrow::ToOwned;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use base::{Mutant, is_planted};
+use base::mutant;
 use foldhash::fast::FixedState;
 use wire::StatPersisted;
 
@@ -180,9 +180,8 @@ impl Store {
     /// Returns the node's chunk for changing that node, after saving its pre-image for each view.
     fn chunk_mut(&mut self, id: NodeId) -> &mut Chunk {
         let chunk = &mut self.chunks[id.chunk()];
-        if !is_planted(Mutant::SnapshotShowsLater) {
-            self.pre_images.iter_mut().for_each(|pre_images| pre_images.save(id, chunk, id.slot()));
-        }
+        mutant!(SnapshotShowsLater, return chunk);
+        self.pre_images.iter_mut().for_each(|pre_images| pre_images.save(id, chunk, id.slot()));
         chunk
     }
 

@@ -9,7 +9,7 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use base::{Mutant, SessionId, Zxid, is_planted};
+use base::{SessionId, Zxid, mutant};
 use foldhash::quality::FixedState;
 use hashbrown::HashMap;
 use hashbrown::hash_map::{Entry, EntryRef};
@@ -225,12 +225,13 @@ impl Overlay {
 
     /// The ephemerals that `session` will own, in the order of their deletion.
     pub(crate) fn ephemerals(&self, tree: &Tree, session: SessionId) -> BTreeSet<Path> {
-        let created = self.created.get(&session).into_iter().flatten().cloned();
+        let created = self.created.get(&session);
+        mutant!(FreshEphemeralsStay, let created = None);
         // For paths with pending changes only `created` counts, because the path may get another
         // owner.
         let applied_state = tree.ephemerals(session).map(Path::from);
-        let created = created.filter(|_| !is_planted(Mutant::FreshEphemeralsStay));
-        applied_state.filter(|path| !self.nodes.contains_key(path)).chain(created).collect()
+        let unchanged = applied_state.filter(|path| !self.nodes.contains_key(path));
+        unchanged.chain(created.into_iter().flatten().cloned()).collect()
     }
 
     /// Converts a list to an owned one. The open ACL, which nearly every node has, is shared.

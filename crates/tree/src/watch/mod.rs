@@ -16,7 +16,7 @@ mod missing_paths;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use base::{Mutant, is_planted};
+use base::mutant;
 use foldhash::quality::FixedState;
 use hashbrown::HashMap;
 use roaring::RoaringBitmap;
@@ -206,13 +206,12 @@ impl Watches {
         if change.kind != ChangeKind::DataChanged {
             let changed = EventType::NodeChildrenChanged;
             let parent = wire::path::split(path).map_or("/", |(parent, _)| parent);
-            let mut watchers =
-                self.trigger(TableKind::Child, Some(change.parent.watch_target()), None);
-            if is_planted(Mutant::DeepWatchToldOfChildren) {
+            let watchers = self.trigger(TableKind::Child, Some(change.parent.watch_target()), None);
+            mutant!(DeepWatchToldOfChildren, let watchers = {
                 let all = self.table(TableKind::Data).watchers(change.parent.watch_target());
                 let deep = all.iter().filter(|(_, kinds)| kinds.has_any(WatchKinds::RECURSIVE));
-                watchers.extend(deep.filter_map(|(watcher, _)| self.conn(*watcher)));
-            }
+                [watchers, deep.filter_map(|(watcher, _)| self.conn(*watcher)).collect()].concat()
+            });
             notify(&watchers, changed, parent, change.parent_acl);
         }
     }
