@@ -11,11 +11,15 @@
 //! - `snapshot.0` is durable before the first log exists (Java refuses a log without a snapshot).
 //! - A snapshot gets its final name only when it is complete and durable.
 //! - Recovery refuses to start when in doubt. It never silently drops a committed transaction.
+//!
+//! Assertions check the order of writes and of calls, also in release builds. A failed one is a bug
+//! in this crate or its caller; file contents and peers can only cause errors.
 
 mod directory;
 mod disk;
 mod epochs;
 mod error;
+mod exclusive;
 mod file_name;
 mod log;
 mod policy;

@@ -23,12 +23,13 @@ use std::sync::Arc;
 
 use base::Zxid;
 
-use crate::directory::Layout;
+use crate::directory::{DataDirectory, Layout};
 use crate::disk::{Access, Disk, DiskFile};
 use crate::epochs::{EpochFile, write_atomically};
 use crate::error::Error;
+use crate::exclusive::Exclusive;
 use crate::file_name::FileName;
-use crate::log::header;
+use crate::log::{assert_appendable, header};
 use crate::snapshot::{
     SnapshotFile, SnapshotOptions, SnapshotSource, Unthrottled, write_snapshot_with_prefix,
 };
@@ -50,6 +51,7 @@ fn staged_prefix(number: u64) -> String {
 
 const JOURNAL: &str = "taken.epoch";
 const JOURNAL_TMP: &str = "taken.epoch.tmp";
+const JOURNAL_BYTES_MAX: usize = 256;
 
 /// The name prefix of old files that are kept after a leader's snapshot has replaced them.
 pub(crate) const REPLACED_PREFIX: &str = "replaced.";
@@ -118,6 +120,10 @@ pub struct StagedSnapshot {
     number: u64,
     snapshot: FileName,
     log: Option<StagedLog>,
+    /// The snapshot's zxid, or the first zxid of the last appended batch.
+    previous: Zxid,
+    /// The logs and the snapshots that an installation replaces.
+    replaced: [Exclusive; 2],
 }
 
 /// Staged snapshots, ordered by key, until the log continues one of them.
@@ -132,8 +138,11 @@ impl<K> Default for StagingArea<K> {
 
 impl<K: Ord> StagingArea<K> {
     /// Adds a staged snapshot.
+    ///
+    /// # Panics
+    /// Panics if the key is in use.
     pub fn add(&mut self, key: K, staged: StagedSnapshot) {
-        self.0.insert(key, staged);
+        assert!(self.0.insert(key, staged).is_none(), "two snapshots staged under one key");
     }
 
     /// Takes out the snapshot that the log continues, and discards all older ones. Newer ones stay:
@@ -171,12 +180,13 @@ impl StagedSnapshot {
     /// # Errors
     /// Returns an error if the disk fails. The existing files are untouched.
     pub(crate) fn write(
-        disk: Arc<dyn Disk>,
-        layout: &Layout,
+        directory: &DataDirectory,
         number: u64,
         state: &mut dyn SnapshotSource,
         options: SnapshotOptions,
     ) -> Result<StagedSnapshot, Error> {
+        let (disk, layout) = (directory.disk.clone(), directory.layout().clone());
+        let replaced = [directory.logs.clone(), directory.snapshots.clone()];
         let SnapshotFile { zxid, compression, .. } = write_snapshot_with_prefix(
             &*disk,
             &layout.snap_dir,
@@ -186,14 +196,19 @@ impl StagedSnapshot {
             &mut Unthrottled,
         )?;
         let snapshot = FileName::Snapshot(zxid, compression);
-        Ok(StagedSnapshot { disk, layout: layout.clone(), number, snapshot, log: None })
+        Ok(StagedSnapshot { disk, layout, number, snapshot, log: None, previous: zxid, replaced })
     }
 
     /// Appends framed entries to the staged log. `first` is the zxid of the first of them.
     ///
     /// # Errors
     /// Returns an error if the disk fails.
+    ///
+    /// # Panics
+    /// Panics if the zxids do not rise, or if the last entry is incomplete.
     pub fn append(&mut self, first: Zxid, frames: &[u8]) -> Result<(), Error> {
+        assert_appendable(Some(self.previous), first, frames);
+        self.previous = first;
         let log = match &mut self.log {
             Some(log) => log,
             none => none.insert(StagedLog::create(&*self.disk, &self.layout, self.number, first)?),
@@ -226,12 +241,17 @@ impl StagedSnapshot {
     }
 
     /// Replaces all snapshots and logs with the staged files and sets `currentEpoch`, atomically.
-    /// No log writer may be open.
     ///
     /// # Errors
     /// Returns an error if the disk fails. The next start finds either the old files and epoch, or
     /// the new ones.
+    ///
+    /// # Panics
+    /// Panics if a log file is open or a snapshot is being written.
     pub fn install(mut self, epoch: i64, old: OldFiles) -> Result<(), Error> {
+        let [logs, snapshots] = &self.replaced;
+        let _logs = logs.claim("snapshot installed while a log file is open");
+        let _snapshots = snapshots.claim("snapshot installed while another is being written");
         self.sync()?;
         for dir in self.layout.dirs() {
             self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
@@ -248,6 +268,7 @@ impl StagedSnapshot {
             last_log.map_or_else(|| "-".to_owned(), |name| name.to_string()),
             last_snapshot.map_or_else(|| "-".to_owned(), |name| name.to_string()),
         );
+        assert!(text.len() <= JOURNAL_BYTES_MAX, "journal too long to be read back: {text}");
         write_atomically(&*self.disk, &dir.join(JOURNAL_TMP), &dir.join(JOURNAL), &text)?;
         finish_install(&*self.disk, &self.layout)
     }
@@ -303,7 +324,7 @@ impl Journal {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened.map_err(Error::io("open", path))?,
         };
-        let mut bytes = [0; 256];
+        let mut bytes = [0; JOURNAL_BYTES_MAX];
         let read = file.read_at(&mut bytes, 0).map_err(Error::io("read", path))?;
         let text = std::str::from_utf8(&bytes[..read]).unwrap_or_default();
         let unreadable = || Error::Directory {

@@ -8,8 +8,9 @@ mod quarantine;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 
-use base::Zxid;
+use base::{Zxid, mutant};
 
 pub use layout::Layout;
 pub(crate) use lock::LOCK_FILE;
@@ -19,6 +20,7 @@ pub(crate) use quarantine::QUARANTINE_FILE;
 use crate::disk::{Disk, RealDisk};
 use crate::epochs::EpochFile;
 use crate::error::Error;
+use crate::exclusive::Exclusive;
 use crate::log::{LogOptions, LogRange, LogWriter, read_range, truncate_log};
 use crate::purge::purge;
 use crate::recovery::{Progress, Recovered, RecoveryOptions, recover, start_empty};
@@ -43,12 +45,23 @@ pub struct DirectoryOptions {
 /// a server start here.
 #[derive(Debug)]
 pub struct DataDirectory {
-    disk: Arc<dyn Disk>,
+    pub(crate) disk: Arc<dyn Disk>,
     layout: Layout,
     locks: Vec<Lock>,
+    pub(crate) logs: Exclusive,
+    pub(crate) snapshots: Exclusive,
+    /// The last `acceptedEpoch` given to `save_epoch`, or `NO_EPOCH`.
+    accepted_epoch: AtomicI64,
 }
 
+const NO_EPOCH: i64 = i64::MIN;
+
 impl DataDirectory {
+    fn new(disk: Arc<dyn Disk>, layout: Layout, locks: Vec<Lock>) -> DataDirectory {
+        let (logs, snapshots) = Default::default();
+        DataDirectory { disk, layout, locks, logs, snapshots, accepted_epoch: NO_EPOCH.into() }
+    }
+
     /// Opens the directories: checks that no running Java server uses them, creates or validates
     /// them, and locks them.
     ///
@@ -61,7 +74,7 @@ impl DataDirectory {
         layout.prepare(&RealDisk, options.autocreate).map_err(Error::into_directory_error)?;
         let locks: Result<_, _> = layout.dirs().map(Lock::acquire).collect();
         let locks = locks.map_err(Error::into_directory_error)?;
-        Ok(DataDirectory { disk: Arc::new(RealDisk), layout, locks })
+        Ok(DataDirectory::new(Arc::new(RealDisk), layout, locks))
     }
 
     /// Opens the directories on the caller's private disk, without locking.
@@ -74,7 +87,7 @@ impl DataDirectory {
     ) -> Result<DataDirectory, Error> {
         let layout = Layout::new(&options.data_dir, &options.data_log_dir);
         layout.prepare(&*disk, options.autocreate)?;
-        Ok(DataDirectory { disk, layout, locks: Vec::new() })
+        Ok(DataDirectory::new(disk, layout, Vec::new()))
     }
 
     /// False if a lock file could not be locked, so that another server might open the directories.
@@ -115,11 +128,11 @@ impl DataDirectory {
         Ok(begun)
     }
 
-    /// Creates a log writer. At most one may exist at a time.
+    /// Creates a log writer. At most one may have a file open at a time.
     #[must_use]
     pub fn log_writer(&self, options: LogOptions) -> LogWriter {
         let Layout { snap_dir, log_dir } = &self.layout;
-        let writer = LogWriter::new(self.disk.clone(), log_dir, options);
+        let writer = LogWriter::new(self.disk.clone(), log_dir, options).claiming(&self.logs);
         if snap_dir == log_dir { writer } else { writer.record_name_in(snap_dir) }
     }
 
@@ -133,6 +146,7 @@ impl DataDirectory {
         options: SnapshotOptions,
         throttle: &mut dyn Throttle,
     ) -> Result<SnapshotFile, Error> {
+        let _claim = self.snapshots.claim("snapshot started during another or an installation");
         write_snapshot(&*self.disk, &self.layout.snap_dir, source, options, throttle)
     }
 
@@ -175,6 +189,7 @@ impl DataDirectory {
     /// # Errors
     /// See [`truncate_log`]. Also returns an error if no snapshot would remain.
     pub fn truncate(&self, upto: Zxid) -> Result<Vec<PathBuf>, Error> {
+        let _claim = self.logs.claim("log truncated while a log file is open");
         let dir = &self.layout.snap_dir;
         let (later, earlier): (Vec<Candidate>, Vec<Candidate>) = candidates(&*self.disk, dir)?
             .into_iter()
@@ -202,7 +217,23 @@ impl DataDirectory {
     ///
     /// # Errors
     /// Returns an error if the disk fails.
+    ///
+    /// # Panics
+    /// Panics if `acceptedEpoch` falls below, or `currentEpoch` exceeds, an `acceptedEpoch` saved
+    /// earlier through this value. `currentEpoch` may fall: an observer can join an older epoch.
     pub fn save_epoch(&self, file: EpochFile, epoch: i64) -> Result<(), Error> {
+        let accepted = self.accepted_epoch.load(Ordering::Relaxed);
+        mutant!(OldEpochJoined, let accepted = NO_EPOCH);
+        match file {
+            EpochFile::Accepted => {
+                assert!(epoch >= accepted, "acceptedEpoch lowered from {accepted} to {epoch}");
+                self.accepted_epoch.store(epoch, Ordering::Relaxed);
+            }
+            EpochFile::Current => assert!(
+                accepted == NO_EPOCH || epoch <= accepted,
+                "currentEpoch {epoch} saved above acceptedEpoch {accepted}"
+            ),
+        }
         file.write(&*self.disk, &self.layout, epoch)
     }
 
@@ -218,7 +249,7 @@ impl DataDirectory {
             // An unreadable file is left for the next recovery to report.
             let known = file.read(&*self.disk, &self.layout).ok().flatten();
             if known.is_some_and(|known| known < epoch) {
-                self.save_epoch(file, epoch)?;
+                file.write(&*self.disk, &self.layout, epoch)?;
             }
         }
         Ok(())
@@ -235,7 +266,7 @@ impl DataDirectory {
         source: &mut dyn SnapshotSource,
         options: SnapshotOptions,
     ) -> Result<StagedSnapshot, Error> {
-        StagedSnapshot::write(self.disk.clone(), &self.layout, number, source, options)
+        StagedSnapshot::write(self, number, source, options)
     }
 
     /// The total size in bytes of the data files in the snapshot directory and in the log

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use base::{Zxid, mutant};
 
 use super::watermark::remove_watermark;
-use super::{LogReader, LogStep};
+use super::{HEADER_LEN, LogReader, LogStep};
 use crate::disk::{Access, Disk};
 use crate::error::Error;
 use crate::file_name::FileName;
@@ -62,6 +62,7 @@ fn truncate_file(disk: &dyn Disk, path: &Path, upto: Zxid) -> Result<(), Error> 
             LogStep::End { offset, .. } => break offset,
         }
     };
+    assert!(length >= HEADER_LEN, "truncation to {length} bytes would cut the log's header");
     mutant!(CutLogStays, return Ok(()));
     let file = disk.open(path, Access::Write).map_err(Error::io("open", path))?;
     file.set_len(length).map_err(Error::io("truncate", path))?;

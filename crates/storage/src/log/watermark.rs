@@ -191,6 +191,8 @@ impl WatermarkFile {
 
     /// Records that the log is durable up to `bytes` and `last`. Does not fsync the watermark.
     pub(super) fn advance(&mut self, bytes: u64, last: Zxid) -> Result<(), Error> {
+        let before = self.watermark.bytes;
+        assert!(bytes >= before, "watermark moved back from {before} to {bytes} bytes");
         self.write(Watermark { bytes, last, ..self.watermark })
     }
 
@@ -201,6 +203,11 @@ impl WatermarkFile {
 
     pub(super) fn is_synced(&self) -> bool {
         self.is_synced
+    }
+
+    /// The length of the log file that the watermark covers, if the watermark is durable.
+    pub(super) fn durable_bytes(&self) -> Option<u64> {
+        self.is_synced.then_some(self.watermark.bytes)
     }
 
     fn write(&mut self, synced: Watermark) -> Result<(), Error> {

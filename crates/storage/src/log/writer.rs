@@ -10,9 +10,10 @@ use std::sync::Arc;
 use base::{Zxid, mutant};
 
 use super::watermark::{WatermarkFile, record_log_name};
-use super::{UNSYNCED_BYTES_MAX, header_after};
+use super::{UNSYNCED_BYTES_MAX, assert_appendable, header_after, order};
 use crate::disk::{Disk, DiskFile};
 use crate::error::Error;
+use crate::exclusive::{Claim, Exclusive};
 use crate::file_name::FileName;
 
 /// Options for writing the log.
@@ -48,6 +49,7 @@ const SMALL_BATCH_BYTES: usize = 32 << 10;
 /// # Invariants
 /// - The first append after [`new`](LogWriter::new) and after [`roll`](LogWriter::roll) opens a new
 ///   file, so nothing is ever appended to a tail that recovery found.
+/// - Zxids rise, and the watermark covers only fsynced bytes.
 /// - After an error, nothing more is written.
 #[derive(Debug)]
 pub struct LogWriter {
@@ -58,6 +60,10 @@ pub struct LogWriter {
     options: LogOptions,
     /// The last logged transaction, or 0 if unknown.
     last: Zxid,
+    /// True once this writer has appended, so that `last` is certain.
+    has_appended: bool,
+    /// The directory's log files.
+    logs: Exclusive,
     open: Option<OpenLog>,
     /// The watermark file. `None` until the first log file is opened, and without `force_sync`.
     watermark: Option<WatermarkFile>,
@@ -78,15 +84,30 @@ struct OpenLog {
     unsynced: usize,
     /// The last completely written transaction.
     last: Zxid,
+    _claim: Claim,
 }
 
 impl LogWriter {
     /// Creates a writer for `dir`. No file is created until the first append, which names it.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, dir: &Path, options: LogOptions) -> LogWriter {
-        let (dir, record_name_in, open, watermark, failed) =
-            (dir.to_owned(), None, None, None, None);
-        LogWriter { disk, dir, record_name_in, options, last: Zxid::ZERO, open, watermark, failed }
+        LogWriter {
+            disk,
+            dir: dir.to_owned(),
+            record_name_in: None,
+            options,
+            last: Zxid::ZERO,
+            has_appended: false,
+            logs: Exclusive::default(),
+            open: None,
+            watermark: None,
+            failed: None,
+        }
+    }
+
+    /// Makes the writer claim `logs` while it has a file open.
+    pub(crate) fn claiming(self, logs: &Exclusive) -> LogWriter {
+        LogWriter { logs: logs.clone(), ..self }
     }
 
     /// Sets the last transaction that the log in the directory already holds.
@@ -108,11 +129,18 @@ impl LogWriter {
     ///
     /// # Errors
     /// Returns an error if the disk fails. The writer is then unusable.
+    ///
+    /// # Panics
+    /// Panics if the zxids do not rise, if the last entry is incomplete, or if another writer of
+    /// the directory has a file open.
     pub fn append(&mut self, zxids: RangeInclusive<Zxid>, entries: &[u8]) -> Result<(), Error> {
         self.check_usable()?;
         if entries.is_empty() {
             return Ok(());
         }
+        let (first, last) = (*zxids.start(), *zxids.end());
+        assert!(order(first) <= order(last), "batch runs backward from {first} to {last}");
+        assert_appendable(self.has_appended.then_some(self.last), first, entries);
         let result = self.write(&zxids, entries);
         self.record_failure(result)
     }
@@ -126,7 +154,7 @@ impl LogWriter {
         self.check_usable()?;
         let result = match (&mut self.open, &mut self.watermark) {
             (Some(log), Some(watermark)) if log.unsynced > 0 => {
-                log.sync().and_then(|()| watermark.advance(log.position, log.last))
+                log.sync().and_then(|()| log.advance_watermark(watermark))
             }
             _ => Ok(()),
         };
@@ -157,7 +185,10 @@ impl LogWriter {
     pub fn roll(&mut self) -> Result<(), Error> {
         self.sync()?;
         self.sync_watermark()?;
-        self.open = None;
+        if let (Some(log), Some(watermark)) = (self.open.take(), &self.watermark) {
+            let (covered, written) = (watermark.durable_bytes(), Some(log.position));
+            assert_eq!(covered, written, "log closed without a durable watermark at its end");
+        }
         Ok(())
     }
 
@@ -188,7 +219,10 @@ impl LogWriter {
             }
             log.write(chunk)?;
         }
-        (log.last, self.last) = (*zxids.end(), *zxids.end());
+        // Recovery rewrites only this much of a log that has no watermark.
+        let is_bounded = !self.options.force_sync || log.unsynced <= UNSYNCED_BYTES_MAX;
+        assert!(is_bounded, "{} bytes written without an fsync", log.unsynced);
+        (log.last, self.last, self.has_appended) = (*zxids.end(), *zxids.end(), true);
         mutant!(
             MarkRunsAhead,
             if let Some(watermark) = &mut self.watermark {
@@ -200,12 +234,14 @@ impl LogWriter {
 
     /// Creates a log file and records it in the watermark.
     fn start_file(&mut self, first: Zxid, entries: &[u8]) -> Result<OpenLog, Error> {
+        let claim = self.logs.claim("log file opened while another operation changes the log");
         let path = self.dir.join(FileName::Log(first).to_string());
         // Within an epoch, the file name implies the previous zxid. A zxid with counter 0 is not a
         // transaction.
         let is_implied = first == self.last.next() || self.last.counter() == 0;
         let before = if is_implied { Zxid::ZERO } else { self.last };
-        let log = OpenLog::create(&*self.disk, path, before, self.options.preallocate_bytes)?;
+        let log =
+            OpenLog::create(&*self.disk, path, claim, before, self.options.preallocate_bytes)?;
         if self.options.force_sync {
             let watermark = match &mut self.watermark {
                 Some(watermark) => watermark,
@@ -239,10 +275,16 @@ impl LogWriter {
 }
 
 impl OpenLog {
-    fn create(disk: &dyn Disk, path: PathBuf, before: Zxid, step: u64) -> Result<OpenLog, Error> {
+    fn create(
+        disk: &dyn Disk,
+        path: PathBuf,
+        _claim: Claim,
+        before: Zxid,
+        step: u64,
+    ) -> Result<OpenLog, Error> {
         let file = disk.create(&path).map_err(Error::io("create", &path))?;
         let (position, allocated, zeroed, unsynced, last) = (0, 0, 0, 0, Zxid::ZERO);
-        let mut log = OpenLog { file, path, position, allocated, zeroed, unsynced, last };
+        let mut log = OpenLog { file, path, position, allocated, zeroed, unsynced, last, _claim };
         log.write(&header_after(before))?;
         log.preallocate(0, step)?;
         Ok(log)
@@ -302,5 +344,10 @@ impl OpenLog {
         synced.map_err(Error::io("sync", &self.path))?;
         self.unsynced = 0;
         Ok(())
+    }
+
+    fn advance_watermark(&self, watermark: &mut WatermarkFile) -> Result<(), Error> {
+        assert_eq!(self.unsynced, 0, "watermark would cover bytes that are not durable");
+        watermark.advance(self.position, self.last)
     }
 }

@@ -73,6 +73,7 @@ pub(crate) fn write_snapshot_with_prefix(
         let _ = disk.remove(&unfinished);
     }
     let bytes = written?;
+    assert_eq!(source.view().last_zxid(), zxid, "snapshot source changed its zxid");
     let path = dir.join(format!("{prefix}{name}"));
     disk.rename(&unfinished, &path).map_err(Error::io("rename", &unfinished))?;
     disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
@@ -94,6 +95,7 @@ fn write_file(
         sum: Adler32::new(),
     };
     write_content(&mut sink, source, options).map_err(Error::io("write", path))?;
+    assert!(sink.buffer.is_empty(), "snapshot finished with unwritten bytes");
     let file = sink.out.finish().map_err(Error::io("write", path))?;
     mutant!(SnapshotNotSynced, return Ok(file.position()));
     file.sync().map_err(Error::io("sync", path))?;

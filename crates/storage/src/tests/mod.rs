@@ -1,13 +1,14 @@
 //! Tests that need the crate's internals, mainly the fake disk. This file holds the helpers that
 //! build data files.
 
-mod aside;
+mod assertions;
 mod crash;
 mod damage;
 mod log;
 mod purge;
 mod recovery;
 mod snapshot;
+mod staging;
 
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
