@@ -1,6 +1,7 @@
 //! `xtask tidy`: checks of the project's structure that the compiler does not make.
 
 mod arrows;
+mod cycles;
 mod ledger;
 mod map;
 mod sources;
@@ -15,9 +16,19 @@ use crate::workspace::root;
 /// Folders that hold the project's own sources.
 const SOURCES: &[&str] = &["crates", "compat", "xtask"];
 
+/// The crates whose folders must not import each other in a cycle.
+const ACYCLIC: &[&str] = &["crates/recipes", "crates/tree"];
+
 /// Runs all checks and prints every problem.
 pub fn run() -> Result<()> {
-    let problems = [arrows::check()?, map::check()?, sources::check()?, ledger::check()?].concat();
+    let problems = [
+        arrows::check()?,
+        cycles::check(ACYCLIC)?,
+        map::check()?,
+        sources::check()?,
+        ledger::check()?,
+    ]
+    .concat();
     for problem in &problems {
         eprintln!("tidy: {problem}");
     }

@@ -1,4 +1,4 @@
-//! Checks the sources: file length, no ignored tests, and `no_std` in the core crates.
+//! Checks the sources: file length, ignored tests, the form of mutants, and `no_std` in the core.
 
 use std::path::Path;
 
@@ -12,11 +12,23 @@ const LINES_MAX: usize = 1000;
 /// The crates that do no I/O and read no clock. `no_std` enforces this.
 const PURE: &[&str] = &["base", "wire", "tree", "node", "zab", "session"];
 
+/// The folders whose code may ask for a mutant directly, as tests may. Others use `base::mutant!`.
+const MAY_QUERY_MUTANTS: &[&str] = &[
+    "crates", // Exempts every crate until zab, node and server use the macro.
+    "crates/base",
+    "crates/sim",
+    "xtask",
+];
+
 pub(super) fn check() -> Result<Vec<String>> {
     let mut problems = impure()?;
     for folder in SOURCES {
         for file in files(folder, &["rs"])? {
-            problems.extend(of_file(&file, &text(&file)?));
+            let source = text(&file)?;
+            problems.extend(of_file(&file, &source));
+            if !MAY_QUERY_MUTANTS.iter().any(|folder| file.starts_with(folder)) {
+                problems.extend(mutant_query(&file, &source));
+            }
         }
     }
     Ok(problems)
@@ -30,6 +42,14 @@ fn of_file(file: &Path, source: &str) -> Vec<String> {
     let ignored = numbered.filter(|(_, line)| line.trim_start().starts_with("#[ignore"));
     let ignored = ignored.map(|(n, _)| format!("{}:{} ignores a test", file.display(), n + 1));
     long.into_iter().chain(ignored).collect()
+}
+
+/// Reports the first use of `is_planted` outside tests.
+fn mutant_query(file: &Path, source: &str) -> Option<String> {
+    let is_test = file.with_extension("").iter().any(|part| part == "tests");
+    let product = source.split("#[cfg(test)]\nmod tests {").next().filter(|_| !is_test)?;
+    let line = product.lines().position(|line| line.contains("is_planted"))? + 1;
+    Some(format!("{}:{line} uses is_planted; write a `mutant!` statement", file.display()))
 }
 
 /// Reports the pure crates that are not `no_std`.
@@ -54,5 +74,14 @@ mod tests {
         assert!(of_file(file, "fn x() {}\n").is_empty());
         assert_eq!(of_file(file, "    #[ignore = \"slow\"]\n"), ["x.rs:1 ignores a test"]);
         assert_eq!(of_file(file, &"\n".repeat(LINES_MAX + 1)).len(), 1);
+    }
+
+    #[test]
+    fn only_tests_may_query_mutants() {
+        let query = |file, source| mutant_query(Path::new(file), source);
+        let problem = "x.rs:2 uses is_planted; write a `mutant!` statement";
+        assert_eq!(query("x.rs", "#[cfg(test)]\nmod tests; is_planted(M)").unwrap(), problem);
+        assert_eq!(query("x.rs", "#[cfg(test)]\nmod tests { is_planted(M) }"), None);
+        assert_eq!(query("x/tests.rs", "is_planted(M)"), None);
     }
 }
