@@ -47,7 +47,7 @@ pub async fn run(servers: &str) -> Result<usize, Box<dyn Error + Send + Sync>> {
         workers.push(tokio::spawn(async move {
             for _ in 0..4 {
                 let held = acquire(&client).await?;
-                assert_eq!(inside.fetch_add(1, Ordering::SeqCst), 0, "two hold the lock");
+                assert_eq!(inside.fetch_add(1, Ordering::SeqCst), 0, "two workers hold the lock");
                 println!("worker {worker} has the lock: {held}");
                 tokio::task::yield_now().await;
                 inside.fetch_sub(1, Ordering::SeqCst);

@@ -42,7 +42,7 @@ async fn follow(
 /// Waits until exactly `count` servers are registered.
 async fn wait_for(count: usize, states: &mut Receiver<Vec<String>>) -> Vec<String> {
     while let Some(addresses) = states.recv().await {
-        println!("there are now {addresses:?}");
+        println!("servers: {addresses:?}");
         if addresses.len() == count {
             return addresses;
         }

@@ -42,8 +42,8 @@ pub enum ConnectError {
     SessionOver(#[from] SessionEnd),
 }
 
-fn format_last_error(trouble: Option<&String>) -> String {
-    trouble.map_or_else(String::new, |trouble| format!("; {trouble}"))
+fn format_last_error(last_error: Option<&String>) -> String {
+    last_error.map_or_else(String::new, |error| format!("; {error}"))
 }
 
 /// A builder for a [`Client`], created by `Client::connect`. Await it to connect.

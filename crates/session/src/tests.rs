@@ -367,7 +367,7 @@ fn read_only_session_moves_to_writable_server() {
     fixture.grant_as(ID, 3000, true);
     assert_eq!(fixture.effects(), [Effect::Changed(State::ReadOnly(ID))]);
     fixture.wait();
-    let [Effect::Probe(_)] = fixture.effects()[..] else { panic!("nobody is asked") };
+    let [Effect::Probe(_)] = fixture.effects()[..] else { panic!("expected a probe") };
     fixture.handle(Input::Writable(1 - first));
     assert_eq!(fixture.effects(), [Effect::Disconnect, Effect::Changed(State::Suspended)]);
     fixture.wait();

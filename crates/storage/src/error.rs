@@ -21,7 +21,7 @@ pub enum Error {
         source: io::Error,
     },
     /// An earlier write or fsync of this log failed, so it accepts no more writes.
-    #[error("{} failed before and takes no more writes; restart the server", path.display())]
+    #[error("{} accepts no writes after an earlier failure; restart the server", path.display())]
     LogFailed {
         /// The log file.
         path: PathBuf,

@@ -103,7 +103,7 @@ mod tests {
         policy.record_snapshot(10_000);
         assert!(!policy.is_due(100_000, 9999) && policy.is_due(100_000, 10_000));
         policy.record_snapshot(2 * limit);
-        assert!(policy.is_due(1, limit), "the limit on bytes holds all the same");
+        assert!(policy.is_due(1, limit), "the byte limit still applies");
     }
 
     #[test]

@@ -37,7 +37,7 @@ fn copy_of(name: &str) -> TempDir {
 
 fn start(dir: &Path) -> Recovered {
     let options = RecoveryOptions::default();
-    recover(&RealDisk, &Layout::new(dir, dir), &options, &mut |_| {}).expect("a start")
+    recover(&RealDisk, &Layout::new(dir, dir), &options, &mut |_| {}).expect("recovery succeeds")
 }
 
 #[test]

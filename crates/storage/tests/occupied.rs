@@ -33,7 +33,7 @@ impl IdleProcess {
         let mut child = command.spawn().expect("sh starts");
         let mut line = String::new();
         let output = child.stdout.as_mut().expect("its output is a pipe");
-        BufReader::new(output).read_line(&mut line).expect("it says ready");
+        BufReader::new(output).read_line(&mut line).expect("the script prints a line");
         assert_eq!(line, "ready\n");
         IdleProcess(child)
     }

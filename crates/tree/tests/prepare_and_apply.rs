@@ -62,7 +62,7 @@ impl Server {
             }
             let refused = matches!(entry.txn, Txn::Error(_));
             let failed = matches!(outcome, Outcome::Failed(_));
-            assert_eq!(refused, failed, "only what was refused fails: {entry:?} {outcome:?}");
+            assert_eq!(refused, failed, "apply must fail iff prepare did: {entry:?} {outcome:?}");
             self.overlay.prune_applied(entry.header.zxid);
             last = owned(outcome);
         }

@@ -59,7 +59,7 @@ impl ElectionGreeting {
         }
         if version != ONE_ADDRESS && version != ADDRESSES {
             let value = i32::try_from(version).unwrap_or(i32::MIN);
-            return Err(DecodeError::Unknown { what: "version of an election greeting", value });
+            return Err(DecodeError::Unknown { what: "election handshake version", value });
         }
         let server = ServerId(input.read()?);
         let length: i32 = input.clone().read()?;
@@ -115,7 +115,7 @@ impl ElectionNotification {
         let input = &mut input;
         let state: i32 = input.read()?;
         if !(0..=3).contains(&state) {
-            return Err(DecodeError::Unknown { what: "state of a server", value: state });
+            return Err(DecodeError::Unknown { what: "server state", value: state });
         }
         let (leader, zxid, round) = (ServerId(input.read()?), input.read::<Zxid>()?, input.read()?);
         let mut notification = ElectionNotification {

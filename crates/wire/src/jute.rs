@@ -32,7 +32,7 @@ pub enum DecodeError {
     #[error("a create within a multi has no ACL")]
     NullAcl,
     /// An unknown enum value, such as an opcode, create mode or watch kind.
-    #[error("{what} has no meaning for the value {value}")]
+    #[error("invalid {what}: {value}")]
     Unknown {
         /// The kind of value expected.
         what: &'static str,

@@ -6,7 +6,7 @@ pub async fn run(sessions: Sessions) -> Result<(), Error> {
     jobs.assign("report-2026-12", b"december").await?;
 
     let mut job = jobs.take().await?;
-    job.progress(50, "half of it").await?;
+    job.progress(50, "half done").await?;
     job.done("342 pages").await?;
 
     let (_, report) = &jobs.reports().await?[0];

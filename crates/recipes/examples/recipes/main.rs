@@ -38,6 +38,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     sessions.close().await;
     match is_known {
         true => Ok(()),
-        false => Err(format!("{name:?} is none of {}", NAMES.join(", ")).into()),
+        false => {
+            Err(format!("unknown example {name:?}; expected one of {}", NAMES.join(", ")).into())
+        }
     }
 }

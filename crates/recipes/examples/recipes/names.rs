@@ -6,6 +6,6 @@ pub async fn run(sessions: Sessions) -> Result<(), Error> {
     names.bind("shop/database", &Target::at(&["10.0.0.5:5432"])).await?;
     names.bind("database", &Target::alias("shop/database")).await?;
     assert_eq!(names.resolve("database").await?, Some(Target::at(&["10.0.0.5:5432"])));
-    println!("this is order {}", names.next_number("orders").await?);
+    println!("order number {}", names.next_number("orders").await?);
     Ok(())
 }

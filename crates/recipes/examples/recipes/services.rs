@@ -8,7 +8,7 @@ pub async fn run(sessions: Sessions) -> Result<(), Error> {
 
     let orders = services.provider("orders", Strategy::RoundRobin).await?;
     if let Some(instance) = orders.pick() {
-        println!("asking {}", instance.uri());
+        println!("calling {}", instance.uri());
     }
     registration.unregister().await
 }

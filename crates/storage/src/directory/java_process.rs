@@ -24,7 +24,7 @@ pub(super) fn check_not_in_use(layout: &Layout, options: &DirectoryOptions) -> R
     }
     for pid in other_pids() {
         let holder = match () {
-            () if has_file_open_for_writing(pid, &dirs) => "holds files in it open",
+            () if has_file_open_for_writing(pid, &dirs) => "has files open in it",
             () if uses_dirs(pid, &dirs) => "was started with it",
             () => continue,
         };

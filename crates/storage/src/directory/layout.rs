@@ -119,7 +119,7 @@ fn swapped_error(dir: &Path, name: &str, what: &str) -> Error {
     Error::Directory {
         path: dir.join(name),
         what: format!("{what} files"),
-        remedy: "check that dataDir and dataLogDir are not exchanged",
+        remedy: "check that dataDir and dataLogDir are not swapped",
     }
 }
 

@@ -77,11 +77,11 @@ cases! {
         "the first start was interrupted before it logged anything"; "initialization was repeated"
     Unformatted "unformatted" Warn
         "neither snapshot nor log, and db.autocreate is off: the data may be missing";
-        "restore it, or make the file `initialize` in dataDir to begin a new database"
+        "restore it, or create the file `initialize` in dataDir to start a new database"
     OnlyEpochs "only-epochs" Refuse
-        "this member has taken part in an epoch, and neither snapshot nor log is left";
-        "if the others are no quorum without it, copy `version-2` from one that has everything; \
-         for the whole ensemble to begin anew, make the file `initialize` in every dataDir"
+        "this member has joined an epoch, but has neither snapshot nor log";
+        "if the others have no quorum without it, copy `version-2` from an up-to-date member; \
+         to reinitialize the whole ensemble, create the file `initialize` in every dataDir"
 
     // The snapshot to start from.
     SnapshotOnly "snapshot-only" Start
@@ -135,7 +135,7 @@ cases! {
 
     LogAbsent "log-absent" Refuse
         "the newest transaction log file is missing";
-        "mount the disk of dataLogDir, or restore the log; if it was taken away on purpose, and no other server is to keep \
+        "mount the disk of dataLogDir, or restore the log; if it was removed on purpose, and no other server should keep \
          what it held, remove the file `rookeeper.synced` beside the snapshots"
 
     // The content of the log (C-016).
@@ -160,7 +160,7 @@ cases! {
 
     AclLost "acl-lost" Warn
         "a node's access control list is in neither snapshot nor log";
-        "the node is closed to all but the super user, who can set it"
+        "only the super user can access the node and set a new ACL"
 
     TtlOff "ttl-off" Warn
         "TTL znodes exist, but extended types are disabled: they never expire, and look like ephemerals";
@@ -186,8 +186,8 @@ cases! {
         "an epoch file holds no number"; "it is not needed as long as this server does not vote"
     EpochLost "epoch-lost" Refuse
         "an epoch file of this member holds no number";
-        "into acceptedEpoch write the greatest number that it has on the other servers; currentEpoch comes from a leader, \
-         and if the others are no quorum without this one, copy `version-2` from one that has everything"
+        "set acceptedEpoch to its highest value on the other servers; currentEpoch comes from a leader, \
+         and if the others have no quorum without this member, copy `version-2` from an up-to-date one"
     EpochOrder "epoch-order" Warn
         "currentEpoch is above acceptedEpoch, or below the epoch of the last transaction";
         "an ensemble member uses the highest of them"

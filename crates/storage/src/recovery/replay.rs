@@ -208,7 +208,7 @@ impl Replay {
 
     /// The finding for durable transactions up to `last` that are missing from the log at `path`.
     pub(super) fn lost_finding(&self, path: &Path, last: Zxid) -> Finding {
-        self.finding(Case::SyncedLost, path, None, format!("those up to {last} were there"))
+        self.finding(Case::SyncedLost, path, None, format!("the log was durable up to {last}"))
     }
 
     /// Handles a file with an invalid header. A header is fsynced before any entry, so a short or
@@ -243,8 +243,7 @@ impl Replay {
         if is_present {
             return Ok(());
         }
-        let detail =
-            format!("{before} came before this file, and {} is the last there is", self.last);
+        let detail = format!("the file follows {before}, but the last zxid found is {}", self.last);
         Err(self.finding(Case::LogGap, path, None, detail).into())
     }
 

@@ -115,7 +115,7 @@ mod tests {
     fn idle_disk_is_not_throttled() {
         let mut throttle = SharedDiskThrottle::new(7000);
         let chunks: Vec<u64> = (1..16).map(|n| throttle.next(done(n, 7000)).chunk).collect();
-        assert_eq!(chunks[..9], [256 << 10; 9], "the log may only be waiting");
+        assert_eq!(chunks[..9], [256 << 10; 9], "an idle log may only be blocked");
         assert_eq!(chunks[9..], [512 << 10, 1 << 20, 2 << 20, 4 << 20, 4 << 20, 4 << 20]);
         assert_eq!(throttle.next(done(9, 7000)).delay, Duration::ZERO);
     }

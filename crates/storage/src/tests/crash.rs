@@ -92,7 +92,7 @@ fn any_single_fault_preserves_synced_txns() {
                 let mut reached = Reached::default();
                 disk.fail(call, fault);
                 let result = run_server(&disk, 7, &mut reached);
-                assert!(result.is_err(), "call {call} {fault:?} was overlooked");
+                assert!(result.is_err(), "call {call} {fault:?} was not reported");
                 let mut prng = Prng::new(call * 31 + seed);
                 disk.power_cut((seed > 0).then_some(&mut prng));
                 let what = format!("call {call} {fault:?} seed {seed}");
@@ -137,8 +137,8 @@ fn enter_epoch(disk: &FakeDisk, epoch: i64, saved: &mut [i64; 2]) -> Result<(), 
     let directory = open(disk)?;
     let found = directory.recover(&RecoveryOptions::default(), &mut |_| {})?.epochs;
     let found = [found.accepted, found.current].map(Option::unwrap_or_default);
-    assert!(saved[0] <= found[0] && saved[1] <= found[1], "{found:?} behind {saved:?}");
-    assert!(found[1] <= found[0] && found[0] < epoch, "{found:?} before {epoch}");
+    assert!(saved[0] <= found[0] && saved[1] <= found[1], "recovered {found:?}, saved {saved:?}");
+    assert!(found[1] <= found[0] && found[0] < epoch, "recovered {found:?}, next {epoch}");
     // The member votes with the recovered epochs.
     *saved = found;
     for (file, saved) in [EpochFile::Accepted, EpochFile::Current].into_iter().zip(saved) {
@@ -196,7 +196,7 @@ fn recovery_makes_an_unsynced_tail_durable() {
     write(1, false);
     write(2, true);
     disk.power_cut(None);
-    check(&disk, Reached { synced: 2, appended: 2 }, "killed, then without power");
+    check(&disk, Reached { synced: 2, appended: 2 }, "killed, then a power cut");
 }
 
 /// Java starts a new log file before the previous one is fsynced. So does Rookeeper with
@@ -215,7 +215,7 @@ fn recovery_makes_every_replayed_log_durable() {
     let mut reached = Reached { synced: 3, appended: 3 };
     run_server(&disk, 1, &mut reached).unwrap();
     disk.power_cut(None);
-    check(&disk, reached, "unsynced files, then without power");
+    check(&disk, reached, "unsynced files, then a power cut");
 }
 
 /// For example, another user's copy that was not fsynced.
@@ -229,7 +229,7 @@ fn recovery_makes_a_read_only_log_durable() {
     let mut reached = Reached { synced: 1, appended: 1 };
     run_server(&disk, 1, &mut reached).unwrap();
     disk.power_cut(None);
-    check(&disk, reached, "a log to be read only, then without power");
+    check(&disk, reached, "a read-only log, then a power cut");
 }
 
 /// After a failed fsync the kernel marks the pages clean. The next process reads data that the disk
@@ -247,7 +247,7 @@ fn recovery_rewrites_the_tail_after_a_failed_fsync() {
     let mut reached = Reached { synced: 0, appended: 1 };
     run_server(&disk, 1, &mut reached).unwrap();
     disk.power_cut(None);
-    check(&disk, reached, "a failed sync, then without power");
+    check(&disk, reached, "a failed sync, then a power cut");
 }
 
 /// ZOOKEEPER-2247, ZOOKEEPER-3701: Java kept running with a partly written log.

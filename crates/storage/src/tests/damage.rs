@@ -55,7 +55,7 @@ fn damage(content: &mut Vec<u8>, prng: &mut Prng) -> String {
     match prng.below(5) {
         0 | 1 => {
             content[at] ^= 1 << prng.below(8);
-            format!("a bit turned at {at}")
+            format!("bit flip at {at}")
         }
         2 => {
             content[start..end].fill(0);
@@ -63,11 +63,11 @@ fn damage(content: &mut Vec<u8>, prng: &mut Prng) -> String {
         }
         3 => {
             content[start..end].fill_with(|| prng.bits().to_le_bytes()[0]);
-            format!("anything from {start} to {end}")
+            format!("random bytes from {start} to {end}")
         }
         _ => {
             content.truncate(at);
-            format!("cut at {at}")
+            format!("truncated at {at}")
         }
     }
 }

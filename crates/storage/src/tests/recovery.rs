@@ -293,7 +293,7 @@ fn watermark_distinguishes_corruption_from_a_torn_write() {
 
         let disk = with_watermark(end_of_first + create(2).len(), 2);
         let Err(Error::Refused(finding)) = start(&disk, &RecoveryOptions::default()) else {
-            panic!("damage was passed over");
+            panic!("the damage was not detected");
         };
         assert_eq!((finding.offset, finding.zxid), (Some(end_of_first as u64), Some(Zxid(1))));
     }
@@ -445,7 +445,7 @@ fn lost_end_of_an_epoch_is_detected() {
         disk.put(&at("log.1"), &padded(log([create(1)])[..16 + end].to_vec()));
         let refused =
             start(&disk, &RecoveryOptions::default()).map(|_| ()).unwrap_err().to_string();
-        assert!(refused.contains("0x2 came before") && refused.contains("[log-gap]"), "{refused}");
+        assert!(refused.contains("follows 0x2") && refused.contains("[log-gap]"), "{refused}");
     }
 }
 
@@ -523,7 +523,7 @@ fn truncated_log_recovers_a_prefix_of_the_history() {
             let expected = ends.iter().filter(|end| **end <= length).count();
             let recovered = start(&one_log(0, cut).disk(), &RecoveryOptions::default()).unwrap();
             let last = recovered.tree.last_zxid().0;
-            assert_eq!(usize::try_from(last), Ok(expected), "cut at {length} + {padding}");
+            assert_eq!(usize::try_from(last), Ok(expected), "truncated at {length} + {padding}");
         }
     }
 }

@@ -117,7 +117,7 @@ fn truncation_removes_later_snapshots() {
     open(&disk).unwrap().truncate(Zxid(3)).unwrap();
     assert_eq!(start(&disk).unwrap().tree.last_zxid(), Zxid(3));
     disk.put(&at("snapshot.0"), b"damaged");
-    assert!(open(&disk).unwrap().truncate(Zxid(2)).is_err(), "nothing would be left");
+    assert!(open(&disk).unwrap().truncate(Zxid(2)).is_err(), "no snapshot would remain");
 }
 
 /// After any fault during the write, the file holds either the old or the new epoch.
@@ -142,7 +142,7 @@ fn epoch_file_is_written_atomically() {
             }
             call += 1;
         }
-        assert!(call >= 4, "it takes as many calls");
+        assert!(call >= 4, "an atomic write takes at least four calls");
     }
 }
 
@@ -151,10 +151,10 @@ fn snapshot_transfer_round_trips() {
     let mut sent = Vec::new();
     send_snapshot(&mut FrozenTree::new(&mut tree_at(9)), &mut sent).unwrap();
     let end = sent.len();
-    sent.extend(b"what follows");
+    sent.extend(b"next packets");
     let (tree, rest) = receive_snapshot(&sent[..], Zxid(9), tree::Options::default()).unwrap();
     assert_eq!((tree.digest(), tree.last_zxid()), (tree_at(9).digest(), Zxid(9)));
-    assert_eq!(rest, b"what follows");
+    assert_eq!(rest, b"next packets");
     for at in [0, 7, end / 2, end - 1] {
         assert!(receive_snapshot(&sent[..at], Zxid(9), tree::Options::default()).is_err(), "{at}");
     }
@@ -168,8 +168,10 @@ fn corrupt_files_are_kept_and_refused_until_a_snapshot_is_installed() {
         let damaged = &log((5..=6).map(create))[..90];
         disk.put(&at("log.5"), damaged);
         disk.put(&at("log.7"), &log([create(7)]));
-        disk.put(&at("replaced.log.5"), b"from another time");
-        let Err(Error::Refused(finding)) = start(&disk) else { panic!("it was damaged") };
+        disk.put(&at("replaced.log.5"), b"kept earlier");
+        let Err(Error::Refused(finding)) = start(&disk) else {
+            panic!("a damaged log must be refused")
+        };
         assert!(finding.case.is_loss(), "{finding}");
         disk.fail(call, Fault::Stop);
         let is_done = install(&disk, OldFiles::Kept).is_ok();
@@ -177,7 +179,7 @@ fn corrupt_files_are_kept_and_refused_until_a_snapshot_is_installed() {
         match start(&disk) {
             Ok(recovered) => {
                 assert_eq!(recovered.tree.last_zxid(), Zxid(NEXT));
-                assert_eq!(disk.content(&at("replaced.log.5")).unwrap(), b"from another time");
+                assert_eq!(disk.content(&at("replaced.log.5")).unwrap(), b"kept earlier");
                 assert_eq!(disk.content(&at("replaced.2.log.5")).unwrap(), damaged);
             }
             Err(Error::Refused(finding)) if !is_done => assert!(finding.case.is_loss()),
@@ -219,7 +221,7 @@ fn selecting_a_staged_snapshot_keeps_newer_ones() {
     let mut staging = StagingArea::default();
     (1..=3).for_each(|number| staging.add(number, stage(number)));
     staging.select(&2).unwrap().unwrap().discard().unwrap();
-    assert!(staging.select(&1).unwrap().is_none(), "nobody wants an older one");
+    assert!(staging.select(&1).unwrap().is_none(), "older snapshots are discarded");
     staging.select(&3).unwrap().unwrap().install(1, OldFiles::Removed).unwrap();
     assert_eq!(start(&disk).unwrap().tree.last_zxid(), Zxid(2));
 }

@@ -14,7 +14,7 @@ use wire::Id;
 
 /// The hash of the digest scheme (`zookeeper.DigestAuthenticationProvider.digestAlg`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
+#[expect(missing_docs, reason = "the variant names are self-explanatory")]
 pub enum DigestAlgorithm {
     #[default]
     Sha1,
@@ -81,7 +81,7 @@ impl DigestScheme {
 
 /// Authentication failed, and the connection is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("credentials refused, or a scheme that this server does not offer")]
+#[error("invalid credentials or unsupported authentication scheme")]
 pub struct AuthError;
 
 /// The authentication schemes that this server supports.

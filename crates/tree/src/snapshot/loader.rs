@@ -30,7 +30,7 @@ pub enum LoadError {
         path: String,
     },
     /// Two nodes have the same path.
-    #[error("node {path} is there twice")]
+    #[error("duplicate node {path}")]
     Duplicate {
         /// The path.
         path: String,

@@ -306,7 +306,7 @@ impl Large {
             self.0.len() - 1
         });
         self.0[index] = Some(bytes);
-        u8::try_from(index).expect("one for each slot at most")
+        u8::try_from(index).expect("at most one entry per slot")
     }
 }
 

@@ -199,8 +199,10 @@ mod tests {
             assert_eq!(taken().count(), shard.len);
             assert!(taken().is_sorted_by_key(|(_, entry)| entry.hash));
             for (slot, entry) in taken() {
-                let run =
-                    shard.entries.get(shard.home(entry.hash)..slot).expect("not before its home");
+                let run = shard
+                    .entries
+                    .get(shard.home(entry.hash)..slot)
+                    .expect("an entry is at or after its home slot");
                 assert!(run.iter().all(|before| !before.is_free()));
             }
         }

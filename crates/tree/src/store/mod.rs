@@ -295,7 +295,7 @@ impl Store {
 
     /// Adds the node to the index. `lookup` is the failed lookup of its path.
     pub(crate) fn index(&mut self, id: NodeId, lookup: PathLookup) {
-        debug_assert_eq!(lookup.node, None, "the spot is free");
+        debug_assert_eq!(lookup.node, None, "the path is not indexed yet");
         self.index.insert(lookup.hash, id);
     }
 
@@ -404,7 +404,8 @@ mod tests {
         let mut model: BTreeMap<String, Vec<String>> = BTreeMap::from([(String::new(), vec![])]);
         for round in 0..20_000 {
             let paths: Vec<&String> = model.keys().take(400).collect();
-            let drawn = usize::try_from(random.below(paths.len() as u64)).expect("below a length");
+            let drawn =
+                usize::try_from(random.below(paths.len() as u64)).expect("the index fits in usize");
             let path = paths[drawn].clone();
             let id = store.find(&path).expect("in the model");
             if random.one_in(2) && !path.is_empty() && model[&path].is_empty() {

@@ -97,6 +97,6 @@ impl PreImages {
         let location = number * (SLAB / ALIGN) + slab.len() / ALIGN;
         slab.extend_from_slice(record);
         slab.resize(slab.len().next_multiple_of(ALIGN).min(SLAB), 0);
-        u32::try_from(location + 1).expect("16 GiB of records at most: there are no more nodes")
+        u32::try_from(location + 1).expect("pre-images take at most 16 GiB")
     }
 }

@@ -107,7 +107,7 @@ pub(crate) fn put_small(
     stat: &StatPersisted,
     out: &mut Vec<u8>,
 ) {
-    let name_len = u8::try_from(name.len()).expect("a small name");
+    let name_len = u8::try_from(name.len()).expect("an inline name fits in 255 bytes");
     let flags = stat_flags(stat) | has_data(data.is_some());
     put_header(len(name, data, stat), header, [flags, name_len], out);
     out.extend_from_slice(name);
@@ -137,7 +137,9 @@ pub(crate) fn put_large(
 }
 
 fn put_header(len: usize, header: &Header, flags_and_byte: [u8; 2], out: &mut Vec<u8>) {
-    out.extend_from_slice(&u16::try_from(len).expect("a record is short").to_le_bytes());
+    out.extend_from_slice(
+        &u16::try_from(len).expect("a record is shorter than 64 KiB").to_le_bytes(),
+    );
     out.extend_from_slice(&header.links.pack());
     out.extend_from_slice(&header.acl.0.to_le_bytes());
     out.extend_from_slice(&header.digest_prefix.to_le_bytes());

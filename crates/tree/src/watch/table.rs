@@ -343,7 +343,7 @@ impl Table {
     fn store_group(&mut self, group: Group) -> u32 {
         let number = self.free_groups.pop().unwrap_or_else(|| {
             self.groups.push(None);
-            u32::try_from(self.groups.len() - 1).expect("fewer than 2^31 watched subjects")
+            u32::try_from(self.groups.len() - 1).expect("fewer than 2^31 watch targets")
         });
         self.groups[number as usize] = Some(group);
         number | IS_GROUP

@@ -92,7 +92,7 @@ impl Fixture {
         let held = holders.iter().flatten().map(|holder| holder.data.len() + holder.child.len());
         assert_eq!(held.sum::<u64>(), self.watches.count() as u64);
         for path in missing.paths() {
-            let target = missing.find(path).expect("it has a number");
+            let target = missing.find(path).expect("the missing path is interned");
             assert!(data.is_watched(target) || child.is_watched(target), "{path}");
             assert!(path.is_empty() || self.tree.node(path).is_none(), "{path} has a node");
         }
@@ -102,7 +102,9 @@ impl Fixture {
         let watchers = |target| table.watchers(target).into_iter().map(move |w| (target, w));
         let pairs: Vec<_> = table.targets().flat_map(watchers).collect();
         for (target, (watcher, kinds)) in &pairs {
-            let holder = self.watches.holders[watcher.0 as usize].as_ref().expect("it lives");
+            let holder = self.watches.holders[watcher.0 as usize]
+                .as_ref()
+                .expect("the watcher has a connection");
             assert!(held(holder).contains(target.0) && *kinds != WatchKinds::NONE);
         }
         assert_eq!(pairs.len(), table.count());
