@@ -132,10 +132,10 @@ proptest! {
     ) {
         let disk = FakeDisk::new();
         let mut log = writer(&disk, step);
-        for group in &groups {
+        for (zxid, group) in (1..).zip(&groups) {
             let mut framed = Vec::new();
             group.iter().for_each(|payload| frame_entry(payload, &mut framed));
-            log.append(only(1), &framed).unwrap();
+            log.append(only(zxid), &framed).unwrap();
         }
         log.sync().unwrap();
         disk.power_cut(None);
