@@ -17,7 +17,7 @@ use crate::workspace::root;
 const SOURCES: &[&str] = &["crates", "compat", "xtask"];
 
 /// The crates whose folders must not import each other in a cycle.
-const ACYCLIC: &[&str] = &["crates/recipes", "crates/tree"];
+const ACYCLIC: &[&str] = &["compat", "crates/bench", "crates/recipes", "crates/tree"];
 
 /// Runs all checks and prints every problem.
 pub fn run() -> Result<()> {
