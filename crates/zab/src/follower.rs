@@ -3,7 +3,7 @@
 //! # Invariants
 //! - A follower acknowledges each proposal once, in order, and only when the proposal is durable.
 
-use base::{Mutant, Zxid, is_planted};
+use base::mutant;
 
 use crate::history::History;
 use crate::link::{LeaderLink, LeaderLostReason, PendingAcks, commit_upto, log_proposal};
@@ -39,7 +39,8 @@ impl Follower {
         self.link.due_ms = ctx.now_ms + ctx.timing.sync_ms;
         match packet {
             Packet::Proposal(zxid, txn) => {
-                self.queue_ack(zxid, ctx);
+                self.pending_acks.add(zxid);
+                mutant!(AckedBeforeLogged, ctx.send(self.link.leader, Packet::Ack(zxid)));
                 log_proposal(zxid, txn, history, ctx)
             }
             Packet::Commit(zxid) => commit_upto(zxid, history, ctx),
@@ -67,19 +68,12 @@ impl Follower {
         }
     }
 
-    fn queue_ack<P>(&mut self, proposal: Zxid, ctx: &mut Context<'_, P>) {
-        self.pending_acks.add(proposal);
-        if is_planted(Mutant::AckedBeforeLogged) {
-            ctx.send(self.link.leader, Packet::Ack(proposal));
-        }
-    }
-
     /// Acknowledges the proposals that have become durable.
     pub(crate) fn handle_persisted<P: Clone>(
         &mut self,
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
-        self.pending_acks.send_upto(history.persisted(), self.link.leader, ctx);
+        self.pending_acks.send_durable(self.link.leader, history, ctx);
     }
 }

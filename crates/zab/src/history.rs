@@ -3,13 +3,15 @@
 
 use alloc::collections::VecDeque;
 
-use base::{Mutant, Zxid, is_planted};
+use base::{Epoch, Zxid, mutant};
 
 /// The tail of a server's log, with its durable, committed and applied positions.
 ///
 /// # Invariants
 /// - Zxids increase without gaps within an epoch, and a new epoch starts at counter 1.
 /// - A committed transaction is in the log, and is never truncated.
+/// - The commit point and the durable position only rise, except by truncation.
+/// - Each truncation or snapshot starts a higher generation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct History<P> {
     /// The zxid before the first retained entry.
@@ -91,8 +93,8 @@ impl<P: Clone> History<P> {
     /// leader has sent it a snapshot.
     #[must_use]
     pub fn lost(retention: Retention) -> History<P> {
-        let last = if is_planted(Mutant::DamagedServerVotes) { Zxid::ZERO } else { Zxid::NONE };
-        History::recovered(last, [], Zxid::ZERO, retention)
+        mutant!(DamagedServerVotes, return Self::recovered(Zxid::ZERO, [], Zxid::ZERO, retention));
+        History::recovered(Zxid::NONE, [], Zxid::ZERO, retention)
     }
 
     /// True if the server has no database.
@@ -102,9 +104,13 @@ impl<P: Clone> History<P> {
     }
 
     /// Returns the empty history that follows a snapshot from the leader, to replace this one.
+    ///
+    /// # Panics
+    /// Panics if the snapshot does not start a new generation.
     #[must_use]
     pub fn after_snapshot(&self, snapshot: LogPosition) -> History<P> {
         let LogPosition { generation, zxid } = snapshot;
+        assert!(generation > self.generation, "a snapshot reuses log generation {generation}");
         History {
             base: zxid,
             initial_base: zxid,
@@ -134,10 +140,19 @@ impl<P: Clone> History<P> {
 
     /// Records that the log is durable up to `position`. Returns false, and ignores it, if it is of
     /// another generation (ZOOKEEPER-4712).
+    ///
+    /// # Panics
+    /// Panics if the position is a transaction after the end of the log.
     pub fn persist(&mut self, position: LogPosition) -> bool {
         let is_mine = position.generation == self.generation;
         if is_mine {
-            self.persisted = self.persisted.max(position.zxid);
+            let (zxid, last) = (position.zxid, self.last());
+            // A truncation may name the start of an epoch that the log has not reached.
+            assert!(
+                zxid <= last || zxid.counter() == 0,
+                "{zxid} is durable, but the log ends at {last}"
+            );
+            self.persisted = self.persisted.max(zxid);
         }
         is_mine
     }
@@ -203,10 +218,15 @@ impl<P: Clone> History<P> {
     /// Commits all transactions up to `zxid`.
     ///
     /// # Panics
-    /// Panics if `zxid` is after the end of the log.
+    /// Panics if `zxid` is before the commit point, or after the end of the log.
     pub fn commit(&mut self, zxid: Zxid) {
         assert!(zxid <= self.last(), "commit of {zxid} is beyond the last zxid {}", self.last());
-        self.committed = self.committed.max(zxid);
+        assert!(
+            zxid >= self.committed,
+            "the commit point cannot fall from {} to {zxid}",
+            self.committed
+        );
+        self.committed = zxid;
         self.applied = self.applied.max(zxid);
     }
 
@@ -233,15 +253,28 @@ impl<P: Clone> History<P> {
         self.entries.range(self.count_upto(zxid)..)
     }
 
+    /// The entry after the commit point.
+    pub(crate) fn first_uncommitted(&self) -> Option<&(Zxid, P)> {
+        self.entries.get(self.count_upto(self.committed))
+    }
+
     /// Removes the entries after `zxid`, and starts a new generation.
     ///
     /// # Panics
-    /// Panics if that would remove a committed transaction.
+    /// Panics if that would remove a transaction that is committed or no longer retained, or if the
+    /// generation is not new.
     pub fn truncate(&mut self, zxid: Zxid, generation: u64) {
+        assert!(
+            zxid >= self.committed,
+            "truncation to {zxid} removes committed {}",
+            self.committed
+        );
+        assert!(zxid >= self.base, "truncation to {zxid} passes the retained base {}", self.base);
+        assert!(generation > self.generation, "a truncation reuses log generation {generation}");
         self.generation = generation;
-        assert!(zxid >= self.committed, "{zxid} is before {}, which is committed", self.committed);
         self.entries.truncate(self.count_upto(zxid));
-        self.base = self.base.min(zxid);
+        // A commit point between two epochs names no transaction, and may now be after the end.
+        self.committed = self.committed.min(self.last());
         self.applied = self.applied.min(zxid);
         self.persisted = self.persisted.min(zxid);
         // The next `compact` recomputes the size.
@@ -259,11 +292,10 @@ impl<P: Clone> History<P> {
             // `last` is the start of an epoch that had no transactions.
             return SyncMode::Diff(last);
         }
-        let common = match self.last_common(last) {
-            Some(common) if !(is_planted(Mutant::PartByLength) && last < self.last()) => common,
-            None if !is_planted(Mutant::DifferenceFromAfar) => return SyncMode::Snap,
-            Some(_) | None => last,
-        };
+        let common = self.last_common(last);
+        mutant!(DifferenceFromAfar, let common = common.or(Some(last)));
+        let Some(common) = common else { return SyncMode::Snap };
+        mutant!(PartByLength, let common = if last < self.last() { last } else { common });
         // Uncommitted transactions are proposed again, so that the learner acknowledges them.
         match common.min(commit_point) {
             same if same == last => SyncMode::Diff(last),
@@ -283,7 +315,7 @@ impl<P: Clone> History<P> {
     #[must_use]
     pub fn may_have_logged(&self, last: Zxid) -> bool {
         let hides_no_hole = last >= self.initial_base || last.epoch() == self.applied.epoch();
-        last < self.base && last.epoch().0 > 0 && hides_no_hole
+        last < self.base && last.epoch() > Epoch::ZERO && hides_no_hole
     }
 
     /// The last zxid that this log shares with one that ends at `last`; `None` if that is before
@@ -350,6 +382,16 @@ mod tests {
         history.commit(at(3, 1));
         history.compact(at(3, 1), |()| 1);
         assert!(history.may_have_logged(at(2, 5)) && !history.may_have_logged(at(2, 4)));
+    }
+
+    #[test]
+    fn truncation_keeps_the_commit_point_within_the_log() {
+        let (last, start) = (Zxid(1 << 32 | 9), Epoch(2).start_zxid());
+        let mut history = History::recovered(last, [], last, Retention { count: 9, bytes: 9 });
+        history.push(start.next(), ());
+        history.commit(start);
+        history.truncate(start, 1);
+        assert_eq!((history.committed(), history.last()), (last, last));
     }
 
     /// For every history, and a learner that stopped at any point of it, the chosen mode reproduces

@@ -7,7 +7,7 @@
 //! - NEWLEADER is acknowledged before any later proposal (ZOOKEEPER-4685).
 //! - A voter never joins an epoch older than its `acceptedEpoch`.
 
-use base::{Epoch, Mutant, ServerId, Zxid, is_planted};
+use base::{Epoch, ServerId, Zxid, mutant};
 
 use crate::ahead::is_ahead;
 use crate::follower::Follower;
@@ -41,6 +41,20 @@ enum Phase {
 }
 
 impl Phase {
+    /// True if `next` may directly follow this phase.
+    const fn leads_to(self, next: Phase) -> bool {
+        matches!(
+            (self, next),
+            (Phase::AwaitingLeaderInfo, Phase::SavingAcceptedEpoch | Phase::AwaitingSync)
+                | (Phase::SavingAcceptedEpoch, Phase::AwaitingSync)
+                | (Phase::AwaitingSync, Phase::ReceivingSnapshot(_) | Phase::ReceivingDiff)
+                | (Phase::ReceivingSnapshot(_), Phase::ReceivingDiff)
+                | (Phase::ReceivingDiff, Phase::PersistingHistory(_))
+                | (Phase::PersistingHistory(_), Phase::SavingCurrentEpoch)
+                | (Phase::SavingCurrentEpoch, Phase::AwaitingUpToDate)
+        )
+    }
+
     /// True once the learner has the log prefix or snapshot that the leader's transactions
     /// continue.
     const fn accepts_transactions(self) -> bool {
@@ -90,8 +104,14 @@ impl Learner {
         }
     }
 
-    fn epoch_start(&self) -> Zxid {
-        self.link.epoch.start_zxid()
+    fn enter(&mut self, next: Phase) {
+        assert!(self.phase.leads_to(next), "a learner cannot go from {:?} to {next:?}", self.phase);
+        self.phase = next;
+    }
+
+    /// The acknowledgment of NEWLEADER.
+    fn new_leader_ack<P>(&self) -> Packet<P> {
+        Packet::Ack(self.link.epoch.start_zxid())
     }
 
     /// Handles a packet from the leader. Returns the next role once the epoch is established.
@@ -127,28 +147,24 @@ impl Learner {
                 return Err(LeaderLostReason::ProtocolViolation);
             }
             (Phase::AwaitingSync, Packet::Diff(commit_point)) => {
-                self.phase = Phase::ReceivingDiff;
-                if is_planted(Mutant::EpochBeforeHistory) {
-                    ctx.save_current_epoch(self.link.epoch);
-                }
+                self.enter(Phase::ReceivingDiff);
+                mutant!(EpochBeforeHistory, ctx.save_current_epoch(self.link.epoch));
                 // A Java leader sends the start of its epoch if nothing is committed in it yet.
                 // Missing transactions come with their own COMMIT.
                 self.committed = commit_point.min(history.last());
             }
             (Phase::AwaitingSync, Packet::Trunc(to)) => self.handle_trunc(to, history, ctx)?,
-            (Phase::AwaitingSync, Packet::Snap(at)) => {
+            (Phase::AwaitingSync, Packet::Snap(at)) if at >= Zxid::ZERO => {
                 let position = LogPosition { generation: ctx.next_generation(), zxid: at };
-                self.phase = Phase::ReceivingSnapshot(position);
+                self.enter(Phase::ReceivingSnapshot(position));
                 history.discard_tree();
                 ctx.effects.push_back(Effect::ReceiveSnapshot(position));
             }
             (Phase::ReceivingDiff, Packet::NewLeader(epoch))
                 if epoch == self.link.epoch && self.committed <= history.last() =>
             {
-                self.phase = Phase::PersistingHistory(history.last());
-                if is_planted(Mutant::HistoryAckedEarly) {
-                    ctx.send(self.link.leader, Packet::Ack(self.epoch_start()));
-                }
+                self.enter(Phase::PersistingHistory(history.last()));
+                mutant!(HistoryAckedEarly, ctx.send(self.link.leader, self.new_leader_ack()));
                 self.handle_persisted(history, ctx);
             }
             (Phase::AwaitingUpToDate, Packet::UpToDate) => {
@@ -164,11 +180,13 @@ impl Learner {
                 log_proposal(zxid, txn, history, ctx)?;
             }
             (phase, Packet::Commit(zxid)) if phase.accepts_transactions() => {
-                self.commit(zxid, history, ctx)?;
+                self.record_commit(zxid, history)?;
+                mutant!(UndecidedShown, commit_upto(self.committed, history, ctx)?);
             }
             (phase, Packet::Inform(zxid, txn)) if phase.accepts_transactions() => {
                 log_proposal(zxid, txn, history, ctx)?;
-                self.commit(zxid, history, ctx)?;
+                self.record_commit(zxid, history)?;
+                mutant!(UndecidedShown, commit_upto(self.committed, history, ctx)?);
             }
             _ => return Err(LeaderLostReason::ProtocolViolation),
         }
@@ -189,7 +207,7 @@ impl Learner {
         if to < history.base() {
             return Err(LeaderLostReason::NeedsSnapshot);
         }
-        self.phase = Phase::ReceivingDiff;
+        self.enter(Phase::ReceivingDiff);
         self.committed = to.min(history.last());
         history.truncate(to, ctx.next_generation());
         ctx.effects.push_back(Effect::Truncate(history.position(to)));
@@ -203,20 +221,22 @@ impl Learner {
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
         let accepted = ctx.epochs.accepted;
-        let goes_back = is_planted(Mutant::OldEpochJoined);
+        mutant!(OldEpochJoined, let accepted = Epoch::ZERO);
         // An observer's `acceptedEpoch` counts toward no quorum, so it may join an older epoch.
         // An epoch above the maximum is negative on the wire, and so older than any other.
-        if epoch < accepted && ctx.is_voter() && !goes_back || epoch > Epoch::MAX {
+        if epoch < accepted && ctx.is_voter() || epoch > Epoch::MAX {
             return Err(LeaderLostReason::OldEpoch(epoch));
         }
         self.link.epoch = epoch;
-        if epoch > accepted || goes_back || is_planted(Mutant::EpochUsedAgain) {
-            self.phase = Phase::SavingAcceptedEpoch;
+        let is_new = epoch > accepted;
+        mutant!(EpochUsedAgain, let is_new = true);
+        if is_new {
+            self.enter(Phase::SavingAcceptedEpoch);
             ctx.save_accepted_epoch(epoch);
         } else {
             // The epoch was accepted before, possibly from another leader, so this ACKEPOCH must
             // not count.
-            self.phase = Phase::AwaitingSync;
+            self.enter(Phase::AwaitingSync);
             ctx.send(
                 self.link.leader,
                 Packet::AckEpoch { current: None, last: self.reported_zxid(history) },
@@ -232,7 +252,7 @@ impl Learner {
         ctx: &mut Context<'_, P>,
     ) {
         if self.phase == Phase::SavingAcceptedEpoch && epoch == self.link.epoch {
-            self.phase = Phase::AwaitingSync;
+            self.enter(Phase::AwaitingSync);
             let last = self.reported_zxid(history);
             // A Java leader steps down for a learner with a later `currentEpoch`, even one without
             // a database.
@@ -273,15 +293,15 @@ impl Learner {
 
     /// Continues with the transactions after the snapshot.
     pub(crate) fn handle_snapshot_received(&mut self, snapshot: LogPosition) {
-        self.phase = Phase::ReceivingDiff;
+        self.enter(Phase::ReceivingDiff);
         self.committed = snapshot.zxid;
     }
 
-    fn commit<P: Clone>(
+    /// Records the leader's commit point, without applying it.
+    fn record_commit<P: Clone>(
         &mut self,
         zxid: Zxid,
-        history: &mut History<P>,
-        ctx: &mut Context<'_, P>,
+        history: &History<P>,
     ) -> Result<(), LeaderLostReason> {
         if zxid > history.last() {
             return Err(LeaderLostReason::ProtocolViolation);
@@ -289,9 +309,6 @@ impl Learner {
         self.committed = self.committed.max(zxid);
         if self.phase == Phase::ReceivingDiff {
             self.pending_acks.drop_upto(zxid);
-        }
-        if is_planted(Mutant::UndecidedShown) {
-            commit_upto(self.committed, history, ctx)?;
         }
         Ok(())
     }
@@ -303,19 +320,22 @@ impl Learner {
         ctx: &mut Context<'_, P>,
     ) {
         let Phase::PersistingHistory(end) = self.phase else { return };
-        if is_planted(Mutant::ProposalsAckedFirst) && ctx.is_voter() {
-            self.pending_acks.send_upto(history.persisted(), self.link.leader, ctx);
-        }
+        mutant!(
+            ProposalsAckedFirst,
+            if ctx.is_voter() {
+                self.pending_acks.send_durable(self.link.leader, history, ctx)
+            }
+        );
         if history.persisted() >= end {
-            self.phase = Phase::SavingCurrentEpoch;
+            self.enter(Phase::SavingCurrentEpoch);
             ctx.save_current_epoch(self.link.epoch);
         }
     }
 
     pub(crate) fn handle_current_epoch_saved<P>(&mut self, epoch: Epoch, ctx: &mut Context<'_, P>) {
         if self.phase == Phase::SavingCurrentEpoch && epoch == self.link.epoch {
-            self.phase = Phase::AwaitingUpToDate;
-            ctx.send(self.link.leader, Packet::Ack(self.epoch_start()));
+            self.enter(Phase::AwaitingUpToDate);
+            ctx.send(self.link.leader, self.new_leader_ack());
         }
     }
 
@@ -325,8 +345,10 @@ impl Learner {
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<Role, LeaderLostReason> {
+        let epoch = self.link.epoch;
+        assert!(ctx.epochs.current >= epoch, "epoch {epoch} is served before it is durable");
         commit_upto(self.committed, history, ctx)?;
-        ctx.effects.push_back(Effect::Established(self.link.epoch));
+        ctx.effects.push_back(Effect::Established(epoch));
         let link = LeaderLink { due_ms: ctx.now_ms + ctx.timing.sync_ms, ..self.link };
         let pending_acks = core::mem::take(&mut self.pending_acks);
         Ok(match ctx.is_voter() {

@@ -57,9 +57,16 @@ impl PendingAcks {
         while self.0.pop_front_if(|proposal| *proposal <= upto).is_some() {}
     }
 
-    /// Acknowledges each proposal up to `durable`.
-    pub(crate) fn send_upto<P>(&mut self, durable: Zxid, to: ServerId, ctx: &mut Context<'_, P>) {
+    /// Acknowledges each proposal that is durable.
+    pub(crate) fn send_durable<P: Clone>(
+        &mut self,
+        to: ServerId,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        let (durable, last) = (history.persisted(), history.last());
         while let Some(proposal) = self.0.pop_front_if(|proposal| *proposal <= durable) {
+            assert!(proposal <= last, "ACK of {proposal}, but the log ends at {last}");
             ctx.send(to, Packet::Ack(proposal));
         }
     }

@@ -2,7 +2,7 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
-use base::{Mutant, ServerId, is_planted};
+use base::{ServerId, mutant};
 
 /// A voter of a hierarchical quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -52,8 +52,9 @@ impl Quorum {
     pub fn is_met(&self, agrees: impl Fn(ServerId) -> bool) -> bool {
         match self {
             Quorum::Majority(voters) => {
-                let spare = usize::from(is_planted(Mutant::HalfIsEnough));
-                voters.iter().filter(|voter| agrees(**voter)).count() + spare > voters.len() / 2
+                let agreeing = voters.iter().filter(|voter| agrees(**voter)).count();
+                mutant!(HalfIsEnough, return agreeing >= voters.len() / 2);
+                agreeing > voters.len() / 2
             }
             Quorum::Hierarchical(members) => {
                 // Per group: the agreeing weight and the total weight.
@@ -131,7 +132,7 @@ mod tests {
                 );
             }
         }
-        assert!(!majority(0).is_met(|_| true), "nobody decides nothing");
+        assert!(!majority(0).is_met(|_| true), "an empty set of voters has no quorum");
     }
 
     #[test]

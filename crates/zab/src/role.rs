@@ -1,4 +1,7 @@
 //! The current role of a peer, and the dispatch of inputs to it.
+//!
+//! # Invariant
+//! The role changes only through [`Role::change_to`], which lists the legal transitions.
 
 use base::{Epoch, ServerId};
 
@@ -28,6 +31,23 @@ pub(crate) enum Role {
 }
 
 impl Role {
+    /// Replaces the role with the next one.
+    pub(crate) fn change_to(&mut self, next: Role) {
+        let is_legal = matches!(
+            (&*self, &next),
+            (_, Role::Looking)
+                | (Role::Looking, Role::Backoff(..))
+                | (Role::Looking | Role::Backoff(..), Role::Leading(_) | Role::Connecting(_))
+                | (Role::Connecting(_), Role::Learning(_))
+                | (
+                    Role::Learning(_),
+                    Role::Following(_) | Role::Observing(_) | Role::Connecting(_)
+                )
+        );
+        assert!(is_legal, "a server cannot change from {self:?} to {next:?}");
+        *self = next;
+    }
+
     /// The link to the leader, if this server is a learner.
     pub(crate) fn link(&self) -> Option<&LeaderLink> {
         match self {
@@ -97,9 +117,13 @@ impl Role {
             _ if is_leader && matches!(packet, Packet::LearnerInfo { .. }) => {
                 Err(LeaderLostReason::Disconnected)
             }
-            Role::Learning(learner) if is_leader => learner
-                .receive(packet, history, ctx)
-                .map(|next| next.into_iter().for_each(|next| *self = next)),
+            Role::Learning(learner) if is_leader => {
+                learner.receive(packet, history, ctx).map(|next| {
+                    if let Some(next) = next {
+                        self.change_to(next);
+                    }
+                })
+            }
             Role::Following(follower) if is_leader => follower.receive(packet, history, ctx),
             Role::Observing(observer) if is_leader => observer.receive(packet, history, ctx),
             // The sender acts on an outdated election result.

@@ -15,6 +15,10 @@ fn ensemble(voters: i64, observers: i64) -> QuorumConfig {
     )
 }
 
+fn at(now_ms: i64, config: &QuorumConfig) -> ElectionContext<'_> {
+    ElectionContext { now_ms, config }
+}
+
 fn vote(epoch: u32, zxid: i64, leader: i64) -> Vote {
     Vote { epoch: Epoch(epoch), zxid: Zxid(zxid), leader: ServerId(leader) }
 }
@@ -24,6 +28,7 @@ fn vote(epoch: u32, zxid: i64, leader: i64) -> Vote {
 struct Net {
     now_ms: i64,
     prng: Prng,
+    config: QuorumConfig,
     servers: BTreeMap<ServerId, Election>,
     in_flight: BTreeMap<(ServerId, ServerId), Notification>,
     elected: BTreeMap<ServerId, ServerId>,
@@ -34,16 +39,16 @@ impl Net {
         Net {
             now_ms: 0,
             prng: Prng::new(seed),
+            config: ensemble(3, 0),
             servers: BTreeMap::new(),
             in_flight: BTreeMap::new(),
             elected: BTreeMap::new(),
         }
     }
 
-    fn start(&mut self, ensemble: &QuorumConfig, own: Vote, me: i64) {
-        let mut election =
-            Election::new(ServerId(me), ensemble.clone(), ElectionTimeouts::default());
-        election.start(self.now_ms, own);
+    fn start(&mut self, own: Vote, me: i64) {
+        let mut election = Election::new(ServerId(me), ElectionTimeouts::default());
+        election.start(own, at(self.now_ms, &self.config));
         self.servers.insert(ServerId(me), election);
         self.drain_effects(ServerId(me));
     }
@@ -68,7 +73,7 @@ impl Net {
         self.in_flight.retain(|(from, to), _| *from != server && *to != server);
         for (me, election) in &mut self.servers {
             if *me != server {
-                election.handle_unreachable(self.now_ms, server);
+                election.handle_unreachable(server, at(self.now_ms, &self.config));
             }
         }
         self.servers
@@ -85,7 +90,7 @@ impl Net {
         let Some((from, to)) = self.in_flight.keys().nth(index).copied() else { return false };
         let notification = self.in_flight.remove(&(from, to)).unwrap();
         if let Some(election) = self.servers.get_mut(&to) {
-            election.receive(self.now_ms, from, notification);
+            election.receive(from, notification, at(self.now_ms, &self.config));
             self.drain_effects(to);
         }
         true
@@ -101,10 +106,10 @@ impl Net {
                 self.servers.iter().filter_map(|(me, e)| Some((e.poll_timeout()?, *me))).min();
             let Some((due_ms, me)) = due else { return };
             self.now_ms = self.now_ms.max(due_ms);
-            self.servers.get_mut(&me).unwrap().tick(self.now_ms);
+            self.servers.get_mut(&me).unwrap().tick(at(self.now_ms, &self.config));
             self.drain_effects(me);
         }
-        panic!("no end: {:?}", self.elected);
+        panic!("the election does not end: {:?}", self.elected);
     }
 
     /// The leader that all servers have elected.
@@ -121,11 +126,11 @@ fn best_vote_wins_in_any_delivery_order() {
     for seed in 0..3000 {
         let mut net = Net::new(seed);
         let voters = 1 + i64::try_from(net.prng.below(5)).unwrap();
-        let all = ensemble(voters, 1);
+        net.config = ensemble(voters, 1);
         let mut draw = || u32::try_from(net.prng.below(3)).unwrap();
         let own: Vec<Vote> = (1..=voters).map(|me| vote(draw(), draw().into(), me)).collect();
-        own.iter().for_each(|vote| net.start(&all, *vote, vote.leader.0));
-        net.start(&all, Vote::NONE, voters + 1);
+        own.iter().for_each(|vote| net.start(*vote, vote.leader.0));
+        net.start(Vote::NONE, voters + 1);
         net.run();
         assert_eq!(net.leader(), own.iter().max().unwrap().leader.0, "seed {seed}: {own:?}");
     }
@@ -134,50 +139,56 @@ fn best_vote_wins_in_any_delivery_order() {
 #[test]
 fn late_server_follows_the_established_leader() {
     for seed in 0..300 {
-        let (mut net, all) = (Net::new(seed), ensemble(3, 0));
-        net.start(&all, vote(1, 5, 1), 1);
-        net.start(&all, vote(1, 5, 2), 2);
+        let mut net = Net::new(seed);
+        net.start(vote(1, 5, 1), 1);
+        net.start(vote(1, 5, 2), 2);
         net.run();
         assert_eq!(net.leader(), 2);
         for me in [1, 2] {
             net.servers.get_mut(&ServerId(me)).unwrap().handle_established(Epoch(2));
         }
-        net.start(&all, vote(1, 9, 3), 3);
+        net.start(vote(1, 9, 3), 3);
         net.run();
-        assert_eq!(net.leader(), 2, "a better candidate comes too late");
+        assert_eq!(net.leader(), 2, "a later candidate must not depose the leader");
     }
 }
 
 #[test]
 fn survivors_elect_a_new_leader() {
     for seed in 0..300 {
-        let (mut net, all) = (Net::new(seed), ensemble(3, 0));
-        (1..=3).for_each(|me| net.start(&all, vote(1, 5, me), me));
+        let mut net = Net::new(seed);
+        (1..=3).for_each(|me| net.start(vote(1, 5, me), me));
         net.run();
         assert_eq!(net.leader(), 3);
         let start_ms = net.now_ms;
         net.kill(3);
         for me in [1, 2] {
-            net.servers.get_mut(&ServerId(me)).unwrap().start(start_ms, vote(2, 7, me));
+            net.servers
+                .get_mut(&ServerId(me))
+                .unwrap()
+                .start(vote(2, 7, me), at(start_ms, &net.config));
             net.drain_effects(ServerId(me));
         }
         net.run();
         assert_eq!(net.leader(), 2);
-        assert_eq!(net.now_ms, start_ms, "nobody waits for the dead");
+        assert_eq!(net.now_ms, start_ms, "the election must not wait for an unreachable server");
     }
 }
 
 #[test]
 fn vote_is_resent_to_a_server_that_starts_looking_later() {
     for (seed, [first, second]) in (0..100).zip([[1, 2], [2, 1]].into_iter().cycle()) {
-        let (mut net, all) = (Net::new(seed), ensemble(3, 0));
-        (1..=3).for_each(|me| net.start(&all, vote(1, 5, me), me));
+        let mut net = Net::new(seed);
+        (1..=3).for_each(|me| net.start(vote(1, 5, me), me));
         net.run();
         net.servers.values_mut().for_each(|election| election.handle_established(Epoch(2)));
         let start_ms = net.now_ms;
         net.kill(3);
         for me in [first, second] {
-            net.servers.get_mut(&ServerId(me)).unwrap().start(start_ms, vote(2, 7, me));
+            net.servers
+                .get_mut(&ServerId(me))
+                .unwrap()
+                .start(vote(2, 7, me), at(start_ms, &net.config));
             net.drain_effects(ServerId(me));
             while net.deliver() {}
         }
@@ -193,8 +204,8 @@ fn zero_weight_voter_does_not_delay_the_election() {
         let mut net = Net::new(seed);
         let members =
             (1..=4).map(|id| (ServerId(id), WeightedVoter { group: 1, weight: u32::from(id < 4) }));
-        let all = QuorumConfig::new(Quorum::Hierarchical(members.collect()), BTreeSet::new());
-        (1..=4).for_each(|me| net.start(&all, vote(1, 5, me), me));
+        net.config = QuorumConfig::new(Quorum::Hierarchical(members.collect()), BTreeSet::new());
+        (1..=4).for_each(|me| net.start(vote(1, 5, me), me));
         net.run();
         assert_eq!((net.leader(), net.now_ms), (3, 0), "seed {seed}");
     }
@@ -202,11 +213,12 @@ fn zero_weight_voter_does_not_delay_the_election() {
 
 #[test]
 fn minority_elects_no_leader() {
-    let mut election = Election::new(ServerId(1), ensemble(3, 0), ElectionTimeouts::default());
-    election.start(0, vote(0, 0, 1));
-    (2..=3).for_each(|server| election.handle_unreachable(0, ServerId(server)));
+    let mut election = Election::new(ServerId(1), ElectionTimeouts::default());
+    let config = ensemble(3, 0);
+    election.start(vote(0, 0, 1), at(0, &config));
+    (2..=3).for_each(|server| election.handle_unreachable(ServerId(server), at(0, &config)));
     for _ in 0..20 {
-        election.tick(election.poll_timeout().unwrap());
+        election.tick(at(election.poll_timeout().unwrap(), &config));
     }
     while let Some(effect) = election.poll_effect() {
         assert!(matches!(effect, Effect::Notify(..)), "{effect:?}");
@@ -216,10 +228,10 @@ fn minority_elects_no_leader() {
 #[test]
 fn server_without_a_database_does_not_vote() {
     for seed in 0..300 {
-        let (mut net, all) = (Net::new(seed), ensemble(3, 0));
-        net.start(&all, vote(0, -1, 3), 3);
-        net.start(&all, vote(0, 0, 1), 1);
-        net.start(&all, vote(0, 0, 2), 2);
+        let mut net = Net::new(seed);
+        net.start(vote(0, -1, 3), 3);
+        net.start(vote(0, 0, 1), 1);
+        net.start(vote(0, 0, 2), 2);
         net.run();
         assert_eq!(net.leader(), 2);
     }
@@ -228,13 +240,14 @@ fn server_without_a_database_does_not_vote() {
 /// Notifications from a non-voter, or for one, have no effect.
 #[test]
 fn non_voters_are_ignored() {
-    let mut election = Election::new(ServerId(1), ensemble(3, 0), ElectionTimeouts::default());
-    election.start(0, vote(0, 0, 1));
+    let mut election = Election::new(ServerId(1), ElectionTimeouts::default());
+    let config = ensemble(3, 0);
+    election.start(vote(0, 0, 1), at(0, &config));
     let before = election.clone();
     for state in [State::Following, State::Leading, State::Observing] {
         let notification = Notification { state, vote: vote(9, 9, 9), round: 9 };
-        election.receive(0, ServerId(9), notification);
-        election.receive(0, ServerId(2), notification);
+        election.receive(ServerId(9), notification, at(0, &config));
+        election.receive(ServerId(2), notification, at(0, &config));
     }
     assert_eq!(election, before);
 }

@@ -27,7 +27,7 @@ fn leader() -> Peer<u32> {
     ] {
         peer.handle(0, input);
     }
-    let zxid = peer.propose(0, 7).expect("it leads");
+    let zxid = peer.propose(0, 7).expect("the peer leads");
     peer.handle(0, Input::Persisted(peer.history().position(zxid)));
     peer
 }
@@ -37,7 +37,7 @@ fn is_dropped(answer: impl Fn(PingSeq) -> PingSeq) -> bool {
     let mut peer = leader();
     let mut now_ms = 0;
     while now_ms < 4 * TIMING.sync_ms {
-        now_ms = peer.poll_timeout().expect("a leader has a tick");
+        now_ms = peer.poll_timeout().expect("a leader always has a timer");
         peer.handle(now_ms, Input::Tick);
         while let Some(effect) = peer.poll_effect() {
             if let Effect::Send(_, Packet::Ping(ping)) = effect {

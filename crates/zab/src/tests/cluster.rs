@@ -237,8 +237,8 @@ impl Cluster {
             Action::Write(id) => self.write(id),
             Action::Deliver(from, to) => self.deliver(from, to),
             Action::Notify(from, to) => {
-                if let Some(said) = self.notified.remove(&(from, to)) {
-                    self.handle(to, Input::Notified(from, said));
+                if let Some(notification) = self.notified.remove(&(from, to)) {
+                    self.handle(to, Input::Notified(from, notification));
                 }
             }
             Action::LoseVote(from, to) => drop(self.notified.remove(&(from, to))),
@@ -336,9 +336,9 @@ impl Cluster {
             let server = &mut **self.servers.get_mut(&id).unwrap();
             let Some(effect) = server.peer.as_mut().and_then(Peer::poll_effect) else { return };
             match effect {
-                Effect::Notify(to, said) => {
-                    self.notified.insert((id, to), said);
-                    self.last_sent.insert((id, to), said);
+                Effect::Notify(to, notification) => {
+                    self.notified.insert((id, to), notification);
+                    self.last_sent.insert((id, to), notification);
                 }
                 Effect::Connect(leader) => self.connect(id, leader),
                 Effect::Send(to, packet) => {
@@ -425,7 +425,7 @@ impl Cluster {
         let committed = server.state.iter().take_while(|(zxid, _)| *zxid <= upto);
         let committed: Log = committed.copied().collect();
         let last = committed.last().map_or(Zxid::ZERO, |(zxid, _)| *zxid);
-        assert_eq!(last, upto, "{id:?} commits what it has not got");
+        assert_eq!(last, upto, "{id:?} commits a transaction that is not in its log");
         let both = committed.len().min(self.committed.len());
         assert_eq!(committed[..both], self.committed[..both], "{id:?} commits up to {upto}");
         if committed.len() > self.committed.len() {
@@ -438,8 +438,11 @@ impl Cluster {
         let server = &self.servers[&id];
         if server.peer.as_ref().unwrap().leading_epoch() == Some(epoch) {
             let leader = *self.leaders.entry(epoch).or_insert(id);
-            assert_eq!(leader, id, "two lead epoch {epoch}");
-            assert!(server.written.starts_with(&self.committed), "{id:?} lacks what was decided");
+            assert_eq!(leader, id, "epoch {epoch} has two leaders");
+            assert!(
+                server.written.starts_with(&self.committed),
+                "{id:?} leads without all committed transactions"
+            );
         }
     }
 
@@ -471,7 +474,7 @@ impl Cluster {
                 Input::CurrentEpochSaved(epoch)
             }
             DiskOp::Accepted(epoch) => {
-                assert!(epoch > server.epochs.accepted, "{id:?} takes a promise back");
+                assert!(epoch > server.epochs.accepted, "{id:?} does not raise its acceptedEpoch");
                 server.epochs.accepted = epoch;
                 Input::AcceptedEpochSaved(epoch)
             }
@@ -510,6 +513,10 @@ impl Cluster {
 
 fn assert_no_protocol_violation(id: ServerId, cause: Option<ElectionCause>) {
     for fault in [LeaderLostReason::ProtocolViolation, LeaderLostReason::Gap] {
-        assert_ne!(cause, Some(ElectionCause::LeaderLost(fault)), "{id:?} got a wrong packet");
+        assert_ne!(
+            cause,
+            Some(ElectionCause::LeaderLost(fault)),
+            "{id:?} received an invalid packet"
+        );
     }
 }

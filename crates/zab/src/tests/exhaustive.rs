@@ -136,7 +136,7 @@ fn established() -> Cluster {
 /// leader has logged.
 fn half_committed() -> Cluster {
     let mut cluster = established();
-    let leader = cluster.leaders.values().next().copied().expect("it is established");
+    let leader = cluster.leaders.values().next().copied().expect("an epoch is established");
     cluster.act(Action::Propose(leader));
     while let Some(next) = cluster.in_flight().first().copied() {
         cluster.act(next);

@@ -61,6 +61,6 @@ impl Hasher for Fingerprinter {
     }
 
     fn finish(&self) -> u64 {
-        unreachable!("all of it counts")
+        unreachable!("the fingerprint uses the full hash state")
     }
 }

@@ -58,7 +58,7 @@ impl Run {
             }
             self.pass_time();
         }
-        panic!("they find no leader: {:#?}", self.cluster);
+        panic!("no leader is elected: {:#?}", self.cluster);
     }
 
     pub(super) fn commit(&mut self, count: usize) {
@@ -98,7 +98,11 @@ impl Run {
     ) {
         let end_ms = self.cluster.now_ms + 10 * TIMING.sync_ms;
         while !until(self) {
-            assert!(self.cluster.now_ms < end_ms, "it never comes to that: {:#?}", self.cluster);
+            assert!(
+                self.cluster.now_ms < end_ms,
+                "the awaited state is not reached: {:#?}",
+                self.cluster
+            );
             let mut actions = self.cluster.in_flight();
             actions.retain(|action| !is_held(action));
             match actions.get(self.prng.pick(actions.len().max(1))) {
@@ -250,7 +254,7 @@ fn fault_08_09_13_3911_4643_4646_1653_2307_a_crash_while_an_epoch_begins_loses_n
             run.crash_all();
             run.start(&[1, 2, 3]);
             run.assert_converged();
-            assert!(run.cluster.committed.len() >= 2, "{lost:?} died first");
+            assert!(run.cluster.committed.len() >= 2, "{lost:?} crashed first");
         }
     }
 }
@@ -347,7 +351,7 @@ fn fault_14_335_975_1081_1264_an_epoch_has_one_leader() {
             run.crash(ServerId(3));
             let leader = run.await_leader();
             run.start(&[3]);
-            assert_eq!(run.await_leader(), leader, "who comes back follows");
+            assert_eq!(run.await_leader(), leader, "a restarted server must follow the leader");
             run.commit(1);
             run.assert_converged();
         }
@@ -461,9 +465,13 @@ fn a_leader_commits_all_proposals_before_handing_over() {
         }
         run.cluster.act(Action::Propose(leader));
         while run.leads(leader) {
-            assert!(run.step_in_flight(), "it waits for nothing");
+            assert!(run.step_in_flight(), "the hand-over waits with nothing in flight");
         }
-        assert_eq!(run.cluster.servers[&leader].state.len(), 3, "its clients have their answers");
+        assert_eq!(
+            run.cluster.servers[&leader].state.len(),
+            3,
+            "the leader must apply its proposals before it steps down"
+        );
         assert_eq!(run.cluster.committed.len(), 3);
     }
 }

@@ -133,3 +133,21 @@ fn servers_that_follow_each_other_restart_the_election() {
         "{effects:?}"
     );
 }
+
+#[test]
+fn a_learner_leaves_a_leader_that_sends_a_negative_epoch_or_snapshot() {
+    let negative = Zxid::NONE.epoch();
+    for (packets, reason) in [
+        (&[Packet::LeaderInfo(negative)][..], LeaderLostReason::OldEpoch(negative)),
+        (
+            &[Packet::LeaderInfo(Epoch(6)), Packet::Snap(Zxid::NONE)],
+            LeaderLostReason::ProtocolViolation,
+        ),
+    ] {
+        let mut peer = learner(Zxid::ZERO);
+        let effects: Vec<_> =
+            packets.iter().flat_map(|it| receive(&mut peer, it.clone())).collect();
+        let looking = Effect::Looking(Some(ElectionCause::LeaderLost(reason)));
+        assert!(effects.contains(&looking), "{effects:?}");
+    }
+}

@@ -1,13 +1,14 @@
 //! Tests that simulate whole ensembles in one thread.
 #![allow(
     clippy::wildcard_enum_match_arm,
-    reason = "a test looks at some packets, whatever else there is"
+    reason = "a test matches only the packets that it checks"
 )]
 
 mod catch_up;
 mod cluster;
 mod exhaustive;
 mod fingerprint;
+mod invalid_input;
 mod known_faults;
 mod learner;
 mod random;

@@ -53,7 +53,7 @@ impl Run {
                 return;
             }
         }
-        panic!("they talk for ever: {:#?}", self.cluster);
+        panic!("the messages never stop: {:#?}", self.cluster);
     }
 
     pub(super) fn pass_time(&mut self) {
@@ -105,7 +105,7 @@ fn committed_transactions_survive_and_reach_every_server() {
         for (id, server) in &run.cluster.servers {
             let peer = server.peer.as_ref().unwrap();
             let serves = peer.leading_epoch().is_some() || peer.followed_leader().is_some();
-            assert!(serves, "seed {seed}: {id:?} is without a leader: {:#?}", run.cluster);
+            assert!(serves, "seed {seed}: {id:?} has no leader: {:#?}", run.cluster);
         }
         ids.iter().for_each(|id| run.cluster.act(Action::Propose(*id)));
         run.settle();
@@ -211,7 +211,8 @@ fn a_new_leader_waits_while_a_snapshot_transfer_progresses() {
     }
     let end_ms = run.cluster.now_ms + 4 * TIMING.init_ms;
     while run.cluster.now_ms < end_ms {
-        let (leader, learner) = run.cluster.snapshot_in_flight().expect("it is begun once");
+        let (leader, learner) =
+            run.cluster.snapshot_in_flight().expect("a snapshot transfer has started");
         let mut actions = run.cluster.in_flight();
         actions.retain(|action| *action != Action::Deliver(leader, learner));
         if let Some(action) = actions.first() {

@@ -15,7 +15,7 @@ mod tests;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use base::{Epoch, Mutant, ServerId, Zxid, is_planted};
+use base::{Epoch, ServerId, Zxid, mutant};
 
 use crate::config::QuorumConfig;
 use crate::vote::{Notification, State, Vote};
@@ -50,12 +50,18 @@ pub enum Effect {
     Abandoned,
 }
 
+/// What an election borrows from its peer, for one call.
+#[derive(Clone, Copy)]
+pub struct ElectionContext<'a> {
+    pub now_ms: i64,
+    pub config: &'a QuorumConfig,
+}
+
 /// One server's election state. [`Election::start`] starts an election. After the decision, it
 /// keeps answering servers that are still looking.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Election {
     me: ServerId,
-    ensemble: QuorumConfig,
     timeouts: ElectionTimeouts,
     /// The election round (Java's `logicalclock`). Only votes of the same round are compared.
     round: i64,
@@ -118,53 +124,59 @@ impl Search {
 impl Election {
     /// Creates the state, without starting an election.
     #[must_use]
-    pub fn new(me: ServerId, ensemble: QuorumConfig, timeouts: ElectionTimeouts) -> Election {
+    pub fn new(me: ServerId, timeouts: ElectionTimeouts) -> Election {
         let (lost, effects) = (BTreeSet::new(), VecDeque::new());
-        Election { me, ensemble, timeouts, round: 0, stage: Stage::Idle, lost, effects }
+        Election { me, timeouts, round: 0, stage: Stage::Idle, lost, effects }
     }
 
     /// Starts an election. `own` is this server's vote for itself, or [`Vote::NONE`] for an
     /// observer.
-    pub fn start(&mut self, now_ms: i64, own: Vote) {
+    pub fn start(&mut self, own: Vote, ctx: ElectionContext<'_>) {
         // A peer may have claimed the maximum round. Saturating still lets the voters agree in it.
         self.round = self.round.saturating_add(1);
-        let mut search = Search::new(own, now_ms, &self.timeouts);
-        self.propose(&mut search, own);
-        self.try_decide(now_ms, search);
+        let mut search = Search::new(own, ctx.now_ms, &self.timeouts);
+        self.propose(&mut search, own, ctx);
+        self.try_decide(search, ctx);
     }
 
     /// Handles a notification from another server.
-    pub fn receive(&mut self, now_ms: i64, from: ServerId, notification: Notification) {
+    pub fn receive(
+        &mut self,
+        from: ServerId,
+        notification: Notification,
+        ctx: ElectionContext<'_>,
+    ) {
         match notification.state == State::Looking && has_no_database(notification.vote) {
-            true => self.mark_lost(from),
+            true => self.mark_lost(from, ctx),
             false => drop(self.lost.remove(&from)),
         }
         let Some(search) = self.take_search() else {
-            return self.receive_after_decision(from, notification);
+            return self.receive_after_decision(from, notification, ctx);
         };
-        let quorum = &self.ensemble.quorum;
+        let quorum = &ctx.config.quorum;
         // Only voters correct a stale vote: otherwise a non-voter and its peer could reply to each
         // other forever.
-        let is_behind = quorum.is_voter(self.me) && self.needs_our_vote(search.vote, notification);
+        let is_behind =
+            quorum.is_voter(self.me) && self.needs_our_vote(search.vote, notification, ctx);
         if notification.state == State::Looking && (is_behind || !quorum.is_voter(from)) {
             let mine = self.looking(search.vote);
             self.effects.push_back(Effect::Notify(from, mine));
         }
-        self.receive_while_looking(now_ms, search, from, notification);
+        self.receive_while_looking(search, from, notification, ctx);
     }
 
     /// Records that a server is unreachable, so that the election does not wait for its vote.
-    pub fn handle_unreachable(&mut self, now_ms: i64, server: ServerId) {
-        self.mark_lost(server);
+    pub fn handle_unreachable(&mut self, server: ServerId, ctx: ElectionContext<'_>) {
+        self.mark_lost(server, ctx);
         match self.take_search() {
-            Some(search) => self.try_decide(now_ms, search),
-            None => self.check_viability(),
+            Some(search) => self.try_decide(search, ctx),
+            None => self.check_viability(ctx),
         }
     }
 
     /// Only voters are waited for. Any id may connect, so the set must not grow with the others.
-    fn mark_lost(&mut self, server: ServerId) {
-        if self.ensemble.quorum.is_voter(server) {
+    fn mark_lost(&mut self, server: ServerId, ctx: ElectionContext<'_>) {
+        if ctx.config.is_voter(server) {
             self.lost.insert(server);
         }
     }
@@ -195,17 +207,17 @@ impl Election {
     }
 
     /// Runs the timers: decides the election, or resends the vote.
-    pub fn tick(&mut self, now_ms: i64) {
+    pub fn tick(&mut self, ctx: ElectionContext<'_>) {
         let Stage::Looking(search) = &mut self.stage else { return };
-        if search.decide_at_ms.is_some_and(|due_ms| due_ms <= now_ms) {
+        if search.decide_at_ms.is_some_and(|due_ms| due_ms <= ctx.now_ms) {
             let search = search.clone();
-            return self.decide(&search, search.vote, self.round);
+            return self.decide(&search, search.vote, self.round, ctx);
         }
-        if search.resend_at_ms <= now_ms {
+        if search.resend_at_ms <= ctx.now_ms {
             search.wait_ms = (search.wait_ms * 2).min(self.timeouts.resend_ms_max);
-            search.resend_at_ms = now_ms + search.wait_ms;
+            search.resend_at_ms = ctx.now_ms + search.wait_ms;
             let vote = search.vote;
-            self.broadcast(vote);
+            self.broadcast(vote, ctx);
         }
     }
 
@@ -225,16 +237,26 @@ impl Election {
     /// True if the sender has not seen this server's vote. A vote of the same round may have
     /// reached it while it still followed the old leader. Java servers do not reply then, and wait
     /// for their resend 200 ms later.
-    fn needs_our_vote(&self, mine: Vote, notification: Notification) -> bool {
+    fn needs_our_vote(
+        &self,
+        mine: Vote,
+        notification: Notification,
+        ctx: ElectionContext<'_>,
+    ) -> bool {
         let could_agree = !has_no_database(mine) && !has_no_database(notification.vote);
         notification.round < self.round
             || notification.round == self.round
                 && could_agree
-                && self.is_better(mine, notification.vote)
+                && is_better(mine, notification.vote, ctx)
     }
 
     /// Handles a notification after this server has decided.
-    fn receive_after_decision(&mut self, from: ServerId, notification: Notification) {
+    fn receive_after_decision(
+        &mut self,
+        from: ServerId,
+        notification: Notification,
+        ctx: ElectionContext<'_>,
+    ) {
         let Stage::Found(found) = &mut self.stage else { return };
         let is_looking = notification.state == State::Looking;
         if is_looking {
@@ -242,11 +264,11 @@ impl Election {
         }
         let Some(defectors) = &mut found.defectors else { return };
         match is_looking && notification.round != found.notification.round {
-            true if self.ensemble.quorum.is_voter(from) => drop(defectors.insert(from)),
+            true if ctx.config.is_voter(from) => drop(defectors.insert(from)),
             true => {}
             false => drop(defectors.remove(&from)),
         }
-        self.check_viability();
+        self.check_viability(ctx);
     }
 
     /// Records that a server has connected as a learner, which overrides its earlier notifications.
@@ -258,13 +280,13 @@ impl Election {
 
     /// Abandons the result if the elected leader is looking again, or if this server was elected
     /// and can no longer get a quorum.
-    fn check_viability(&mut self) {
+    fn check_viability(&mut self, ctx: ElectionContext<'_>) {
         let Stage::Found(Found { notification, defectors: Some(defectors) }) = &self.stage else {
             return;
         };
         let supports = |server| !defectors.contains(&server) && !self.lost.contains(&server);
         let is_futile = match notification.vote.leader == self.me {
-            true => !defectors.is_empty() && !self.ensemble.quorum.is_met(supports),
+            true => !defectors.is_empty() && !ctx.config.quorum.is_met(supports),
             false => defectors.contains(&notification.vote.leader),
         };
         if is_futile {
@@ -275,29 +297,29 @@ impl Election {
     /// Handles a notification while this server is looking.
     fn receive_while_looking(
         &mut self,
-        now_ms: i64,
         mut search: Search,
         from: ServerId,
         notification: Notification,
+        ctx: ElectionContext<'_>,
     ) {
-        let quorum = &self.ensemble.quorum;
+        let quorum = &ctx.config.quorum;
         let counts = quorum.is_voter(from) && quorum.is_voter(notification.vote.leader);
         // During the final wait, only a better candidate opens another round.
         let is_late = search.decide_at_ms.is_some()
             && notification.round != self.round
-            && !self.is_better(notification.vote, search.vote);
+            && !is_better(notification.vote, search.vote, ctx);
         match notification.state {
             _ if !counts || is_late => {}
-            State::Looking => self.handle_looking_vote(&mut search, from, notification),
-            State::Following | State::Leading if is_planted(Mutant::LeadersUnheard) => {}
+            State::Looking => self.handle_looking_vote(&mut search, from, notification, ctx),
             State::Following | State::Leading => {
-                if self.should_join(&mut search, from, notification) {
-                    return self.decide(&search, notification.vote, notification.round);
+                mutant!(LeadersUnheard, return self.try_decide(search, ctx));
+                if self.should_join(&mut search, from, notification, ctx) {
+                    return self.decide(&search, notification.vote, notification.round, ctx);
                 }
             }
             State::Observing => {}
         }
-        self.try_decide(now_ms, search);
+        self.try_decide(search, ctx);
     }
 
     /// Handles the vote of a looking server, and adopts it if its candidate is better.
@@ -306,6 +328,7 @@ impl Election {
         search: &mut Search,
         from: ServerId,
         notification: Notification,
+        ctx: ElectionContext<'_>,
     ) {
         if has_no_database(search.own)
             || has_no_database(notification.vote)
@@ -316,10 +339,10 @@ impl Election {
         if notification.round > self.round {
             self.round = notification.round;
             search.received.clear();
-            let is_better = self.is_better(notification.vote, search.own);
-            self.propose(search, if is_better { notification.vote } else { search.own });
-        } else if self.is_better(notification.vote, search.vote) {
-            self.propose(search, notification.vote);
+            let is_better = is_better(notification.vote, search.own, ctx);
+            self.propose(search, if is_better { notification.vote } else { search.own }, ctx);
+        } else if is_better(notification.vote, search.vote, ctx) {
+            self.propose(search, notification.vote, ctx);
         }
         search.received.insert(from, notification);
     }
@@ -327,7 +350,13 @@ impl Election {
     /// Handles a notification from a server that has a leader. Returns true if a quorum follows
     /// that leader and the leader itself reports LEADING. This server counts toward the quorum only
     /// in the same round.
-    fn should_join(&self, search: &mut Search, from: ServerId, notification: Notification) -> bool {
+    fn should_join(
+        &self,
+        search: &mut Search,
+        from: ServerId,
+        notification: Notification,
+        ctx: ElectionContext<'_>,
+    ) -> bool {
         let Notification { vote, round, .. } = notification;
         let leads = |votes: &BTreeMap<ServerId, Notification>| match vote.leader == self.me {
             true => round == self.round,
@@ -345,7 +374,7 @@ impl Election {
             let supports = |server| {
                 server == self.me && votes || search.received.get(&server).is_some_and(follows)
             };
-            if self.ensemble.quorum.is_met(supports) && leads(&search.received) {
+            if ctx.config.quorum.is_met(supports) && leads(&search.received) {
                 return true;
             }
         }
@@ -353,24 +382,7 @@ impl Election {
         let follows = |other: &Notification| {
             (other.vote.leader, other.vote.epoch) == (vote.leader, vote.epoch)
         };
-        self.is_quorum(&search.out_of_election, follows) && leads(&search.out_of_election)
-    }
-
-    fn is_quorum(
-        &self,
-        votes: &BTreeMap<ServerId, Notification>,
-        agrees: impl Fn(&Notification) -> bool,
-    ) -> bool {
-        self.ensemble.quorum.is_met(|server| votes.get(&server).is_some_and(&agrees))
-    }
-
-    fn is_better(&self, new: Vote, old: Vote) -> bool {
-        let is_newer = match is_planted(Mutant::GreatestIdWins) {
-            true => new.leader > old.leader,
-            false => new > old,
-        };
-        let may_lead = |vote: Vote| self.ensemble.quorum.may_lead(vote.leader);
-        may_lead(new) && (is_newer || !may_lead(old))
+        is_quorum(&search.out_of_election, follows, ctx) && leads(&search.out_of_election)
     }
 
     fn looking(&self, vote: Vote) -> Notification {
@@ -378,34 +390,33 @@ impl Election {
     }
 
     /// Changes this server's vote, and broadcasts it.
-    fn propose(&mut self, search: &mut Search, vote: Vote) {
+    fn propose(&mut self, search: &mut Search, vote: Vote, ctx: ElectionContext<'_>) {
         search.vote = vote;
         search.decide_at_ms = None;
-        if self.ensemble.quorum.is_voter(self.me) && !has_no_database(search.own) {
+        if ctx.config.is_voter(self.me) && !has_no_database(search.own) {
             search.received.insert(self.me, self.looking(vote));
         }
-        self.broadcast(vote);
+        self.broadcast(vote, ctx);
     }
 
-    fn broadcast(&mut self, vote: Vote) {
+    fn broadcast(&mut self, vote: Vote, ctx: ElectionContext<'_>) {
         let mine = self.looking(vote);
-        let others = self.ensemble.quorum.voters().filter(|voter| *voter != self.me);
+        let others = ctx.config.quorum.voters().filter(|voter| *voter != self.me);
         self.effects.extend(others.map(|voter| Effect::Notify(voter, mine)));
     }
 
     /// Decides if a quorum agrees with this server's vote and no reachable voter could still bring
     /// a better candidate. Otherwise keeps looking, and starts the final wait if a quorum agrees.
-    fn try_decide(&mut self, now_ms: i64, mut search: Search) {
+    fn try_decide(&mut self, mut search: Search, ctx: ElectionContext<'_>) {
         let mine = (search.vote, self.round);
         let agrees = |notification: &Notification| (notification.vote, notification.round) == mine;
-        if self.is_quorum(&search.received, agrees) {
+        if is_quorum(&search.received, agrees, ctx) {
             let has_agreed = |voter| search.received.get(&voter).is_some_and(agrees);
-            let mut voters = self.ensemble.quorum.voters();
+            let mut voters = ctx.config.quorum.voters();
             if voters.all(|voter| has_agreed(voter) || self.lost.contains(&voter)) {
-                drop(voters);
-                return self.decide(&search, search.vote, self.round);
+                return self.decide(&search, search.vote, self.round, ctx);
             }
-            search.decide_at_ms.get_or_insert(now_ms + self.timeouts.settle_ms);
+            search.decide_at_ms.get_or_insert(ctx.now_ms + self.timeouts.settle_ms);
         } else {
             search.decide_at_ms = None;
         }
@@ -414,10 +425,11 @@ impl Election {
 
     /// Ends the election. Voters not known to agree are notified of the result, because their votes
     /// may have been ignored and they would otherwise have to resend.
-    fn decide(&mut self, search: &Search, vote: Vote, round: i64) {
+    fn decide(&mut self, search: &Search, vote: Vote, round: i64, ctx: ElectionContext<'_>) {
+        assert!(ctx.config.is_voter(vote.leader), "{vote:?} has won, but is not for a voter");
         let state = match vote.leader {
             leader if leader == self.me => State::Leading,
-            _ if self.ensemble.quorum.is_voter(self.me) => State::Following,
+            _ if ctx.config.is_voter(self.me) => State::Following,
             _ => State::Observing,
         };
         self.round = round;
@@ -425,7 +437,7 @@ impl Election {
         let knows = |voter| {
             search.received.get(&voter).is_some_and(|notification| notification.vote == vote)
         };
-        let others = self.ensemble.quorum.voters().filter(|voter| *voter != self.me);
+        let others = ctx.config.quorum.voters().filter(|voter| *voter != self.me);
         let unaware = others.filter(|voter| !knows(*voter));
         self.effects.extend(unaware.map(|voter| Effect::Notify(voter, found)));
         self.stage = Stage::Found(Found { notification: found, defectors: Some(BTreeSet::new()) });
@@ -437,4 +449,19 @@ impl Election {
 /// down, quarantined or stalled.
 fn has_no_database(vote: Vote) -> bool {
     vote.zxid == Zxid::NONE
+}
+
+fn is_quorum(
+    votes: &BTreeMap<ServerId, Notification>,
+    agrees: impl Fn(&Notification) -> bool,
+    ctx: ElectionContext<'_>,
+) -> bool {
+    ctx.config.quorum.is_met(|server| votes.get(&server).is_some_and(&agrees))
+}
+
+fn is_better(new: Vote, old: Vote, ctx: ElectionContext<'_>) -> bool {
+    let is_newer = new > old;
+    mutant!(GreatestIdWins, let is_newer = new.leader > old.leader);
+    let may_lead = |vote: Vote| ctx.config.quorum.may_lead(vote.leader);
+    may_lead(new) && (is_newer || !may_lead(old))
 }

@@ -1,0 +1,143 @@
+//! ZAB's broadcast phase on the leader: proposals, acknowledgments and the commit rule. It ends
+//! with a *hand-over* if the step-down is planned: the leader stops proposing, and steps down once
+//! its proposals are committed. So the successor has its whole log, and pending writes get their
+//! replies.
+//!
+//! # Invariants
+//! - Proposals are committed in zxid order, each once a quorum has logged it. ACKs are cumulative.
+//! - The leader counts toward a quorum like any other voter: only for what it has made durable.
+
+use base::{ServerId, Zxid, mutant};
+
+use super::discovery::is_standalone_zxid;
+use super::learners::AckKind;
+use super::{Leader, Phase, StepDownReason, has_quorum};
+use crate::history::History;
+use crate::peer::{Context, Effect, ElectionCause, PeerFault, Timing};
+
+/// The longest that a hand-over blocks new writes, in milliseconds, unless a tick is shorter. A
+/// healthy quorum needs less.
+const HAND_OVER_MS: i64 = 50;
+
+impl Leader {
+    /// Proposes a transaction, and returns its zxid. Returns `None` during a hand-over.
+    pub(crate) fn propose<P: Clone>(
+        &mut self,
+        txn: P,
+        history: &mut History<P>,
+        ctx: &mut Context<'_, P>,
+    ) -> Option<Zxid> {
+        assert!(self.is_leading(), "a leader cannot propose in {:?}", self.phase);
+        let (last, txns_max) = (self.end(history), ctx.timing.epoch_txns_max);
+        mutant!(
+            CounterRunsOver,
+            let last = if last.counter() < txns_max { last } else { self.epoch.next().start_zxid() }
+        );
+        if last.counter() >= txns_max {
+            let cause = ElectionCause::SteppedDown(StepDownReason::ZxidRollover);
+            self.hand_over(cause, ctx.now_ms, ctx.timing);
+        }
+        if self.handing_over.is_some() {
+            return None;
+        }
+        let zxid = last.next();
+        history.push(zxid, txn.clone());
+        ctx.effects.push_back(Effect::Append(history.position(zxid), txn.clone()));
+        self.learners.send_proposal(zxid, &txn, ctx);
+        Some(zxid)
+    }
+
+    /// Handles the ACK of NEWLEADER or of a proposal.
+    pub(super) fn handle_ack<P: Clone>(
+        &mut self,
+        from: ServerId,
+        zxid: Zxid,
+        history: &mut History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        match self.learners.record_ack(from, zxid, self.epoch) {
+            AckKind::Unexpected => {
+                return self.drop_learner(from, Some(PeerFault::UnexpectedPacket), ctx);
+            }
+            AckKind::Early => return,
+            AckKind::NewLeader => {
+                if is_standalone_zxid(self.initial) {
+                    self.joined.insert(from);
+                }
+                let is_established = self.is_leading();
+                mutant!(EpochNotAwaited, let is_established = true);
+                if is_established {
+                    self.learners.activate(from, self.epoch, history.committed(), ctx);
+                }
+            }
+            AckKind::Proposal => {}
+        }
+        self.advance_commit(history, ctx);
+    }
+
+    /// Checks for a new quorum after the leader or a learner has made more of the log durable.
+    pub(crate) fn advance_commit<P: Clone>(
+        &mut self,
+        history: &mut History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        match self.phase {
+            Phase::Synchronizing => self.try_establish(history, ctx),
+            Phase::Leading => self.commit_acked(history, ctx),
+            Phase::AwaitingLearners
+            | Phase::SavingAcceptedEpoch
+            | Phase::AwaitingEpochAcks
+            | Phase::SavingCurrentEpoch => {}
+        }
+    }
+
+    /// Commits the proposals that a quorum has logged. Each gets its own COMMIT or INFORM.
+    fn commit_acked<P: Clone>(&self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
+        while let Some(&(zxid, ref txn)) = history.first_uncommitted()
+            && self.is_logged_by_quorum(zxid, history, ctx)
+        {
+            self.learners.send_commit(zxid, txn, ctx);
+            history.commit(zxid);
+            ctx.effects.push_back(Effect::Commit(zxid));
+        }
+    }
+
+    /// The commit rule.
+    fn is_logged_by_quorum<P: Clone>(
+        &self,
+        zxid: Zxid,
+        history: &History<P>,
+        ctx: &Context<'_, P>,
+    ) -> bool {
+        let is_durable = history.persisted() >= zxid;
+        mutant!(LeaderCountsEarly, let is_durable = true);
+        mutant!(
+            LeaderCommitsAlone,
+            if is_durable {
+                return true;
+            }
+        );
+        mutant!(AnyAckCounts, let zxid = Zxid::ZERO);
+        has_quorum(is_durable, self.learners.select(|learner| learner.has_acked(zxid)), ctx)
+    }
+
+    /// Starts a hand-over, unless one is in progress.
+    pub(crate) fn hand_over(&mut self, cause: ElectionCause, now_ms: i64, timing: &Timing) {
+        assert!(self.is_leading(), "a leader cannot hand over in {:?}", self.phase);
+        if self.handing_over.is_none() {
+            self.handing_over = Some(cause);
+            self.phase_deadline_ms = now_ms + HAND_OVER_MS.min(timing.tick_ms);
+        }
+    }
+
+    /// Returns the cause of the hand-over once all proposals are committed or its deadline has
+    /// passed.
+    pub(crate) fn finished_hand_over<P: Clone>(
+        &self,
+        history: &History<P>,
+        now_ms: i64,
+    ) -> Option<ElectionCause> {
+        self.handing_over
+            .filter(|_| history.committed() >= history.last() || now_ms >= self.phase_deadline_ms)
+    }
+}

@@ -1,0 +1,112 @@
+//! Confirmation of leadership by numbered ping rounds, as in Raft's ReadIndex. A learner that
+//! answers a ping still followed this leader when the ping was sent, so replies from a quorum prove
+//! that no other leader was established by then. `sync` waits for that proof, and so does the
+//! rejection of a learner that is [ahead](crate::ahead).
+//!
+//! # Invariants
+//! - The confirmed ping number only rises, and never passes the last ping sent.
+//! - A learner is rejected only after a quorum has answered a later ping.
+
+use base::{ServerId, Zxid, mutant};
+
+use super::{Leader, StepDownReason, has_quorum};
+use crate::ahead::{Rejection, is_ahead};
+use crate::history::History;
+use crate::packet::{Packet, PingSeq};
+use crate::peer::{Context, Effect};
+use crate::vote::Vote;
+
+impl Leader {
+    /// Starts a ping round, and returns its sequence number.
+    pub(crate) fn confirm_leadership<P>(&mut self, ctx: &mut Context<'_, P>) -> PingSeq {
+        assert!(self.is_leading(), "a leader cannot be confirmed in {:?}", self.phase);
+        let ping_seq = self.learners.start_ping_round(ctx);
+        // The leader alone may be a quorum.
+        self.check_ping_quorum(ctx);
+        ping_seq
+    }
+
+    pub(super) fn handle_pong<P>(
+        &mut self,
+        from: ServerId,
+        ping_seq: PingSeq,
+        ctx: &mut Context<'_, P>,
+    ) {
+        if self.learners.contains(from) {
+            self.learners.record_pong(from, ping_seq);
+            self.check_ping_quorum(ctx);
+        }
+    }
+
+    /// Confirms the highest ping that a quorum has answered.
+    fn check_ping_quorum<P>(&mut self, ctx: &mut Context<'_, P>) {
+        let last_ping = self.learners.last_ping();
+        let is_answered = |ping_seq: &PingSeq| {
+            has_quorum(true, self.learners.select(|it| it.acked_ping() >= *ping_seq), ctx)
+        };
+        let ping_seqs = self.learners.iter().map(|(_, it)| it.acked_ping()).chain([last_ping]);
+        let confirmed = ping_seqs.filter(is_answered).max().unwrap_or(0);
+        mutant!(SyncUnconfirmed, let confirmed = last_ping);
+        if confirmed <= self.confirmed {
+            return;
+        }
+        assert!(
+            confirmed <= last_ping,
+            "ping {confirmed} is confirmed, but {last_ping} is the last sent"
+        );
+        self.confirmed = confirmed;
+        ctx.effects.push_back(Effect::Confirmed(confirmed));
+        for (learner, rejection) in self.ahead.take_confirmed(confirmed) {
+            ctx.send(learner, Packet::Rejected(rejection.end));
+            if rejection.awaits_epoch {
+                // A Java server sees only this, logs that the epoch is too old, and leaves.
+                ctx.send(learner, Packet::LeaderInfo(self.epoch));
+            }
+        }
+    }
+
+    /// Records the vote of a looking voter, or forgets it if the voter is unreachable.
+    pub(crate) fn record_vote(&mut self, voter: ServerId, vote: Option<Vote>) {
+        match vote {
+            Some(vote) => self.ahead.record_vote(voter, vote),
+            None => drop(self.ahead.take_vote(voter)),
+        }
+    }
+
+    /// Handles a voter that has accepted a higher epoch than the established one. Its last vote
+    /// shows whether it is ahead, or only needs a new epoch.
+    pub(super) fn handle_higher_epoch<P: Clone>(
+        &mut self,
+        voter: ServerId,
+        vote: Option<Vote>,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), StepDownReason> {
+        let Some(vote) = vote else {
+            // The voter will look for a leader again, and send its vote.
+            self.drop_learner(voter, None, ctx);
+            return Ok(());
+        };
+        mutant!(AheadMemberDeposes, return Err(StepDownReason::HigherEpoch(voter)));
+        let end = self.end(history);
+        if !is_ahead(vote.epoch, vote.zxid, end) {
+            return Err(StepDownReason::HigherEpoch(voter));
+        }
+        self.reject(voter, end, true, ctx);
+        Ok(())
+    }
+
+    /// Rejects a learner that is ahead, as soon as a quorum has confirmed this leader.
+    pub(super) fn reject<P>(
+        &mut self,
+        learner: ServerId,
+        end: Zxid,
+        awaits_epoch: bool,
+        ctx: &mut Context<'_, P>,
+    ) {
+        self.remove_learner(learner);
+        let ping_seq = self.learners.last_ping() + 1;
+        self.ahead.hold(learner, Rejection { ping_seq, end, awaits_epoch });
+        self.confirm_leadership(ctx);
+    }
+}

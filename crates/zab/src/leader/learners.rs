@@ -1,0 +1,340 @@
+//! The learners that a server feeds: their progress (as in Raft's progress tracker), their
+//! synchronization, the fan-out of proposals, commits and pings, and their timeouts.
+//!
+//! A [`LearnerSet`] counts no quorum and knows nothing of its owner's role or phase. The owner
+//! passes in its history, epoch and commit point.
+//!
+//! # Invariants
+//! - A learner is sent its history once per link. From then on a voter is sent every proposal, and
+//!   an observer every commit, in order.
+//! - A voter is sent no COMMIT between NEWLEADER and UPTODATE. Java followers before 3.9.3 crash on
+//!   one (ZOOKEEPER-4394).
+//! - A learner's acknowledged zxid and ping only rise.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use base::{Epoch, ServerId, Zxid, mutant};
+
+use crate::history::{History, SyncMode};
+use crate::packet::{Packet, PingSeq};
+use crate::peer::{Context, Effect, PeerFault};
+
+/// The connected learners.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct LearnerSet {
+    learners: BTreeMap<ServerId, LearnerProgress>,
+    /// The number of the last ping sent.
+    last_ping: PingSeq,
+}
+
+/// The record of one learner, for the life of its link.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct LearnerProgress {
+    accepted: Epoch,
+    /// The last zxid from the learner's ACKEPOCH; `None` before that.
+    last: Option<Zxid>,
+    /// True if the learner's zxids come from its own standalone run.
+    was_standalone: bool,
+    /// The commit point up to which the learner was synchronized. Once set, the learner is sent all
+    /// later transactions.
+    sent_upto: Option<Zxid>,
+    /// The highest zxid that the learner has acknowledged; `None` until it acknowledges NEWLEADER.
+    acked: Option<Zxid>,
+    /// The highest proposal acknowledged before NEWLEADER, as Java servers before 3.9.3 do.
+    early_ack: Zxid,
+    ack_timer: AckTimer,
+    /// Set while the learner reads the backlog that built up during its snapshot transfer, and so
+    /// cannot acknowledge in time. It has caught up once it answers this ping by the next tick.
+    catch_up_ping: Option<PingSeq>,
+    acked_ping: PingSeq,
+    last_seen_ms: i64,
+}
+
+/// What an ACK acknowledges.
+pub(crate) enum AckKind {
+    /// Nothing: the sender has not been sent a history.
+    Unexpected,
+    /// A proposal, which counts only once the learner has acknowledged NEWLEADER.
+    Early,
+    NewLeader,
+    Proposal,
+}
+
+/// The zxid for which a server's log has been awaited longest, and when the wait began.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct AckTimer(Option<(Zxid, i64)>);
+
+impl AckTimer {
+    /// Updates the wait for a log that is durable up to `durable`, and should be up to `last`. The
+    /// timer restarts whenever the log reaches the awaited zxid.
+    pub(crate) fn update(&mut self, durable: Zxid, last: Zxid, now_ms: i64) {
+        if durable >= last {
+            self.0 = None;
+        } else if self.0.is_none_or(|(awaited, _)| durable >= awaited) {
+            self.0 = Some((last, now_ms));
+        }
+    }
+
+    /// True if the wait has exceeded `syncLimit`.
+    pub(crate) fn is_overdue<P>(self, ctx: &Context<'_, P>) -> bool {
+        self.0.is_some_and(|(_, since_ms)| ctx.now_ms - since_ms > ctx.timing.sync_ms)
+    }
+}
+
+impl LearnerProgress {
+    /// The learner's `acceptedEpoch` when it connected.
+    pub(crate) fn accepted(&self) -> Epoch {
+        self.accepted
+    }
+
+    /// True once the learner has acknowledged NEWLEADER.
+    pub(crate) fn is_synced(&self) -> bool {
+        self.acked.is_some()
+    }
+
+    /// True if the learner's log is durable up to `zxid`.
+    pub(crate) fn has_acked(&self, zxid: Zxid) -> bool {
+        self.acked >= Some(zxid)
+    }
+
+    /// The last ping that the learner has answered.
+    pub(crate) fn acked_ping(&self) -> PingSeq {
+        self.acked_ping
+    }
+
+    pub(crate) fn was_seen_since(&self, since_ms: i64) -> bool {
+        self.last_seen_ms >= since_ms
+    }
+}
+
+impl LearnerSet {
+    /// Adds a learner that has connected, in place of its record from an earlier link.
+    pub(crate) fn insert(&mut self, server: ServerId, accepted: Epoch, now_ms: i64) {
+        let learner = LearnerProgress { accepted, last_seen_ms: now_ms, ..Default::default() };
+        self.learners.insert(server, learner);
+    }
+
+    pub(crate) fn remove(&mut self, server: ServerId) {
+        self.learners.remove(&server);
+    }
+
+    pub(crate) fn contains(&self, server: ServerId) -> bool {
+        self.learners.contains_key(&server)
+    }
+
+    /// The learners, in order of id.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (ServerId, &LearnerProgress)> {
+        self.learners.iter().map(|(server, learner)| (*server, learner))
+    }
+
+    /// Returns a test of whether a server is a learner that meets the condition.
+    pub(crate) fn select(
+        &self,
+        condition: impl Fn(&LearnerProgress) -> bool,
+    ) -> impl Fn(ServerId) -> bool {
+        move |server| self.learners.get(&server).is_some_and(&condition)
+    }
+
+    /// Records that the learner is alive.
+    pub(crate) fn record_activity(&mut self, server: ServerId, now_ms: i64) {
+        if let Some(learner) = self.learners.get_mut(&server) {
+            learner.last_seen_ms = now_ms;
+        }
+    }
+
+    // --- synchronization
+
+    /// Records the end of a learner's log, from its ACKEPOCH.
+    pub(crate) fn record_position(&mut self, server: ServerId, last: Zxid, was_standalone: bool) {
+        if let Some(learner) = self.learners.get_mut(&server) {
+            (learner.last, learner.was_standalone) = (Some(last), was_standalone);
+        }
+    }
+
+    /// Sends DIFF, TRUNC or SNAP and the missing transactions, as committed up to `commit_point`.
+    /// Returns false, and sends nothing, if the learner's position is unknown or it has been sent
+    /// its history already.
+    pub(crate) fn send_history<P: Clone>(
+        &mut self,
+        server: ServerId,
+        commit_point: Zxid,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) -> bool {
+        let Some(learner) = self.learners.get_mut(&server) else { return false };
+        let (Some(last), None) = (learner.last, learner.sent_upto) else { return false };
+        learner.sent_upto = Some(commit_point);
+        let mode = if learner.was_standalone {
+            SyncMode::Snap
+        } else {
+            history.sync_mode(last, commit_point)
+        };
+        mutant!(
+            TailNotTakenBack,
+            let mode = if let SyncMode::Trunc(to) = mode { SyncMode::Diff(to) } else { mode }
+        );
+        let from = match mode {
+            SyncMode::Diff(from) => {
+                ctx.send(server, Packet::Diff(commit_point));
+                from
+            }
+            SyncMode::Trunc(to) => {
+                ctx.send(server, Packet::Trunc(to));
+                to
+            }
+            SyncMode::Snap => {
+                learner.catch_up_ping = Some(PingSeq::MAX);
+                let at = history.applied();
+                let since = history.may_have_logged(last).then_some(last);
+                ctx.effects.push_back(Effect::SendSnapshot { to: server, at, since });
+                mutant!(StateGetsNoRest, let at = history.last());
+                at
+            }
+        };
+        mutant!(HoleInDifference, let from = history.after(from).next().map_or(from, |it| it.0));
+        let votes = ctx.config.is_voter(server);
+        for (zxid, txn) in history.after(from) {
+            if *zxid <= commit_point {
+                ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
+                ctx.send(server, Packet::Commit(*zxid));
+            } else if votes {
+                ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
+            }
+        }
+        true
+    }
+
+    /// Records an ACK. The start zxid of `epoch` acknowledges NEWLEADER.
+    pub(crate) fn record_ack(&mut self, server: ServerId, zxid: Zxid, epoch: Epoch) -> AckKind {
+        let Some(learner) = self.learners.get_mut(&server).filter(|it| it.sent_upto.is_some())
+        else {
+            return AckKind::Unexpected;
+        };
+        if learner.is_synced() {
+            learner.acked = learner.acked.max(Some(zxid));
+            AckKind::Proposal
+        } else if zxid == epoch.start_zxid() {
+            // This ACK covers everything sent as committed, which gets no ACK of its own.
+            learner.acked = learner.sent_upto.max(Some(zxid.max(learner.early_ack)));
+            AckKind::NewLeader
+        } else {
+            learner.early_ack = learner.early_ack.max(zxid);
+            AckKind::Early
+        }
+    }
+
+    /// Sends UPTODATE to the learners that have waited for the epoch to be established, and
+    /// restarts their timeouts, because they may have been idle meanwhile.
+    pub(crate) fn activate_synced<P>(&mut self, ctx: &mut Context<'_, P>) {
+        for (server, learner) in self.learners.iter_mut().filter(|(_, it)| it.is_synced()) {
+            learner.last_seen_ms = ctx.now_ms;
+            ctx.send(*server, Packet::UpToDate);
+        }
+    }
+
+    /// Sends UPTODATE to a learner that joins an established epoch, and then the commits that were
+    /// withheld during its synchronization.
+    pub(crate) fn activate<P>(
+        &self,
+        server: ServerId,
+        epoch: Epoch,
+        committed: Zxid,
+        ctx: &mut Context<'_, P>,
+    ) {
+        let synced = self.learners.get(&server).filter(|learner| learner.is_synced());
+        let sent_upto = synced.and_then(|learner| learner.sent_upto);
+        let sent_upto = sent_upto.expect("UPTODATE follows the ACK of NEWLEADER");
+        ctx.send(server, Packet::UpToDate);
+        if ctx.config.is_voter(server) {
+            let mut next = sent_upto.max(epoch.start_zxid()).next();
+            while next <= committed {
+                ctx.send(server, Packet::Commit(next));
+                next = next.next();
+            }
+        }
+    }
+
+    // --- broadcast
+
+    /// The learners that have been sent their history, and so receive all that follows.
+    fn receivers(&self) -> impl Iterator<Item = (ServerId, &LearnerProgress)> {
+        self.iter().filter(|(_, learner)| learner.sent_upto.is_some())
+    }
+
+    /// Sends PROPOSAL to the voters.
+    pub(crate) fn send_proposal<P: Clone>(&self, zxid: Zxid, txn: &P, ctx: &mut Context<'_, P>) {
+        for (server, _) in self.receivers() {
+            if ctx.config.is_voter(server) {
+                ctx.send(server, Packet::Proposal(zxid, txn.clone()));
+            }
+        }
+    }
+
+    /// Sends COMMIT to the synchronized voters, and INFORM to the learners that do not vote.
+    pub(crate) fn send_commit<P: Clone>(&self, zxid: Zxid, txn: &P, ctx: &mut Context<'_, P>) {
+        for (server, learner) in self.receivers() {
+            if !ctx.config.is_voter(server) {
+                ctx.send(server, Packet::Inform(zxid, txn.clone()));
+            } else if learner.is_synced() {
+                ctx.send(server, Packet::Commit(zxid));
+            }
+        }
+    }
+
+    // --- pings and timeouts
+
+    pub(crate) fn last_ping(&self) -> PingSeq {
+        self.last_ping
+    }
+
+    /// Sends a ping with a new number, and returns the number.
+    pub(crate) fn start_ping_round<P>(&mut self, ctx: &mut Context<'_, P>) -> PingSeq {
+        self.last_ping += 1;
+        self.send_pings(ctx);
+        self.last_ping
+    }
+
+    /// Sends a heartbeat, which repeats the last number.
+    pub(crate) fn send_pings<P>(&self, ctx: &mut Context<'_, P>) {
+        for (server, _) in self.receivers() {
+            ctx.send(server, Packet::Ping(self.last_ping));
+        }
+    }
+
+    pub(crate) fn record_pong(&mut self, server: ServerId, ping_seq: PingSeq) {
+        if let Some(learner) = self.learners.get_mut(&server) {
+            // A reply cannot confirm a ping that has not been sent.
+            learner.acked_ping = learner.acked_ping.max(ping_seq.min(self.last_ping));
+        }
+    }
+
+    /// Runs the learners' timers, once per tick and before its pings. Returns the learners to
+    /// disconnect: those that have timed out, and voters that respond but do not acknowledge the
+    /// log, which ends at `last`. A new connection may help, and it tells them that they lag.
+    pub(crate) fn check_timeouts<P>(
+        &mut self,
+        last: Zxid,
+        ctx: &Context<'_, P>,
+    ) -> Vec<(ServerId, PeerFault)> {
+        let (now_ms, timing, next_ping) = (ctx.now_ms, ctx.timing, self.last_ping + 1);
+        let mut faults = Vec::new();
+        for (server, learner) in &mut self.learners {
+            // While a learner reads its backlog, each tick's ping gets a new number.
+            let is_behind = learner.catch_up_ping.is_some_and(|ping| learner.acked_ping < ping);
+            learner.catch_up_ping = is_behind.then_some(next_ping);
+            if is_behind {
+                self.last_ping = next_ping;
+            } else if let Some(acked) = learner.acked {
+                learner.ack_timer.update(acked, last, now_ms);
+            }
+            let timeout_ms = if learner.is_synced() { timing.sync_ms } else { timing.init_ms };
+            if !learner.was_seen_since(now_ms - timeout_ms) {
+                faults.push((*server, PeerFault::Timeout));
+            } else if learner.ack_timer.is_overdue(ctx) && ctx.config.is_voter(*server) {
+                faults.push((*server, PeerFault::NotAcking));
+            }
+        }
+        faults
+    }
+}

@@ -1,0 +1,264 @@
+//! The leader's side of ZAB, from its election until it steps down. This file holds the state, the
+//! dispatch of packets and the timers.
+//!
+//! 1. [`discovery`]: a quorum accepts a new epoch, and then makes the leader's history durable,
+//!    which commits all of it.
+//! 2. [`broadcast`]: a proposal is committed, in order, once a quorum has logged it.
+//! 3. [`confirm`]: ping rounds prove that the leader still leads.
+//!
+//! The leader decides, and [`learners`] tracks and feeds the individual learners.
+//!
+//! # Invariants
+//! - The leader passes through each [`Phase`] once, in order.
+//! - Every quorum decision is made by [`has_quorum`].
+
+mod broadcast;
+mod confirm;
+mod discovery;
+mod learners;
+
+use alloc::collections::BTreeSet;
+
+use base::{Epoch, ServerId, Zxid, mutant};
+
+use self::learners::{AckTimer, LearnerSet};
+use crate::ahead::AheadLearners;
+use crate::history::History;
+use crate::packet::{Packet, PingSeq};
+use crate::peer::{Context, ElectionCause, Epochs, PeerFault};
+
+/// The leader's progress through the protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Phase {
+    /// Waiting for FOLLOWERINFO from a quorum.
+    AwaitingLearners,
+    /// Making its own `acceptedEpoch` durable.
+    SavingAcceptedEpoch,
+    /// Waiting for ACKEPOCH from a quorum.
+    AwaitingEpochAcks,
+    /// Making its own `currentEpoch` durable.
+    SavingCurrentEpoch,
+    /// Waiting for a quorum to acknowledge NEWLEADER.
+    Synchronizing,
+    Leading,
+}
+
+/// The state of an elected leader.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Leader {
+    phase: Phase,
+    /// The epoch to lead. Until that is chosen, this server's `acceptedEpoch`.
+    epoch: Epoch,
+    learners: LearnerSet,
+    ahead: AheadLearners,
+    /// The other voters that have accepted the epoch. An entry stays even if the link is lost.
+    epoch_acks: BTreeSet<ServerId>,
+    /// The servers known to share this leader's epoch-0 history, if it has one.
+    joined: BTreeSet<ServerId>,
+    /// This server's `currentEpoch` when it was elected.
+    previous_epoch: Epoch,
+    /// The last zxid of the history with which the epoch starts.
+    initial: Zxid,
+    /// The last ping that a quorum has answered.
+    confirmed: PingSeq,
+    /// The wait for the leader's own log.
+    disk_timer: AckTimer,
+    /// The cause of the hand-over, if one is in progress.
+    handing_over: Option<ElectionCause>,
+    /// The deadline of the current phase or, while leading, of the hand-over.
+    phase_deadline_ms: i64,
+    /// When the next tick is due.
+    due_ms: i64,
+}
+
+/// Why a leader steps down, or fails to establish its epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum StepDownReason {
+    /// No quorum joined in time, or the quorum stopped responding.
+    QuorumLost,
+    /// This voter has a newer history than the leader.
+    LogBehind(ServerId),
+    /// A voter has accepted a newer epoch without taking part in it. It can follow no older one,
+    /// so a new epoch is needed. (Java's leaders stay, and leave that voter out.)
+    HigherEpoch(ServerId),
+    /// The epoch has run out of zxids.
+    ZxidRollover,
+    /// The elected server has no database.
+    NoDatabase,
+    /// The leader's disk has stalled, either during discovery or while the others form a quorum
+    /// without it.
+    DiskStalled,
+}
+
+/// True if a quorum agrees. The leader counts like any other voter, and only if `leader_agrees`.
+fn has_quorum<P>(
+    leader_agrees: bool,
+    learner_agrees: impl Fn(ServerId) -> bool,
+    ctx: &Context<'_, P>,
+) -> bool {
+    ctx.config
+        .quorum
+        .is_met(|voter| if voter == ctx.me { leader_agrees } else { learner_agrees(voter) })
+}
+
+impl Leader {
+    pub(crate) fn new(epochs: Epochs, initial: Zxid, due_ms: i64) -> Leader {
+        Leader {
+            phase: Phase::AwaitingLearners,
+            epoch: epochs.accepted,
+            learners: LearnerSet::default(),
+            ahead: AheadLearners::default(),
+            epoch_acks: BTreeSet::new(),
+            joined: BTreeSet::new(),
+            previous_epoch: epochs.current,
+            initial,
+            confirmed: 0,
+            disk_timer: AckTimer::default(),
+            handing_over: None,
+            phase_deadline_ms: due_ms,
+            due_ms,
+        }
+    }
+
+    pub(crate) fn is_leading(&self) -> bool {
+        self.phase == Phase::Leading
+    }
+
+    pub(crate) fn epoch(&self) -> Epoch {
+        self.epoch
+    }
+
+    /// The connected learners, each with whether it has acknowledged NEWLEADER.
+    pub(crate) fn learners(&self) -> impl Iterator<Item = (ServerId, bool)> {
+        self.learners.iter().map(|(server, learner)| (server, learner.is_synced()))
+    }
+
+    pub(crate) fn due_ms(&self) -> i64 {
+        self.handing_over.map_or(self.due_ms, |_| self.due_ms.min(self.phase_deadline_ms))
+    }
+
+    /// The last zxid, or the start of the epoch if that has no transaction yet.
+    pub(crate) fn end<P: Clone>(&self, history: &History<P>) -> Zxid {
+        history.last().max(self.epoch.start_zxid())
+    }
+
+    /// Enters the next phase, which has `initLimit` to complete.
+    fn enter<P>(&mut self, phase: Phase, ctx: &Context<'_, P>) {
+        assert!(
+            phase as u8 == self.phase as u8 + 1,
+            "a leader cannot go from {:?} to {phase:?}",
+            self.phase
+        );
+        self.phase = phase;
+        self.phase_deadline_ms = ctx.now_ms + ctx.timing.init_ms;
+        self.due_ms = self.phase_deadline_ms;
+    }
+
+    /// Schedules the next tick, half a `tickTime` from now.
+    fn schedule_tick<P>(&mut self, ctx: &Context<'_, P>) {
+        self.due_ms = ctx.now_ms + ctx.timing.tick_ms / 2;
+    }
+
+    /// Handles a packet from a learner.
+    pub(crate) fn receive<P: Clone>(
+        &mut self,
+        from: ServerId,
+        packet: Packet<P>,
+        history: &mut History<P>,
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), StepDownReason> {
+        self.learners.record_activity(from, ctx.now_ms);
+        match packet {
+            Packet::LearnerInfo { accepted } => {
+                self.handle_learner_info(from, accepted, history, ctx)?
+            }
+            Packet::AckEpoch { current, last } => {
+                self.handle_ack_epoch(from, (current, last), history, ctx)?;
+            }
+            Packet::Ack(zxid) => self.handle_ack(from, zxid, history, ctx),
+            Packet::Pong(ping_seq) => self.handle_pong(from, ping_seq, ctx),
+            // Only a leader sends these.
+            Packet::LeaderInfo(_)
+            | Packet::Diff(_)
+            | Packet::Trunc(_)
+            | Packet::Snap(_)
+            | Packet::Proposal(..)
+            | Packet::Commit(_)
+            | Packet::Inform(..)
+            | Packet::NewLeader(_)
+            | Packet::UpToDate
+            | Packet::Rejected(_)
+            | Packet::Ping(_) => self.drop_learner(from, Some(PeerFault::UnexpectedPacket), ctx),
+        }
+        Ok(())
+    }
+
+    /// Forgets a learner whose link has ended.
+    pub(crate) fn remove_learner(&mut self, server: ServerId) {
+        self.learners.remove(server);
+        self.ahead.release(server);
+    }
+
+    /// Closes a learner's link, and forgets the learner.
+    fn drop_learner<P>(
+        &mut self,
+        server: ServerId,
+        fault: Option<PeerFault>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        ctx.disconnect(server, fault);
+        self.remove_learner(server);
+    }
+
+    /// Runs the timers. Until the epoch is established, they enforce the phase deadline.
+    pub(crate) fn tick<P: Clone>(
+        &mut self,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), StepDownReason> {
+        if ctx.now_ms < self.due_ms {
+            return Ok(());
+        }
+        match self.phase {
+            Phase::Leading => {
+                self.check_liveness(history, ctx)?;
+                for (server, fault) in self.learners.check_timeouts(history.last(), ctx) {
+                    self.drop_learner(server, Some(fault), ctx);
+                }
+            }
+            // The pings keep learners that are already synchronized from timing out.
+            Phase::Synchronizing if ctx.now_ms < self.phase_deadline_ms => {}
+            // These phases wait only for the local disk.
+            Phase::SavingAcceptedEpoch | Phase::SavingCurrentEpoch => {
+                return Err(StepDownReason::DiskStalled);
+            }
+            Phase::AwaitingLearners | Phase::AwaitingEpochAcks | Phase::Synchronizing => {
+                return Err(StepDownReason::QuorumLost);
+            }
+        }
+        self.schedule_tick(ctx);
+        self.learners.send_pings(ctx);
+        Ok(())
+    }
+
+    /// Steps down if no quorum responds, or if the leader's disk stalls and the others can do
+    /// without it.
+    fn check_liveness<P: Clone>(
+        &mut self,
+        history: &History<P>,
+        ctx: &Context<'_, P>,
+    ) -> Result<(), StepDownReason> {
+        let since_ms = ctx.now_ms - ctx.timing.sync_ms;
+        let responds = self.learners.select(|it| it.is_synced() && it.was_seen_since(since_ms));
+        let is_followed = has_quorum(true, &responds, ctx);
+        mutant!(LeaderStaysAlone, let is_followed = true);
+        if !is_followed {
+            return Err(StepDownReason::QuorumLost);
+        }
+        self.disk_timer.update(history.persisted(), history.last(), ctx.now_ms);
+        if self.disk_timer.is_overdue(ctx) && has_quorum(false, &responds, ctx) {
+            return Err(StepDownReason::DiskStalled);
+        }
+        Ok(())
+    }
+}

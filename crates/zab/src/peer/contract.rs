@@ -1,0 +1,136 @@
+//! The contract between a peer and its caller: events go in as [`Input`]s, and actions come out as
+//! [`Effect`]s. The peer does no I/O itself.
+//!
+//! # Invariants
+//! - The caller executes effects in order. Disk effects, for the log and the epochs alike, become
+//!   durable and are reported in that order. Reporting one that was never requested is a bug of the
+//!   caller, and panics.
+//! - No packet or notification causes a panic. An invalid one is ignored, or ends its link.
+//! - [`Effect::Commit`]: all transactions up to that zxid are committed for good, and must be
+//!   applied.
+//! - [`Effect::Looking`]: the server must not answer clients on behalf of the ensemble until the
+//!   next [`Effect::Established`].
+
+use base::{Epoch, ServerId, Zxid};
+
+use crate::history::LogPosition;
+use crate::leader::StepDownReason;
+use crate::link::LeaderLostReason;
+use crate::packet::{Packet, PingSeq};
+use crate::vote::Notification;
+
+/// An event for a peer.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Input<P> {
+    /// An election notification has arrived.
+    Notified(ServerId, Notification),
+    /// A server is unreachable on the election port.
+    Unreachable(ServerId),
+    /// The link to a leader, which [`Effect::Connect`] asked for, is open.
+    Connected(ServerId),
+    /// A packet has arrived from the leader or from a learner.
+    Received(ServerId, Packet<P>),
+    /// The other side has closed a link, or connecting has failed. Not reported for a link that was
+    /// replaced by a newer one, or that this server closed.
+    Disconnected(ServerId),
+    /// The log is durable up to this position.
+    Persisted(LogPosition),
+    /// [`Effect::SaveAcceptedEpoch`] is durable.
+    AcceptedEpochSaved(Epoch),
+    /// [`Effect::SaveCurrentEpoch`] is durable.
+    CurrentEpochSaved(Epoch),
+    /// More of the snapshot that [`Effect::ReceiveSnapshot`] asked for has arrived.
+    SnapshotReceiving,
+    /// A learner has consumed more of the data that [`Effect::SendSnapshot`] asked for.
+    SnapshotSending(ServerId),
+    /// The whole snapshot has arrived, and is staged durably.
+    SnapshotReceived(LogPosition),
+    /// The server is shutting down. A leader hands over first. [`ElectionCause::Shutdown`] signals
+    /// that the process may exit.
+    Shutdown,
+    /// The tree is corrupt. A learner stops serving, and asks its leader for a snapshot.
+    Resync,
+    /// The deadline from [`Peer::poll_timeout`](crate::Peer::poll_timeout) has passed.
+    Tick,
+}
+
+/// An action for the caller.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Effect<P> {
+    /// Sends this server's vote. Only the latest notification matters. The caller resends it on
+    /// each new connection, because the other server may have lost it.
+    Notify(ServerId, Notification),
+    /// Opens a link to a leader.
+    Connect(ServerId),
+    /// Sends a packet on a link.
+    Send(ServerId, Packet<P>),
+    /// Brings a learner up to a zxid, in order with the other packets on its link. The caller sends
+    /// [`Packet::Snap`] and a snapshot or, if the log on disk still has the missing transactions, a
+    /// DIFF ([`Packet::diff_packets`]).
+    SendSnapshot {
+        /// The learner.
+        to: ServerId,
+        /// The last zxid to include.
+        at: Zxid,
+        /// The learner's last zxid, if its log may be a prefix of this server's
+        /// ([`History::may_have_logged`](crate::History::may_have_logged)).
+        since: Option<Zxid>,
+    },
+    /// Closes a link, with the peer's fault if there is one.
+    Disconnect(ServerId, Option<PeerFault>),
+    /// Appends a transaction to the log. The caller reports the position once it is durable.
+    Append(LogPosition, P),
+    /// Removes the transactions after this position from the log and the tree. The caller reports
+    /// the position once that is durable.
+    Truncate(LogPosition),
+    /// Receives a snapshot from the leader. The snapshot and later appends stay staged until
+    /// [`Effect::SaveCurrentEpoch`]. Nothing else is read from the link before
+    /// [`Input::SnapshotReceived`].
+    ///
+    /// The old tree is discarded. If [`Effect::Looking`] comes before the snapshot is installed,
+    /// the tree is rebuilt from the whole log.
+    ReceiveSnapshot(LogPosition),
+    /// Makes `acceptedEpoch` durable.
+    SaveAcceptedEpoch(Epoch),
+    /// Makes `currentEpoch` durable and, atomically with that, installs the staged snapshot if
+    /// there is one. An epoch's data must never be on disk without its number.
+    SaveCurrentEpoch(Epoch),
+    /// Applies all transactions up to this zxid.
+    Commit(Zxid),
+    /// A quorum has confirmed that this server still led when
+    /// [`Peer::confirm_leadership`](crate::Peer::confirm_leadership) returned this number.
+    Confirmed(PingSeq),
+    /// The epoch is established, and this server may serve clients.
+    Established(Epoch),
+    /// An election starts, with its cause if the server had a role. The caller closes all links and
+    /// drops any staged snapshot.
+    Looking(Option<ElectionCause>),
+}
+
+/// Why a server disconnects a peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum PeerFault {
+    /// The peer uses this server's id.
+    DuplicateId,
+    /// The peer reports an impossible `acceptedEpoch`.
+    ImplausibleEpoch,
+    /// The peer sent a packet that is invalid for its role or phase.
+    UnexpectedPacket,
+    /// The peer proposed data that is not a valid transaction.
+    InvalidProposal,
+    /// The peer sent nothing within `syncLimit`, or `initLimit` during synchronization.
+    Timeout,
+    /// The peer responds, but has not acknowledged a proposal within `syncLimit`.
+    NotAcking,
+}
+
+/// Why a server's role has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum ElectionCause {
+    /// The server was the leader, and stepped down.
+    SteppedDown(StepDownReason),
+    /// The server was a learner, and lost its leader.
+    LeaderLost(LeaderLostReason),
+    /// The server is [shutting down](Input::Shutdown), and notifies the others that it abstains.
+    Shutdown,
+}

@@ -1,0 +1,93 @@
+//! Completed disk operations: appends, epoch files and staged snapshots. They also show whether the
+//! disk keeps up.
+//!
+//! # Invariants
+//! - Completions are cumulative. One for an earlier log generation reaches no role
+//!   (ZOOKEEPER-4712).
+//! - `currentEpoch` takes a new value only once that is durable, and never falls.
+//! - The previous history is kept until a received snapshot is installed.
+
+use base::Epoch;
+
+use super::Peer;
+use crate::history::LogPosition;
+use crate::role::Role;
+
+/// Whether the local disk keeps up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum DiskHealth {
+    Healthy,
+    /// The disk has resumed after a stall, but has not caught up. The vote covers only durable
+    /// transactions.
+    Lagging,
+    /// The disk has stalled. The server abstains until it resumes: otherwise it would be elected
+    /// again and again for its history, and could not lead.
+    Stalled,
+}
+
+impl<P: Clone> Peer<P> {
+    pub(super) fn handle_persisted(&mut self, now_ms: i64, position: LogPosition) {
+        if let Some(replaced) = &mut self.replaced {
+            replaced.persist(position);
+        }
+        let is_of_this_log = self.history.persist(position);
+        self.record_disk_progress(now_ms);
+        if is_of_this_log {
+            self.with_role(now_ms, Role::handle_persisted);
+        }
+    }
+
+    /// Records a completed disk operation. After a stall, the server votes again.
+    fn record_disk_progress(&mut self, now_ms: i64) {
+        let has_all = self.history.persisted() >= self.history.last();
+        let disk = if has_all || self.disk == DiskHealth::Healthy {
+            DiskHealth::Healthy
+        } else {
+            DiskHealth::Lagging
+        };
+        let before = core::mem::replace(&mut self.disk, disk);
+        if before == DiskHealth::Stalled && matches!(self.role, Role::Looking) {
+            self.start_election(now_ms, None);
+        }
+    }
+
+    pub(super) fn handle_accepted_epoch_saved(&mut self, now_ms: i64, epoch: Epoch) {
+        assert!(epoch <= self.epochs.accepted, "acceptedEpoch {epoch} was saved without a request");
+        self.record_disk_progress(now_ms);
+        self.with_role(now_ms, |role, history, ctx| {
+            role.handle_accepted_epoch_saved(epoch, history, ctx)
+        });
+    }
+
+    pub(super) fn handle_current_epoch_saved(&mut self, now_ms: i64, epoch: Epoch) {
+        assert!(
+            epoch <= self.epochs.accepted,
+            "currentEpoch {epoch} was saved before acceptedEpoch"
+        );
+        self.epochs.current = self.epochs.current.max(epoch);
+        self.record_disk_progress(now_ms);
+        self.with_role(now_ms, |role, history, ctx| {
+            role.handle_current_epoch_saved(epoch, history, ctx)
+        });
+    }
+
+    pub(super) fn handle_snapshot_progress(&mut self, now_ms: i64) {
+        self.with_role(now_ms, |role, _, ctx| {
+            if let Role::Learning(learner) = role {
+                learner.extend_deadline(ctx);
+            }
+        });
+    }
+
+    pub(super) fn handle_snapshot_received(&mut self, snapshot: LogPosition) {
+        if let Role::Learning(learner) = &mut self.role
+            && learner.awaits_snapshot(snapshot)
+        {
+            learner.handle_snapshot_received(snapshot);
+            self.needs_snapshot_in = None;
+            let new_history = self.history.after_snapshot(snapshot);
+            assert!(self.replaced.is_none(), "a second snapshot is staged over the first");
+            self.replaced = Some(core::mem::replace(&mut self.history, new_history));
+        }
+    }
+}

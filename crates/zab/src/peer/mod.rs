@@ -1,0 +1,306 @@
+//! The ZAB state machine of one server. It elects a leader, then leads or learns until that role
+//! ends, and then starts the next election.
+//!
+//! This file holds the state, the public methods and the dispatch of inputs. [`contract`] defines
+//! the inputs and effects, [`transitions`] changes the role, [`disk`] handles completed disk
+//! operations, and [`context`] lends the state to the current role.
+//!
+//! # Invariant
+//! The peer alone owns what outlives a role: the configuration, the epochs and the history.
+
+mod context;
+mod contract;
+mod disk;
+mod transitions;
+
+use alloc::collections::{BTreeMap, VecDeque};
+
+use base::{Epoch, ServerId, Zxid};
+
+pub(crate) use self::context::Context;
+pub use self::context::{Epochs, Timing};
+pub use self::contract::{Effect, ElectionCause, Input, PeerFault};
+use self::disk::DiskHealth;
+use crate::config::QuorumConfig;
+use crate::election::{Election, ElectionContext};
+use crate::history::History;
+use crate::leader::Leader;
+use crate::link::LeaderLostReason;
+use crate::packet::{Packet, PingSeq};
+use crate::role::Role;
+use crate::vote::{Notification, State};
+
+/// The complete ZAB state of one server.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Peer<P> {
+    me: ServerId,
+    config: QuorumConfig,
+    timing: Timing,
+    epochs: Epochs,
+    history: History<P>,
+    /// The previous history, which is restored if a received snapshot is not installed.
+    replaced: Option<History<P>>,
+    /// The last log generation that was allocated.
+    generations: u64,
+    election: Election,
+    role: Role,
+    /// Learners that connected while this server was still looking, with their `acceptedEpoch`.
+    /// They may finish the election first.
+    early_learners: BTreeMap<ServerId, Epoch>,
+    /// The number of consecutive failed attempts to lead or learn.
+    failures: u32,
+    /// The epoch in which this server cannot synchronize from its own data, and asks for a
+    /// snapshot.
+    needs_snapshot_in: Option<Epoch>,
+    disk: DiskHealth,
+    is_shutting_down: bool,
+    /// True once this server has been found [ahead](LeaderLostReason::Ahead) of a confirmed leader.
+    is_quarantined: bool,
+    effects: VecDeque<Effect<P>>,
+}
+
+impl<P: Clone> Peer<P> {
+    /// Creates a peer from its recovered state, and starts an election.
+    #[must_use]
+    pub fn new(
+        me: ServerId,
+        config: QuorumConfig,
+        timing: Timing,
+        epochs: Epochs,
+        history: History<P>,
+        now_ms: i64,
+    ) -> Peer<P> {
+        // If the epoch files are lost, the log still gives a lower bound.
+        let least = if history.is_lost() { Epoch::ZERO } else { history.last().epoch() };
+        let current = epochs.current.max(least);
+        let epochs = Epochs { accepted: epochs.accepted.max(current), current };
+        let mut peer = Peer {
+            me,
+            timing,
+            epochs,
+            history,
+            replaced: None,
+            generations: 0,
+            election: Election::new(me, timing.election),
+            config,
+            role: Role::Looking,
+            early_learners: BTreeMap::new(),
+            failures: 0,
+            needs_snapshot_in: None,
+            disk: DiskHealth::Healthy,
+            is_shutting_down: false,
+            is_quarantined: false,
+            effects: VecDeque::new(),
+        };
+        peer.start_election(now_ms, None);
+        peer
+    }
+
+    /// Restores a quarantine that was recorded before the start. Call it before the first
+    /// [`Peer::poll_effect`]: it withdraws the vote that [`Peer::new`] has queued.
+    pub fn restore_quarantine(&mut self, now_ms: i64) {
+        self.is_quarantined = true;
+        self.effects.clear();
+        self.election = Election::new(self.me, self.timing.election);
+        self.start_election(now_ms, None);
+    }
+
+    /// True if this server stays out of the ensemble until an operator intervenes.
+    #[must_use]
+    pub fn is_quarantined(&self) -> bool {
+        self.is_quarantined
+    }
+
+    /// True if this server takes no part in elections any more.
+    fn abstains(&self) -> bool {
+        self.is_shutting_down || self.is_quarantined
+    }
+
+    /// This server's history.
+    #[must_use]
+    pub fn history(&self) -> &History<P> {
+        &self.history
+    }
+
+    /// The established epoch that this server leads, if any.
+    #[must_use]
+    pub fn leading_epoch(&self) -> Option<Epoch> {
+        self.role.leader().map(Leader::epoch)
+    }
+
+    /// The leader that this server follows or observes, once synchronization is complete.
+    #[must_use]
+    pub fn followed_leader(&self) -> Option<ServerId> {
+        self.role.serving_link().map(|link| link.leader)
+    }
+
+    /// The leader whose history this server is receiving or making durable.
+    #[must_use]
+    pub fn syncs_with(&self) -> Option<ServerId> {
+        let Role::Learning(learner) = &self.role else { return None };
+        learner.is_syncing().then_some(learner.link.leader)
+    }
+
+    /// True during an election, and during the backoff after it.
+    #[must_use]
+    pub fn is_looking(&self) -> bool {
+        matches!(self.role, Role::Looking | Role::Backoff(..))
+    }
+
+    /// This server's id.
+    #[must_use]
+    pub fn id(&self) -> ServerId {
+        self.me
+    }
+
+    /// True if this server is a voter in its configuration.
+    #[must_use]
+    pub fn is_voter(&self) -> bool {
+        self.config.is_voter(self.me)
+    }
+
+    /// The ensemble's membership, as configured on this server.
+    #[must_use]
+    pub fn config(&self) -> &QuorumConfig {
+        &self.config
+    }
+
+    /// The connected learners, each with whether it has acknowledged NEWLEADER.
+    pub fn learners(&self) -> impl Iterator<Item = (ServerId, bool)> {
+        let leader = if let Role::Leading(leader) = &self.role { Some(leader) } else { None };
+        leader.into_iter().flat_map(Leader::learners)
+    }
+
+    /// Returns the next effect.
+    #[must_use]
+    pub fn poll_effect(&mut self) -> Option<Effect<P>> {
+        self.effects.pop_front()
+    }
+
+    /// When [`Input::Tick`] is next due, on the monotonic clock, in milliseconds.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<i64> {
+        if matches!(self.role, Role::Looking) {
+            self.election.poll_timeout()
+        } else {
+            self.role.due_ms()
+        }
+    }
+
+    /// Proposes a transaction, and returns its zxid. Returns `None` if this server does not lead or
+    /// is handing over.
+    pub fn propose(&mut self, now_ms: i64, txn: P) -> Option<Zxid> {
+        let proposed = self
+            .with_role(now_ms, |role, history, ctx| role.leader_mut()?.propose(txn, history, ctx));
+        self.end_hand_over(now_ms);
+        proposed
+    }
+
+    /// Records that the tree has applied an [`Effect::Commit`] up to `zxid`, so that the history
+    /// can be compacted. `size` returns a transaction's size in bytes.
+    pub fn record_applied(&mut self, zxid: Zxid, size: impl Fn(&P) -> usize) {
+        self.history.compact(zxid, size);
+    }
+
+    /// The zxid that [`Peer::propose`] assigns next, if this server leads.
+    #[must_use]
+    pub fn next_zxid(&self) -> Option<Zxid> {
+        self.role.leader().map(|leader| leader.end(&self.history).next())
+    }
+
+    /// Starts a ping round to confirm leadership, because another leader may have been elected
+    /// unnoticed. [`Effect::Confirmed`] reports success. Returns `None` if this server does not
+    /// lead.
+    pub fn confirm_leadership(&mut self, now_ms: i64) -> Option<PingSeq> {
+        self.with_role(now_ms, |role, _, ctx| Some(role.leader_mut()?.confirm_leadership(ctx)))
+    }
+
+    /// Handles an event.
+    pub fn handle(&mut self, now_ms: i64, input: Input<P>) {
+        match input {
+            // Following a leader would revoke the abstention.
+            Input::Notified(..) if self.abstains() => {}
+            Input::Notified(from, notification) => {
+                self.handle_notification(now_ms, from, notification)
+            }
+            Input::Unreachable(server) => self.handle_unreachable(now_ms, server),
+            Input::Connected(leader) => self.handle_connected(now_ms, leader),
+            Input::Received(from, packet) => self.handle_packet(now_ms, from, packet),
+            Input::Disconnected(server) => self.handle_disconnected(now_ms, server),
+            Input::Persisted(position) => self.handle_persisted(now_ms, position),
+            Input::AcceptedEpochSaved(epoch) => self.handle_accepted_epoch_saved(now_ms, epoch),
+            Input::CurrentEpochSaved(epoch) => self.handle_current_epoch_saved(now_ms, epoch),
+            Input::SnapshotReceiving => self.handle_snapshot_progress(now_ms),
+            Input::SnapshotSending(server) => self.with_role(now_ms, |role, _, ctx| {
+                if let Role::Leading(leader) = role {
+                    leader.handle_sync_progress(server, ctx);
+                }
+            }),
+            Input::SnapshotReceived(snapshot) => self.handle_snapshot_received(snapshot),
+            Input::Shutdown => self.handle_shutdown(now_ms),
+            Input::Resync => self.handle_resync(now_ms),
+            Input::Tick => self.tick(now_ms),
+        }
+        self.end_hand_over(now_ms);
+        self.drain_election(now_ms);
+        // Replies to looking servers carry the established epoch.
+        if let Some(epoch) = self.role.epoch() {
+            self.election.handle_established(epoch);
+        }
+    }
+
+    fn handle_notification(&mut self, now_ms: i64, from: ServerId, notification: Notification) {
+        if let Some(leader) = self.role.leader_mut()
+            && notification.state == State::Looking
+            && self.config.is_voter(from)
+        {
+            leader.record_vote(from, Some(notification.vote));
+        }
+        self.election.receive(from, notification, ElectionContext { now_ms, config: &self.config });
+    }
+
+    fn handle_unreachable(&mut self, now_ms: i64, server: ServerId) {
+        if let Some(leader) = self.role.leader_mut() {
+            leader.record_vote(server, None);
+        }
+        self.election.handle_unreachable(server, ElectionContext { now_ms, config: &self.config });
+        // The elected leader failed before this server could connect.
+        if matches!(self.role, Role::Connecting(link) if link.leader == server) {
+            self.start_election(
+                now_ms,
+                Some(ElectionCause::LeaderLost(LeaderLostReason::Disconnected)),
+            );
+        }
+    }
+
+    fn handle_packet(&mut self, now_ms: i64, from: ServerId, packet: Packet<P>) {
+        if let (Role::Looking | Role::Backoff(..), Packet::LearnerInfo { accepted }) =
+            (&self.role, &packet)
+            && !self.history.is_lost()
+            && self.disk != DiskHealth::Stalled
+            && !self.abstains()
+        {
+            self.early_learners.insert(from, *accepted);
+            return;
+        }
+        if let (Role::Leading(_), Packet::LearnerInfo { .. }) = (&self.role, &packet) {
+            self.election.record_follower(from);
+        }
+        self.try_with_role(now_ms, |role, history, ctx| role.receive(from, packet, history, ctx));
+    }
+
+    fn handle_disconnected(&mut self, now_ms: i64, server: ServerId) {
+        self.early_learners.remove(&server);
+        self.try_with_role(now_ms, |role, _, _| role.handle_disconnected(server));
+    }
+
+    fn tick(&mut self, now_ms: i64) {
+        self.election.tick(ElectionContext { now_ms, config: &self.config });
+        if let Role::Backoff(leader, due_ms) = self.role
+            && due_ms <= now_ms
+        {
+            return self.enter_role(now_ms, leader);
+        }
+        self.try_with_role(now_ms, |role, history, ctx| role.tick(history, ctx));
+    }
+}

@@ -1,0 +1,184 @@
+//! The start and the end of a role: from an election, through an exponential backoff if the last
+//! attempt failed, to leading or learning, and back to the next election.
+//!
+//! # Invariants
+//! - Every role ends in [`Peer::start_election`], which drops a staged snapshot and emits
+//!   [`Effect::Looking`]. The exception is a learner that reconnects to ask for a snapshot.
+//! - A server that is shutting down, quarantined or stalled abstains.
+
+use base::{Epoch, ServerId, Zxid, mutant};
+
+use super::disk::DiskHealth;
+use super::{Context, Effect, ElectionCause, Peer};
+use crate::election::{self, ElectionContext};
+use crate::history::History;
+use crate::leader::{Leader, StepDownReason};
+use crate::learner::Learner;
+use crate::link::{LeaderLink, LeaderLostReason};
+use crate::packet::Packet;
+use crate::role::Role;
+use crate::vote::Vote;
+
+/// The base backoff after a failed attempt to lead or learn, in milliseconds. It doubles with each
+/// failure.
+const BACKOFF_MS: i64 = 25;
+
+/// Caps the exponent, at more doublings than the maximum backoff needs.
+const BACKOFF_DOUBLINGS: u32 = 10;
+
+impl<P: Clone> Peer<P> {
+    /// Ends the current role, and votes for this server unless it abstains.
+    pub(super) fn start_election(&mut self, now_ms: i64, cause: Option<ElectionCause>) {
+        self.is_quarantined |=
+            matches!(cause, Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(_))));
+        let cause = if self.is_shutting_down { Some(ElectionCause::Shutdown) } else { cause };
+        let had_leader = self.role.epoch().is_some();
+        self.failures = if cause.is_none() || had_leader { 0 } else { self.failures + 1 };
+        self.role.change_to(Role::Looking);
+        if cause == Some(ElectionCause::SteppedDown(StepDownReason::DiskStalled)) {
+            self.disk = DiskHealth::Stalled;
+        }
+        mutant!(HistoryOutlivesState, self.replaced = None);
+        if let Some(history) = self.replaced.take() {
+            self.history = history;
+        }
+        self.effects.push_back(Effect::Looking(cause));
+        let vote = |zxid| Vote { epoch: self.epochs.current, zxid, leader: self.me };
+        let own = match self.disk {
+            _ if !self.is_voter() => Vote::NONE,
+            _ if self.abstains() => vote(Zxid::NONE),
+            DiskHealth::Healthy => vote(self.history.last()),
+            DiskHealth::Lagging => vote(self.history.persisted()),
+            DiskHealth::Stalled => vote(Zxid::NONE),
+        };
+        self.election.start(own, ElectionContext { now_ms, config: &self.config });
+        self.drain_election(now_ms);
+    }
+
+    /// Passes on the election's notifications, and acts on its result.
+    pub(super) fn drain_election(&mut self, now_ms: i64) {
+        while let Some(effect) = self.election.poll_effect() {
+            match effect {
+                election::Effect::Notify(to, notification) => {
+                    self.effects.push_back(Effect::Notify(to, notification));
+                }
+                election::Effect::Elected(leader) if self.failures == 0 => {
+                    self.enter_role(now_ms, leader);
+                }
+                election::Effect::Elected(leader) => {
+                    let backoff_ms = BACKOFF_MS << self.failures.min(BACKOFF_DOUBLINGS);
+                    self.role.change_to(Role::Backoff(
+                        leader,
+                        now_ms + backoff_ms.min(self.timing.backoff_ms_max),
+                    ));
+                }
+                election::Effect::Abandoned => {
+                    let cause = match matches!(self.role, Role::Leading(_)) {
+                        true => ElectionCause::SteppedDown(StepDownReason::QuorumLost),
+                        false => ElectionCause::LeaderLost(LeaderLostReason::Disconnected),
+                    };
+                    self.start_election(now_ms, Some(cause));
+                }
+            }
+        }
+    }
+
+    /// Starts to lead, or connects to the elected leader.
+    pub(super) fn enter_role(&mut self, now_ms: i64, leader: ServerId) {
+        if leader == self.me {
+            return self.start_leading(now_ms);
+        }
+        let early = core::mem::take(&mut self.early_learners).into_keys();
+        self.effects.extend(early.map(|server| Effect::Disconnect(server, None)));
+        self.connect(now_ms, leader);
+    }
+
+    fn connect(&mut self, now_ms: i64, leader: ServerId) {
+        self.role.change_to(Role::Connecting(LeaderLink {
+            leader,
+            epoch: Epoch::ZERO,
+            due_ms: now_ms + self.timing.init_ms,
+        }));
+        self.effects.push_back(Effect::Connect(leader));
+    }
+
+    fn start_leading(&mut self, now_ms: i64) {
+        assert!(self.is_voter(), "a server without a vote was elected");
+        if self.history.is_lost() {
+            // Others may have elected this server based on an earlier vote.
+            return self.start_election(
+                now_ms,
+                Some(ElectionCause::SteppedDown(StepDownReason::NoDatabase)),
+            );
+        }
+        let due_ms = now_ms + self.timing.init_ms;
+        let initial = self.history.last();
+        self.role.change_to(Role::Leading(Leader::new(self.epochs, initial, due_ms)));
+        for (server, accepted) in core::mem::take(&mut self.early_learners) {
+            self.handle_packet(now_ms, server, Packet::LearnerInfo { accepted });
+        }
+        // This server alone may be a quorum.
+        self.with_role(now_ms, |role, _, ctx| {
+            if let Role::Leading(leader) = role {
+                leader.choose_epoch(ctx);
+            }
+        });
+    }
+
+    /// Runs a closure on the current role. If the role ends, starts an election, or reconnects to
+    /// the same leader for a snapshot.
+    pub(super) fn try_with_role(
+        &mut self,
+        now_ms: i64,
+        act: impl FnOnce(&mut Role, &mut History<P>, &mut Context<'_, P>) -> Result<(), ElectionCause>,
+    ) {
+        let Err(cause) = self.with_role(now_ms, act) else { return };
+        match self.role.link().copied() {
+            Some(LeaderLink { leader, epoch, .. })
+                if cause == ElectionCause::LeaderLost(LeaderLostReason::NeedsSnapshot) =>
+            {
+                self.needs_snapshot_in = Some(epoch);
+                self.effects.push_back(Effect::Disconnect(leader, None));
+                self.connect(now_ms, leader);
+            }
+            Some(LeaderLink { epoch, .. })
+                if cause == ElectionCause::LeaderLost(LeaderLostReason::Gap) =>
+            {
+                self.needs_snapshot_in = Some(epoch);
+                self.start_election(now_ms, Some(cause));
+            }
+            Some(_) | None => self.start_election(now_ms, Some(cause)),
+        }
+    }
+
+    pub(super) fn end_hand_over(&mut self, now_ms: i64) {
+        let ended = self.role.leader().and_then(|it| it.finished_hand_over(&self.history, now_ms));
+        if let Some(cause) = ended {
+            self.start_election(now_ms, Some(cause));
+        }
+    }
+
+    pub(super) fn handle_shutdown(&mut self, now_ms: i64) {
+        self.is_shutting_down = true;
+        match self.role.leader_mut() {
+            Some(leader) => leader.hand_over(ElectionCause::Shutdown, now_ms, &self.timing),
+            None => self.start_election(now_ms, Some(ElectionCause::Shutdown)),
+        }
+    }
+
+    pub(super) fn handle_resync(&mut self, now_ms: i64) {
+        if let Some(link) = self.role.serving_link() {
+            self.needs_snapshot_in = Some(link.epoch);
+            self.start_election(now_ms, Some(ElectionCause::LeaderLost(LeaderLostReason::Resync)));
+        }
+    }
+
+    pub(super) fn handle_connected(&mut self, now_ms: i64, to: ServerId) {
+        let needs_snapshot_in = self.needs_snapshot_in;
+        self.with_role(now_ms, |role, _, ctx| {
+            if matches!(role, Role::Connecting(link) if link.leader == to) {
+                role.change_to(Role::Learning(Learner::start(to, needs_snapshot_in, ctx)));
+            }
+        });
+    }
+}
