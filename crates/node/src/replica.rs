@@ -1,20 +1,37 @@
 //! The state that readers share with the core: the tree and the watches.
 
+use alloc::boxed::Box;
+
 use tree::{Tree, Watches};
 
+/// The state that readers share: the tree and its watches.
+pub struct Replica {
+    /// The tree as of the last applied transaction.
+    pub tree: Tree,
+    /// The watches of this server's connections.
+    pub watches: SharedWatches,
+}
+
 /// The shell's lock around the watches, which concurrent readers of a replica modify.
-pub trait WatchLock {
-    /// Runs `f` with exclusive access to the watches.
-    fn with<R>(&self, f: impl FnOnce(&mut Watches) -> R) -> R;
+pub trait WatchLock: Send + Sync {
+    /// Runs `work` with exclusive access to the watches.
+    fn lock(&self, work: &mut dyn FnMut(&mut Watches));
 
     /// Returns the watches without locking, given exclusive access to the replica.
     fn get_mut(&mut self) -> &mut Watches;
 }
 
-/// The state that readers share: the tree and its watches.
-pub struct Replica<L> {
-    /// The tree as of the last applied transaction.
-    pub tree: Tree,
-    /// The watches of this server's connections.
-    pub watches: L,
+/// The watches behind their lock.
+pub struct SharedWatches(pub Box<dyn WatchLock>);
+
+impl SharedWatches {
+    /// Runs `work` with exclusive access to the watches.
+    ///
+    /// # Panics
+    /// Panics if the lock does not run its argument.
+    pub fn with<R>(&self, work: impl FnOnce(&mut Watches) -> R) -> R {
+        let (mut work, mut result) = (Some(work), None);
+        self.0.lock(&mut |watches| result = work.take().map(|work| work(watches)));
+        result.expect("the lock runs its argument once")
+    }
 }

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
+use node::ConnectionState;
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 use tokio::net::{TcpListener, TcpSocket};
@@ -258,7 +259,9 @@ fn init_connection(
     let (reader, writer) = tokio::net::TcpStream::from_std(socket)?.into_split();
     let driver = &context.driver;
     let outbox = Outbox::new(writer, &driver.memory.output, buffers);
-    let client = ConnectionHandle::new(conn, peer, outbox, driver.clock.now());
+    let now = driver.clock.now();
+    let state = ConnectionState::new(conn, driver.shared.backpressure.clone(), now.mono_ms);
+    let client = ConnectionHandle::new(state, peer, outbox, now.wall_ms);
     Ok(Connection::new(context.clone(), Arc::new(client), reader))
 }
 
@@ -274,7 +277,7 @@ async fn serve(
     poll_fn(|cx| {
         let mut worker = worker.borrow_mut();
         let ended = connection.poll(cx, &mut worker);
-        if ended.is_pending() && connection.is_awaiting_handshake() {
+        if ended.is_pending() && connection.protocol.is_awaiting_handshake() {
             // Close a connection that sends no handshake in time.
             if handshake_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready()) {
                 worker.recorder.add(Counter::SessionlessConnectionsExpired, 1);

@@ -2,7 +2,7 @@
 
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
-use base::{Mutant, Now, is_planted};
+use base::{Now, mutant};
 
 /// The source of the monotonic and wall-clock time that the core sees.
 #[derive(Clone, Copy, Debug)]
@@ -15,9 +15,7 @@ impl Clock {
     }
 
     pub(crate) fn mono_ms(self) -> i64 {
-        if is_planted(Mutant::WallClock) {
-            return wall_ms();
-        }
+        mutant!(WallClock, return wall_ms());
         i64::try_from(self.0.elapsed().as_millis()).unwrap_or(i64::MAX)
     }
 

@@ -2,13 +2,11 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicUsize, Ordering};
 
 use atomic_waker::AtomicWaker;
-use base::{SessionId, Zxid};
-use node::{Completion, ReadGate};
+use base::Zxid;
+use node::{Completion, ConnectionState};
 use parking_lot::Mutex;
-use tree::ConnId;
 use wire::OpCode;
 
 use crate::outbox::{Flushed, Outbox};
@@ -16,42 +14,18 @@ use crate::outbox::{Flushed, Outbox};
 /// The connection state that the connection's task, the driver and the four-letter words share.
 #[derive(Debug)]
 pub(crate) struct ConnectionHandle {
-    pub(crate) id: ConnId,
+    pub(crate) state: Arc<ConnectionState>,
     pub(crate) peer: SocketAddr,
     pub(crate) opened_wall_ms: i64,
-    pub(crate) gate: Arc<ReadGate>,
     pub(crate) outbox: Mutex<Outbox>,
     /// Wakes the connection's task, for example when the handshake completes or the socket is full.
     pub(crate) waker: AtomicWaker,
-    /// Time of the client's last activity. This is the only thing that a request updates for
-    /// session expiry.
-    pub(crate) last_seen_ms: AtomicI64,
-    /// True while the task has stopped reading and waits to be woken.
-    pub(crate) is_paused: AtomicBool,
-    /// True if the pause is the server's backpressure. Pings may be unread, so the session must not
-    /// expire.
-    pub(crate) is_backpressured: AtomicBool,
-    /// The session timeout; 0 before the handshake.
-    pub(crate) timeout_ms: AtomicI32,
-    /// Bytes of this connection's large requests in flight.
-    pub(crate) large_bytes: AtomicUsize,
-    phase: AtomicPhase,
     pub(crate) stats: Mutex<ConnectionStats>,
-}
-
-/// The connection's lifecycle, readable from other threads.
-#[derive(Debug, Default)]
-struct AtomicPhase {
-    established: AtomicBool,
-    /// A request was dropped, so no later request may be processed.
-    invalid: AtomicBool,
-    closed: AtomicBool,
 }
 
 /// The statistics that `cons` shows for a connection.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ConnectionStats {
-    pub(crate) session: SessionId,
     pub(crate) received: u64,
     pub(crate) last: LastResponse,
     pub(crate) latency: Latency,
@@ -109,73 +83,28 @@ impl ConnectionStats {
         };
         latency_ms
     }
-
-    /// Resets everything but the session id, for `crst`.
-    pub(crate) fn reset(&mut self) {
-        *self = ConnectionStats { session: self.session, ..ConnectionStats::default() };
-    }
 }
 
 impl ConnectionHandle {
     pub(crate) fn new(
-        id: ConnId,
+        state: ConnectionState,
         peer: SocketAddr,
         outbox: Outbox,
-        now: base::Now,
+        wall_ms: i64,
     ) -> ConnectionHandle {
         ConnectionHandle {
-            id,
+            state: Arc::new(state),
             peer,
-            opened_wall_ms: now.wall_ms,
-            gate: Arc::default(),
+            opened_wall_ms: wall_ms,
             outbox: Mutex::new(outbox),
             waker: AtomicWaker::new(),
-            last_seen_ms: AtomicI64::new(now.mono_ms),
-            is_paused: AtomicBool::new(false),
-            is_backpressured: AtomicBool::new(false),
-            timeout_ms: AtomicI32::new(0),
-            large_bytes: AtomicUsize::new(0),
-            phase: AtomicPhase::default(),
             stats: Mutex::default(),
         }
     }
 
-    /// True once the handshake is complete and requests may be read.
-    pub(crate) fn is_established(&self) -> bool {
-        self.phase.established.load(Ordering::Acquire)
-    }
-
-    pub(crate) fn establish(&self, session: SessionId, timeout_ms: i32) {
-        self.stats.lock().session = session;
-        self.timeout_ms.store(timeout_ms, Ordering::Relaxed);
-        self.phase.established.store(true, Ordering::Release);
-        self.waker.wake();
-    }
-
-    /// True if no further request of this connection may be processed.
-    pub(crate) fn is_invalid(&self) -> bool {
-        self.phase.invalid.load(Ordering::Relaxed)
-    }
-
-    /// Closes the connection after a dropped request. All later requests are dropped too.
-    pub(crate) fn invalidate(&self) {
-        self.phase.invalid.store(true, Ordering::Relaxed);
-        self.outbox.lock().close();
-        self.waker.wake();
-    }
-
-    pub(crate) fn is_closed(&self) -> bool {
-        self.phase.closed.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn set_closed(&self) {
-        self.phase.closed.store(true, Ordering::Relaxed);
-        self.outbox.lock().abort();
-    }
-
     /// Resets the statistics, for `crst`.
     pub(crate) fn reset_stats(&self) {
-        self.stats.lock().reset();
+        *self.stats.lock() = ConnectionStats::default();
         self.outbox.lock().packets = 0;
     }
 
@@ -187,7 +116,7 @@ impl ConnectionHandle {
             outbox.is_dirty = false;
             outbox.flush()
         };
-        if flushed != Flushed::All || self.is_paused.swap(false, Ordering::SeqCst) {
+        if flushed != Flushed::All || self.state.gate.take_paused() {
             self.waker.wake();
         }
     }

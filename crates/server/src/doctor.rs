@@ -4,13 +4,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use base::Zxid;
+use engine::quarantine_notice;
 use rustix::fs::{Access, access};
 use storage::{DataDirectory, Epochs, Error, Origin, OverlayDisk, Progress};
 
 use crate::auth_gaps;
 use crate::config::ServerConfig;
 use crate::listening::probe_ports;
-use crate::recovery::{quarantine_notice, recovery_options};
+use crate::recovery::recovery_options;
 use crate::server::ServerError;
 
 /// The state that a server would recover from a data directory.

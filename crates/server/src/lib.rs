@@ -1,4 +1,4 @@
-//! The shell around `node::ServerCore`: configuration, sockets, the disk thread, four-letter words
+//! The shell around the `engine`: configuration, sockets, the disk thread, four-letter words
 //! and metrics.
 //!
 //! One or more I/O threads, each a single-threaded runtime, serve the sockets, and one disk thread
@@ -6,33 +6,28 @@
 //! core (flat combining).
 
 mod acceptor;
-mod admission;
 mod auth_gaps;
 mod buffer_pool;
 pub mod capture;
-mod client_sink;
 mod clock;
 mod commit_delay;
 pub mod config;
 mod connection;
 mod connection_handle;
+mod connection_host;
 mod disk_thread;
 mod doctor;
 mod driver;
+mod driver_shell;
 mod ensemble;
 mod flush_queue;
 pub mod four_letter;
-mod handshake;
-mod idle_detector;
-mod inbox;
-mod large_requests;
 mod listening;
 mod log_queue;
 mod memory;
 pub mod metrics;
 mod outbox;
 mod recovery;
-mod requests;
 mod send_buffer;
 mod server;
 mod signals;
@@ -41,7 +36,6 @@ mod status_collector;
 mod throttle;
 mod traffic;
 pub mod version;
-mod wrong_protocol;
 
 pub use doctor::DoctorReport;
 pub use ensemble::has_quorum_without_me;

@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use storage::{Case, DataDirectory, Epochs, Origin, Progress, Recovered, RecoveryOptions};
+use engine::EngineSettings;
+use storage::{Case, DataDirectory, Origin, Progress, Recovered, RecoveryOptions};
 use tree::ExtendedTypes;
 
 use crate::auth_gaps;
 use crate::config::ServerConfig;
-use crate::ensemble::has_quorum_without_me;
 use crate::memory::MemoryBudget;
 use crate::metrics::{Counter, Metrics, Summary};
 use crate::server::{ServerError, random_seed, snapshot_options};
@@ -54,67 +54,22 @@ impl Stopwatch {
 /// Returns an error if the recovered tree might differ from the acknowledged state.
 pub(crate) fn recover(
     config: &ServerConfig,
+    settings: &EngineSettings,
     directory: &DataDirectory,
     metrics: &Metrics,
 ) -> Result<Recovered, ServerError> {
     let mut stopwatch = Stopwatch::start();
-    let options = recovery_options(config);
-    let recovered = directory.recover(&options, &mut |progress| stopwatch.on_progress(progress));
-    let mut recovered = match recovered {
-        Err(storage::Error::Refused(finding))
-            if config.ensemble.as_ref().is_some_and(has_quorum_without_me)
-                && finding.case.is_loss() =>
-        {
-            let begun = directory.start_empty(options.tree)?;
-            if begun.epochs.accepted.is_none() {
-                // `acceptedEpoch` is lost too, so the server could accept an epoch that it must
-                // reject.
-                return Err(storage::Error::Refused(finding).into());
-            }
-            tracing::error!("{finding}");
-            begun
-        }
-        recovered => recovered?,
-    };
-    recovered.warnings().for_each(|finding| tracing::warn!("{finding}"));
+    let recovered = engine::recover(directory, settings, &mut |it| stopwatch.on_progress(it))?;
     auth_gaps::find(config, &recovered.tree).iter().for_each(|gap| tracing::warn!("{gap}"));
-    if recovered.origin == Origin::Unformatted && config.ensemble.is_some() {
-        tracing::warn!(
-            "no database; this server does not vote until it has synced from the leader; damaged files are kept as `replaced.*`"
-        );
-        return Ok(recovered);
-    }
-    if recovered.origin == Origin::Unformatted {
+    if recovered.origin != Origin::Unformatted {
+        record_recovery(metrics, &stopwatch, &recovered);
+    } else if config.ensemble.is_none() {
         // Java serves here with zxid -1 and names its files after it, which is unusable later
         // (C-013).
         let findings: Vec<String> = recovered.findings.iter().map(ToString::to_string).collect();
         return Err(ServerError::Unformatted(findings.join("; ")));
     }
-    record_recovery(metrics, &stopwatch, &recovered);
-    if config.ensemble.is_some() {
-        let last = recovered.tree.last_zxid();
-        directory.advance_epochs(last)?;
-        let Epochs { accepted, current } = &mut recovered.epochs;
-        for known in [accepted, current].into_iter().flatten() {
-            *known = (*known).max(i64::from(last.epoch().0));
-        }
-    }
     Ok(recovered)
-}
-
-/// The message that explains a quarantine and its remedies.
-pub(crate) fn quarantine_notice(reason: &str) -> String {
-    format!(
-        "quarantined, so this server neither votes nor serves: {reason}; stop it and run \
-         `rookeeper recover resync zoo.cfg` to take the ensemble's data, or see \
-         `rookeeper recover keep-history --help` to keep this server's"
-    )
-}
-
-/// Returns true, and logs the reason, if the member is quarantined.
-pub(crate) fn is_quarantined(directory: &DataDirectory) -> Result<bool, ServerError> {
-    let reason = directory.quarantine_reason()?;
-    Ok(reason.inspect(|reason| tracing::error!("{}", quarantine_notice(reason))).is_some())
 }
 
 pub(crate) fn recovery_options(config: &ServerConfig) -> RecoveryOptions {

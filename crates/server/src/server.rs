@@ -9,30 +9,26 @@ use std::sync::atomic::AtomicI64;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use base::{Now, Prng, Zxid};
+use engine::{DiskQueue, DiskSettings, EngineSettings};
 use node::zab::Input;
-use node::{PeerInput, Replica, ServerCore, SessionLimits, Settings};
-use storage::{
-    DataDirectory, LogOptions, OldFiles, Origin, Recovered, RecoveryOptions, SnapshotOptions,
-};
+use node::{Load, LoadLimits, PeerInput, SessionLimits, Settings};
+use storage::{DataDirectory, LogOptions, Origin, Recovered, SnapshotOptions};
 use tokio::sync::{mpsc, watch};
 use tokio::task::LocalSet;
-use tree::{Authenticator, DigestAlgorithm, DigestScheme, Rules, Watches};
+use tree::{Authenticator, DigestAlgorithm, DigestScheme, Rules};
 
 use crate::acceptor::{Accepted, ConnIds, ConnectionLimiter, accept, serve_clients};
 use crate::clock::Clock;
 use crate::config::{self, DigestAlg, ServerConfig};
 use crate::connection::ConnectionContext;
-use crate::disk_thread::{DiskSettings, DiskThread};
-use crate::driver::{Driver, WatchCell};
-use crate::ensemble::{MemberDisk, Ports, QuorumTasks, ReceiverOptions, quorum_settings};
+use crate::disk_thread::DiskThread;
+use crate::driver::Driver;
+use crate::ensemble::{Ports, QuorumTasks, quorum_settings};
 use crate::four_letter::{self, Environment, Whitelist};
-use crate::idle_detector::IdleDetector;
-use crate::inbox::Message;
 use crate::listening::{bind_client_port, bind_peer_ports};
-use crate::memory::Compactor;
+use crate::memory::{Compactor, MemoryBudget};
 use crate::metrics::Metrics;
-use crate::recovery::{is_quarantined, recover, recovery_options};
+use crate::recovery::{recover, recovery_options};
 use crate::signals::Signals;
 use crate::startup_port::{StartupPort, Waiting};
 use crate::status_collector::{StatusCollector, log_status, quorum_conf};
@@ -162,40 +158,32 @@ impl Server {
         let address = listener.local_addr()?;
         let port =
             StartupPort { whitelist: whitelist(config), is_member: config.ensemble.is_some() };
+        let settings = engine_settings(config);
         let (loaded, waiting) =
-            runtime.block_on(port.serve_during(&listener, load(config, &metrics)));
-        let (directory, mut recovered, ports) = loaded?;
-        let seed = recovered.tree.options().hash_seed;
-        let server_core = server_core(config, &directory, &mut recovered, clock.now())?;
-        let watches = WatchCell::new(Watches::new(seed));
-        let since_snapshot = (recovered.replayed_txns, recovered.replayed_bytes);
-        let last = recovered.tree.last_zxid();
-        // Damaged files are kept, even after a leader's snapshot has replaced them.
+            runtime.block_on(port.serve_during(&listener, load(config, &settings, &metrics)));
+        let (directory, recovered, ports) = loaded?;
         let is_lost = recovered.origin == Origin::Unformatted;
-        let member = MemberDisk {
-            old_files: if is_lost { OldFiles::Kept } else { OldFiles::Removed },
-            recovery: RecoveryOptions { is_running: true, ..recovery_options(config) },
-            ..MemberDisk::default()
-        };
-        let replica = Replica { tree: recovered.tree, watches };
+        let (engine, worker) =
+            engine::boot(directory.clone(), &settings, recovered, clock.now(), random_seed())?;
         let tasks = config.ensemble.as_ref().zip(ports);
         let (links, tasks) =
             tasks.map(|(ensemble, ports)| QuorumTasks::new(ensemble, ports)).unzip();
-        let driver = Arc::new(Driver::new(server_core, replica, clock, metrics, config, links));
+        let driver = Arc::new(Driver::new(engine, clock, metrics, config, links));
 
         let (fail, failed) = mpsc::channel(1);
-        let disk = disk_thread(config, &driver, &directory, (last, since_snapshot), member);
+        let fsync_warning = Duration::from_millis(config.txn_log.fsync_warning_threshold_ms);
+        let disk = DiskThread::new(driver.clone(), fsync_warning);
         let disk = thread::Builder::new().name("log".into()).spawn(move || {
-            if let Err(error) = disk.run() {
+            if let Err(error) = disk.run(worker) {
                 // The receiver is gone only if the server is already stopping.
                 let _ = fail.try_send(error);
             }
         })?;
         let (stages, stage) = watch::channel(Stage::Serving);
         spawn_purge(config, &directory, stage.clone(), is_lost)?;
-        let members = tasks.map(|tasks| (tasks, receiver_options(config, &directory)));
-        let connection_context = Arc::new(connection_context(config, &driver, directory, address));
-        let listeners = Listeners { runtime, listener, waiting, members };
+        let connection_context =
+            Arc::new(connection_context(config, &driver, settings.core, address));
+        let listeners = Listeners { runtime, listener, waiting, members: tasks };
         let threads = io_threads(config, &connection_context, listeners, &stage)?;
         Ok(Server { address, driver, stages, failed, disk, threads })
     }
@@ -231,23 +219,23 @@ impl Server {
     /// Stops accepting connections, persists and answers the requests in flight, and joins the
     /// threads.
     pub fn stop(self) {
-        let voters = self.driver.lock().server_core.voters();
+        let voters = self.driver.lock().engine.core.voters();
         if let Some(links) = self.driver.links.as_ref().filter(|_| voters > Some(1)) {
             // A leader hands over first, so that the others elect at once and clients reconnect
             // elsewhere.
-            self.driver.submit([Message::Peer(PeerInput::Zab(Input::Shutdown))]);
+            self.driver.submit([PeerInput::Zab(Input::Shutdown).into()]);
             links.wait_until_left(LEAVE_TIMEOUT);
             close_connections(&self.driver);
         }
         self.stages.send_replace(Stage::Closing);
-        self.driver.log.close();
+        self.driver.log.update(DiskQueue::close);
         join(self.disk);
         // Let the last durable transactions be answered. Clients may keep sending, hence the
         // deadline.
         let deadline = Instant::now() + DRAIN_TIMEOUT;
         loop {
             let _state = self.driver.lock();
-            if self.driver.is_inbox_empty() || Instant::now() > deadline {
+            if self.driver.inbox.is_empty() || Instant::now() > deadline {
                 break;
             }
         }
@@ -260,11 +248,12 @@ impl Server {
 /// Waits until a member's ports can be bound, recovers the data, and binds them.
 async fn load(
     config: &ServerConfig,
+    settings: &EngineSettings,
     metrics: &Metrics,
 ) -> Result<(Arc<DataDirectory>, Recovered, Option<Ports>), ServerError> {
     // The ports stay closed during recovery; otherwise elections would wait for this member.
     drop(bind_peer_ports(config).await?);
-    let (owned, metrics) = (config.clone(), metrics.clone());
+    let (owned, settings, metrics) = (config.clone(), settings.clone(), metrics.clone());
     let recovering = tokio::task::spawn_blocking(move || {
         let directory = Arc::new(DataDirectory::open(&owned.dirs.options())?);
         if !directory.is_locked() {
@@ -272,7 +261,7 @@ async fn load(
                 "cannot lock rookeeper.lock; a second server on this directory may not be refused"
             );
         }
-        recover(&owned, &directory, &metrics).map(|recovered| (directory, recovered))
+        recover(&owned, &settings, &directory, &metrics).map(|recovered| (directory, recovered))
     });
     let (directory, recovered) = recovering.await.map_err(std::io::Error::from)??;
     Ok((directory, recovered, bind_peer_ports(config).await?))
@@ -294,29 +283,6 @@ fn join(thread: JoinHandle<()>) {
 
 pub(crate) fn single_threaded() -> std::io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
-}
-
-fn server_core(
-    config: &ServerConfig,
-    directory: &DataDirectory,
-    recovered: &mut Recovered,
-    now: Now,
-) -> Result<ServerCore, ServerError> {
-    let settings = settings(config);
-    let Some(ensemble) = &config.ensemble else {
-        return Ok(ServerCore::new(settings, &recovered.tree, now));
-    };
-    let membership = quorum_settings(ensemble, config, recovered, is_quarantined(directory)?);
-    Ok(ServerCore::member(settings, &mut recovered.tree, now, membership))
-}
-
-fn receiver_options(config: &ServerConfig, directory: &Arc<DataDirectory>) -> ReceiverOptions {
-    ReceiverOptions {
-        directory: directory.clone(),
-        snapshot: snapshot_options(config),
-        tree: recovery_options(config).tree,
-        limits: limits(config),
-    }
 }
 
 /// Returns a hash seed from the operating system's randomness.
@@ -389,47 +355,35 @@ fn settings(config: &ServerConfig) -> Settings {
             .reaper
             .max_never_used_interval_ms
             .map_or(0, |ms| i64::try_from(ms).unwrap_or(i64::MAX)),
+        throttle: config.request_throttle,
+        ensemble_names: config.access.ensemble_names.clone(),
     }
 }
 
-/// Builds the disk thread's state. No snapshot is written at startup (C-008): recovery ensures that
-/// one exists.
-fn disk_thread(
-    config: &ServerConfig,
-    driver: &Arc<Driver>,
-    directory: &Arc<DataDirectory>,
-    (last, since_snapshot): (Zxid, (u64, u64)),
-    member: MemberDisk,
-) -> DiskThread {
-    let mut prng = Prng::new(random_seed());
-    let log = LogOptions {
-        preallocate_bytes: config.txn_log.pre_alloc_kb.saturating_mul(1024),
-        force_sync: config.txn_log.force_sync,
-    };
-    let bytes_max = config.snapshots.size_limit_kb.map(|kb| kb.saturating_mul(1024));
-    DiskThread {
-        driver: driver.clone(),
-        directory: directory.clone(),
-        log: directory.log_writer(log).with_last_zxid(last),
-        policy: storage::SnapshotPolicy::new(
-            config.snapshots.snap_count.map(u64::from),
-            bytes_max,
-            &mut prng,
-        ),
-        prng,
-        settings: DiskSettings {
-            log,
-            snapshot: snapshot_options(config),
-            log_bytes_max: config.txn_log.size_limit_kb.map(|kb| kb.saturating_mul(1024)),
-            fsync_warning: Duration::from_millis(config.txn_log.fsync_warning_threshold_ms),
+fn engine_settings(config: &ServerConfig) -> EngineSettings {
+    let (log, limits, bytes) = (&config.txn_log, &config.limits, |kb: u64| kb.saturating_mul(1024));
+    EngineSettings {
+        core: settings(config),
+        quorum: config.ensemble.as_ref().map(|ensemble| quorum_settings(ensemble, config)),
+        recovery: recovery_options(config),
+        disk: DiskSettings {
+            log: LogOptions {
+                preallocate_bytes: bytes(log.pre_alloc_kb),
+                force_sync: log.force_sync,
+            },
+            log_bytes_max: log.size_limit_kb.map(bytes),
+            snap_count: config.snapshots.snap_count.map(u64::from),
+            snap_bytes_max: config.snapshots.size_limit_kb.map(bytes),
         },
-        since_snapshot,
-        watermark_synced: Instant::now(),
-        watermark_interval: Duration::ZERO,
-        logged: Arc::default(),
-        idle: IdleDetector::default(),
-        snapshot: None,
-        member,
+        load: LoadLimits {
+            soft: Load {
+                requests: limits.global_outstanding_limit as usize,
+                bytes: MemoryBudget::IN_FLIGHT_SOFT.bytes(),
+            },
+            hard_bytes: MemoryBudget::IN_FLIGHT_HARD.bytes(),
+            large_threshold: limits.large_request_threshold_bytes.map(|bytes| bytes as usize),
+            large_bytes: limits.large_request_max_bytes as usize,
+        },
     }
 }
 
@@ -445,7 +399,7 @@ fn whitelist(config: &ServerConfig) -> Whitelist {
 fn connection_context(
     config: &ServerConfig,
     driver: &Arc<Driver>,
-    directory: Arc<DataDirectory>,
+    settings: Settings,
     address: SocketAddr,
 ) -> ConnectionContext {
     let version_2 = |dir: &std::path::Path| dir.join("version-2");
@@ -465,15 +419,12 @@ fn connection_context(
     };
     ConnectionContext {
         driver: driver.clone(),
-        schemes: schemes(config),
-        ensemble_names: config.access.ensemble_names.clone(),
-        skip_acl: config.access.skip_acl,
-        limits: limits(config),
+        settings: Arc::new(settings),
         status: StatusCollector {
             whitelist: whitelist(config),
             conf,
             environment: Environment::of_process(full_version()),
-            directory,
+            directory: driver.shared.directory.clone(),
             idle_bucket_ms: i64::from(config.listen.sessionless_cnxn_timeout_ms).max(1),
             trace_mask: AtomicI64::new(four_letter::TRACE_MASK),
         },
@@ -530,7 +481,7 @@ struct Listeners {
     runtime: tokio::runtime::Runtime,
     listener: tokio::net::TcpListener,
     waiting: Vec<Waiting>,
-    members: Option<(QuorumTasks, ReceiverOptions)>,
+    members: Option<QuorumTasks>,
 }
 
 fn io_threads(
@@ -567,8 +518,9 @@ fn io_threads(
             let serving = serve_clients(connection_context.clone(), ids, listen, receiver);
             if let Some((listener, waiting, members, workers)) = listeners {
                 let driver = connection_context.driver.clone();
-                if let Some((tasks, options)) = members {
-                    local.spawn_local(tasks.spawn(driver.clone(), options, stage.clone()));
+                if let Some(tasks) = members {
+                    let limits = connection_context.settings.limits;
+                    local.spawn_local(tasks.spawn(driver.clone(), limits, stage.clone()));
                 }
                 local.spawn_local(tick(driver, stage.clone()));
                 local.spawn_local(accept(
@@ -621,7 +573,8 @@ async fn tick(driver: Arc<Driver>, mut stage: watch::Receiver<Stage>) {
             () = driver.timer_changed.notified() => continue,
             _ = stage.wait_for(|stage| *stage >= Stage::Closing) => return,
         }
-        driver.tick();
+        driver.inbox.put_tick(driver.clock.mono_ms());
+        driver.drive();
         driver.enforce_memory_limits();
         compactor.check(&driver);
     }

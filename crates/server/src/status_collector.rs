@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use base::{SessionId, Zxid};
+use base::{Now, SessionId, Zxid};
 use node::ServerMode;
 use storage::DataDirectory;
 use tree::{ConnId, SessionTracker};
@@ -102,11 +102,12 @@ impl StatusCollector {
             Word::Dirs => four_letter::dirs(out, self.sizes()),
             Word::Mntr => {
                 let entries = driver.metrics.snapshot().entries(&self.gauges(driver));
-                let leader = driver.lock().server_core.leader();
+                let leader = driver.lock().engine.core.leader();
                 four_letter::mntr(out, full_version(), mode, leader, &entries)
             }
             Word::Hash => {
-                let log: Vec<(Zxid, u64)> = driver.replica.read().tree.digest_log().collect();
+                let log: Vec<(Zxid, u64)> =
+                    driver.shared.replica.read().tree.digest_log().collect();
                 four_letter::hash(out, log.into_iter().map(|(zxid, sum)| (zxid, sum.cast_signed())))
             }
             Word::Dump => self.dump(driver, mode, out),
@@ -124,7 +125,7 @@ impl StatusCollector {
 
     fn server(&self, driver: &Driver, mode: four_letter::Mode) -> four_letter::ServerView<'static> {
         let state = driver.lock();
-        let replica = driver.replica.read();
+        let replica = driver.shared.replica.read();
         let snapshot = driver.metrics.snapshot();
         let stats = snapshot.server();
         let latency = &stats.request_latency;
@@ -141,12 +142,12 @@ impl StatusCollector {
             connections: state.clients.len() as u64,
             outstanding: outstanding(&state),
             // Only a Java leader shows the start of its epoch before the first transaction.
-            zxid: match state.server_core.mode() {
-                node::ServerMode::Leading => state.server_core.visible_zxid(&replica.tree),
+            zxid: match state.engine.core.mode() {
+                node::ServerMode::Leading => state.engine.core.visible_zxid(&replica.tree),
                 _ => replica.tree.last_zxid(),
             },
             node_count: replica.tree.node_count() as u64,
-            proposal_sizes: state.server_core.leader_stats().map(|leadership| {
+            proposal_sizes: state.engine.core.leader_stats().map(|leadership| {
                 let size = |index: usize| {
                     let bytes = leadership.proposal_bytes.map(|bytes| bytes[index]);
                     bytes.and_then(|bytes| i64::try_from(bytes).ok()).unwrap_or(-1)
@@ -160,9 +161,9 @@ impl StatusCollector {
         // Counting descriptors is slow, so do it before taking the locks.
         let files = FileDescriptors::of_process();
         let state = driver.lock();
-        let replica = driver.replica.read();
+        let replica = driver.shared.replica.read();
         let tree = &replica.tree;
-        let watch_count = node::WatchLock::with(&replica.watches, |watches| watches.count());
+        let watch_count = replica.watches.with(|watches| watches.count());
         let uptime_ms = u64::try_from(driver.clock.mono_ms()).unwrap_or(0);
         GaugeValues {
             outstanding_requests: outstanding(&state),
@@ -175,7 +176,7 @@ impl StatusCollector {
             },
             sessions: SessionGauges {
                 global: tree.sessions().count() as u64,
-                local: state.server_core.local_sessions().len() as u64,
+                local: state.engine.core.local_sessions().len() as u64,
             },
             connections: ConnectionGauges {
                 alive: state.clients.len() as u64,
@@ -197,11 +198,10 @@ impl StatusCollector {
     ) -> std::fmt::Result {
         let state = driver.lock();
         let now = driver.clock.now();
-        let to_wall = now.wall_ms - now.mono_ms;
-        let locals = state.server_core.local_sessions();
-        let locals = (!locals.is_empty()).then(|| self.sessions_by_expiry(&state, locals, to_wall));
-        let connections = self.connections_by_expiry(&state, to_wall);
-        let replica = driver.replica.read();
+        let locals = state.engine.core.local_sessions();
+        let locals = (!locals.is_empty()).then(|| self.sessions_by_expiry(&state, locals, now));
+        let connections = self.connections_by_expiry(&state, now);
+        let replica = driver.shared.replica.read();
         let tree = &replica.tree;
         let sessions = if matches!(mode, four_letter::Mode::Follower | four_letter::Mode::Observer)
         {
@@ -211,8 +211,8 @@ impl StatusCollector {
         } else {
             four_letter::Sessions::ByExpiry(self.sessions_by_expiry(
                 &state,
-                state.server_core.sessions(),
-                to_wall,
+                state.engine.core.sessions(),
+                now,
             ))
         };
         let owners = tree.ephemeral_owners();
@@ -227,48 +227,49 @@ impl StatusCollector {
         &self,
         state: &DriverState,
         sessions: &SessionTracker,
-        to_wall: i64,
+        now: Now,
     ) -> four_letter::ExpirySets<four_letter::SessionEntry> {
         let mut sets: BTreeMap<i64, Vec<four_letter::SessionEntry>> = BTreeMap::new();
         for (due, id) in
             sessions.buckets().flat_map(|(due, ids)| ids.iter().map(move |id| (due, *id)))
         {
-            let conn = state.server_core.connection_of(id);
+            let conn = state.engine.core.connection_of(id);
             let client = conn.and_then(|conn| state.clients.get(&conn));
             let touched_due = client.zip(sessions.session(id)).map_or(due, |(client, tracked)| {
-                let last_seen_ms = client.last_seen_ms.load(Ordering::Relaxed);
+                let last_seen_ms = client.state.last_seen_ms(now.mono_ms);
                 bucket(last_seen_ms + i64::from(tracked.timeout_ms), self.conf.tick_time_ms)
             });
             sets.entry(due.max(touched_due)).or_default().push(four_letter::SessionEntry(id));
         }
-        expiry_sets(sets, to_wall)
+        expiry_sets(sets, now)
     }
 
     fn connections_by_expiry(
         &self,
         state: &DriverState,
-        to_wall: i64,
+        now: Now,
     ) -> four_letter::ExpirySets<four_letter::ConnectionEntry> {
         let mut sets: BTreeMap<i64, Vec<four_letter::ConnectionEntry>> = BTreeMap::new();
         for client in sorted_connections(state) {
-            let stats = client.stats.lock();
-            let idle_ms = match client.timeout_ms.load(Ordering::Relaxed) {
+            let idle_ms = match client.state.timeout_ms() {
                 0 => self.idle_bucket_ms,
                 timeout_ms => timeout_ms.into(),
             };
-            let last_seen_ms = client.last_seen_ms.load(Ordering::Relaxed);
+            let last_seen_ms = client.state.last_seen_ms(now.mono_ms);
             let due = bucket(last_seen_ms + idle_ms, self.idle_bucket_ms);
-            let entry =
-                four_letter::ConnectionEntry { remote: client.peer, session: stats.session };
+            let entry = four_letter::ConnectionEntry {
+                remote: client.peer,
+                session: client.state.session(),
+            };
             sets.entry(due).or_default().push(entry);
         }
-        expiry_sets(sets, to_wall)
+        expiry_sets(sets, now)
     }
 }
 
 /// The server's mode; `None` while it is looking for a leader.
 fn mode(driver: &Driver) -> Option<four_letter::Mode> {
-    match driver.lock().server_core.mode() {
+    match driver.lock().engine.core.mode() {
         ServerMode::Standalone => Some(four_letter::Mode::Standalone),
         ServerMode::Leading => Some(four_letter::Mode::Leader),
         ServerMode::Following => Some(four_letter::Mode::Follower),
@@ -283,16 +284,19 @@ fn bucket(at_ms: i64, width_ms: i64) -> i64 {
     (at_ms / width_ms + 1) * width_ms
 }
 
-fn expiry_sets<T>(sets: BTreeMap<i64, Vec<T>>, to_wall: i64) -> four_letter::ExpirySets<T> {
+fn expiry_sets<T>(sets: BTreeMap<i64, Vec<T>>, now: Now) -> four_letter::ExpirySets<T> {
     let member_count = sets.values().map(Vec::len).sum();
-    let set = |(due, members)| four_letter::ExpirySet { expires_ms: due + to_wall, members };
+    let set = |(due, members)| four_letter::ExpirySet {
+        expires_ms: due + now.wall_ms - now.mono_ms,
+        members,
+    };
     four_letter::ExpirySets { sets: sets.into_iter().map(set).collect(), member_count }
 }
 
 /// The connections in the order in which they were accepted.
 fn sorted_connections(state: &DriverState) -> Vec<&Arc<ConnectionHandle>> {
     let mut clients: Vec<_> = state.clients.values().collect();
-    clients.sort_unstable_by_key(|client| client.id);
+    clients.sort_unstable_by_key(|client| client.state.id);
     clients
 }
 
@@ -325,8 +329,8 @@ pub(crate) fn quorum_conf(ensemble: &Ensemble) -> Option<four_letter::QuorumConf
 fn quorum_gauges(driver: &Driver, state: &DriverState, now_ms: i64) -> Option<QuorumGauges> {
     let links = driver.links.as_ref()?;
     let (followers, observers): (Vec<_>, Vec<_>) =
-        state.server_core.synced_non_voters().partition(|learner| links.is_follower(*learner));
-    let leader = state.server_core.leader_stats().map(|leadership| LeaderGauges {
+        state.engine.core.synced_non_voters().partition(|learner| links.is_follower(*learner));
+    let leader = state.engine.core.leader_stats().map(|leadership| LeaderGauges {
         learners: leadership.learners as u64,
         synced_followers: leadership.synced_followers as u64,
         synced_non_voting_followers: followers.len() as u64,
@@ -335,13 +339,13 @@ fn quorum_gauges(driver: &Driver, state: &DriverState, now_ms: i64) -> Option<Qu
         uptime_ms: u64::try_from(now_ms - leadership.since_ms).unwrap_or(0),
         proposal_bytes: leadership.proposal_bytes.map(|bytes| bytes.map(|bytes| bytes as u64)),
     });
-    Some(QuorumGauges { size: state.server_core.voters()? as u64, leader })
+    Some(QuorumGauges { size: state.engine.core.voters()? as u64, leader })
 }
 
 /// Logs the server's status on SIGQUIT, in place of a JVM's thread dump.
 pub(crate) fn log_status(driver: &Driver) {
     let state = driver.lock();
-    let mode = match state.server_core.mode() {
+    let mode = match state.engine.core.mode() {
         node::ServerMode::Standalone => "standalone",
         node::ServerMode::Looking => "looking",
         node::ServerMode::ReadOnly => "read-only",
@@ -349,10 +353,10 @@ pub(crate) fn log_status(driver: &Driver) {
         node::ServerMode::Following => "follower",
         node::ServerMode::Observing => "observer",
     };
-    let replica = driver.replica.read();
+    let replica = driver.shared.replica.read();
     tracing::info!(
         mode,
-        leader = state.server_core.leader().map(|leader| leader.0),
+        leader = state.engine.core.leader().map(|leader| leader.0),
         zxid = %replica.tree.last_zxid(),
         znodes = replica.tree.node_count(),
         sessions = replica.tree.sessions().count(),
@@ -363,12 +367,13 @@ pub(crate) fn log_status(driver: &Driver) {
 }
 
 fn outstanding(state: &DriverState) -> u64 {
-    state.clients.values().map(|client| client.gate.in_flight() as u64).sum()
+    state.clients.values().map(|client| client.state.gate.in_flight() as u64).sum()
 }
 
 fn connections(driver: &Driver, requester: &ConnectionHandle) -> Vec<four_letter::ConnectionView> {
     let state = driver.lock();
-    let view = |client: &Arc<ConnectionHandle>| connection(client, client.id == requester.id);
+    let view =
+        |client: &Arc<ConnectionHandle>| connection(client, client.state.id == requester.state.id);
     sorted_connections(&state).into_iter().map(view).collect()
 }
 
@@ -379,11 +384,11 @@ fn connection(client: &ConnectionHandle, is_requester: bool) -> four_letter::Con
     };
     let stats = client.stats.lock();
     let (latency, last) = (stats.latency, stats.last);
-    let session = (stats.session != SessionId::NONE).then(|| four_letter::SessionView {
-        id: stats.session,
+    let session = (client.state.session() != SessionId::NONE).then(|| four_letter::SessionView {
+        id: client.state.session(),
         last_operation: last.op,
         established_ms: client.opened_wall_ms,
-        timeout_ms: client.timeout_ms.load(Ordering::Relaxed).into(),
+        timeout_ms: client.state.timeout_ms().into(),
         last_cxid: last.xid.map(i64::from),
         last_zxid: last.zxid,
         last_response_ms: last.response_ms,
@@ -392,12 +397,12 @@ fn connection(client: &ConnectionHandle, is_requester: bool) -> four_letter::Con
         avg_latency_ms: latency.total_ms.checked_div(latency.count).unwrap_or(0),
         max_latency_ms: latency.max_ms,
     });
-    let is_read = !is_full && !client.is_paused.load(Ordering::Relaxed);
+    let is_read = !is_full && !client.state.gate.is_paused();
     let interest_ops = if is_read { READ } else { 0 } | if is_blocked { WRITE } else { 0 };
     four_letter::ConnectionView {
         remote: client.peer,
         interest_ops: if is_requester { 0 } else { interest_ops },
-        queued: client.gate.in_flight() as u64,
+        queued: client.state.gate.in_flight() as u64,
         received: stats.received,
         sent,
         session,
@@ -405,8 +410,8 @@ fn connection(client: &ConnectionHandle, is_requester: bool) -> four_letter::Con
 }
 
 fn watch_summary(driver: &Driver) -> four_letter::WatchSummary {
-    let replica = driver.replica.read();
-    let summary = node::WatchLock::with(&replica.watches, |watches| watches.summary());
+    let replica = driver.shared.replica.read();
+    let summary = replica.watches.with(|watches| watches.summary());
     four_letter::WatchSummary {
         connections: summary.connections as u64,
         paths: summary.paths as u64,
@@ -416,13 +421,13 @@ fn watch_summary(driver: &Driver) -> four_letter::WatchSummary {
 
 fn sessions_of(driver: &Driver) -> HashMap<ConnId, SessionId> {
     let state = driver.lock();
-    state.clients.iter().map(|(id, client)| (*id, client.stats.lock().session)).collect()
+    state.clients.iter().map(|(id, client)| (*id, client.state.session())).collect()
 }
 
 fn watches_by_session(driver: &Driver) -> Vec<(SessionId, Vec<String>)> {
     let sessions = sessions_of(driver);
-    let replica = driver.replica.read();
-    node::WatchLock::with(&replica.watches, |watches| {
+    let replica = driver.shared.replica.read();
+    replica.watches.with(|watches| {
         let named = watches.by_connection(&replica.tree);
         named.filter_map(|(conn, paths)| Some((*sessions.get(&conn)?, paths))).collect()
     })
@@ -430,8 +435,8 @@ fn watches_by_session(driver: &Driver) -> Vec<(SessionId, Vec<String>)> {
 
 fn watches_by_path(driver: &Driver) -> Vec<(String, Vec<SessionId>)> {
     let sessions = sessions_of(driver);
-    let replica = driver.replica.read();
-    node::WatchLock::with(&replica.watches, |watches| {
+    let replica = driver.shared.replica.read();
+    replica.watches.with(|watches| {
         let named = watches.by_path(&replica.tree);
         let sessions = |conns: Vec<ConnId>| {
             conns.iter().filter_map(|conn| sessions.get(conn).copied()).collect()

@@ -2,12 +2,11 @@
 
 use base::{Now, Prng, ServerId};
 use node::zab::Input as ZabInput;
-use node::{AppendBatch, MemberEffect, PeerInput};
+use node::{AppendBatch, Effect, PeerInput};
 use storage::{Error, FakeDisk, FrozenTree, send_snapshot};
 use tree::{ConnId, Tree};
 
-use crate::network::LinkId;
-use crate::process::{HostEffect, Process, Topology};
+use crate::process::{Capacity, HostEffect, Process, Topology};
 
 const CONN: ConnId = ConnId(1);
 
@@ -34,12 +33,14 @@ impl StandaloneHarness {
     pub fn new() -> StandaloneHarness {
         let (mut prng, now) = (Prng::new(1), Now { mono_ms: 0, wall_ms: 1_700_000_000_000 });
         let disk = FakeDisk::new();
-        let mut process = Process::start(&disk, now, &mut prng, None).expect("an empty disk");
-        process.open(CONN, LinkId(1), now);
+        let mut process = Process::start(&disk, now, &mut prng, None, Capacity::Unlimited)
+            .expect("an empty disk");
+        process.open(CONN, now);
         StandaloneHarness { disk, process, prng, now }
     }
 
-    /// Feeds bytes from the client, runs the server until it is idle, and returns its output.
+    /// Feeds bytes from the client in two parts, runs the server until it is idle, and returns its
+    /// output.
     ///
     /// # Panics
     /// Panics if the in-memory disk fails.
@@ -47,25 +48,24 @@ impl StandaloneHarness {
         self.now.mono_ms += 1;
         self.now.wall_ms += 1;
         let (now, process) = (self.now, &mut self.process);
-        process.receive(CONN, bytes, now);
-        loop {
-            process.step_core(now);
-            if process.can_write() {
-                process.write(now, &mut self.prng).expect("a disk in memory");
-                process.fsync(now, &mut self.prng).expect("a disk in memory");
-            }
-            process.apply(now);
-            process.serve(CONN, now);
-            if !process.has_input() && !process.can_write() {
-                break;
+        let (first, second) = bytes.split_at(self.prng.pick(bytes.len() + 1));
+        for part in [first, second] {
+            process.receive(CONN, part);
+            process.serve_clients(now);
+            while process.is_busy() {
+                process.step_core(now);
+                process.write().and_then(|()| process.fsync(now)).expect("a disk in memory");
+                process.apply(now);
+                process.serve_clients(now);
             }
         }
-        process.connections.get(CONN).map(|it| std::mem::take(&mut it.outbox)).unwrap_or_default()
+        let connection = process.shell.connections.get_mut(&CONN);
+        connection.map(|it| std::mem::take(&mut it.outbox.bytes)).unwrap_or_default()
     }
 
     /// The payloads of the transactions that the server has logged.
     pub fn logged(&self) -> impl Iterator<Item = &[u8]> {
-        self.process.logged.iter().flat_map(AppendBatch::payloads)
+        self.process.shell.logged.iter().flat_map(AppendBatch::payloads)
     }
 
     /// Asserts that the server restarts with the same tree, regardless of what the client made it
@@ -74,10 +74,11 @@ impl StandaloneHarness {
     /// # Panics
     /// Panics if the restart fails or the digests differ.
     pub fn assert_restarts(mut self) {
-        let restarted = Process::start(&self.disk, self.now, &mut self.prng, None);
+        let restarted =
+            Process::start(&self.disk, self.now, &mut self.prng, None, Capacity::Unlimited);
         let restarted =
             restarted.unwrap_or_else(|error| panic!("it does not start again: {error}"));
-        assert_eq!(restarted.replica.tree.digest(), self.process.replica.tree.digest());
+        assert_eq!(restarted.replica().tree.digest(), self.process.replica().tree.digest());
     }
 }
 
@@ -108,7 +109,8 @@ impl MemberHarness {
             epoch_txns_max: u32::MAX,
             groups: &[],
         };
-        let process = Process::start(&FakeDisk::new(), now, &mut prng, Some(&topology));
+        let process =
+            Process::start(&FakeDisk::new(), now, &mut prng, Some(&topology), Capacity::Unlimited);
         MemberHarness { process: process.expect("an empty disk"), prng, now, has_stopped: false }
     }
 
@@ -131,11 +133,9 @@ impl MemberHarness {
         let (now, process) = (self.now, &mut self.process);
         process.step_core(now);
         self.has_stopped = true;
-        if process.can_write() {
-            process.write(now, &mut self.prng)?;
-            process.fsync(now, &mut self.prng)?;
-        }
-        if process.member.expected_snapshot.is_some() {
+        process.write()?;
+        process.fsync(now)?;
+        if process.shell.expected_snapshot.is_some() {
             let mut snapshot = Vec::new();
             let mut tree = Tree::new(tree::Options::default());
             send_snapshot(&mut FrozenTree::new(&mut tree), &mut snapshot).expect("memory takes it");
@@ -143,18 +143,13 @@ impl MemberHarness {
         }
         self.has_stopped = false;
         process.apply(now);
-        process.logged.clear();
-        while let Some(effect) = process.effects.pop_front() {
+        process.shell.logged.clear();
+        while let Some(effect) = process.shell.effects.pop_front() {
             match effect {
-                HostEffect::Core(MemberEffect::Connect(leader)) => {
+                HostEffect::Connect(leader, _) => {
                     process.push_input(PeerInput::Zab(ZabInput::Connected(leader)));
                 }
-                HostEffect::Core(MemberEffect::SendSnapshot { view, .. })
-                    if view.is_of(&process.replica.tree) =>
-                {
-                    drop(FrozenTree::with_view(&mut process.replica.tree, view));
-                }
-                HostEffect::Core(MemberEffect::StartElection(Some(_))) => self.has_stopped = true,
+                HostEffect::Core(Effect::StartElection(Some(_))) => self.has_stopped = true,
                 _ => {}
             }
         }

@@ -7,7 +7,6 @@
 mod batch;
 pub mod checkers;
 mod client;
-mod connections;
 mod delivery_checker;
 mod event_queue;
 mod executor;

@@ -97,7 +97,7 @@ fn replay(plan: Plan) -> ExitCode {
             ExitCode::FAILURE
         }
         None => {
-            println!("seed {seed}: {} answers are as they should be", report.checked);
+            println!("seed {seed}: {} replies checked, no violation", report.checked);
             ExitCode::SUCCESS
         }
     }
@@ -120,7 +120,7 @@ fn run_seeds(make_plan: impl Fn(u64) -> Plan + Sync, seeds: &[u64]) -> ExitCode 
 
 /// Prints a table row per mutant: the number of runs needed to detect it, and the rule that did.
 fn find_mutants(mutants: &[Mutant], from: u64, count: u64) -> ExitCode {
-    println!("| bug | what | worlds | seed | found by |");
+    println!("| bug | what | runs | seed | found by |");
     println!("|---|---|---|---|---|");
     let mut missed = 0;
     for mutant in mutants {

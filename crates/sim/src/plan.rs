@@ -6,7 +6,7 @@ use base::{Prng, ServerId};
 use clap::ValueEnum;
 
 use crate::fault::{Fault, TriggeredFault};
-use crate::process::Topology;
+use crate::process::{Capacity, Topology};
 use crate::programs::Recipe;
 use crate::simulation::{Action, RETURN_US_MAX};
 
@@ -102,6 +102,15 @@ impl Plan {
             recipe: None,
             faults,
             is_traced: false,
+        }
+    }
+
+    /// How much load the servers accept. One run in four has backpressure.
+    pub(crate) fn capacity(&self) -> Capacity {
+        match Prng::new(self.seed ^ 0x6c6f_6164).below(8) {
+            0 => Capacity::Small,
+            1 => Capacity::Throttled,
+            _ => Capacity::Unlimited,
         }
     }
 

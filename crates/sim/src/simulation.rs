@@ -15,20 +15,19 @@ use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use base::{Mutant, Now, Prng, Zxid, is_planted};
+use base::{Now, Prng, Zxid, mutant};
 use node::ServerMode;
 use storage::Error;
 
 use crate::checkers::{self, Violation};
 use crate::client::Client;
-use crate::connections::Stage;
 use crate::event_queue::EventQueue;
 use crate::fault::{Fault, TriggeredFault};
 use crate::history::{History, SessionHistory};
 use crate::network::{End, LinkId, Network};
 use crate::online_checker::{self, LIVENESS_TIMEOUT_US, OnlineChecker};
 use crate::plan::Plan;
-use crate::process::Process;
+use crate::process::{Capacity, Process};
 use crate::programs::{Oracle, Program};
 use crate::sim_client::{ClientEvent, SimClient};
 use crate::trace::Trace;
@@ -143,6 +142,7 @@ struct Simulation {
     /// Present if the clients run a recipe.
     oracle: Option<Arc<Oracle>>,
     rate: u64,
+    capacity: Capacity,
     hosts: Vec<Host>,
     /// The network between the servers.
     peers: Peers,
@@ -221,6 +221,7 @@ impl Simulation {
             clients,
             oracle,
             rate: plan.rate,
+            capacity: plan.capacity(),
             hosts: (0..servers).map(|it| Host::new(plan.topology(it), plan.drift(it))).collect(),
             peers: Peers::new(plan.seed, servers),
             triggered_faults: Vec::new(),
@@ -234,10 +235,8 @@ impl Simulation {
         let host = &self.hosts[server];
         let mono_ms = host.mono_ms(self.now_us);
         let wall_ms = host.wall_offset_ms + mono_ms;
-        match is_planted(Mutant::WallClock) {
-            true => Now { mono_ms: wall_ms - WALL_START_MS, wall_ms },
-            false => Now { mono_ms, wall_ms },
-        }
+        mutant!(WallClock, let mono_ms = wall_ms - WALL_START_MS);
+        Now { mono_ms, wall_ms }
     }
 
     /// Processes the next event. Returns false at the end of the run.
@@ -365,7 +364,8 @@ impl Simulation {
         if host.process.is_some() || host.is_held_down {
             return;
         }
-        match Process::start(&host.disk, now, &mut self.prng, host.topology.as_ref()) {
+        match Process::start(&host.disk, now, &mut self.prng, host.topology.as_ref(), self.capacity)
+        {
             Ok(process) => {
                 host.generation += 1;
                 host.scheduled = [false; Step::COUNT];
@@ -436,27 +436,26 @@ impl Simulation {
         let host = &mut self.hosts[server];
         host.scheduled[step as usize] = false;
         let Some(process) = &mut host.process else { return };
-        let (mut done, mut has_ticked) = (Ok(()), false);
+        let mut done = Ok(());
         match step {
-            Step::Core => {
-                process.step_core(now);
-            }
+            Step::Core => process.step_core(now),
             Step::Apply => process.apply(now),
             Step::Exit => return self.shut_down(server),
-            Step::Tick => has_ticked = process.tick(now),
+            Step::Tick => process.tick(now),
             Step::Write if host.power_cut_before_epoch && process.is_saving_epoch_next() => {
                 host.power_cut_before_epoch = false;
                 return self.cut_power(server);
             }
             Step::Write => {
-                done = process.write(now, &mut self.prng);
-                if std::mem::take(&mut process.member.is_repaired) {
+                let awaited_replacement = process.worker.awaits_replacement();
+                done = process.write();
+                if awaited_replacement && !process.worker.awaits_replacement() {
                     // The damaged files were replaced, so the disk counts as intact again.
                     host.disk.repair();
                 }
             }
-            Step::Fsync => done = process.fsync(now, &mut self.prng),
-            Step::SyncWatermark => done = process.sync_watermark(),
+            Step::Fsync => done = process.fsync(now),
+            Step::SyncWatermark => done = process.worker.sync_watermark(),
             Step::Snapshot => match process.write_snapshot() {
                 Ok(written) => {
                     written.iter().for_each(|file| self.checker.on_snapshot(&host.disk, file));
@@ -475,9 +474,6 @@ impl Simulation {
         }
         if step == Step::Tick {
             self.schedule_step(server, Step::Tick, 50_000);
-            if has_ticked {
-                self.schedule_step(server, Step::Core, 1);
-            }
         }
         if step == Step::SyncWatermark {
             self.schedule_step(server, Step::SyncWatermark, WATERMARK_INTERVAL_US);
@@ -502,14 +498,13 @@ impl Simulation {
         let Some(process) = &mut self.hosts[server].process else { return };
         let mut sends = Vec::new();
         let mut ended = Vec::new();
-        for conn in process.connections.busy() {
-            process.serve(conn, now);
-            let Some(connection) = process.connections.get(conn) else { continue };
-            if !connection.outbox.is_empty() {
-                sends.push((connection.link, std::mem::take(&mut connection.outbox)));
+        process.serve_clients(now);
+        for (conn, connection) in &mut process.shell.connections {
+            if !connection.outbox.bytes.is_empty() {
+                sends.push((LinkId(conn.0), std::mem::take(&mut connection.outbox.bytes)));
             }
-            if connection.stage == Stage::Closing {
-                ended.push((conn, connection.link));
+            if connection.outbox.is_closing {
+                ended.push((*conn, LinkId(conn.0)));
             }
         }
         ended.iter().for_each(|(conn, _)| process.close(*conn));
@@ -587,11 +582,11 @@ impl Simulation {
         }
         self.check_agreement()?;
         let Some((server, process)) = self.primary() else { return Ok(()) };
-        self.checker.check_sessions_expired(&process.replica.tree, self.now_us)?;
+        self.checker.check_sessions_expired(&process.replica().tree, self.now_us)?;
         if let Some(oracle) = &self.oracle {
             oracle.check(&process.tree())?;
         }
-        online_checker::check_reaped(&process.replica.tree, self.now(server))
+        online_checker::check_reaped(&process.replica().tree, self.now(server))
     }
 
     /// The leader or the standalone server.

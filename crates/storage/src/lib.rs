@@ -31,7 +31,7 @@ mod staging;
 #[cfg(test)]
 mod tests;
 
-pub use directory::{DataDirectory, DirectoryOptions, Layout};
+pub use directory::{DataDirectory, DirectoryOptions, Layout, QUARANTINE_FILE};
 #[cfg(any(test, feature = "fakes"))]
 pub use disk::fake::{FakeDisk, Fault, SilentFault};
 pub use disk::{Access, Disk, DiskFile, Entry, OverlayDisk, RealDisk};

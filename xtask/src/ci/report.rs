@@ -160,7 +160,7 @@ mod tests {
         assert_eq!(repeat("suites", &tests), ["--only shell --test a::b"]);
         assert_eq!(repeat("suites", &[("compat", "x", false)]), ["--only suites --test x"]);
         assert_eq!(
-            repeat("unit", &[("rookeeper-node::brain", "x", false)]),
+            repeat("unit", &[("rookeeper-node::core", "x", false)]),
             ["--only unit --test x"]
         );
         assert_eq!(repeat("docs", &[("doc", "x", false)]), ["--only docs"]);

@@ -13,12 +13,7 @@ const LINES_MAX: usize = 1000;
 const PURE: &[&str] = &["base", "wire", "tree", "node", "zab", "session"];
 
 /// The folders whose code may ask for a mutant directly, as tests may. Others use `base::mutant!`.
-const MAY_QUERY_MUTANTS: &[&str] = &[
-    "crates", // Exempts every crate until zab, node and server use the macro.
-    "crates/base",
-    "crates/sim",
-    "xtask",
-];
+const MAY_QUERY_MUTANTS: &[&str] = &["crates/base", "xtask"];
 
 pub(super) fn check() -> Result<Vec<String>> {
     let mut problems = impure()?;

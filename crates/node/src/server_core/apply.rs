@@ -1,102 +1,91 @@
 //! Applies committed transactions, triggers watches and sends replies.
 
-use alloc::vec::Vec;
-
-use base::{Now, Zxid};
+use base::Zxid;
 use tree::{Change, ConnId, Outcome, Tree, Watches, permits};
-use wire::{
-    ErrorCode, EventType, Id, LogEntry, OpCode, Perms, ReplyHeader, TxnHeader, WatcherEvent, path,
-    write_reply,
-};
+use wire::{ErrorCode, EventType, Id, LogEntry, OpCode, Perms, TxnHeader, WatcherEvent, path};
 
-use super::{Connection, ServerCore};
-use crate::gate::ReadGate;
-use crate::pending::PendingBatch;
-use crate::read::{ReadContext, ReadResult, read};
-use crate::replica::{Replica, WatchLock};
-use crate::reply::{error_of, write_outcome};
-use crate::request_queue::{PendingRequest, RequestMeta};
-use crate::sink::{Completion, Sink};
+use super::{ApplyContext, Context, ServerCore};
+use crate::client::{PendingRequest, ReadContext, Sink, error_of, read, write_outcome};
+use crate::replica::Replica;
+use crate::replication::{ApplyStep, Role, SyncWaiter};
 
 impl ServerCore {
     /// Applies the committed transactions, triggers watches and replies to clients. The caller must
     /// hold the replica's write lock.
-    pub fn apply_committed<L: WatchLock>(
-        &mut self,
-        replica: &mut Replica<L>,
-        now: Now,
-        sink: &mut dyn Sink,
-    ) {
-        if self.member.is_some() {
-            return self.run_apply_steps(replica, now, sink);
-        }
-        while let Some(PendingBatch { append, waiters: waiter }) = self.pending.take_committed() {
-            self.apply_all(replica, append.payloads(), waiter.into_iter(), sink);
-            self.finish_apply(append.position.zxid, sink);
-        }
-    }
-
-    /// Applies entries in order. `waiter` yields the connection that waits for each, if any.
-    pub(super) fn apply_all<'e, L: WatchLock>(
-        &mut self,
-        replica: &mut Replica<L>,
-        entries: impl Iterator<Item = &'e [u8]> + Clone,
-        waiter: impl Iterator<Item = Option<ConnId>>,
-        sink: &mut dyn Sink,
-    ) {
-        let mut ahead = entries.clone();
-        for (index, (entry, waiter)) in entries.zip(waiter).enumerate() {
-            if index % Tree::PREFETCH_MAX == 0 {
-                let next = ahead.by_ref().take(Tree::PREFETCH_MAX);
-                replica.tree.prefetch(next.filter_map(LogEntry::leading_path));
+    pub fn apply(&mut self, cx: &mut Context<'_, &mut Replica>) {
+        self.prepare_for_steps(cx);
+        // Apply consecutive commits as one batch.
+        let mut committed = None;
+        while let Some(step) = self.replication.next_step(&mut self.role) {
+            if let ApplyStep::Commit(zxid) = step {
+                committed = Some(zxid);
+                continue;
             }
-            self.apply(replica, entry, waiter, sink);
+            self.apply_upto(cx, committed.take());
+            self.run_member_step(cx, step);
+        }
+        self.apply_upto(cx, committed);
+        self.complete_syncs(&mut cx.shared());
+        self.admit_held(&mut cx.shared());
+    }
+
+    /// Applies committed transactions. A local `sync` is answered before any transaction that was
+    /// prepared after it is applied.
+    fn apply_upto(&mut self, cx: &mut ApplyContext<'_, '_>, committed: Option<Zxid>) {
+        let Some(upto) = committed else { return };
+        let is_local = |waiter: &SyncWaiter| !matches!(waiter, SyncWaiter::Learner(_));
+        while let Some(leader) = self.role.leader_mut()
+            && let Some((waiter, after)) = leader.pop_before(upto, is_local)
+        {
+            self.apply_entries(cx, after);
+            self.complete_sync(&mut cx.shared(), waiter);
+        }
+        self.apply_entries(cx, upto);
+    }
+
+    fn apply_entries(&mut self, cx: &mut ApplyContext<'_, '_>, upto: Zxid) {
+        let entries = self.replication.take_entries(cx.replica.tree.last_zxid(), upto);
+        for chunk in entries.chunks(Tree::PREFETCH_MAX) {
+            cx.replica
+                .tree
+                .prefetch(chunk.iter().filter_map(|entry| LogEntry::leading_path(entry)));
+            chunk.iter().for_each(|entry| self.apply_entry(cx, entry));
+        }
+        if let Role::Leading(preparer, leader) = &mut self.role {
+            preparer.handle_applied(upto);
+            let bytes = entries.iter().map(|entry| entry.len()).sum();
+            leader.proposed_bytes = leader.proposed_bytes.saturating_sub(bytes);
         }
     }
 
-    /// Releases the state that was waiting for transactions up to `applied`.
-    pub(super) fn finish_apply(&mut self, applied: Zxid, sink: &mut dyn Sink) {
-        self.overlay.prune_applied(applied);
-        self.closing.handle_applied(applied);
-        self.finish_reconnects(applied, sink);
-    }
-
-    fn apply<L: WatchLock>(
-        &mut self,
-        replica: &mut Replica<L>,
-        entry: &[u8],
-        waiter: Option<ConnId>,
-        sink: &mut dyn Sink,
-    ) {
-        let limits = replica.tree.options().limits;
-        let entry = LogEntry::decode(entry, limits).expect("a prepared transaction decodes");
-        let header = entry.header;
-        let Replica { tree, watches } = replica;
-        let watches = watches.get_mut();
+    fn apply_entry(&mut self, cx: &mut ApplyContext<'_, '_>, entry: &[u8]) {
+        let (Replica { tree, watches }, sink) = (&mut *cx.replica, &mut *cx.sink);
+        let entry = LogEntry::decode(entry, tree.options().limits);
+        let entry = entry.expect("a transaction is decoded before it is logged");
+        let (header, zxid, watches) = (entry.header, entry.header.zxid, watches.0.get_mut());
+        assert!(zxid > tree.last_zxid(), "{zxid} is applied after {}", tree.last_zxid());
         sink.on_commit(&header);
         let outcome = tree.apply(&header, &entry.txn, &mut |change| {
             sink.on_change(&change);
-            self.trigger_watches(watches, &change, header.zxid, sink);
+            self.trigger_watches(watches, &change, zxid, sink);
         });
         if let Some(digest) = entry.digest {
             let is_expected = digest.tree_digest.cast_unsigned() == tree.digest();
-            assert!(
-                is_expected || !self.has_prepared(header.zxid),
-                "digest mismatch after applying transaction {}",
-                header.zxid,
-            );
-            if let Some(member) = self.member.as_mut().filter(|_| !tree.options().digest_disabled)
-                && let Some(is_first) = member.digests.record(header.zxid, is_expected)
+            let is_own = || self.role.preparer().is_some() && self.replication.has_prepared(zxid);
+            assert!(is_expected || !is_own(), "digest mismatch after applying transaction {zxid}");
+            if let Some(member) = self.replication.member_mut()
+                && !tree.options().digest_disabled
+                && let Some(is_first) = member.digests.record(zxid, is_expected)
             {
-                sink.on_digest_mismatch(header.zxid, is_first);
+                sink.on_digest_mismatch(zxid, is_first);
             }
         }
-        let waiter = waiter.or_else(|| self.find_waiter(&header));
+        let (cx, waiter) = (&mut cx.shared(), self.connections.find_waiter(&header));
         if header.op == OpCode::CloseSession.code() {
-            self.handle_session_closed(header.session, waiter, watches, sink);
+            self.handle_session_closed(cx, header.session, waiter);
         }
         if let Some(conn) = waiter {
-            self.reply_to_write(replica, conn, &header, &outcome, sink);
+            self.reply_to_write(cx, conn, &header, &outcome);
         }
     }
 
@@ -122,7 +111,7 @@ impl ServerCore {
             // Most nodes are world-readable, which saves looking up each watcher's identities.
             let is_open = permits(&[]);
             let may_read = |conn: &ConnId| {
-                let connection = || self.connections.get(conn);
+                let connection = || self.connections.get(*conn);
                 is_open || connection().is_some_and(|connection| permits(&connection.identities))
             };
             let notification = WatcherEvent::new(event, path);
@@ -133,131 +122,75 @@ impl ServerCore {
         });
     }
 
-    fn reply_to_write<L: WatchLock>(
+    fn reply_to_write(
         &mut self,
-        replica: &Replica<L>,
+        cx: &mut Context<'_>,
         conn: ConnId,
         header: &TxnHeader,
         outcome: &Outcome<'_>,
-        sink: &mut dyn Sink,
     ) {
-        let (zxid, session) = (header.zxid, header.session);
-        if error_of(outcome) == ErrorCode::SessionMoved.code() {
+        let (zxid, err) = (header.zxid, error_of(outcome));
+        if err == ErrorCode::SessionMoved.code() {
             // The session has moved since. The xid alone does not tell which of its connections
             // sent this request, so close the connection instead of replying.
-            self.close_connection(conn, sink);
-            replica.watches.with(|watches| watches.remove_conn(conn));
-            return;
+            return self.close_connection(cx, conn);
         }
-        let Some(connection) = self.connections.get_mut(&conn) else {
-            return;
-        };
-        let Some(&RequestMeta { xid, op, bytes, received_ms }) = connection.requests.next_write()
-        else {
-            debug_assert!(false, "writes are answered in order");
-            return;
-        };
-        connection.requests.pop(&mut self.queue_totals);
-        let completion = Completion { xid, op, zxid, err: error_of(outcome), bytes, received_ms };
-        if op == OpCode::CreateSession {
-            // On an established connection this is the upgrade of a local session, which gets no
-            // reply.
-            if !connection.is_established {
-                self.establish(conn, session, sink);
-                sink.on_completed(conn, completion);
-            }
-        } else {
-            append_reply(sink, conn, &connection.gate, &mut |out| {
-                write_outcome(out, xid, zxid, outcome);
-            });
-            sink.on_completed(conn, completion);
+        let Some((connection, totals)) = self.connections.get_mut(conn) else { return };
+        let meta = *connection.requests.next_write().expect("the waiter's next request is a write");
+        connection.requests.pop(totals);
+        if meta.op != OpCode::CreateSession {
+            connection
+                .append_reply(cx.sink, &mut |out| write_outcome(out, meta.xid, zxid, outcome));
+            connection.complete(cx.sink, meta, zxid, err);
+        } else if !connection.state.is_established() {
+            // On an established connection it is the upgrade of a local session, which gets no reply.
+            connection.complete(cx.sink, meta, zxid, err);
+            return self.establish(cx, conn);
         }
-        if op == OpCode::CloseSession {
-            self.close_connection(conn, sink);
-            replica.watches.with(|watches| watches.remove_conn(conn));
-            return;
+        if meta.op == OpCode::CloseSession {
+            self.close_connection(cx, conn);
+        } else if connection.requests.has_ready() {
+            self.drain_requests(cx, conn);
         }
-        self.drain_requests(replica, conn, sink);
     }
 
     /// Answers the requests at the front of the connection's queue, up to the next pending write or
     /// `sync`.
-    pub(super) fn drain_requests<L: WatchLock>(
-        &mut self,
-        replica: &Replica<L>,
-        conn: ConnId,
-        sink: &mut dyn Sink,
-    ) {
-        let connection = self.connections.get_mut(&conn);
-        let Some(connection) = connection.filter(|it| it.requests.has_ready()) else { return };
-        let context = ReadContext {
-            acl_cache: None,
-            conn,
-            session: connection.session,
-            identities: &connection.identities,
-            schemes: &self.settings.rules.schemes,
-            skip_acl: self.settings.rules.skip_acl,
-            limits: self.settings.limits,
-        };
+    pub(super) fn drain_requests(&mut self, cx: &mut Context<'_>, conn: ConnId) {
+        let Some((connection, totals)) = self.connections.get_mut(conn) else { return };
+        let (replica, session, zxid) =
+            (cx.replica, connection.session, cx.replica.tree.last_zxid());
+        let context = ReadContext::new(&self.settings, conn, session, &connection.identities);
         for index in 0.. {
             if index % Tree::PREFETCH_MAX == 0 {
                 let next = connection.requests.ready_reads().take(Tree::PREFETCH_MAX);
                 replica.tree.prefetch(next.filter_map(path::leading));
             }
-            let Some(queued) = connection.requests.pop_ready(&mut self.queue_totals) else { break };
-            let closed_session = matches!(queued, PendingRequest::CloseLocalSession(_))
-                .then_some(connection.session);
-            let mut zxid = replica.tree.last_zxid();
-            let (meta, err) = match queued {
-                PendingRequest::Write(_)
-                | PendingRequest::Forwarded(_)
-                | PendingRequest::Sync(..) => return,
-                PendingRequest::Read(meta, body) => {
+            match connection.requests.pop_ready(totals) {
+                Some(PendingRequest::Read(meta, body)) => {
                     let mut bytes_read = None;
-                    append_reply(sink, conn, &connection.gate, &mut |out| {
-                        ReadResult { zxid, bytes_read } =
-                            read(replica, &context, meta.xid, meta.op, &body, out);
+                    connection.append_reply(cx.sink, &mut |out| {
+                        bytes_read = read(replica, &context, meta.xid, meta.op, &body, out);
                     });
-                    bytes_read.into_iter().for_each(|bytes| sink.on_read(&body, bytes));
-                    (meta, 0)
+                    if let Some(bytes) = bytes_read {
+                        cx.sink.on_read(&body, bytes);
+                    }
+                    connection.complete(cx.sink, meta, zxid, 0);
                 }
-                PendingRequest::Rejected(meta, code) => {
-                    let err = code.code();
-                    append_header(sink, conn, connection, ReplyHeader { xid: meta.xid, zxid, err });
-                    (meta, err)
+                Some(PendingRequest::Rejected(meta, code)) => {
+                    connection.reply_with_header(cx.sink, meta, zxid, code.code());
                 }
-                PendingRequest::CloseLocalSession(meta) => {
-                    let header = ReplyHeader { xid: meta.xid, zxid, err: 0 };
-                    append_header(sink, conn, connection, header);
-                    (meta, 0)
+                Some(PendingRequest::CloseLocalSession(meta)) => {
+                    connection.reply_with_header(cx.sink, meta, zxid, 0);
+                    return self.close_connection(cx, conn);
                 }
-            };
-            let RequestMeta { xid, op, bytes, received_ms } = meta;
-            sink.on_completed(conn, Completion { xid, op, zxid, err, bytes, received_ms });
-            if let Some(session) = closed_session {
-                self.locals.remove(session);
-                self.close_connection(conn, sink);
-                return replica.watches.with(|watches| watches.remove_conn(conn));
+                Some(
+                    PendingRequest::Write(_)
+                    | PendingRequest::Forwarded(_)
+                    | PendingRequest::Sync(..),
+                )
+                | None => return,
             }
         }
     }
-}
-
-fn append_header(sink: &mut dyn Sink, conn: ConnId, connection: &Connection, header: ReplyHeader) {
-    let mut write = |out: &mut Vec<u8>| write_reply(out, header, |_| {});
-    append_reply(sink, conn, &connection.gate, &mut write);
-}
-
-/// Appends a reply and leaves the gate while the outbox is locked. The thread that sends the reply
-/// may wake the connection's task, which must then see the updated gate: it is not woken again.
-pub(super) fn append_reply(
-    sink: &mut dyn Sink,
-    conn: ConnId,
-    gate: &ReadGate,
-    write: &mut dyn FnMut(&mut Vec<u8>),
-) {
-    sink.append(conn, &mut |out| {
-        write(out);
-        gate.leave();
-    });
 }

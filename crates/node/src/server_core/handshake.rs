@@ -1,138 +1,95 @@
-//! The session handshake, and the closing of connections and sessions.
+//! The session handshake, and the closing of connections.
 
 use alloc::vec::Vec;
 
-use base::{Mutant, Now, SessionId, Zxid, is_planted};
-use tree::{ConnId, TrackedSession, Tree, Watches};
-use wire::{ConnectResponse, session_password};
+use base::{SessionId, Zxid, mutant};
+use tree::{ConnId, Tree};
+use wire::{ConnectResponse, OpCode, session_password};
 
-use super::apply::append_reply;
-use super::{Caller, ServerCore};
-use crate::leader_state::SyncWaiter;
-use crate::member::Role;
-use crate::replica::{Replica, WatchLock};
-use crate::request_queue::PendingRequest;
-use crate::session::Handshake;
-use crate::sink::Sink;
+use super::{Context, ServerCore};
+use crate::client::{Handshake, PendingRequest, RequestMeta};
+use crate::primary::Caller;
+use crate::replication::{ForwardedRequest, LocalSessions, PeerMessage, Role, SyncWaiter};
 
 impl ServerCore {
-    pub(super) fn connect<L: WatchLock>(
+    pub(super) fn handle_handshake(
         &mut self,
-        replica: &Replica<L>,
-        now: Now,
+        cx: &mut Context<'_>,
         conn: ConnId,
         handshake: &Handshake,
-        sink: &mut dyn Sink,
     ) {
-        if handshake.last_zxid_seen > self.visible_zxid(&replica.tree) {
-            // The client has seen a newer zxid than this server has, so it must try another server.
-            self.close_connection(conn, sink);
-            return;
-        }
+        let is_new = handshake.session == SessionId::NONE;
+        let is_served = match self.role {
+            Role::Looking { .. } => false,
+            Role::Leading(..) => self.replication.member().is_none_or(|it| it.leader_serves),
+            Role::Learning(_) | Role::ReadOnly => true,
+        };
         let timeout_ms = self.settings.sessions.negotiate(handshake.timeout_ms);
-        if handshake.session == SessionId::NONE {
-            let session = self.new_session_id(&replica.tree);
-            self.attach(conn, session);
-            return self.create_global_session(&replica.tree, now, conn, session, timeout_ms);
-        }
-        let session = handshake.session;
-        let alive = self.tracked(session).is_some_and(|tracked| !tracked.closing);
-        if !(handshake.password_matches && alive) {
-            return self.reject_session(conn, sink);
-        }
-        self.close_connection_of(replica, session, sink);
-        if let Some(Role::Leading(leader_state)) = self.role_mut() {
-            leader_state.owners.remove(&session);
-        }
-        self.refresh_session(session, timeout_ms, now);
-        self.reconnect(&replica.tree, conn, session, sink);
-    }
-
-    /// Looks up a session, global or local.
-    pub(super) fn tracked(&self, session: SessionId) -> Option<&TrackedSession> {
-        self.tracker.session(session).or_else(|| self.locals.session(session))
-    }
-
-    /// Restarts the timeout of a session whose client has reconnected, with the newly negotiated
-    /// value.
-    pub(super) fn refresh_session(&mut self, session: SessionId, timeout_ms: i32, now: Now) {
-        let is_local = self.locals.session(session).is_some();
-        let sessions = if is_local { &mut self.locals } else { &mut self.tracker };
-        sessions.track(session, timeout_ms, now.mono_ms);
-    }
-
-    /// Tells the client that its session is invalid (expired, unknown, or wrong password), and
-    /// closes the connection.
-    pub(super) fn reject_session(&mut self, conn: ConnId, sink: &mut dyn Sink) {
-        let read_only = self.connections.get(&conn).and_then(|connection| connection.read_only);
-        let response = ConnectResponse::invalid(read_only);
-        sink.append(conn, &mut |out| write_connect_response(out, &response));
-        self.close_connection(conn, sink);
-    }
-
-    /// Closes the session's current connection, if it has one, and removes that connection's
-    /// watches.
-    pub(super) fn close_connection_of<L: WatchLock>(
-        &mut self,
-        replica: &Replica<L>,
-        session: SessionId,
-        sink: &mut dyn Sink,
-    ) {
-        if let Some(old) = self.by_session.get(&session).copied()
-            && !is_planted(Mutant::OldConnectionStays)
+        if is_served && !is_new && matches!(self.role, Role::Learning(_)) {
+            self.reconnect_via_leader(cx, conn, handshake, timeout_ms);
+        } else if !is_served || handshake.last_zxid_seen > self.visible_zxid(&cx.replica.tree) {
+            // A client that has seen a newer zxid than this server has must try another server.
+            self.close_connection(cx, conn);
+        } else if self.role.is_read_only()
+            || is_new && self.local_session_mode() != LocalSessions::Disabled
         {
-            self.close_connection(old, sink);
-            replica.watches.with(|watches| watches.remove_conn(old));
+            self.connect_locally(cx, conn, handshake, timeout_ms);
+        } else if is_new {
+            let session = self.new_session_id(&cx.replica.tree);
+            self.connections.attach(conn, session);
+            self.create_global_session(cx, conn, session, timeout_ms);
+        } else if handshake.password_matches && self.is_alive(handshake.session) {
+            self.reconnect(cx, conn, handshake.session, timeout_ms);
+        } else {
+            self.reject_session(cx, conn);
         }
     }
 
-    /// Binds the connection to the session.
-    pub(super) fn attach(&mut self, conn: ConnId, session: SessionId) {
-        self.by_session.insert(session, conn);
-        if let Some(connection) = self.connections.get_mut(&conn) {
-            connection.session = session;
+    /// Creates a global session. Its transaction precedes all later requests of the connection.
+    pub(super) fn create_global_session(
+        &mut self,
+        cx: &Context<'_>,
+        conn: ConnId,
+        session: SessionId,
+        timeout_ms: i32,
+    ) {
+        let meta = RequestMeta {
+            xid: 0,
+            op: OpCode::CreateSession,
+            bytes: 0,
+            received_ms: cx.now.mono_ms,
+        };
+        self.sessions.track(session, timeout_ms, cx.now.mono_ms);
+        if let Some(preparer) = self.role.preparer_mut() {
+            self.connections.enqueue(conn, PendingRequest::Write(meta));
+            preparer.prepare_session(&cx.replica.tree, cx.now, Caller::server(session), timeout_ms);
+        } else {
+            self.connections.enqueue(conn, PendingRequest::Forwarded(meta));
+            let request = ForwardedRequest::new_session(session, timeout_ms);
+            self.send_to_leader(PeerMessage::Request(request));
         }
     }
 
-    pub(super) fn enqueue(&mut self, conn: ConnId, queued: PendingRequest) {
-        if let Some(connection) = self.connections.get_mut(&conn) {
-            connection.requests.push(queued, &mut self.queue_totals);
+    /// Moves a session to a new connection of the primary. The handshake completes like a `sync`.
+    /// So a write whose outcome the client does not know is either visible or never happens, and no
+    /// newer leader has committed transactions that this server lacks.
+    fn reconnect(
+        &mut self,
+        cx: &mut Context<'_>,
+        conn: ConnId,
+        session: SessionId,
+        timeout_ms: i32,
+    ) {
+        self.close_connection_of(cx, session);
+        self.refresh_session(session, timeout_ms, cx.now);
+        self.connections.attach(conn, session);
+        if let Role::Leading(preparer, leader) = &mut self.role {
+            leader.owners.remove(&session);
+            let after = preparer.last_zxid();
+            mutant!(RenewalDoesNotWait, let after = Zxid::ZERO);
+            leader.queue_sync(SyncWaiter::Reconnect(conn), after);
         }
-    }
-
-    /// Moves a session to a new connection. The handshake waits for the writes sent on the old
-    /// connection, so a write whose outcome the client does not know is either visible or never
-    /// happens.
-    fn reconnect(&mut self, tree: &Tree, conn: ConnId, session: SessionId, sink: &mut dyn Sink) {
-        self.attach(conn, session);
-        let after = self.pending.last_zxid();
-        if let Some(Role::Leading(leader_state)) = self.role_mut() {
-            // Confirm leadership first: a newer leader may have committed transactions that this
-            // one lacks.
-            return leader_state.queue_sync(SyncWaiter::Reconnect(conn), after);
-        }
-        match self.last_in_flight(tree) {
-            Some(last) if !is_planted(Mutant::RenewalDoesNotWait) => {
-                self.reconnects.push_back((last, conn))
-            }
-            _ => self.establish(conn, session, sink),
-        }
-    }
-
-    /// The last prepared zxid, or `None` if all transactions are applied.
-    fn last_in_flight(&self, tree: &Tree) -> Option<Zxid> {
-        let last = self.pending.last_zxid();
-        (last > tree.last_zxid()).then_some(last)
-    }
-
-    /// Completes the reconnects that waited for transactions up to `applied`.
-    pub(super) fn finish_reconnects(&mut self, applied: Zxid, sink: &mut dyn Sink) {
-        while let Some((_, conn)) = self.reconnects.pop_front_if(|(last, _)| *last <= applied) {
-            let session = self.connections.get(&conn).map(|connection| connection.session);
-            if let Some(session) = session {
-                self.establish(conn, session, sink);
-            }
-        }
+        self.complete_syncs(cx);
     }
 
     pub(super) fn new_session_id(&mut self, tree: &Tree) -> SessionId {
@@ -145,29 +102,12 @@ impl ServerCore {
         }
     }
 
-    /// Prepares the createSession transaction for the caller's session.
-    pub(super) fn prepare_create_session(
-        &mut self,
-        tree: &Tree,
-        now: Now,
-        caller: &Caller<'_>,
-        timeout_ms: i32,
-    ) {
-        self.tracker.track(caller.session, timeout_ms, now.mono_ms);
-        let origin = self.txn_context(now, caller);
-        let overlay = &mut self.overlay;
-        self.pending.add(caller.conn, |out| {
-            overlay.prepare_session(tree, &origin, timeout_ms, out);
-        });
-    }
-
-    /// Completes the handshake: sends the connect response and lets the connection read requests.
-    pub(super) fn establish(&mut self, conn: ConnId, session: SessionId, sink: &mut dyn Sink) {
+    /// Completes the handshake of an attached connection: sends the connect response and lets the
+    /// connection read requests.
+    pub(super) fn establish(&self, cx: &mut Context<'_>, conn: ConnId) {
+        let Some(connection) = self.connections.get(conn) else { return };
+        let session = connection.session;
         let timeout_ms = self.tracked(session).map_or(0, |tracked| tracked.timeout_ms);
-        let Some(connection) = self.connections.get_mut(&conn) else {
-            return;
-        };
-        (connection.session, connection.is_established) = (session, true);
         let response = ConnectResponse {
             protocol_version: 0,
             timeout_ms,
@@ -175,62 +115,52 @@ impl ServerCore {
             password: session_password(session),
             read_only: connection.read_only,
         };
-        self.by_session.insert(session, conn);
-        // `on_established` wakes the connection's task, which must see that the gate was left.
-        append_reply(sink, conn, &connection.gate, &mut |out| {
-            write_connect_response(out, &response);
-        });
-        sink.on_established(conn, session, timeout_ms);
+        // The connection's task must see that the gate was left once it sees the session.
+        connection.append_reply(cx.sink, &mut |out| write_connect_response(out, &response));
+        connection.state.establish(session, timeout_ms);
+        cx.sink.on_established(conn);
+    }
+
+    /// Tells the client that its session is invalid (expired, unknown, or wrong password), and
+    /// closes the connection.
+    pub(super) fn reject_session(&mut self, cx: &mut Context<'_>, conn: ConnId) {
+        let read_only = self.connections.get(conn).and_then(|connection| connection.read_only);
+        let response = ConnectResponse::invalid(read_only);
+        cx.sink.append(conn, &mut |out| write_connect_response(out, &response));
+        self.close_connection(cx, conn);
+    }
+
+    /// Closes the session's current connection, if it has one.
+    pub(super) fn close_connection_of(&mut self, cx: &mut Context<'_>, session: SessionId) {
+        mutant!(OldConnectionStays, return);
+        if let Some(conn) = self.connections.serving(session) {
+            self.close_connection(cx, conn);
+        }
     }
 
     /// Closes a connection from the server's side.
-    pub(super) fn close_connection(&mut self, conn: ConnId, sink: &mut dyn Sink) {
-        self.disconnect(conn, sink);
-        sink.close(conn);
+    pub(super) fn close_connection(&mut self, cx: &mut Context<'_>, conn: ConnId) {
+        // Close the outbox first, so that no read is answered once the watches are gone.
+        cx.sink.close(conn);
+        self.remove_connection(cx, conn);
     }
 
-    /// Removes a connection. Its session stays alive, with the timeout counted from the client's
-    /// last activity.
-    pub(super) fn disconnect(&mut self, conn: ConnId, sink: &dyn Sink) {
-        let Some(mut connection) = self.connections.remove(&conn) else {
-            return;
-        };
-        connection.requests.clear(&mut self.queue_totals);
-        if self.locals.session(connection.session).is_some_and(|known| known.closing) {
-            // The client did not wait for the reply to closeSession.
-            self.locals.remove(connection.session);
+    /// Removes a connection and its watches. Its session stays alive, with the timeout counted from
+    /// the client's last activity.
+    pub(super) fn remove_connection(&mut self, cx: &Context<'_>, conn: ConnId) {
+        cx.replica.watches.with(|watches| watches.remove_conn(conn));
+        let Some((connection, was_serving)) = self.connections.remove(conn) else { return };
+        let session = connection.session;
+        if self.locals.session(session).is_some_and(|known| known.closing) {
+            // A local session ends with its connection once the client has asked to close it.
+            self.locals.remove(session);
         }
-        if self.by_session.get(&connection.session) == Some(&conn) {
-            self.by_session.remove(&connection.session);
-            if let Some(last_seen_ms) = sink.last_seen_ms(conn)
-                && !is_planted(Mutant::SilenceSinceConnect)
-            {
-                self.tracker.touch(connection.session, last_seen_ms);
-                self.locals.touch(connection.session, last_seen_ms);
-                self.record_disconnect(connection.session, last_seen_ms);
-            }
-        }
-    }
-
-    /// Removes a closed session and closes its connection, unless that connection still waits for
-    /// the reply to closeSession.
-    pub(super) fn handle_session_closed(
-        &mut self,
-        session: SessionId,
-        waiter: Option<ConnId>,
-        watches: &mut Watches,
-        sink: &mut dyn Sink,
-    ) {
-        self.tracker.remove(session);
-        if let Some(member) = &mut self.member
-            && let Role::Leading(leader_state) = &mut member.role
-        {
-            leader_state.forget_session(session, member.local_sessions);
-        }
-        let conn = self.by_session.get(&session).copied();
-        if let Some(conn) = conn.filter(|conn| waiter != Some(*conn)) {
-            self.close_connection(conn, sink);
-            watches.remove_conn(conn);
+        mutant!(SilenceSinceConnect, return);
+        if was_serving {
+            let last_seen_ms = connection.state.last_seen_ms(cx.now.mono_ms);
+            self.sessions.touch(session, last_seen_ms);
+            self.locals.touch(session, last_seen_ms);
+            self.record_disconnect(session, last_seen_ms);
         }
     }
 }

@@ -1,147 +1,104 @@
 //! The leader's handling of forwarded requests, session revalidation and `sync`.
 
-use base::{Mutant, Now, ServerId, is_planted};
-use tree::Tree;
+use base::{ServerId, mutant};
 use wire::{ErrorCode, OpCode, SessionTouch, WriteRequest};
 
-use super::{Caller, ServerCore};
-use crate::leader_state::SyncWaiter;
-use crate::member::{MemberEffect, Role};
-use crate::message::{ForwardedRequest, PeerMessage};
-use crate::replica::{Replica, WatchLock};
-use crate::sink::Sink;
+use super::{Context, ServerCore};
+use crate::primary::Caller;
+use crate::replication::{Effect, ForwardedRequest, PeerMessage, Role, SyncWaiter};
 
 impl ServerCore {
     /// Handles a request that a learner has forwarded. A write always becomes a transaction, even
     /// if it fails, and the learner builds the reply from that transaction.
     pub(super) fn handle_forwarded(
         &mut self,
-        tree: &Tree,
-        now: Now,
+        cx: &Context<'_>,
         from: ServerId,
-        forwarded: &ForwardedRequest,
+        request: &ForwardedRequest,
     ) {
-        let Some(Role::Leading(leader_state)) = self.member.as_mut().map(|member| &mut member.role)
-        else {
-            return;
-        };
-        let ForwardedRequest { session, cxid, .. } = *forwarded;
-        let caller = Caller { session, cxid, identities: &forwarded.identities, conn: None };
-        let (owner, has_ended) =
-            (leader_state.owners.get(&session).copied(), leader_state.is_recently_closed(session));
-        match OpCode::from_code(forwarded.op) {
+        let ForwardedRequest { session, cxid, .. } = *request;
+        let may_be_local = self.may_be_local_elsewhere(session);
+        let Role::Leading(preparer, leader) = &mut self.role else { return };
+        let (tree, now) = (&cx.replica.tree, cx.now);
+        let caller = Caller { session, cxid, identities: &request.identities };
+        match OpCode::from_code(request.op) {
             Some(OpCode::Sync) => {
-                leader_state.queue_sync(SyncWaiter::Learner(from), self.pending.last_zxid());
+                leader.queue_sync(SyncWaiter::Learner(from), preparer.last_zxid())
             }
             Some(OpCode::CreateSession) => {
-                leader_state.owners.insert(session, from);
-                let timeout_ms =
-                    forwarded.body.first_chunk().map_or(0, |ms| i32::from_be_bytes(*ms));
+                leader.owners.insert(session, from);
                 // The learner has already negotiated the timeout, within its own limits.
-                self.prepare_create_session(tree, now, &caller, timeout_ms);
+                let timeout_ms = request.body.first_chunk().map_or(0, |ms| i32::from_be_bytes(*ms));
+                self.sessions.track(session, timeout_ms, now.mono_ms);
+                preparer.prepare_session(tree, now, caller, timeout_ms);
+            }
+            // closeSession is accepted from any server, and more than once.
+            Some(OpCode::CloseSession) => {
+                self.sessions.set_closing(session);
+                preparer.close_session(tree, now, caller);
             }
             Some(op) if op.is_write() => {
-                let request = WriteRequest::decode(op, &forwarded.body, self.settings.limits);
-                let request = request.as_ref().ok();
-                let creates_ephemeral = || request.is_some_and(WriteRequest::makes_ephemeral);
-                let rejection = match self.tracker.session(session) {
-                    // closeSession is accepted from any server, and more than once.
-                    _ if op == OpCode::CloseSession => None,
+                let write = WriteRequest::decode(op, &request.body, self.settings.limits);
+                let write = write.as_ref().ok();
+                let is_owner = leader.owners.get(&session) == Some(&from);
+                mutant!(MovedSessionWrites, let is_owner = true);
+                let rejection = match self.sessions.session(session) {
                     Some(tracked) if tracked.closing => Some(ErrorCode::SessionExpired),
-                    None if self.may_be_local_elsewhere(session)
-                        && !has_ended
-                        && !creates_ephemeral() =>
-                    {
-                        None
+                    Some(_) => (!is_owner).then_some(ErrorCode::SessionMoved),
+                    None => {
+                        let is_local = may_be_local
+                            && !leader.is_recently_closed(session)
+                            && !write.is_some_and(WriteRequest::makes_ephemeral);
+                        (!is_local).then_some(ErrorCode::SessionExpired)
                     }
-                    None => Some(ErrorCode::SessionExpired),
-                    // The session has moved to another server.
-                    Some(_) if owner != Some(from) && !is_planted(Mutant::MovedSessionWrites) => {
-                        Some(ErrorCode::SessionMoved)
-                    }
-                    Some(_) => None,
                 };
-                if let Some(code) = rejection {
-                    return self.prepare_error(now, &caller, code);
+                match rejection {
+                    Some(code) => preparer.prepare_error(now, caller, code),
+                    None => preparer.prepare_request(tree, now, caller, write),
                 }
-                self.prepare_decoded(tree, now, &caller, request);
             }
-            Some(_) | None => self.prepare_error(now, &caller, ErrorCode::Unimplemented),
+            Some(_) | None => preparer.prepare_error(now, caller, ErrorCode::Unimplemented),
         }
     }
 
     /// Answers a learner whose client reconnects with an existing session. If the session is alive,
     /// that learner becomes its owner.
-    pub(super) fn revalidate<L: WatchLock>(
-        &mut self,
-        replica: &Replica<L>,
-        now: Now,
-        from: ServerId,
-        revalidation: SessionTouch,
-        sink: &mut dyn Sink,
-    ) {
-        let SessionTouch { session, timeout_ms } = revalidation;
-        let is_alive = self.tracker.session(session).is_some_and(|tracked| !tracked.closing);
-        let Some(member) = &mut self.member else { return };
-        let Role::Leading(leader_state) = &mut member.role else { return };
-        let is_alive = is_alive || is_planted(Mutant::EndingSessionMoves);
-        if is_alive && !is_planted(Mutant::MovedSessionUnowned) {
-            leader_state.owners.insert(session, from);
-        }
-        member.push_effect(MemberEffect::Send(from, PeerMessage::Revalidated(session, is_alive)));
+    pub(super) fn revalidate(&mut self, cx: &mut Context<'_>, from: ServerId, touch: SessionTouch) {
+        let SessionTouch { session, timeout_ms } = touch;
+        let Some(leader) = self.role.leader_mut() else { return };
+        let is_alive = self.sessions.session(session).is_some_and(|tracked| !tracked.closing);
+        mutant!(EndingSessionMoves, let is_alive = true);
         if is_alive {
-            self.tracker.track(session, timeout_ms, now.mono_ms);
-            self.close_connection_of(replica, session, sink);
+            leader.owners.insert(session, from);
+            mutant!(MovedSessionUnowned, leader.owners.remove(&session));
+            self.sessions.track(session, timeout_ms, cx.now.mono_ms);
+            self.close_connection_of(cx, session);
         }
-    }
-
-    /// Runs pause detection. Returns true while the leader must not expire sessions, because it was
-    /// paused and learners have yet to report their active sessions.
-    pub(super) fn check_pause(&mut self, now: Now) -> bool {
-        let Some(Role::Leading(leader_state)) = self.role_mut() else { return false };
-        leader_state.check_pause(now.mono_ms)
-    }
-
-    /// Restarts the timeouts of sessions that a learner has reported as active.
-    pub(super) fn touch_sessions(&mut self, now: Now, touched: &[SessionTouch]) {
-        if self.is_primary() {
-            touched.iter().for_each(|touch| self.tracker.touch(touch.session, now.mono_ms));
-        }
+        self.send(from, PeerMessage::Revalidated(session, is_alive));
     }
 
     /// Answers each `sync` whose preceding transactions are applied and whose ping a quorum has
     /// answered.
-    pub(super) fn complete_syncs<L: WatchLock>(
-        &mut self,
-        replica: &Replica<L>,
-        sink: &mut dyn Sink,
-    ) {
-        let applied = replica.tree.last_zxid();
-        while let Some(Role::Leading(leader_state)) = self.role_mut()
-            && let Some(waiter) = leader_state.pop_completed_sync(applied)
+    pub(super) fn complete_syncs(&mut self, cx: &mut Context<'_>) {
+        let applied = cx.replica.tree.last_zxid();
+        while let Some(leader) = self.role.leader_mut()
+            && let Some(waiter) = leader.pop_completed_sync(applied)
         {
-            self.complete_sync(replica, waiter, sink);
+            self.complete_sync(cx, waiter);
         }
     }
 
-    pub(super) fn complete_sync<L: WatchLock>(
-        &mut self,
-        replica: &Replica<L>,
-        waiter: SyncWaiter,
-        sink: &mut dyn Sink,
-    ) {
+    pub(super) fn complete_sync(&mut self, cx: &mut Context<'_>, waiter: SyncWaiter) {
         match waiter {
-            SyncWaiter::Client(conn) => self.reply_to_sync(replica, conn, sink),
-            SyncWaiter::Reconnect(conn) => {
-                if let Some(session) = self.connections.get(&conn).map(|it| it.session) {
-                    self.establish(conn, session, sink);
-                }
-            }
-            SyncWaiter::Learner(server) => {
-                if let Some(member) = &mut self.member {
-                    member.push_effect(MemberEffect::Send(server, PeerMessage::Synced));
-                }
-            }
+            SyncWaiter::Client(conn) => self.reply_to_sync(cx, conn),
+            SyncWaiter::Reconnect(conn) => self.establish(cx, conn),
+            SyncWaiter::Learner(learner) => self.send(learner, PeerMessage::Synced),
+        }
+    }
+
+    pub(super) fn send(&mut self, to: ServerId, message: PeerMessage) {
+        if let Some(member) = self.replication.member_mut() {
+            member.push_effect(Effect::Send(to, message));
         }
     }
 }

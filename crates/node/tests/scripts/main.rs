@@ -5,13 +5,13 @@
 //! the expected output; review the diff before you commit it.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-#[path = "../brain/command.rs"]
+#[path = "../core/command.rs"]
 mod command;
-#[path = "../brain/reply.rs"]
+#[path = "../core/reply.rs"]
 mod reply;
 mod runner;
 #[expect(dead_code, reason = "some methods are only for the random runs")]
-#[path = "../brain/world.rs"]
+#[path = "../core/world.rs"]
 mod world;
 
 use std::fs;

@@ -11,7 +11,7 @@
 //! | `NAME throttled OP …` | a request that the server rejects as throttled |
 //! | `persist [N]` | the oldest N batches of the log, or all, become durable |
 //! | `sleep MS`, `tick MS` | time passes; `tick` also runs the timers |
-//! | `deaf MS` | a `tick` under backpressure |
+//! | `overloaded MS` | a `tick` under backpressure |
 //! | `deadline`, `watches` | prints the next timer deadline; the number of watches |
 //! | `given COMMAND` | runs and persists the command without output |
 
@@ -19,13 +19,13 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::net::IpAddr;
 
 use base::{SessionId, Zxid};
-use node::{AppendBatch, Handshake, Input, Settings, WatchLock};
+use node::{AppendBatch, ClientInput, Handshake, Input, Settings};
 use tree::{ConnId, DigestScheme, ExtendedTypes, Options};
 use wire::{ErrorCode, Limits, LogEntry, OpCode, Txn, password_matches, session_password};
 
 use crate::command::{self, Words};
 use crate::reply;
-use crate::world::{Harness, Request, settings};
+use crate::world::{Harness, Request, THROTTLED_AFTER_MS, settings};
 
 /// A named client of a script.
 struct ScriptClient {
@@ -84,12 +84,10 @@ impl ScriptRunner {
                 self.harness().sleep(args.at(0).parse().unwrap());
                 self.harness().tick();
             }
-            "deaf" => {
+            "overloaded" => {
                 let harness = self.harness();
-                harness.clients.1 = true;
                 harness.sleep(args.at(0).parse().unwrap());
-                harness.tick();
-                harness.clients.1 = false;
+                harness.handle_input(Input::Tick { is_expiry_suspended: true });
             }
             "deadline" => {
                 let deadline = self.harness().server_core.poll_timeout();
@@ -141,7 +139,7 @@ impl ScriptRunner {
                 actor.is_closed = true;
                 let conn = actor.conn;
                 self.harness().client(conn).is_open = false;
-                self.harness().handle(Input::Disconnected { conn });
+                self.harness().handle(ClientInput::Disconnected { conn });
             }
             "auth" => self.authenticate(name, args),
             "raw" => {
@@ -193,18 +191,23 @@ impl ScriptRunner {
         schemes.authenticate(args.at(0), credentials, peer, &mut identities).unwrap();
         client.identities = identities.into();
         let identities = client.identities.clone();
-        client.gate.enter();
-        harness.handle(Input::Authenticated { conn, identities });
+        client.state.gate.enter();
+        harness.handle(ClientInput::Authenticated { conn, identities });
     }
 
     fn throttled(&mut self, name: &str, op: OpCode) {
         let actor = self.actors.get_mut(name).unwrap();
         let (conn, xid) = (actor.conn, actor.next_request(op));
         let harness = self.harness();
-        harness.client(conn).gate.enter();
-        let received_ms = harness.now.mono_ms;
-        let err = ErrorCode::ThrottledOp;
-        harness.handle(Input::Rejected { conn, xid, op, bytes: 0, received_ms, err });
+        harness.client(conn).state.gate.enter();
+        let received_ms = harness.now.mono_ms - i64::from(THROTTLED_AFTER_MS) - 1;
+        harness.handle(ClientInput::Requested {
+            conn,
+            xid,
+            op,
+            body: Default::default(),
+            received_ms,
+        });
     }
 
     fn request(&mut self, name: &str, op: OpCode, body: Vec<u8>) {
@@ -245,7 +248,7 @@ impl ScriptRunner {
                 output.push(format!("{name} < {}", actor.read(&payload, name, sessions)));
             }
             if !harness.is_open(actor.conn) && !std::mem::replace(&mut actor.is_closed, true) {
-                output.push(format!("{name} is cut off"));
+                output.push(format!("{name} is disconnected"));
             }
         }
     }

@@ -18,7 +18,7 @@ impl ServerConfig {
         self.dirs.autocreate = settings.flag("zookeeper.datadir.autocreate", true);
         self.listen.apply(settings);
         self.limits.apply(settings)?;
-        self.request_throttle.apply(settings);
+        apply_request_throttle(&mut self.request_throttle, settings);
         self.connection_throttle.apply(settings)?;
         self.memory_limit_bytes = memory_limit(settings)?;
         self.txn_log.apply(settings);
@@ -133,21 +133,20 @@ impl Limits {
     }
 }
 
-impl RequestThrottle {
-    fn apply(&mut self, settings: &mut Settings) {
-        self.max_requests =
-            settings.at_least(0, "zookeeper.request_throttle_max_requests", self.max_requests);
-        self.drop_stale = settings.flag("zookeeper.request_throttle_drop_stale", self.drop_stale);
-        self.stale_latency_check =
-            settings.flag("zookeeper.request_stale_latency_check", self.stale_latency_check);
-        self.stale_connection_check =
-            settings.flag("zookeeper.request_stale_connection_check", self.stale_connection_check);
-        self.throttled_op_wait_time_ms = settings.at_least(
-            0,
-            "zookeeper.throttled_op_wait_time",
-            self.throttled_op_wait_time_ms,
-        );
-    }
+fn apply_request_throttle(throttle: &mut RequestThrottle, settings: &mut Settings) {
+    throttle.max_requests =
+        settings.at_least(0, "zookeeper.request_throttle_max_requests", throttle.max_requests);
+    throttle.drop_stale =
+        settings.flag("zookeeper.request_throttle_drop_stale", throttle.drop_stale);
+    throttle.stale_latency_check =
+        settings.flag("zookeeper.request_stale_latency_check", throttle.stale_latency_check);
+    throttle.stale_connection_check =
+        settings.flag("zookeeper.request_stale_connection_check", throttle.stale_connection_check);
+    throttle.throttled_op_wait_time_ms = settings.at_least(
+        0,
+        "zookeeper.throttled_op_wait_time",
+        throttle.throttled_op_wait_time_ms,
+    );
 }
 
 impl ConnectionThrottle {

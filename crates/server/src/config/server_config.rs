@@ -9,6 +9,8 @@ use std::fmt;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
+pub use node::RequestThrottle;
+
 use super::ensemble::Ensemble;
 use super::notice::Notice;
 
@@ -160,34 +162,6 @@ impl Default for Limits {
             global_outstanding_limit: 1_000,
             large_request_max_bytes: 100 * 1024 * 1024,
             large_request_threshold_bytes: None,
-        }
-    }
-}
-
-/// Request throttling (`request_throttle_*`, `request_stale_*`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RequestThrottle {
-    /// `request_throttle_max_requests`: requests in flight; 0 means unlimited.
-    pub max_requests: u32,
-    /// `request_throttle_drop_stale`: drop queued requests that are stale.
-    pub drop_stale: bool,
-    /// `request_stale_latency_check`: a request older than its session timeout is stale.
-    pub stale_latency_check: bool,
-    /// `request_stale_connection_check`: a closed connection makes its requests stale.
-    pub stale_connection_check: bool,
-    /// `throttled_op_wait_time`: a request that waits longer fails with THROTTLEDOP; 0 disables
-    /// this.
-    pub throttled_op_wait_time_ms: u32,
-}
-
-impl Default for RequestThrottle {
-    fn default() -> Self {
-        Self {
-            max_requests: 0,
-            drop_stale: true,
-            stale_latency_check: false,
-            stale_connection_check: true,
-            throttled_op_wait_time_ms: 0,
         }
     }
 }

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use base::ServerId;
 use node::zab::{Input, Notification};
-use node::{PeerInput, decode_notification, encode_notification};
+use node::{PeerInput, WrongProtocol, decode_notification, encode_notification};
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -28,9 +28,7 @@ use super::dialer::{Host, configure};
 use super::pending_handshakes::{PendingHandshakes, is_disconnect};
 use super::setup::{Endpoint, UNLISTED_MAX};
 use crate::driver::Driver;
-use crate::inbox::Message;
 use crate::server::Stage;
-use crate::wrong_protocol::WrongProtocol;
 
 /// Timeout for an inbound handshake, and for writing a vote.
 const HANDSHAKE_TIMEOUT_MS: u64 = 5_000;
@@ -307,7 +305,7 @@ impl ElectionLink {
     }
 
     fn submit(&self, input: Input<node::Entry>) {
-        self.port.driver.submit([Message::Peer(PeerInput::Zab(input))]);
+        self.port.driver.submit([PeerInput::Zab(input).into()]);
     }
 
     /// Exchanges votes until the connection ends, then redials with backoff. Returns the next

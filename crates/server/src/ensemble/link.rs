@@ -95,6 +95,13 @@ impl Outbox {
     }
 }
 
+/// Links are equal only to themselves.
+impl PartialEq for Link {
+    fn eq(&self, other: &Link) -> bool {
+        std::ptr::eq(self, other)
+    }
+}
+
 impl Link {
     pub(crate) fn new(peer: ServerId, socket: TcpStream) -> Arc<Link> {
         Arc::new(Link {

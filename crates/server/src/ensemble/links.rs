@@ -6,15 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{ServerId, Zxid};
+use engine::{Attempt, Inbox, LinkTable};
 use node::zab::{ElectionCause, Input, Notification, Packet, PeerFault};
-use node::{LogPosition, MemberEffect, PeerIdentity, PeerInput, PeerMessage};
+use node::{Effect, PeerIdentity, PeerInput, PeerMessage};
 use parking_lot::{Condvar, Mutex};
-use storage::StagingArea;
 use tokio::sync::{mpsc, watch};
 use tree::{Tree, View};
 
 use super::link::{Link, SyncWriter};
-use crate::inbox::{Inbox, Message};
+use crate::driver::{Event, Message};
 
 /// Work that takes too long to run under the driver's lock.
 pub(crate) enum BackgroundJob {
@@ -31,17 +31,10 @@ pub(crate) enum BackgroundJob {
     DropTree(Box<Tree>),
 }
 
-/// Numbers the attempts to connect to a leader. Only the latest one is valid.
-pub(crate) type Attempt = u64;
-
 /// The connections to other members.
-///
-/// # Invariant
-/// The core receives no more input from a link that was closed locally, or replaced by a newer link
-/// to the same peer.
 pub(crate) struct PeerLinks {
     pub(crate) me: PeerIdentity,
-    table: Mutex<LinkTable>,
+    table: Mutex<LinkTable<Arc<Link>>>,
     /// Notified when the server has left the ensemble.
     left: Condvar,
     /// The vote to send to each member. A newer vote replaces an unsent one.
@@ -49,21 +42,8 @@ pub(crate) struct PeerLinks {
     /// Bounded in practice: each link has one sync transfer, and only one connection attempt is
     /// valid.
     jobs: mpsc::UnboundedSender<BackgroundJob>,
-    /// Staged snapshots, for the disk thread to use or discard.
-    pub(crate) staging: Mutex<StagingArea<LogPosition>>,
     /// Held while a snapshot is received. The number names its staged files.
-    pub(super) transfer: Arc<tokio::sync::Mutex<u64>>,
-}
-
-#[derive(Default)]
-struct LinkTable {
-    links: BTreeMap<ServerId, Arc<Link>>,
-    /// Links whose first packet the core has not handled yet. Until it has, its packets for that
-    /// learner belong to the previous link.
-    pending: BTreeMap<ServerId, Arc<Link>>,
-    attempt: Attempt,
-    /// True once the server has left the ensemble and accepts no more links.
-    is_shut_down: bool,
+    pub(crate) transfer: Arc<tokio::sync::Mutex<u64>>,
 }
 
 impl PeerLinks {
@@ -78,7 +58,6 @@ impl PeerLinks {
             left: Condvar::new(),
             votes: Mutex::new(votes),
             jobs,
-            staging: Mutex::default(),
             transfer: Arc::default(),
         }
     }
@@ -99,8 +78,7 @@ impl PeerLinks {
 
     /// The number of links, admitted or not, to the servers that `is_counted` selects.
     pub(super) fn count(&self, is_counted: impl Fn(ServerId) -> bool) -> usize {
-        let table = self.table.lock();
-        table.links.keys().chain(table.pending.keys()).filter(|id| is_counted(**id)).count()
+        self.table.lock().iter().filter(|(server, _)| is_counted(*server)).count()
     }
 
     /// True if the server has connected to this leader as a follower, not as an observer.
@@ -108,48 +86,48 @@ impl PeerLinks {
         self.link_to(server).is_some_and(|link| link.is_to_follower())
     }
 
-    /// Executes an effect of the core. A disk operation is returned to the caller instead.
-    pub(crate) fn execute(&self, effect: MemberEffect) -> Option<node::DiskOp> {
+    /// Changes the table, and closes the links that have left it.
+    fn update<R>(&self, change: impl FnOnce(&mut LinkTable<Arc<Link>>) -> R) -> R {
+        let mut table = self.table.lock();
+        let result = change(&mut table);
+        table.take_dropped().into_iter().for_each(|(_, link)| link.close());
+        result
+    }
+
+    /// Executes an effect of the core, if it concerns other members.
+    pub(crate) fn execute(&self, effect: Effect) {
         match effect {
-            MemberEffect::Notify(to, peer_message) => {
+            Effect::Notify(to, notification) => {
                 if let Some(vote) = self.votes.lock().get(&to) {
-                    vote.send_replace(Some(peer_message));
+                    vote.send_replace(Some(notification));
                 }
             }
-            MemberEffect::Connect(leader) => {
-                let mut table = self.table.lock();
-                table.attempt += 1;
-                self.spawn_job(BackgroundJob::Connect(leader, table.attempt));
+            Effect::Connect(leader) => {
+                self.spawn_job(BackgroundJob::Connect(
+                    leader,
+                    self.update(LinkTable::begin_attempt),
+                ));
             }
-            MemberEffect::Disconnect(on, why) => {
-                if let Some(link) = self.table.lock().links.remove(&on) {
-                    if let Some(why) = why {
-                        tracing::warn!(server = on.0, "disconnected peer: {}", describe_fault(why));
-                    }
-                    link.close();
+            Effect::Disconnect(peer, fault) => {
+                if self.update(|table| table.disconnect(peer))
+                    && let Some(fault) = fault
+                {
+                    tracing::warn!(server = peer.0, "disconnected peer: {}", describe_fault(fault));
                 }
             }
-            MemberEffect::Send(to, peer_message) => self.send(to, &peer_message),
-            MemberEffect::SendSnapshot { to, since, view } => {
+            Effect::Send(to, message) => self.send(to, &message),
+            Effect::SendSnapshot { to, since, view } => {
                 let to = self.link_to(to).map(|link| link.begin_sync());
                 self.spawn_job(BackgroundJob::SyncLearner { to, since, view });
             }
-            MemberEffect::ReceiveSnapshot(position) => {
-                let table = self.table.lock();
-                table.links.values().for_each(|link| link.request_snapshot(position));
+            Effect::ReceiveSnapshot(position) => {
+                self.table.lock().admitted().for_each(|link| link.request_snapshot(position));
             }
-            MemberEffect::Disk(op) => return Some(op),
-            MemberEffect::StartElection(why) => {
-                if why == Some(ElectionCause::Shutdown) {
-                    self.leave();
-                } else {
-                    self.close_all();
-                }
-            }
-            MemberEffect::StartServing(..) => {}
-            MemberEffect::DropTree(tree) => self.spawn_job(BackgroundJob::DropTree(tree)),
+            Effect::StartElection(Some(ElectionCause::Shutdown)) => self.leave(),
+            Effect::StartElection(_) => self.update(LinkTable::disconnect_all),
+            Effect::DropTree(tree) => self.spawn_job(BackgroundJob::DropTree(tree)),
+            Effect::StartServing(..) | Effect::Append(_) | Effect::Disk(_) => {}
         }
-        None
     }
 
     fn spawn_job(&self, job: BackgroundJob) {
@@ -185,95 +163,78 @@ impl PeerLinks {
     }
 
     fn link_to(&self, server: ServerId) -> Option<Arc<Link>> {
-        self.table.lock().links.get(&server).cloned()
+        self.table.lock().get(server).cloned()
     }
 
     /// Flushes all links.
     pub(crate) fn flush(&self) {
-        let links: Vec<Arc<Link>> = self.table.lock().links.values().cloned().collect();
+        let links: Vec<Arc<Link>> = self.table.lock().admitted().cloned().collect();
         links.iter().for_each(|link| link.flush());
     }
 
     /// Frees the memory that lagging learners take.
     pub(crate) fn close_lagging(&self) {
-        let links: Vec<Arc<Link>> = self.table.lock().links.values().cloned().collect();
+        let links: Vec<Arc<Link>> = self.table.lock().admitted().cloned().collect();
         links.iter().for_each(|link| link.close_if_lagging());
-    }
-
-    fn close_all(&self) {
-        let mut table = self.table.lock();
-        table.attempt += 1;
-        std::mem::take(&mut table.links).into_values().for_each(|link| link.close());
     }
 
     /// Waits until the core has left the ensemble or the timeout passes, then closes all links.
     pub(crate) fn wait_until_left(&self, timeout: Duration) {
-        self.left.wait_while_for(&mut self.table.lock(), |table| !table.is_shut_down, timeout);
+        self.left.wait_while_for(&mut self.table.lock(), |table| !table.is_shut_down(), timeout);
         self.leave();
     }
 
     /// Closes all links for shutdown and refuses new ones.
     fn leave(&self) {
-        self.close_all();
-        let mut table = self.table.lock();
-        table.is_shut_down = true;
-        std::mem::take(&mut table.pending).into_values().for_each(|link| link.close());
+        self.update(LinkTable::shut_down);
         self.left.notify_all();
     }
 
-    // --- input to the core
+    // Inputs are queued while the table is locked, so that none follows its link's replacement.
 
     /// Registers a new learner's link as pending, and queues its first packet for the core.
-    pub(crate) fn add_pending(&self, link: &Arc<Link>, peer_message: PeerMessage, inbox: &Inbox) {
-        let mut table = self.table.lock();
-        if table.is_shut_down {
-            return link.close();
-        }
-        if let Some(old) = table.pending.insert(link.peer, link.clone()) {
-            old.close();
-        }
-        inbox.put([Message::LearnerConnected(link.clone(), peer_message)]);
+    pub(crate) fn add_pending(&self, link: &Arc<Link>, message: PeerMessage, inbox: &Inbox<Event>) {
+        self.update(|table| {
+            if table.add_pending(link.peer, link.clone()) {
+                inbox.put([Message::Shell(Event::LearnerConnected(link.clone(), message))]);
+            }
+        });
     }
 
-    /// Makes a pending link current, just before the core handles its first packet. Returns false
-    /// if the learner has since reconnected or disconnected.
+    /// See [`LinkTable::admit`].
     pub(crate) fn admit(&self, link: &Arc<Link>) -> bool {
-        let mut table = self.table.lock();
-        let last = table.pending.get(&link.peer);
-        let is_last = last.is_some_and(|last| Arc::ptr_eq(last, link));
-        if is_last
-            && let Some(arrived) = table.pending.remove(&link.peer)
-            && let Some(old) = table.links.insert(link.peer, arrived)
-        {
-            old.close();
-        }
-        is_last
+        self.update(|table| table.admit(link.peer, link))
     }
 
     /// Registers a link to the leader. Returns false if the attempt is obsolete.
-    pub(crate) fn on_connected(&self, link: &Arc<Link>, attempt: Attempt, inbox: &Inbox) -> bool {
-        let mut table = self.table.lock();
-        let is_wanted = table.attempt == attempt && !table.is_shut_down;
-        if is_wanted {
-            if let Some(old) = table.links.insert(link.peer, link.clone()) {
-                old.close();
-            }
-            let connected = Input::Connected(link.peer);
-            inbox.put([Message::Peer(PeerInput::Zab(connected))]);
-        }
-        is_wanted
+    pub(crate) fn on_connected(
+        &self,
+        link: &Arc<Link>,
+        attempt: Attempt,
+        inbox: &Inbox<Event>,
+    ) -> bool {
+        self.update(|table| {
+            let is_wanted = table.complete_attempt(attempt, link.peer, link.clone());
+            inbox.put(is_wanted.then(|| PeerInput::Zab(Input::Connected(link.peer)).into()));
+            is_wanted
+        })
     }
 
     /// Reports that the leader is unreachable, unless the attempt is obsolete.
-    pub(crate) fn on_connect_failed(&self, leader: ServerId, attempt: Attempt, inbox: &Inbox) {
-        if self.table.lock().attempt == attempt {
-            let disconnected = Input::Disconnected(leader);
-            inbox.put([Message::Peer(PeerInput::Zab(disconnected))]);
+    pub(crate) fn on_connect_failed(
+        &self,
+        leader: ServerId,
+        attempt: Attempt,
+        inbox: &Inbox<Event>,
+    ) {
+        let table = self.table.lock();
+        if table.is_current_attempt(attempt) {
+            inbox.put([PeerInput::Zab(Input::Disconnected(leader)).into()]);
         }
     }
 
     pub(crate) fn is_current_attempt(&self, attempt: Attempt) -> bool {
-        self.table.lock().attempt == attempt
+        self.table.lock().is_current_attempt(attempt)
     }
 
     /// Queues input from a link. Returns false, and queues nothing, if the link is no longer
@@ -282,37 +243,22 @@ impl PeerLinks {
         &self,
         link: &Arc<Link>,
         inputs: impl IntoIterator<Item = PeerInput>,
-        inbox: &Inbox,
+        inbox: &Inbox<Event>,
     ) -> bool {
         let table = self.table.lock();
-        let is_current = table.is_current(link);
+        let is_current = table.is_current(link.peer, link);
         if is_current {
-            inbox.put(inputs.into_iter().map(Message::Peer));
+            inbox.put(inputs.into_iter().map(Message::from));
         }
         is_current
     }
 
     /// Reports that a link has ended, if it is still current.
-    pub(crate) fn on_closed(&self, link: &Arc<Link>, inbox: &Inbox) {
+    pub(crate) fn on_closed(&self, link: &Arc<Link>, inbox: &Inbox<Event>) {
         let mut table = self.table.lock();
-        if table.is_current(link) {
-            let disconnected = Input::Disconnected(link.peer);
-            inbox.put([Message::Peer(PeerInput::Zab(disconnected))]);
-            let LinkTable { links, pending: arriving, .. } = &mut *table;
-            for links in [links, arriving] {
-                if links.get(&link.peer).is_some_and(|known| Arc::ptr_eq(known, link)) {
-                    links.remove(&link.peer);
-                }
-            }
+        if table.handle_ended(link.peer, link) {
+            inbox.put([PeerInput::Zab(Input::Disconnected(link.peer)).into()]);
         }
-    }
-}
-
-impl LinkTable {
-    /// True if this is the newest link to its peer.
-    fn is_current(&self, link: &Arc<Link>) -> bool {
-        let known = [&self.links, &self.pending].map(|links| links.get(&link.peer));
-        known.into_iter().flatten().next_back().is_some_and(|known| Arc::ptr_eq(known, link))
     }
 }
 
@@ -324,42 +270,5 @@ fn describe_fault(fault: PeerFault) -> &'static str {
         PeerFault::InvalidProposal => "invalid proposal",
         PeerFault::Timeout => "timed out (syncLimit, or initLimit while joining)",
         PeerFault::NotAcking => "no ACK within syncLimit; check whether its disk has stalled",
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use tokio::net::{TcpListener, TcpStream};
-
-    use super::*;
-
-    async fn link(listener: &TcpListener, learner: ServerId) -> Arc<Link> {
-        let address = listener.local_addr().expect("an address");
-        let (called, accepted) = tokio::join!(TcpStream::connect(address), listener.accept());
-        called.expect("a connection");
-        Link::new(learner, accepted.expect("a connection").0)
-    }
-
-    #[tokio::test]
-    async fn only_the_newest_pending_link_is_admitted() {
-        let (jobs, _) = mpsc::unbounded_channel();
-        let me =
-            PeerIdentity { server: ServerId(1), votes: true, config_version: base::Zxid::ZERO };
-        let links = PeerLinks::new(me, BTreeMap::new(), jobs);
-        let (inbox, learner) = (Inbox::default(), ServerId(2));
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let (old, new) = (link(&listener, learner).await, link(&listener, learner).await);
-        let greeting = || PeerMessage::Zab(Packet::LearnerInfo { accepted: base::Epoch::ZERO });
-        links.add_pending(&old, greeting(), &inbox);
-        links.add_pending(&new, greeting(), &inbox);
-        let mut waiting = Vec::new();
-        inbox.take(&mut waiting);
-        let admitted = waiting.iter().filter_map(|message| match message {
-            Message::LearnerConnected(link, _) => {
-                Some((Arc::ptr_eq(link, &new), links.admit(link)))
-            }
-            _ => None,
-        });
-        assert_eq!(admitted.collect::<Vec<_>>(), [(false, false), (true, true)]);
     }
 }

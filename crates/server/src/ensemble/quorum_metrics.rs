@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use base::Zxid;
 use node::zab::Packet;
-use node::{DiskOp, MemberEffect, PeerInput, PeerMessage, ServerMode};
+use node::{DiskOp, Effect, PeerInput, PeerMessage, ServerMode};
 
 use crate::metrics::{Counter, Recorder, Summary};
 
@@ -26,27 +26,22 @@ pub(crate) struct QuorumMetrics {
 }
 
 impl QuorumMetrics {
-    pub(crate) fn record_effect(
-        &mut self,
-        effect: &MemberEffect,
-        now_ms: i64,
-        recorder: &Recorder,
-    ) {
+    pub(crate) fn record_effect(&mut self, effect: &Effect, now_ms: i64, recorder: &Recorder) {
         match effect {
-            MemberEffect::StartElection(_) => {
+            Effect::StartElection(_) => {
                 recorder.add(Counter::LookingCount, 1);
                 *self =
                     QuorumMetrics { looking_since_ms: Some(now_ms), ..QuorumMetrics::default() };
             }
             // The first effect after an election: `Connect` in a learner, `SaveAcceptedEpoch` in
             // the leader.
-            MemberEffect::Connect(_) | MemberEffect::Disk(DiskOp::SaveAcceptedEpoch(_))
+            Effect::Connect(_) | Effect::Disk(DiskOp::SaveAcceptedEpoch(_))
                 if self.syncing_since_ms.is_none() =>
             {
                 self.syncing_since_ms = Some(now_ms);
                 sample_since(recorder, Summary::ElectionTime, self.looking_since_ms, now_ms);
             }
-            MemberEffect::StartServing(mode, _) => {
+            Effect::StartServing(mode, _) => {
                 self.is_leader = *mode == ServerMode::Leading;
                 let sync_summary = match mode {
                     ServerMode::Following => Some(Summary::FollowerSyncTime),
@@ -69,7 +64,7 @@ impl QuorumMetrics {
                     );
                 }
             }
-            MemberEffect::Disk(DiskOp::Append(append)) if self.is_leader => {
+            Effect::Append(append) if self.is_leader => {
                 recorder.add(Counter::ProposalCount, append.entries.len() as u64);
                 // A leader without learners sends no commits, so the queue needs a bound.
                 if self.proposed.len() == PROPOSED_MAX {
@@ -77,9 +72,7 @@ impl QuorumMetrics {
                 }
                 self.proposed.push_back((append.position.zxid, now_ms));
             }
-            MemberEffect::Send(_, PeerMessage::Zab(packet)) => {
-                self.record_sent(packet, now_ms, recorder)
-            }
+            Effect::Send(_, PeerMessage::Zab(packet)) => self.record_sent(packet, now_ms, recorder),
             _ => {}
         }
     }

@@ -11,8 +11,9 @@ use std::time::Duration;
 
 use base::ServerId;
 use bytes::{Bytes, BytesMut};
+use engine::{Attempt, LiveSnapshot};
 use node::zab::{Packet, QuorumConfig};
-use node::{PeerInput, PeerMessage};
+use node::{PeerInput, PeerMessage, WrongProtocol};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
@@ -20,14 +21,13 @@ use wire::{DecodeError, LearnerInfo, Limits, PacketKind, Packets, QuorumPacket};
 
 use super::dialer::configure;
 use super::link::Link;
-use super::links::{Attempt, BackgroundJob};
+use super::links::BackgroundJob;
 use super::pending_handshakes::{PendingHandshakes, is_disconnect};
 use super::setup::{Endpoint, UNLISTED_MAX};
-use super::snapshot::{LiveSnapshot, REPORT_INTERVAL, SnapshotReceiver};
+use super::snapshot::{REPORT_INTERVAL, SnapshotReceiver};
 use super::sync::SyncSource;
 use crate::driver::Driver;
 use crate::server::Stage;
-use crate::wrong_protocol::WrongProtocol;
 
 /// How long an inbound connection may take to identify itself.
 const HANDSHAKE_TIMEOUT_MS: u64 = 5_000;
@@ -68,7 +68,6 @@ pub(crate) struct QuorumContext {
     pub(super) is_strict: bool,
     pub(super) endpoints: BTreeMap<ServerId, Endpoint>,
     pub(crate) limits: Limits,
-    pub(crate) receiver: Arc<SnapshotReceiver>,
     /// See [`SyncSource`].
     pub(crate) log_share: Option<u32>,
 }
@@ -147,8 +146,8 @@ async fn serve_learner(quorum: Rc<QuorumContext>, socket: TcpStream, handshake: 
         );
     }
     let Some(links) = &quorum.driver.links else { return };
-    links.add_pending(&link, message, quorum.driver.inbox());
-    quorum.driver.process_inbox();
+    links.add_pending(&link, message, &quorum.driver.inbox);
+    quorum.driver.drive();
     serve(&quorum, link, PeerRole::Learner, remainder).await;
 }
 
@@ -227,8 +226,8 @@ async fn serve(quorum: &QuorumContext, link: Arc<Link>, role: PeerRole, remainde
         () = sending => Ok(()),
     };
     if let Some(links) = &quorum.driver.links {
-        links.on_closed(&link, quorum.driver.inbox());
-        quorum.driver.process_inbox();
+        links.on_closed(&link, &quorum.driver.inbox);
+        quorum.driver.drive();
     }
     link.close();
     match ended {
@@ -277,7 +276,9 @@ async fn read(
         }
         if is_snapshot_next {
             let position = link.wait_for_snapshot_request().await;
-            let remainder = quorum.receiver.clone().receive(link, position, remainder).await?;
+            let remainder = SnapshotReceiver { driver: quorum.driver.clone() }
+                .receive(link, position, remainder)
+                .await?;
             received.extend_from_slice(&remainder);
             if !received.is_empty() {
                 continue;
@@ -317,10 +318,10 @@ pub(crate) async fn run_jobs(
             }
             BackgroundJob::SyncLearner { to, since, view } => {
                 // Dropping this releases the view, even if the thread cannot be spawned.
-                let state = LiveSnapshot::from_view(&quorum.driver, view);
-                let (directory, log_share) = (quorum.receiver.directory.clone(), quorum.log_share);
+                let state = LiveSnapshot::new(&quorum.driver.shared, view);
+                let (driver, log_share) = (quorum.driver.clone(), quorum.log_share);
                 in_background(move || {
-                    SyncSource { directory: &directory, log_share }.sync_learner(state, since, to);
+                    SyncSource { driver: &driver, log_share }.sync_learner(state, since, to);
                 })
             }
             BackgroundJob::DropTree(tree) => in_background(move || drop(tree)),
@@ -349,8 +350,8 @@ async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
         match endpoint.host.connect(endpoint.quorum_port).await {
             Ok(socket) => {
                 let link = Link::new(leader, socket);
-                if links.on_connected(&link, attempt, driver.inbox()) {
-                    driver.process_inbox();
+                if links.on_connected(&link, attempt, &driver.inbox) {
+                    driver.drive();
                     serve(&quorum, link, PeerRole::Leader, BytesMut::new()).await;
                 }
                 return;
@@ -365,6 +366,6 @@ async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
         let address = endpoint.host.with_port(endpoint.quorum_port);
         tracing::warn!(server = leader.0, address, %error, "cannot connect to leader's quorum port");
     }
-    links.on_connect_failed(leader, attempt, driver.inbox());
-    driver.process_inbox();
+    links.on_connect_failed(leader, attempt, &driver.inbox);
+    driver.drive();
 }

@@ -7,11 +7,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use base::{ServerId, Zxid};
-use bytes::Bytes;
-use node::zab::{self, ElectionTimeouts, History, Notification, Retention, Timing};
+use base::ServerId;
+use node::zab::{ElectionTimeouts, Notification, Timing};
 use node::{PeerIdentity, QuorumSettings};
-use storage::{DataDirectory, Origin, Recovered, SnapshotOptions};
 use tokio::net::{TcpListener, lookup_host};
 use tokio::sync::{mpsc, watch};
 use wire::Limits;
@@ -20,11 +18,9 @@ use super::dialer::{Host, unbracketed};
 use super::election_port::ElectionPort;
 use super::links::{BackgroundJob, PeerLinks};
 use super::quorum_port::{QuorumContext, accept_learners, run_jobs};
-use super::snapshot::SnapshotReceiver;
 use crate::acceptor::listen_everywhere;
 use crate::config::{Ensemble, PeerAddress, ServerConfig};
 use crate::driver::Driver;
-use crate::memory::MemoryBudget;
 use crate::server::Stage;
 
 /// The longest backoff after failed attempts to lead or follow.
@@ -97,21 +93,9 @@ pub fn has_quorum_without_me(ensemble: &Ensemble) -> bool {
     ensemble.quorum_config().quorum.is_met(|server| server != me)
 }
 
-/// Builds the core's quorum settings from the configuration and the recovered data.
-pub(crate) fn quorum_settings(
-    ensemble: &Ensemble,
-    config: &ServerConfig,
-    recovered: &mut Recovered,
-    is_quarantined: bool,
-) -> QuorumSettings {
+/// Builds the core's quorum settings from the configuration.
+pub(crate) fn quorum_settings(ensemble: &Ensemble, config: &ServerConfig) -> QuorumSettings {
     let tick_ms = i64::from(config.sessions.tick_time_ms);
-    let epochs = recovered.epochs;
-    let log_tail = std::mem::take(&mut recovered.log_tail);
-    let entries = log_tail.entries.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
-    let retention = Retention {
-        count: ensemble.commit_log_count as usize,
-        bytes: MemoryBudget::HISTORY.bytes(),
-    };
     let ticks = |count: u32| tick_ms * i64::from(count);
     QuorumSettings {
         me: ServerId(ensemble.my_id),
@@ -126,18 +110,10 @@ pub(crate) fn quorum_settings(
         },
         leader_serves: ensemble.leader_serves,
         local_sessions: ensemble.local_sessions,
-        is_quarantined,
         read_only_after_ms: config
             .features
             .read_only_mode
             .then(|| tick_ms.max(READ_ONLY_DELAY_MS_MIN)),
-        epochs: zab::Epochs::from_files(epochs.accepted, epochs.current),
-        history: match recovered.origin {
-            Origin::Unformatted => History::lost(retention),
-            Origin::Snapshot(_) | Origin::FirstStart | Origin::LogOnly => {
-                History::recovered(log_tail.base, entries, Zxid::ZERO, retention)
-            }
-        },
     }
 }
 
@@ -147,14 +123,6 @@ pub(crate) struct QuorumTasks {
     ports: Ports,
     votes: BTreeMap<ServerId, watch::Receiver<Option<Notification>>>,
     jobs: mpsc::UnboundedReceiver<BackgroundJob>,
-}
-
-/// Options for receiving packets and snapshots from other members.
-pub(crate) struct ReceiverOptions {
-    pub(crate) directory: Arc<DataDirectory>,
-    pub(crate) snapshot: SnapshotOptions,
-    pub(crate) tree: tree::Options,
-    pub(crate) limits: Limits,
 }
 
 impl QuorumTasks {
@@ -181,10 +149,9 @@ impl QuorumTasks {
     pub(crate) async fn spawn(
         self,
         driver: Arc<Driver>,
-        options: ReceiverOptions,
+        limits: Limits,
         stage: watch::Receiver<Stage>,
     ) {
-        let ReceiverOptions { directory, snapshot, tree, limits } = options;
         let (me, endpoints) = (ServerId(self.ensemble.my_id), endpoints(&self.ensemble));
         let own = endpoints.get(&me).map(|own| own.host.with_port(own.election_port));
         let election = ElectionPort {
@@ -198,8 +165,6 @@ impl QuorumTasks {
             peers: RefCell::default(),
         };
         election.start(self.ports.election, &endpoints, self.votes);
-        let snapshot_receiver =
-            SnapshotReceiver { driver: driver.clone(), directory, snapshot, tree };
         let quorum = Rc::new(QuorumContext {
             driver: driver.clone(),
             me,
@@ -207,7 +172,6 @@ impl QuorumTasks {
             is_strict: self.ensemble.strict_membership,
             endpoints,
             limits,
-            receiver: Arc::new(snapshot_receiver),
             log_share: self.ensemble.diff_limit_permille,
         });
         tokio::task::spawn_local(accept_learners(self.ports.quorum, quorum.clone(), stage.clone()));

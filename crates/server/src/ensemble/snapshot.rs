@@ -1,4 +1,4 @@
-//! Reads a snapshot of the live tree, and receives the leader's snapshot in a learner.
+//! Receives the leader's snapshot in a learner.
 //!
 //! A received snapshot is loaded into a new tree and staged on disk before the core sees it. Only
 //! one transfer runs at a time.
@@ -12,69 +12,13 @@ use std::time::Duration;
 use bytes::{Buf, Bytes};
 use node::zab::Input;
 use node::{LogPosition, PeerInput};
-use storage::{
-    DataDirectory, Error, FrozenTree, SnapshotOptions, SnapshotSource, receive_snapshot,
-};
+use storage::Error;
 use tokio::io::Interest;
 use tokio::sync::{OwnedMutexGuard, mpsc, oneshot};
-use tree::{NodeView, View};
 
 use super::link::Link;
 use crate::driver::Driver;
 use crate::server::random_seed;
-
-/// A point-in-time view of the replica's tree, readable while writes continue. Reading is aborted
-/// at shutdown, or if the tree is replaced.
-pub(crate) struct LiveSnapshot {
-    pub(super) driver: Arc<Driver>,
-    view: View,
-    is_whole: bool,
-}
-
-impl LiveSnapshot {
-    /// Znodes visited per hold of the read lock, which blocks writes.
-    const BATCH: usize = 64;
-
-    pub(crate) fn capture(driver: &Arc<Driver>) -> LiveSnapshot {
-        let view = driver.replica.write().tree.view();
-        LiveSnapshot::from_view(driver, view)
-    }
-
-    pub(crate) fn from_view(driver: &Arc<Driver>, view: View) -> LiveSnapshot {
-        LiveSnapshot { driver: driver.clone(), view, is_whole: true }
-    }
-}
-
-impl SnapshotSource for LiveSnapshot {
-    fn view(&self) -> &View {
-        &self.view
-    }
-
-    fn visit(&mut self, visit: &mut dyn FnMut(NodeView<'_>) -> bool) -> bool {
-        let mut remaining = Self::BATCH;
-        let is_wanted = !self.driver.log.is_closed();
-        let replica = self.driver.replica.read();
-        self.is_whole = is_wanted && self.view.is_of(&replica.tree);
-        self.is_whole
-            && self.view.visit(&replica.tree, |node| {
-                remaining -= 1;
-                visit(node) && remaining > 0
-            })
-    }
-
-    fn is_complete(&self) -> bool {
-        self.is_whole
-    }
-}
-
-impl Drop for LiveSnapshot {
-    fn drop(&mut self) {
-        let mut replica = self.driver.replica.write();
-        let released = self.view.is_of(&replica.tree).then(|| replica.tree.end_view(&self.view));
-        drop(replica);
-        drop(released);
-    }
-}
 
 /// Chunks that may be read from the socket ahead of the loading thread.
 const CHUNKS_MAX: usize = 16;
@@ -108,11 +52,9 @@ impl Read for ChunkReader {
 }
 
 /// Receives snapshots from the leader.
-pub(crate) struct SnapshotReceiver {
-    pub(crate) driver: Arc<Driver>,
-    pub(crate) directory: Arc<DataDirectory>,
-    pub(crate) snapshot: SnapshotOptions,
-    pub(crate) tree: tree::Options,
+#[derive(Clone)]
+pub(super) struct SnapshotReceiver {
+    pub(super) driver: Arc<Driver>,
 }
 
 /// The input after a snapshot: the bytes already read, and the channel with further chunks.
@@ -122,7 +64,7 @@ impl SnapshotReceiver {
     /// Receives and stages a snapshot whose first bytes are `prefix`. Returns the bytes received
     /// after the snapshot.
     pub(super) async fn receive(
-        self: Arc<SnapshotReceiver>,
+        self,
         link: &Arc<Link>,
         position: LogPosition,
         prefix: Bytes,
@@ -168,7 +110,7 @@ impl SnapshotReceiver {
     /// Loads the snapshot on a new thread, once no other transfer runs. An aborted transfer may
     /// still be freeing its tree.
     async fn spawn_exclusive(
-        self: Arc<SnapshotReceiver>,
+        self,
         link: Arc<Link>,
         position: LogPosition,
         mut chunks: ChunkReader,
@@ -202,46 +144,19 @@ impl SnapshotReceiver {
         mut number: OwnedMutexGuard<u64>,
         chunks: &mut ChunkReader,
     ) -> Result<Vec<u8>, Error> {
-        let options = tree::Options { hash_seed: random_seed(), ..self.tree };
-        let (mut tree, remainder) = receive_snapshot(&mut *chunks, position.zxid, options)?;
         *number += 1;
-        let mut state = CancelableSnapshot { state: FrozenTree::new(&mut tree), link };
-        let staged = self.directory.stage_snapshot(*number, &mut state, self.snapshot)?;
-        drop(state);
+        let (shared, ids) = (&self.driver.shared, (*number, random_seed()));
+        let (tree, remainder) =
+            shared.stage_snapshot(chunks, position, ids, &|| link.is_closed())?;
         tracing::info!(
             zxid = %position.zxid,
             nodes = tree.node_count(),
             "received snapshot from leader"
         );
-        let Some(links) = &self.driver.links else { return Ok(remainder) };
-        links.staging.lock().add(position, staged);
-        if !self
-            .driver
-            .submit_from_link(link, [PeerInput::SnapshotReceived(position, Box::new(tree))])
-        {
-            links.staging.lock().discard(&position)?;
+        if !self.driver.submit_from_link(link, [PeerInput::SnapshotReceived(position, tree)]) {
+            shared.staging.lock().discard(&position)?;
         }
         Ok(remainder)
-    }
-}
-
-/// A snapshot source that aborts once the link that delivered it is closed.
-struct CancelableSnapshot<'t> {
-    state: FrozenTree<'t>,
-    link: &'t Link,
-}
-
-impl SnapshotSource for CancelableSnapshot<'_> {
-    fn view(&self) -> &View {
-        self.state.view()
-    }
-
-    fn visit(&mut self, visit: &mut dyn FnMut(NodeView<'_>) -> bool) -> bool {
-        self.is_complete() && self.state.visit(visit)
-    }
-
-    fn is_complete(&self) -> bool {
-        !self.link.is_closed()
     }
 }
 

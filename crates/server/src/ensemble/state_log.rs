@@ -2,7 +2,7 @@
 
 use base::{ServerId, Zxid};
 use node::zab::{ElectionCause, LeaderLostReason, Packet, StepDownReason};
-use node::{MemberEffect, PeerMessage, ServerCore, ServerMode};
+use node::{Effect, PeerMessage, ServerCore, ServerMode};
 
 /// Remembers the last state, so that each line can say how long that has lasted.
 pub(crate) struct StateLog {
@@ -18,16 +18,10 @@ impl StateLog {
     }
 
     /// Logs the effect if it changes the state or starts a sync.
-    pub(crate) fn record(
-        &mut self,
-        effect: &MemberEffect,
-        me: ServerId,
-        core: &ServerCore,
-        now_ms: i64,
-    ) {
+    pub(crate) fn record(&mut self, effect: &Effect, me: ServerId, core: &ServerCore, now_ms: i64) {
         match effect {
-            MemberEffect::StartElection(cause) => self.log_looking(*cause, me, core, now_ms),
-            MemberEffect::StartServing(mode, epoch) => {
+            Effect::StartElection(cause) => self.log_looking(*cause, me, core, now_ms),
+            Effect::StartServing(mode, epoch) => {
                 let state = match mode {
                     ServerMode::Leading => "LEADING",
                     ServerMode::Following => "FOLLOWING",
@@ -46,13 +40,13 @@ impl StateLog {
                     "state changed to {state}; this server serves clients"
                 );
             }
-            MemberEffect::Send(to, PeerMessage::Zab(Packet::Diff(zxid))) => {
+            Effect::Send(to, PeerMessage::Zab(Packet::Diff(zxid))) => {
                 log_sync(me, *to, "DIFF", *zxid)
             }
-            MemberEffect::Send(to, PeerMessage::Zab(Packet::Trunc(zxid))) => {
+            Effect::Send(to, PeerMessage::Zab(Packet::Trunc(zxid))) => {
                 log_sync(me, *to, "TRUNC", *zxid)
             }
-            MemberEffect::SendSnapshot { to, since, view } => {
+            Effect::SendSnapshot { to, since, view } => {
                 let mode = if since.is_some() { "DIFF-from-log-or-SNAP" } else { "SNAP" };
                 log_sync(me, *to, mode, view.last_zxid());
             }

@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 
 use base::Zxid;
 use bytes::Bytes;
+use engine::LiveSnapshot;
 use node::zab::{Input, Packet};
 use node::{PeerIdentity, PeerInput, PeerMessage};
-use storage::{DataDirectory, LogRange, SnapshotSource, send_snapshot};
+use storage::{LogRange, SnapshotSource, send_snapshot};
 
 use super::link::SyncWriter;
-use super::snapshot::{LiveSnapshot, REPORT_INTERVAL};
+use super::snapshot::REPORT_INTERVAL;
 use crate::driver::Driver;
 use crate::memory::MemoryBudget;
 use crate::metrics::Counter;
@@ -22,9 +23,9 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// How long to wait for the disk thread to write transactions that are already applied.
 const LOG_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The files and the threshold for synchronizing a learner.
+/// The server and the threshold for synchronizing a learner.
 pub(super) struct SyncSource<'d> {
-    pub(super) directory: &'d DataDirectory,
+    pub(super) driver: &'d Driver,
     /// `snapshotSizeFactor` in thousandths: the largest DIFF read from the log, relative to the
     /// snapshot size. With 0 only the history budget applies; `None` disables DIFF from the log.
     pub(super) log_share: Option<u32>,
@@ -39,12 +40,10 @@ impl SyncSource<'_> {
         since: Option<Zxid>,
         writer: Option<SyncWriter>,
     ) {
-        let driver = state.driver.clone();
+        let driver = self.driver;
         let Some((writer, links)) = writer.zip(driver.links.as_ref()) else { return };
-        let mut writer =
-            ProgressWriter { driver: &driver, me: links.me, writer, reported: Instant::now() };
-        let missing =
-            since.and_then(|since| self.missing(&driver, since, state.view().last_zxid()));
+        let mut writer = ProgressWriter { driver, me: links.me, writer, reported: Instant::now() };
+        let missing = since.and_then(|since| self.missing(since, state.view().last_zxid()));
         let sent = match missing {
             Some(missing) => Self::send_diff(state, missing, &mut writer),
             None => Self::send_snap(state, &mut writer),
@@ -60,12 +59,12 @@ impl SyncSource<'_> {
 
     /// Reads the transactions after `since` up to `upto`, if the log has them and they are small
     /// enough.
-    fn missing(&self, driver: &Driver, since: Zxid, upto: Zxid) -> Option<LogRange> {
+    fn missing(&self, since: Zxid, upto: Zxid) -> Option<LogRange> {
         let share = u64::from(self.log_share?);
-        driver.log.wait_until_written(LOG_WRITE_TIMEOUT);
-        let missing = self.directory.snapshot_bytes().and_then(|snapshot| {
+        self.driver.log.wait_until_written(LOG_WRITE_TIMEOUT);
+        let missing = self.driver.shared.directory.snapshot_bytes().and_then(|snapshot| {
             let bytes_max = if share == 0 { u64::MAX } else { snapshot / 1000 * share };
-            self.directory.read_log_range(
+            self.driver.shared.directory.read_log_range(
                 since,
                 upto,
                 bytes_max.min(MemoryBudget::HISTORY.bytes() as u64),
@@ -95,6 +94,7 @@ impl SyncSource<'_> {
         }
         writer.write_all(&chunk)?;
         tracing::info!(
+            server = writer.writer.link().peer.0,
             transactions = count,
             took_ms = started.elapsed().as_millis(),
             "sent DIFF to learner from the transaction log"
@@ -109,6 +109,8 @@ impl SyncSource<'_> {
         writer.write_all(&announced)?;
         send_snapshot(&mut state, writer).map_err(io::Error::other)?;
         tracing::info!(
+            server = writer.writer.link().peer.0,
+            zxid = %state.view().last_zxid(),
             nodes = state.view().node_count(),
             took_ms = started.elapsed().as_millis(),
             "sent snapshot to learner"

@@ -30,7 +30,7 @@ impl Compactor {
 
     /// Starts a compaction if one is due. Call it periodically, with no lock held.
     pub(crate) fn check(&mut self, driver: &Arc<Driver>) {
-        let bytes = size(&driver.replica.read().tree);
+        let bytes = size(&driver.shared.replica.read().tree);
         self.peak_bytes = self.peak_bytes.max(bytes);
         let has_shrunk = self.peak_bytes - bytes > MemoryBudget::COMPACTION_GAIN.bytes();
         let is_idle = self.running.as_ref().is_none_or(JoinHandle::is_finished);
@@ -52,7 +52,9 @@ fn size(tree: &Tree) -> usize {
 
 fn compact(driver: &Driver) {
     let (started, mut compaction) = (Instant::now(), Compaction::default());
-    while compaction.step(&mut driver.replica.write().tree, MemoryBudget::COMPACTION_STEP.bytes()) {
+    while compaction
+        .step(&mut driver.shared.replica.write().tree, MemoryBudget::COMPACTION_STEP.bytes())
+    {
         thread::sleep(PAUSE);
     }
     tracing::info!(took_ms = started.elapsed().as_millis(), "compacted the tree's memory");

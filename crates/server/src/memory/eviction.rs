@@ -1,6 +1,6 @@
 //! Disconnects clients when a memory budget is exhausted.
 
-use node::{ServerMode, WatchLock};
+use node::ServerMode;
 
 use super::MemoryBudget;
 use crate::connection_handle::ConnectionHandle;
@@ -11,12 +11,13 @@ impl Driver {
     pub(crate) fn enforce_memory_limits(&self) {
         let is_critical = self.memory.measure();
         if let Some(links) = self.links.as_ref().filter(|_| is_critical)
-            && self.lock().server_core.mode() == ServerMode::Leading
+            && self.lock().engine.core.mode() == ServerMode::Leading
         {
             links.close_lagging();
         }
         self.enforce_output_limit();
         let largest_watchers = self
+            .shared
             .replica
             .read()
             .watches
@@ -26,7 +27,7 @@ impl Driver {
             // Disconnect first, so that the client cannot read a change whose watch event it
             // missed.
             evict(&client, "closing client with too many watches on missing paths");
-            self.replica.read().watches.with(|watches| watches.remove_conn(conn));
+            self.shared.replica.read().watches.with(|watches| watches.remove_conn(conn));
         }
     }
 

@@ -13,10 +13,9 @@ mod input;
 mod limit;
 mod output;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
 
-use tree::Tree;
-use wire::{CreateMode, Limits, OpCode, WriteRequest};
+use node::Backpressure;
 
 pub(crate) use self::budget::MemoryBudget;
 pub(crate) use self::compactor::Compactor;
@@ -44,29 +43,30 @@ const LOW_WATER_PERCENT: usize = 75;
 pub(crate) struct Memory {
     limit_bytes: usize,
     gauge: RssGauge,
-    is_short: AtomicBool,
+    /// Holds the flag that memory is short.
+    backpressure: Arc<Backpressure>,
     pub(crate) output: OutputBudget,
     pub(crate) input: InputBudget,
 }
 
 impl Memory {
     /// Uses the process's memory limit.
-    pub(crate) fn of_process() -> Memory {
-        Memory::with_limit(*LIMIT_BYTES)
+    pub(crate) fn of_process(backpressure: Arc<Backpressure>) -> Memory {
+        Memory::with_limit(*LIMIT_BYTES, backpressure)
     }
 
-    fn with_limit(limit_bytes: usize) -> Memory {
+    fn with_limit(limit_bytes: usize, backpressure: Arc<Backpressure>) -> Memory {
         Memory {
             limit_bytes,
             gauge: RssGauge::open(),
-            is_short: AtomicBool::new(false),
+            backpressure,
             output: OutputBudget::new(MemoryBudget::SLOW_CLIENT_OUTPUT.bytes()),
             input: InputBudget::new(MemoryBudget::PARTIAL_REQUESTS.bytes()),
         }
     }
 
     fn is_short(&self) -> bool {
-        self.is_short.load(Ordering::Relaxed)
+        self.backpressure.is_memory_short()
     }
 
     /// Reads the current usage and updates the low-memory state. Returns true if it is critical.
@@ -80,7 +80,7 @@ impl Memory {
         let was_short = self.is_short();
         let percent = if was_short { LOW_WATER_PERCENT } else { HIGH_WATER_PERCENT };
         let is_short = used_bytes > self.limit_bytes / 100 * percent;
-        if is_short == was_short || self.is_short.swap(is_short, Ordering::Relaxed) == is_short {
+        if is_short == was_short || self.backpressure.set_memory_short(is_short) == is_short {
             return;
         }
         let (used, limit) = (used_bytes / MIB, self.limit_bytes / MIB);
@@ -92,43 +92,6 @@ impl Memory {
             false => tracing::info!("memory recovered, {used} of {limit} MiB used"),
         }
     }
-
-    /// True if a request must be rejected because memory is short.
-    pub(crate) fn should_reject(&self, op: OpCode, body: &[u8], tree: &Tree) -> bool {
-        // The frame already bounds the size. The core checks the field lengths.
-        let limits = || Limits::new(u32::try_from(body.len()).unwrap_or(u32::MAX), 0);
-        self.is_short()
-            && op.is_write()
-            && WriteRequest::decode(op, body, limits()).is_ok_and(|write| may_grow(tree, &write))
-    }
-}
-
-/// True if the write may make the tree larger.
-fn may_grow(tree: &Tree, write: &WriteRequest<'_>) -> bool {
-    let len = |data: Option<&[u8]>| data.map_or(0, <[u8]>::len);
-    let is_larger =
-        |path: &str, data| tree.node(path).is_none_or(|node| len(data) > len(node.data()));
-    match write {
-        // Applications create their parent znodes at startup, and must still get `NodeExists`.
-        WriteRequest::Create(create) => {
-            let is_sequential =
-                CreateMode::from_code(create.flags).is_some_and(CreateMode::is_sequential);
-            // The node may be deleted first, so a create with another ACL or more data can still
-            // add memory.
-            let has_same_acl = tree
-                .node(&create.path)
-                .is_some_and(|node| Some(&node.acl()[..]) == create.acl.as_deref());
-            is_sequential || !has_same_acl || is_larger(&create.path, create.data)
-        }
-        WriteRequest::SetData(set) => is_larger(&set.path, set.data),
-        WriteRequest::SetAcl(_) => true,
-        WriteRequest::Multi(parts) => parts.iter().any(|part| may_grow(tree, part)),
-        WriteRequest::Delete(_)
-        | WriteRequest::DeleteContainer(_)
-        | WriteRequest::Check(_)
-        | WriteRequest::Reconfig(_)
-        | WriteRequest::CloseSession => false,
-    }
 }
 
 #[cfg(test)]
@@ -137,10 +100,11 @@ mod tests {
 
     #[test]
     fn low_memory_state_has_hysteresis() {
-        let memory = Memory::with_limit(100 * MIB);
+        let memory =
+            Memory::with_limit(100 * MIB, Arc::new(Backpressure::new(node::LoadLimits::UNLIMITED)));
         for (used, expect) in [(79, false), (81, true), (76, true), (74, false), (79, false)] {
             memory.record_usage(used * MIB);
-            assert_eq!(memory.is_short.load(Ordering::Relaxed), expect, "{used}");
+            assert_eq!(memory.is_short(), expect, "{used}");
         }
     }
 }

@@ -174,7 +174,8 @@ impl Simulation {
         }
         // A disk error or an armed power cut may have stopped it already.
         if self.hosts[server].process.is_some() {
-            self.hosts[server].sync_watermark();
+            // An error only leaves more work for recovery.
+            let _ = self.hosts[server].process.as_mut().map(Process::stop_disk);
             self.hosts[server].disk.kill();
             self.stop(server);
         }
@@ -200,6 +201,6 @@ impl Host {
     /// a corrupt log tail from a torn write.
     fn sync_watermark(&mut self) {
         // An error is harmless, because the process is about to stop.
-        let _ = self.process.as_mut().map(Process::sync_watermark);
+        let _ = self.process.as_mut().map(|process| process.worker.sync_watermark());
     }
 }

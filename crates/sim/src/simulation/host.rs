@@ -1,7 +1,7 @@
 //! A simulated host: its disk, clock, server process and active faults.
 
 use base::Zxid;
-use storage::FakeDisk;
+use storage::{FakeDisk, QUARANTINE_FILE};
 
 use super::{Event, Step, WALL_START_MS};
 use crate::client::ms;
@@ -72,7 +72,8 @@ impl Host {
     }
 
     pub(super) fn is_quarantined(&self) -> bool {
-        self.process.as_ref().is_some_and(|process| process.member.is_quarantined)
+        self.process.is_some()
+            && self.disk.paths().iter().any(|path| path.ends_with(QUARANTINE_FILE))
     }
 
     pub(super) fn is_voter(&self) -> bool {

@@ -80,7 +80,7 @@ impl Simulation {
         let Some(server) = self.network.server(link) else { return };
         let now = self.now(server);
         if let Some(process) = &mut self.hosts[server].process {
-            process.open(ConnId(link.0), link, now);
+            process.open(ConnId(link.0), now);
             self.clients[client].user.handle(self.now_us, ClientEvent::Connected(link));
             self.drive_client(client);
         } else {
@@ -91,7 +91,6 @@ impl Simulation {
     pub(super) fn arrive(&mut self, link: LinkId, client: usize, to: End, bytes: &[u8]) {
         let Some(server) = self.network.server(link) else { return };
         self.trace.mix(bytes);
-        let now = self.now(server);
         match to {
             End::Client if self.clients[client].user.has_link(link) => {
                 self.clients[client].user.handle(self.now_us, ClientEvent::Received(link, bytes));
@@ -100,7 +99,7 @@ impl Simulation {
             End::Client => {}
             End::Server => {
                 if let Some(process) = &mut self.hosts[server].process {
-                    let session = process.receive(ConnId(link.0), bytes, now);
+                    let session = process.receive(ConnId(link.0), bytes);
                     // Count the contact only if no partition can hide it from the leader.
                     let session = session.filter(|_| self.peers.is_fully_connected(self.now_us));
                     if let Some(session) = session {

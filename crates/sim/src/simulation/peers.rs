@@ -5,21 +5,19 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use base::{Prng, ServerId, Zxid};
 use bytes::Bytes;
+use engine::{Attempt, LiveSnapshot};
 use node::zab::{
     ElectionCause, Input as ZabInput, LeaderLostReason, Notification, Packet, StepDownReason,
 };
-use node::{MemberEffect, PeerInput, PeerMessage, ServerMode};
-use storage::{FrozenTree, send_snapshot};
-use tree::View;
+use node::{Effect, PeerIdentity, PeerInput, PeerMessage, ServerMode};
+use storage::{SnapshotSource, send_snapshot};
+use wire::{Limits, Packets};
 
 use super::{Event, Simulation, Step};
 use crate::checkers::Violation;
 use crate::partition::PartitionShape;
-use crate::process::{HostEffect, Process};
+use crate::process::{HostEffect, PeerLink, Process};
 use crate::protocol_checker::SyncStep;
-
-/// Identifies a connection between a learner and its leader.
-type PeerLink = u64;
 
 /// A pair of server indices: the sender or owner, and its peer.
 type Ends = (usize, usize);
@@ -31,7 +29,8 @@ pub(super) enum PeerEvent {
     /// The result of an attempt to connect to a leader. `link` is `None` if it failed.
     ConnectResult {
         leader: usize,
-        attempt: u64,
+        /// The process generation that made the attempt, and its number.
+        attempt: (u64, Attempt),
         link: Option<PeerLink>,
     },
     Message(usize, PeerLink, PeerMessage),
@@ -40,15 +39,10 @@ pub(super) enum PeerEvent {
 }
 
 /// The connections between servers. Data sent during a partition arrives after it ends.
-///
-/// Each end tracks its current connection separately, as the real server does.
 pub(super) struct Peers {
     prng: Prng,
-    count: PeerLink,
-    /// The current link, by owner and peer.
-    links: BTreeMap<Ends, PeerLink>,
-    /// Links of learners whose first packet the core has not processed yet.
-    arriving: BTreeMap<Ends, PeerLink>,
+    /// The number of links so far.
+    count: u64,
     /// By receiver: a snapshot and the events after it, held until the core asks for the snapshot.
     unread: BTreeMap<usize, VecDeque<PeerEvent>>,
     /// The arrival time of the last message, by sender and receiver.
@@ -61,9 +55,6 @@ pub(super) struct Peers {
     blocked_until_us: BTreeMap<Ends, u64>,
     /// By sender: the maximum extra delay and the time at which it ends.
     slow_us: BTreeMap<usize, (u64, u64)>,
-    /// The number of each server's latest connection attempt. Results of older attempts are
-    /// ignored.
-    attempts: BTreeMap<usize, u64>,
 }
 
 fn id(server: usize) -> ServerId {
@@ -81,13 +72,10 @@ impl Peers {
             slow_us: BTreeMap::new(),
             prng: Prng::new(seed ^ 0x7065_6572),
             count: 0,
-            links: BTreeMap::new(),
-            arriving: BTreeMap::new(),
             unread: BTreeMap::new(),
             last_us: BTreeMap::new(),
             votes: BTreeMap::new(),
             blocked_until_us: BTreeMap::new(),
-            attempts: BTreeMap::new(),
         }
     }
 
@@ -128,22 +116,29 @@ impl Peers {
         *last_us = at_us.max(*last_us);
         *last_us
     }
-
-    /// True if `link` is the connection that `server` currently reads from `to`.
-    fn is_current_link(&self, server: usize, to: usize, link: PeerLink) -> bool {
-        let ends = (server, to);
-        self.arriving.get(&ends).or_else(|| self.links.get(&ends)) == Some(&link)
-    }
 }
 
 impl Simulation {
     fn send_to_peer(&mut self, from: usize, to: usize, event: PeerEvent) {
         if let PeerEvent::Message(_, link, PeerMessage::Zab(packet)) = &event {
-            let result = self.checker.protocol.on_packet(*link, packet, self.hosts[from].durable);
+            let result =
+                self.checker.protocol.on_packet(link.number, packet, self.hosts[from].durable);
             self.checker.record_result(from, result);
         }
         let at_us = self.peers.arrival_us(from, to, self.now_us);
         self.queue.schedule(at_us, Event::Peer(to, event.into()));
+    }
+
+    /// Encodes and decodes a message, as the two ends of a real link do.
+    fn transmit(&self, from: usize, link: PeerLink, message: &PeerMessage) -> PeerMessage {
+        let (server, votes, mut bytes) = (id(from), self.hosts[from].is_voter(), Vec::new());
+        message.write(PeerIdentity { server, votes, config_version: Zxid::ZERO }, &mut bytes);
+        let packet = Packets::new(&bytes, Limits::default()).next_packet().ok().flatten();
+        let decode = match link.leader == server {
+            true => PeerMessage::decode_from_leader,
+            false => PeerMessage::decode_from_learner,
+        };
+        packet.and_then(|packet| decode(&packet).ok()).expect("a server's own packet decodes")
     }
 
     /// Notifies `to` shortly that `server` refuses connections.
@@ -155,32 +150,43 @@ impl Simulation {
     pub(super) fn run_effects(&mut self, server: usize) {
         loop {
             let Some(process) = &mut self.hosts[server].process else { return };
-            for append in process.logged.drain(..) {
+            for append in process.shell.logged.drain(..) {
                 self.checker.on_append(server, &append, self.now_us);
             }
-            for (before, zxid) in process.connections.applied.drain(..) {
+            for (before, zxid) in process.shell.applied.drain(..) {
                 self.checker.on_delivery(server, before, zxid);
             }
             let (mismatch, host_effect) =
-                (process.connections.digest_mismatch.take(), process.effects.pop_front());
+                (process.shell.digest_mismatch.take(), process.shell.effects.pop_front());
             if let Some(zxid) = mismatch {
                 self.check_may_diverge(server, &format!("differs from its leader at {zxid}"));
             }
             match host_effect {
                 Some(HostEffect::Core(effect)) => self.run_effect(server, effect),
-                Some(HostEffect::Admit(learner)) => {
-                    let ends = (server, number(learner));
-                    if let Some(link) = self.peers.arriving.remove(&ends)
-                        && let Some(old) = self.peers.links.insert(ends, link)
-                    {
-                        self.send_to_peer(server, ends.1, PeerEvent::Closed(server, old));
-                    }
+                Some(HostEffect::Connect(leader, attempt)) => {
+                    self.connect(server, number(leader), attempt)
+                }
+                Some(HostEffect::Send(to, link, message)) => {
+                    let message = self.transmit(server, link, &message);
+                    self.send_to_peer(
+                        server,
+                        number(to),
+                        PeerEvent::Message(server, link, message),
+                    );
+                }
+                Some(HostEffect::SyncLearner(to, Some(link), since, snapshot)) => {
+                    self.sync_learner((server, number(to)), link, since, snapshot);
+                }
+                Some(HostEffect::SyncLearner(_, None, ..)) => {}
+                Some(HostEffect::Close(peer, link)) => {
+                    self.send_to_peer(server, number(peer), PeerEvent::Closed(server, link));
                 }
                 Some(HostEffect::EpochSaved(file, epoch)) => {
                     let host = &self.hosts[server];
                     if host.is_voter() {
                         let protocol = &mut self.checker.protocol;
-                        let result = protocol.on_epoch_saved(server, (file, epoch), host.durable);
+                        let result =
+                            protocol.on_epoch_saved(server, (file, epoch.into()), host.durable);
                         self.checker.record_result(server, result);
                     }
                 }
@@ -190,9 +196,9 @@ impl Simulation {
         self.drain_unread(server);
     }
 
-    fn run_effect(&mut self, server: usize, effect: MemberEffect) {
+    fn run_effect(&mut self, server: usize, effect: Effect) {
         match effect {
-            MemberEffect::Notify(to, message) => {
+            Effect::Notify(to, message) => {
                 let to = number(to);
                 self.peers.votes.insert((server, to), message);
                 match self.hosts[to].process {
@@ -200,18 +206,7 @@ impl Simulation {
                     None => self.schedule_unreachable(to, server),
                 }
             }
-            MemberEffect::Connect(leader) => self.connect(server, number(leader)),
-            MemberEffect::Disconnect(on, _) => self.disconnect(server, number(on)),
-            MemberEffect::Send(to, message) => {
-                let to = number(to);
-                if let Some(link) = self.peers.links.get(&(server, to)).copied() {
-                    self.send_to_peer(server, to, PeerEvent::Message(server, link, message));
-                }
-            }
-            MemberEffect::SendSnapshot { to, since, view } => {
-                self.sync_learner(server, number(to), since, view)
-            }
-            MemberEffect::StartElection(cause) => {
+            Effect::StartElection(cause) => {
                 match cause {
                     Some(ElectionCause::LeaderLost(LeaderLostReason::Resync)) => {
                         self.check_may_diverge(server, "resyncs");
@@ -238,19 +233,14 @@ impl Simulation {
                     self.schedule_step(server, Step::Exit, in_us);
                 }
                 self.trace.line(self.now_us, || format!("server {server} looks: {cause:?}"));
-                *self.peers.attempts.entry(server).or_default() += 1;
                 self.peers.unread.remove(&server);
-                (0..self.hosts.len()).for_each(|other| self.disconnect(server, other));
             }
-            MemberEffect::StartServing(mode, epoch) => {
+            Effect::StartServing(mode, epoch) => {
                 self.trace
                     .line(self.now_us, || format!("server {server} serves: {mode:?} {epoch}"));
                 self.on_serving(server, mode, epoch.into());
             }
-            // The process handles these itself.
-            MemberEffect::Disk(_)
-            | MemberEffect::ReceiveSnapshot(_)
-            | MemberEffect::DropTree(_) => {}
+            _ => unreachable!("the process executes all other effects itself"),
         }
     }
 
@@ -271,18 +261,19 @@ impl Simulation {
     }
 
     /// Sends a learner the missing transactions from the log, or else a snapshot.
-    fn sync_learner(&mut self, server: usize, to: usize, since: Option<Zxid>, view: View) {
-        let Some(process) = &mut self.hosts[server].process else { return };
-        if !view.is_of(&process.replica.tree) {
-            return;
-        }
-        let at = view.last_zxid();
-        let missing = since.and_then(|since| process.logged_since(since, at));
+    fn sync_learner(
+        &mut self,
+        (server, to): Ends,
+        link: PeerLink,
+        since: Option<Zxid>,
+        mut snapshot: LiveSnapshot,
+    ) {
+        let Some(process) = &self.hosts[server].process else { return };
+        let (at, directory) = (snapshot.view().last_zxid(), &process.shell.shared.directory);
+        let missing = since.and_then(|since| directory.read_log_range(since, at, u64::MAX).ok()?);
         let mut bytes = Vec::new();
-        let mut state = FrozenTree::with_view(&mut process.replica.tree, view);
-        let is_sent = missing.is_none() && send_snapshot(&mut state, &mut bytes).is_ok();
-        drop(state);
-        let Some(link) = self.peers.links.get(&(server, to)).copied() else { return };
+        let is_sent = missing.is_none() && send_snapshot(&mut snapshot, &mut bytes).is_ok();
+        drop(snapshot);
         let mut tell = |event| self.send_to_peer(server, to, event);
         let message = |packet| PeerEvent::Message(server, link, PeerMessage::Zab(packet));
         if let Some(missing) = missing {
@@ -296,17 +287,15 @@ impl Simulation {
         }
     }
 
-    fn connect(&mut self, server: usize, leader: usize) {
-        let attempt = self.peers.attempts.entry(server).or_default();
-        *attempt += 1;
-        let attempt = *attempt;
+    fn connect(&mut self, server: usize, leader: usize, attempt: Attempt) {
+        let attempt = (self.hosts[server].generation, attempt);
         let free_us = self
             .peers
             .reachable_at_us(server, leader)
             .max(self.peers.reachable_at_us(leader, server));
         let is_there = self.hosts[leader].process.is_some() && free_us <= self.now_us;
         self.peers.count += 1;
-        let link = is_there.then_some(self.peers.count);
+        let link = is_there.then_some(PeerLink { number: self.peers.count, leader: id(leader) });
         let at_us = match link {
             Some(_) => self.peers.arrival_us(leader, server, self.now_us),
             None => self.now_us + 300_000,
@@ -317,18 +306,18 @@ impl Simulation {
         );
     }
 
-    /// Closes a server's link to a peer, and notifies the peer.
-    fn disconnect(&mut self, server: usize, on: usize) {
-        if let Some(link) = self.peers.links.remove(&(server, on)) {
-            self.send_to_peer(server, on, PeerEvent::Closed(server, link));
-        }
-    }
-
     /// Resets all peer connections of a server, and notifies both ends.
     pub(super) fn reset_peers(&mut self, server: usize) {
-        let ends = self.peers.links.iter().chain(&self.peers.arriving);
-        let mine = ends.filter(|((a, b), _)| *a == server || *b == server);
-        let mine: Vec<(Ends, PeerLink)> = mine.map(|(ends, link)| (*ends, *link)).collect();
+        let tables = self
+            .hosts
+            .iter()
+            .enumerate()
+            .filter_map(|(owner, host)| Some((owner, &host.process.as_ref()?.shell.links)));
+        let ends = tables.flat_map(|(owner, links)| {
+            links.iter().map(move |(peer, link)| ((owner, number(peer)), *link))
+        });
+        let mine: Vec<(Ends, PeerLink)> =
+            ends.filter(|((a, b), _)| *a == server || *b == server).collect();
         for ((owner, other), link) in mine {
             let ended = PeerEvent::Closed(other, link);
             if self.peers.prng.one_in(2) && self.peers.reachable_at_us(other, owner) <= self.now_us
@@ -344,11 +333,12 @@ impl Simulation {
     /// Removes a stopped process from the network, and notifies its peers.
     pub(super) fn leave_peers(&mut self, server: usize) {
         self.reset_peers(server);
-        self.peers.links.retain(|(owner, _), _| *owner != server);
-        self.peers.arriving.retain(|(owner, _), _| *owner != server);
+        if let Some(process) = &mut self.hosts[server].process {
+            process.shell.links.shut_down();
+            process.shell.links.take_dropped();
+        }
         self.peers.unread.remove(&server);
         self.peers.votes.retain(|(from, _), _| *from != server);
-        *self.peers.attempts.entry(server).or_default() += 1;
         for other in (0..self.hosts.len()).filter(|other| *other != server) {
             if self.hosts[other].process.is_some() {
                 self.schedule_unreachable(server, other);
@@ -369,7 +359,7 @@ impl Simulation {
     /// Delivers a held snapshot and the events after it, once the core asks for the snapshot.
     fn drain_unread(&mut self, server: usize) {
         let process = self.hosts[server].process.as_ref();
-        if process.is_some_and(|process| process.member.expected_snapshot.is_some())
+        if process.is_some_and(|process| process.shell.expected_snapshot.is_some())
             && let Some(unread) = self.peers.unread.remove(&server)
         {
             unread.into_iter().for_each(|event| self.deliver(server, event));
@@ -383,7 +373,7 @@ impl Simulation {
             PeerEvent::Message(..) | PeerEvent::Snapshot(..) | PeerEvent::Closed(..)
         );
         let is_early =
-            matches!(event, PeerEvent::Snapshot(..)) && process.member.expected_snapshot.is_none();
+            matches!(event, PeerEvent::Snapshot(..)) && process.shell.expected_snapshot.is_none();
         if is_early || is_on_link && self.peers.unread.contains_key(&server) {
             return self.peers.unread.entry(server).or_default().push_back(event);
         }
@@ -394,71 +384,73 @@ impl Simulation {
                 .line(self.now_us, || format!("  server {server} hears of {from}: {packet:?}"));
             self.fire_trigger(sync_step, *from, server);
         }
-        let input = match event {
-            PeerEvent::Vote(from, message) => PeerInput::Zab(ZabInput::Notified(id(from), message)),
-            PeerEvent::Unreachable(other) if self.hosts[other].process.is_some() => return,
-            PeerEvent::Unreachable(other) => PeerInput::Zab(ZabInput::Unreachable(id(other))),
-            PeerEvent::ConnectResult { leader, attempt, link } => {
-                if self.peers.attempts.get(&server) != Some(&attempt) {
-                    return;
-                }
+        if let Some(input) = self.to_input(server, event)
+            && let Some(process) = &mut self.hosts[server].process
+        {
+            process.push_input(input);
+        }
+        self.flush_server(server);
+    }
+
+    /// Passes an event through the server's link table. Returns the input for its core, if any.
+    fn to_input(&mut self, server: usize, event: PeerEvent) -> Option<PeerInput> {
+        let is_up: Vec<bool> = self.hosts.iter().map(|host| host.process.is_some()).collect();
+        let host = &mut self.hosts[server];
+        let (process, zab) = (host.process.as_mut()?, |input| Some(PeerInput::Zab(input)));
+        let links = &mut process.shell.links;
+        match event {
+            PeerEvent::Vote(from, vote) => zab(ZabInput::Notified(id(from), vote)),
+            PeerEvent::Unreachable(other) if !is_up[other] => zab(ZabInput::Unreachable(id(other))),
+            PeerEvent::ConnectResult { leader, attempt: (generation, attempt), link }
+                if generation == host.generation && links.is_current_attempt(attempt) =>
+            {
                 // The leader's process may have stopped since the connection was accepted.
-                PeerInput::Zab(match link.filter(|_| self.hosts[leader].process.is_some()) {
-                    Some(link) => {
-                        self.peers.links.insert((server, leader), link);
-                        ZabInput::Connected(id(leader))
-                    }
-                    None => ZabInput::Disconnected(id(leader)),
-                })
+                let Some(link) = link.filter(|_| is_up[leader]) else {
+                    return zab(ZabInput::Disconnected(id(leader)));
+                };
+                process
+                    .shell
+                    .update_links(|links| links.complete_attempt(attempt, id(leader), link));
+                zab(ZabInput::Connected(id(leader)))
             }
             PeerEvent::Message(
                 from,
                 link,
-                message @ PeerMessage::Zab(Packet::LearnerInfo { .. }),
+                first @ PeerMessage::Zab(Packet::LearnerInfo { .. }),
             ) => {
-                self.peers.arriving.insert((server, from), link);
-                PeerInput::Message(id(from), message)
+                process.accept_learner(id(from), link, first);
+                None
             }
-            PeerEvent::Message(from, link, message)
-                if self.peers.is_current_link(server, from, link) =>
-            {
-                PeerInput::Message(id(from), message)
+            PeerEvent::Message(from, link, message) => {
+                links.is_current(id(from), &link).then(|| PeerInput::Message(id(from), message))
             }
-            PeerEvent::Snapshot(from, link, bytes)
-                if self.peers.is_current_link(server, from, link) =>
-            {
-                return self.deliver_snapshot(server, &bytes);
+            PeerEvent::Snapshot(from, link, bytes) if links.is_current(id(from), &link) => {
+                self.deliver_snapshot(server, &bytes);
+                None
             }
-            PeerEvent::Closed(other, link) if self.peers.is_current_link(server, other, link) => {
-                for links in [&mut self.peers.links, &mut self.peers.arriving] {
-                    links.retain(|ends, known| *ends != (server, other) || *known != link);
-                }
-                PeerInput::Zab(ZabInput::Disconnected(id(other)))
-            }
-            PeerEvent::Message(..) | PeerEvent::Snapshot(..) | PeerEvent::Closed(..) => return,
-        };
-        if let Some(process) = &mut self.hosts[server].process {
-            process.push_input(input);
-            self.flush_server(server);
+            PeerEvent::Closed(other, link) => links
+                .handle_ended(id(other), &link)
+                .then(|| PeerInput::Zab(ZabInput::Disconnected(id(other)))),
+            PeerEvent::Unreachable(_)
+            | PeerEvent::ConnectResult { .. }
+            | PeerEvent::Snapshot(..) => None,
         }
     }
 
     fn deliver_snapshot(&mut self, server: usize, bytes: &[u8]) {
         let Some(process) = &mut self.hosts[server].process else { return };
-        match process.on_snapshot_received(bytes, &mut self.peers.prng) {
-            Ok(()) => self.flush_server(server),
-            Err(error) => {
-                self.trace.line(self.now_us, || format!("server {server} ends: {error}"));
-                self.hosts[server].disk.kill();
-                self.stop(server);
-            }
+        if let Err(error) = process.on_snapshot_received(bytes, &mut self.peers.prng) {
+            self.trace.line(self.now_us, || format!("server {server} ends: {error}"));
+            self.hosts[server].disk.kill();
+            self.stop(server);
         }
     }
 
     /// Records the durable zxid on the host, where it outlives the process.
     pub(super) fn record_durable(&mut self, server: usize) {
         let host = &mut self.hosts[server];
-        host.durable = host.process.as_ref().map_or(host.durable, |process| process.durable);
+        host.durable =
+            host.process.as_ref().map_or(host.durable, |process| process.worker.durable());
     }
 
     /// Checks that a transaction is durable on a quorum when the leader applies it. This is checked
@@ -489,7 +481,8 @@ impl Simulation {
                 let what = format!("server {number} does not serve in quiet times");
                 return Err(Violation::new("liveness", what));
             }
-            for (zxid, digest) in host.process.iter().flat_map(|it| it.replica.tree.digest_log()) {
+            let replica = host.process.as_ref().map(Process::replica);
+            for (zxid, digest) in replica.iter().flat_map(|it| it.tree.digest_log()) {
                 digests.entry(zxid).or_default().insert(digest);
             }
         }

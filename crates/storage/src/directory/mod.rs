@@ -15,7 +15,7 @@ use base::{Zxid, mutant};
 pub use layout::Layout;
 pub(crate) use lock::LOCK_FILE;
 use lock::Lock;
-pub(crate) use quarantine::QUARANTINE_FILE;
+pub use quarantine::QUARANTINE_FILE;
 
 use crate::disk::{Disk, RealDisk};
 use crate::epochs::EpochFile;

@@ -13,7 +13,8 @@ use crate::error::Error;
 use crate::file_name::FileName;
 use crate::staging::{OldFiles, STAGED_PREFIX, names, remove_if_exists};
 
-pub(crate) const QUARANTINE_FILE: &str = "rookeeper.quarantine";
+/// The file whose presence marks a member as quarantined.
+pub const QUARANTINE_FILE: &str = "rookeeper.quarantine";
 
 /// The longest reason that is read back, in bytes.
 const REASON_BYTES_MAX: usize = 1024;

@@ -1,0 +1,136 @@
+//! The start of a server: from its files to an [`Engine`] and a [`DiskWorker`].
+
+use std::sync::Arc;
+
+use base::{Now, Zxid};
+use bytes::Bytes;
+use node::zab::{Epochs, History, Retention};
+use node::{
+    Backpressure, DurableState, LoadLimits, QuorumSettings, Replica, ServerCore, Settings,
+    SharedWatches,
+};
+use parking_lot::{Mutex, RwLock};
+use storage::{DataDirectory, Error, Origin, Progress, Recovered, RecoveryOptions};
+use tree::Watches;
+
+use crate::disk::{DiskSettings, DiskWorker, quarantine_notice};
+use crate::shared::{Shared, WatchMutex};
+use crate::turn::Engine;
+
+/// The configuration of a server, apart from its sockets and threads.
+#[derive(Clone, Debug)]
+pub struct EngineSettings {
+    /// The settings of the core and of its client connections.
+    pub core: Settings,
+    /// `None` for a standalone server.
+    pub quorum: Option<QuorumSettings>,
+    /// How the files are read. A member keeps as much history in memory as the log tail may have.
+    pub recovery: RecoveryOptions,
+    /// How the files are written.
+    pub disk: DiskSettings,
+    /// The limits at which clients are no longer read.
+    pub load: LoadLimits,
+}
+
+/// Recovers the tree. A member whose files have lost data starts without a database instead, if the
+/// others form a quorum without it.
+///
+/// # Errors
+/// Returns an error if the disk fails, or the tree might differ from the acknowledged state.
+pub fn recover(
+    directory: &DataDirectory,
+    settings: &EngineSettings,
+    progress: &mut dyn FnMut(Progress),
+) -> Result<Recovered, Error> {
+    let is_dispensable = settings
+        .quorum
+        .as_ref()
+        .is_some_and(|quorum| quorum.ensemble.quorum.is_met(|server| server != quorum.me));
+    let mut recovered = match directory.recover(&settings.recovery, progress) {
+        Err(Error::Refused(finding)) if is_dispensable && finding.case.is_loss() => {
+            let empty = directory.start_empty(settings.recovery.tree)?;
+            if empty.epochs.accepted.is_none() {
+                // `acceptedEpoch` is lost too, so the server could accept an epoch that it must
+                // reject.
+                return Err(Error::Refused(finding));
+            }
+            tracing::error!("{finding}");
+            empty
+        }
+        recovered => recovered?,
+    };
+    recovered.warnings().for_each(|finding| tracing::warn!("{finding}"));
+    if settings.quorum.is_some() && recovered.origin == Origin::Unformatted {
+        tracing::warn!(
+            "no database; this server does not vote until it has synced from the leader; damaged files are kept as `replaced.*`"
+        );
+    } else if settings.quorum.is_some() {
+        let last = recovered.tree.last_zxid();
+        directory.advance_epochs(last)?;
+        let storage::Epochs { accepted, current } = &mut recovered.epochs;
+        for known in [accepted, current].into_iter().flatten() {
+            *known = (*known).max(last.epoch().into());
+        }
+    }
+    Ok(recovered)
+}
+
+/// Builds the core and the disk worker from the result of [`recover`]. No snapshot is written at
+/// startup (C-008): recovery ensures that one exists.
+///
+/// # Errors
+/// Returns an error if the disk fails.
+pub fn boot<E>(
+    directory: Arc<DataDirectory>,
+    settings: &EngineSettings,
+    mut recovered: Recovered,
+    now: Now,
+    seed: u64,
+) -> Result<(Engine<E>, DiskWorker), Error> {
+    let core = match settings.quorum.clone() {
+        None => ServerCore::standalone(settings.core.clone(), &recovered.tree, now),
+        Some(quorum) => {
+            let state = durable_state(&directory, &settings.recovery, &mut recovered)?;
+            ServerCore::member(settings.core.clone(), &mut recovered.tree, now, quorum, state)
+        }
+    };
+    let since_snapshot = (recovered.replayed_txns, recovered.replayed_bytes);
+    let watches = Watches::new(recovered.tree.options().hash_seed);
+    let watches = SharedWatches(Box::new(WatchMutex(Mutex::new(watches))));
+    let shared = Arc::new(Shared {
+        replica: RwLock::new(Replica { tree: recovered.tree, watches }),
+        disk_queue: Mutex::default(),
+        backpressure: Arc::new(Backpressure::new(settings.load)),
+        directory,
+        staging: Mutex::default(),
+        snapshot_options: settings.recovery.snapshot,
+        tree_options: settings.recovery.tree,
+    });
+    let options = (settings.disk, settings.recovery);
+    let worker = DiskWorker::new(shared.clone(), options, recovered.origin, since_snapshot, seed);
+    Ok((Engine::new(core, shared), worker))
+}
+
+fn durable_state(
+    directory: &DataDirectory,
+    options: &RecoveryOptions,
+    recovered: &mut Recovered,
+) -> Result<DurableState, Error> {
+    let quarantine = directory.quarantine_reason()?;
+    if let Some(reason) = &quarantine {
+        tracing::error!("{}", quarantine_notice(reason));
+    }
+    let retention = Retention { count: options.tail_entries_max, bytes: options.tail_bytes_max };
+    let tail = std::mem::take(&mut recovered.log_tail);
+    let entries = tail.entries.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
+    Ok(DurableState {
+        epochs: Epochs::from_files(recovered.epochs.accepted, recovered.epochs.current),
+        is_quarantined: quarantine.is_some(),
+        history: match recovered.origin {
+            Origin::Unformatted => History::lost(retention),
+            Origin::Snapshot(_) | Origin::FirstStart | Origin::LogOnly => {
+                History::recovered(tail.base, entries, Zxid::ZERO, retention)
+            }
+        },
+    })
+}

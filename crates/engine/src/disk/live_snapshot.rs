@@ -1,0 +1,67 @@
+//! Reads a snapshot of the tree while writes continue.
+
+use std::sync::Arc;
+
+use storage::{Error, SnapshotFile, SnapshotSource, Throttle};
+use tree::{NodeView, View};
+
+use crate::shared::Shared;
+
+/// A point-in-time view of the replica's tree, readable while writes continue. Reading is aborted
+/// at shutdown, or if the tree is replaced.
+pub struct LiveSnapshot {
+    shared: Arc<Shared>,
+    view: View,
+    is_whole: bool,
+}
+
+impl LiveSnapshot {
+    /// Znodes visited per hold of the read lock, which blocks writes.
+    const BATCH: usize = 64;
+
+    /// Takes over a view of the replica's tree. Dropping the result ends the view.
+    #[must_use]
+    pub fn new(shared: &Arc<Shared>, view: View) -> LiveSnapshot {
+        LiveSnapshot { shared: shared.clone(), view, is_whole: true }
+    }
+
+    /// Writes the snapshot to the data directory.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails or reading is aborted. The log still has all data.
+    pub fn write(mut self, throttle: &mut dyn Throttle) -> Result<SnapshotFile, Error> {
+        let shared = self.shared.clone();
+        shared.directory.write_snapshot(&mut self, shared.snapshot_options, throttle)
+    }
+}
+
+impl SnapshotSource for LiveSnapshot {
+    fn view(&self) -> &View {
+        &self.view
+    }
+
+    fn visit(&mut self, visit: &mut dyn FnMut(NodeView<'_>) -> bool) -> bool {
+        let mut remaining = Self::BATCH;
+        let is_wanted = !self.shared.disk_queue.lock().is_closed();
+        let replica = self.shared.replica.read();
+        self.is_whole = is_wanted && self.view.is_of(&replica.tree);
+        self.is_whole
+            && self.view.visit(&replica.tree, |node| {
+                remaining -= 1;
+                visit(node) && remaining > 0
+            })
+    }
+
+    fn is_complete(&self) -> bool {
+        self.is_whole
+    }
+}
+
+impl Drop for LiveSnapshot {
+    fn drop(&mut self) {
+        let mut replica = self.shared.replica.write();
+        let released = self.view.is_of(&replica.tree).then(|| replica.tree.end_view(&self.view));
+        drop(replica);
+        drop(released);
+    }
+}

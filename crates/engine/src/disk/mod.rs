@@ -1,0 +1,299 @@
+//! The disk worker, the only writer of the transaction log: group commit, log rolling and snapshot
+//! scheduling.
+//!
+//! # Invariants
+//! - A batch is reported as persisted only after its fsync.
+//! - After an error the durable state is unknown, so the shell must stop the server.
+//! - No snapshot is taken of a tree that may not match the files.
+
+mod idle_detector;
+mod live_snapshot;
+mod ops;
+
+use std::sync::Arc;
+
+use base::{Prng, Zxid};
+use node::{LogPosition, PeerInput};
+use storage::{
+    Error, LogOptions, LogWriter, OldFiles, Origin, RecoveryOptions, SnapshotFile, SnapshotPolicy,
+    SnapshotSource, StagedSnapshot, frame_entry,
+};
+
+use self::idle_detector::IdleDetector;
+pub use self::live_snapshot::LiveSnapshot;
+pub use self::ops::quarantine_notice;
+use crate::disk_queue::{QueuedBatch, Work};
+use crate::shared::Shared;
+
+/// Capacity of the frame buffer that is retained between writes.
+const FRAMES_RETAINED_BYTES: usize = 4 << 20;
+
+/// Settings for the transaction log and for snapshots.
+#[derive(Clone, Copy, Debug)]
+pub struct DiskSettings {
+    /// How the log is written.
+    pub log: LogOptions,
+    /// The size at which a log file is rolled (`txnLogSizeLimitInKb`).
+    pub log_bytes_max: Option<u64>,
+    /// The most transactions between snapshots (`snapCount`).
+    pub snap_count: Option<u64>,
+    /// The most bytes of log between snapshots (`snapSizeLimitInKb`).
+    pub snap_bytes_max: Option<u64>,
+}
+
+/// What the disk worker needs from the server or the simulator.
+pub trait DiskHost {
+    /// The monotonic time in milliseconds.
+    fn now_ms(&self) -> i64;
+
+    /// Tells the core that the log is durable up to `position`.
+    fn report_persisted(&mut self, position: LogPosition);
+
+    /// Tells the core the result of a disk operation.
+    fn report(&mut self, input: PeerInput);
+
+    /// Begins to write a snapshot, concurrently with the worker.
+    fn spawn_snapshot(&mut self, snapshot: LiveSnapshot);
+
+    /// True while that snapshot is being written.
+    fn is_snapshot_running(&self) -> bool;
+
+    /// Waits for that snapshot, and returns its file once.
+    fn join_snapshot(&mut self) -> Option<SnapshotFile>;
+
+    /// Waits until an abandoned snapshot transfer has freed its tree.
+    fn join_transfer(&mut self) {}
+}
+
+/// Batches that are written with one fsync.
+pub struct Synced {
+    /// The batches, oldest first.
+    pub batches: Vec<QueuedBatch>,
+    /// The number of their transactions.
+    pub txns: u64,
+    /// Their size in the log.
+    pub bytes: usize,
+}
+
+/// The writer of a server's files. For each unit of work, the shell calls [`start`](Self::start),
+/// [`sync`](Self::sync) and, if that returns batches, [`finish`](Self::finish).
+pub struct DiskWorker {
+    shared: Arc<Shared>,
+    settings: DiskSettings,
+    /// Options for reloading the tree.
+    recovery: RecoveryOptions,
+    prng: Prng,
+    log: LogWriter,
+    frames: Vec<u8>,
+    /// The batches that are written and wait for their fsync.
+    unsynced: Option<Synced>,
+    /// The last transaction in the files that a restart would recover.
+    durable: Zxid,
+    /// The staged snapshot in use, and the last transaction in it or in the log that follows it.
+    staged: Option<(StagedSnapshot, Zxid)>,
+    /// What happens to the current files when a snapshot is installed.
+    old_files: OldFiles,
+    /// True if the tree may not match the files.
+    tree_may_differ: bool,
+    policy: SnapshotPolicy,
+    /// Transactions and bytes logged since the last snapshot.
+    since_snapshot: (u64, u64),
+    /// `None` until something is logged.
+    idle: Option<IdleDetector>,
+}
+
+impl DiskWorker {
+    pub(crate) fn new(
+        shared: Arc<Shared>,
+        (settings, recovery): (DiskSettings, RecoveryOptions),
+        origin: Origin,
+        since_snapshot: (u64, u64),
+        seed: u64,
+    ) -> DiskWorker {
+        let (durable, mut prng) = (shared.replica.read().tree.last_zxid(), Prng::new(seed));
+        let mut worker = DiskWorker {
+            log: shared.directory.log_writer(settings.log).with_last_zxid(durable),
+            policy: SnapshotPolicy::new(settings.snap_count, settings.snap_bytes_max, &mut prng),
+            recovery: RecoveryOptions { is_running: true, ..recovery },
+            // Damaged files are kept, even after a leader's snapshot has replaced them.
+            old_files: if origin == Origin::Unformatted {
+                OldFiles::Kept
+            } else {
+                OldFiles::Removed
+            },
+            frames: Vec::new(),
+            unsynced: None,
+            staged: None,
+            tree_may_differ: false,
+            idle: None,
+            shared,
+            settings,
+            prng,
+            durable,
+            since_snapshot,
+        };
+        worker.record_newest_snapshot();
+        worker
+    }
+
+    /// The last transaction that a restart would recover.
+    #[must_use]
+    pub fn durable(&self) -> Zxid {
+        self.durable
+    }
+
+    /// True if batches wait for [`DiskWorker::sync`].
+    #[must_use]
+    pub fn has_unsynced(&self) -> bool {
+        self.unsynced.is_some()
+    }
+
+    /// True until a leader's snapshot has replaced files that are damaged or must be kept.
+    #[must_use]
+    pub fn awaits_replacement(&self) -> bool {
+        self.old_files == OldFiles::Kept
+    }
+
+    /// Writes batches, or runs an operation to its end.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails or the membership has changed.
+    ///
+    /// # Panics
+    /// Panics if the last batches are not durable yet.
+    pub fn start(&mut self, work: Work, host: &mut impl DiskHost) -> Result<(), Error> {
+        assert!(self.unsynced.is_none(), "disk work starts before the last write is durable");
+        let batches = match work {
+            Work::Batches(batches) => batches,
+            Work::Op(op) => return self.run_op(op, host),
+        };
+        self.frames.clear();
+        self.frames.shrink_to(FRAMES_RETAINED_BYTES);
+        let payloads = batches.iter().flat_map(|batch| batch.append.payloads());
+        payloads.for_each(|payload| frame_entry(payload, &mut self.frames));
+        let (first, last) = (batches[0].append.entries[0].0, last_position(&batches).zxid);
+        match &mut self.staged {
+            Some((staged, _)) => staged.append(first, &self.frames)?,
+            None => self.log.append(first..=last, &self.frames)?,
+        }
+        let txns = batches.iter().map(|batch| batch.append.entries.len() as u64).sum();
+        self.unsynced = Some(Synced { batches, txns, bytes: self.frames.len() });
+        Ok(())
+    }
+
+    /// Makes the written batches durable, and returns them.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails.
+    pub fn sync(&mut self) -> Result<Option<Synced>, Error> {
+        let Some(synced) = self.unsynced.take() else { return Ok(None) };
+        let last = last_position(&synced.batches).zxid;
+        if let Some((staged, staged_last)) = &mut self.staged {
+            staged.sync()?;
+            *staged_last = last;
+        } else {
+            self.log.sync()?;
+            self.durable = last;
+        }
+        Ok(Some(synced))
+    }
+
+    /// Reports durable batches to the core, and starts a snapshot if one is due.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails.
+    pub fn finish(&mut self, synced: &Synced, host: &mut impl DiskHost) -> Result<(), Error> {
+        if self.staged.is_none() {
+            self.since_snapshot.0 += synced.txns;
+            self.since_snapshot.1 += synced.bytes as u64;
+            self.idle.get_or_insert_default().record_write(synced.bytes as u64, host.now_ms());
+        }
+        // The core's backpressure check reads the pending bytes.
+        self.shared.disk_queue.lock().mark_written();
+        host.report_persisted(last_position(&synced.batches));
+        self.snapshot_or_roll(host)
+    }
+
+    /// True if the durability watermark is durable itself.
+    #[must_use]
+    pub fn is_watermark_synced(&self) -> bool {
+        self.log.is_watermark_synced()
+    }
+
+    /// Fsyncs the durability watermark.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails.
+    pub fn sync_watermark(&mut self) -> Result<(), Error> {
+        self.log.sync_watermark()
+    }
+
+    /// True if a snapshot becomes due as soon as the log is idle. A server that has logged nothing
+    /// since startup writes none (C-008).
+    #[must_use]
+    pub fn is_snapshot_due_when_idle(&self) -> bool {
+        let (txns, bytes) = self.since_snapshot;
+        self.idle.is_some() && self.policy.is_due_when_idle(txns, bytes)
+    }
+
+    /// Starts a snapshot if one is due and none is in progress. Otherwise rolls the log if its file
+    /// exceeds the size limit.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails.
+    pub fn snapshot_or_roll(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
+        let is_running = host.is_snapshot_running();
+        if !is_running && let Some(file) = host.join_snapshot() {
+            self.policy.record_snapshot(file.bytes);
+        }
+        if self.staged.is_some() || self.tree_may_differ {
+            return Ok(());
+        }
+        let is_due = match self.idle.is_some_and(|idle| idle.is_idle(host.now_ms())) {
+            true => self.is_snapshot_due_when_idle(),
+            false => self.policy.is_due(self.since_snapshot.0, self.since_snapshot.1),
+        };
+        if is_due && !is_running {
+            self.log.roll()?;
+            self.begin_snapshot(host);
+        } else if self.settings.log_bytes_max.is_some_and(|max| self.log.file_bytes() > max) {
+            self.log.roll()?;
+        }
+        Ok(())
+    }
+
+    /// Closes the log, once the queue is closed and empty.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails.
+    pub fn stop(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
+        self.log.roll()?;
+        host.join_snapshot();
+        // After a stop during synchronization, the log may be ahead of the epoch files. A
+        // standalone server has no epoch files.
+        self.shared.directory.advance_epochs(self.durable)
+    }
+
+    fn begin_snapshot(&mut self, host: &mut impl DiskHost) {
+        let view = self.shared.replica.write().tree.view();
+        let snapshot = LiveSnapshot::new(&self.shared, view);
+        // The tree may not match these files. A leader's snapshot replaces the tree only after a
+        // disk operation was queued, and the empty placeholder tree has zxid 0.
+        let has_ops = self.shared.disk_queue.lock().has_ops();
+        if !has_ops && snapshot.view().last_zxid() != Zxid::ZERO {
+            self.since_snapshot = (0, 0);
+            self.policy.randomize_thresholds(&mut self.prng);
+            host.spawn_snapshot(snapshot);
+        }
+    }
+
+    /// Gives the policy the size of a snapshot that this worker did not start. If the size cannot
+    /// be read, the next snapshot is taken early.
+    fn record_newest_snapshot(&mut self) {
+        self.policy.record_snapshot(self.shared.directory.snapshot_bytes().unwrap_or(0));
+    }
+}
+
+fn last_position(batches: &[QueuedBatch]) -> LogPosition {
+    batches.last().expect("a write has at least one batch").append.position
+}

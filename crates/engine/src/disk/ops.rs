@@ -1,0 +1,136 @@
+//! Disk operations of an ensemble member other than appends: epoch files, truncation, reloading the
+//! tree, installing a staged snapshot, and quarantine.
+
+use base::{Epoch, Zxid};
+use node::zab::Input;
+use node::{DiskOp, LogPosition, PeerInput, Reload};
+use storage::{EpochFile, Error, OldFiles, has_unique_txns};
+
+use super::{DiskHost, DiskWorker};
+
+impl DiskWorker {
+    pub(super) fn run_op(&mut self, op: DiskOp, host: &mut impl DiskHost) -> Result<(), Error> {
+        let directory = &self.shared.directory;
+        match op {
+            DiskOp::Truncate(to, reload) => self.truncate(to, reload, host)?,
+            DiskOp::Reload => {
+                host.join_snapshot();
+                self.log.roll()?;
+                self.reopen_log(self.durable);
+                self.reload(host)?;
+            }
+            DiskOp::SaveAcceptedEpoch(epoch) => {
+                directory.save_epoch(EpochFile::Accepted, epoch.into())?;
+                host.report(PeerInput::Zab(Input::AcceptedEpochSaved(epoch)));
+            }
+            DiskOp::SaveCurrentEpoch(epoch) => {
+                assert!(
+                    self.staged.is_none(),
+                    "epoch {epoch} is joined without the staged snapshot"
+                );
+                // A server that joins an epoch has a tree that matches its files.
+                self.tree_may_differ = false;
+                directory.save_epoch(EpochFile::Current, epoch.into())?;
+                host.report(PeerInput::Zab(Input::CurrentEpochSaved(epoch)));
+            }
+            DiskOp::UseStaged { snapshot, own, is_resync } => {
+                let staged = self.shared.staging.lock().select(&snapshot)?;
+                self.staged =
+                    Some((staged.expect("a snapshot is staged before use"), snapshot.zxid));
+                if is_resync {
+                    self.old_files = OldFiles::Kept;
+                } else if has_unique_txns(own, snapshot.zxid) {
+                    tracing::warn!(
+                        "this server holds transactions up to {own}, which the ensemble lacks; its files are kept as `replaced.*`"
+                    );
+                    self.old_files = OldFiles::Kept;
+                }
+            }
+            DiskOp::DiscardStaged(position) => self.shared.staging.lock().discard(&position)?,
+            DiskOp::AbortStaged => {
+                self.staged.take().map_or(Ok(()), |(staged, _)| staged.discard())?
+            }
+            DiskOp::InstallSnapshot(epoch) => self.install_snapshot(epoch, host)?,
+            DiskOp::Quarantine { own, leader } => {
+                let reason = format!(
+                    "this server (zxid {own}) is ahead of a leader that has a quorum (zxid {leader})"
+                );
+                directory.quarantine(&reason)?;
+                tracing::error!("{}", quarantine_notice(&reason));
+            }
+            DiskOp::Halt => {
+                return Err(Error::Directory {
+                    path: directory.layout().snap_dir.clone(),
+                    what: "the ensemble's membership differs from the server.N lines".to_owned(),
+                    remedy: "write the new list into the configuration of this server, and start it again",
+                });
+            }
+        }
+        Ok(())
+    }
+
+    fn install_snapshot(&mut self, epoch: Epoch, host: &mut impl DiskHost) -> Result<(), Error> {
+        host.join_snapshot();
+        self.log.roll()?;
+        let (staged, last) =
+            self.staged.take().expect("a snapshot is staged before it is installed");
+        staged.install(epoch.into(), self.old_files)?;
+        (self.durable, self.since_snapshot) = (last, (0, 0));
+        (self.tree_may_differ, self.old_files) = (false, OldFiles::Removed);
+        self.reopen_log(Zxid::ZERO);
+        self.record_newest_snapshot();
+        host.report(PeerInput::Zab(Input::CurrentEpochSaved(epoch)));
+        Ok(())
+    }
+
+    /// Removes the transactions after `to` from the log, and reloads the tree if it had applied
+    /// any.
+    fn truncate(
+        &mut self,
+        to: LogPosition,
+        reload: Reload,
+        host: &mut impl DiskHost,
+    ) -> Result<(), Error> {
+        assert!(self.staged.is_none(), "the log is truncated while a staged snapshot is in use");
+        if reload == Reload::Required {
+            // The snapshot in progress may contain truncated transactions. Without a reload it
+            // cannot.
+            host.join_snapshot();
+        }
+        self.log.roll()?;
+        let removed_files = self.shared.directory.truncate(to.zxid)?.len();
+        self.reopen_log(to.zxid);
+        self.durable = to.zxid;
+        host.report_persisted(to);
+        tracing::warn!(to = %to.zxid, removed_files, "truncated uncommitted transactions");
+        if reload == Reload::Required { self.reload(host) } else { Ok(()) }
+    }
+
+    /// Builds the tree from the files. No log file may be open.
+    fn reload(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
+        // Memory must never hold two trees.
+        host.join_transfer();
+        // Each tree gets its own hash seed.
+        self.recovery.tree.hash_seed = self.prng.bits();
+        self.tree_may_differ = true;
+        let recovered = self.shared.directory.recover(&self.recovery, &mut |_| {})?;
+        host.report(PeerInput::Reloaded(Box::new(recovered.tree)));
+        Ok(())
+    }
+
+    /// Creates a new log writer that appends after the directory's current contents. `last` is
+    /// their last zxid, or 0 if that is unknown.
+    fn reopen_log(&mut self, last: Zxid) {
+        self.log = self.shared.directory.log_writer(self.settings.log).with_last_zxid(last);
+    }
+}
+
+/// The message that explains a quarantine and its remedies.
+#[must_use]
+pub fn quarantine_notice(reason: &str) -> String {
+    format!(
+        "quarantined, so this server neither votes nor serves: {reason}; stop it and run \
+         `rookeeper recover resync zoo.cfg` to take the ensemble's data, or see \
+         `rookeeper recover keep-history --help` to keep this server's"
+    )
+}

@@ -1,0 +1,189 @@
+//! The FIFO queue from the core to the disk worker.
+//!
+//! Consecutive appends are dequeued together for group commit. Any other disk operation is a
+//! barrier: appends are never reordered across it.
+
+use std::collections::VecDeque;
+
+use node::{AppendBatch, DiskOp};
+
+/// Size limit of one write, exceeded by at most one batch, so that the start of a long backlog does
+/// not wait for its end.
+const WRITE_BYTES_MAX: usize = 8 << 20;
+
+/// A batch of transactions in the queue.
+#[derive(Debug)]
+pub struct QueuedBatch {
+    /// The transactions.
+    pub append: AppendBatch,
+    /// When they were queued, on the monotonic clock.
+    pub queued_ms: i64,
+}
+
+/// The disk worker's next unit of work.
+#[derive(Debug)]
+pub enum Work {
+    /// Batches to write with one fsync.
+    Batches(Vec<QueuedBatch>),
+    /// Another disk operation; only in an ensemble member.
+    Op(DiskOp),
+}
+
+/// Work for the disk worker. Bounded by backpressure: neither clients nor the leader are read while
+/// too many bytes are pending.
+#[derive(Debug, Default)]
+pub struct DiskQueue {
+    queue: VecDeque<Work>,
+    is_closed: bool,
+    /// Set by the shell while the worker waits for work.
+    pub is_worker_waiting: bool,
+    /// Bytes queued, and bytes being written.
+    waiting_bytes: usize,
+    writing_bytes: usize,
+    /// The size of the last `Work::Batches` in the queue.
+    last_bytes: usize,
+    /// Total numbers of batches pushed, taken and written.
+    pushed: u64,
+    taken: u64,
+    written: u64,
+    /// Transactions pushed since the last fsync completed.
+    arrived: u64,
+}
+
+impl DiskQueue {
+    /// Queues transactions, unless the queue is closed. Dropping them is safe: they are never
+    /// reported as durable, so nothing depends on them.
+    pub fn push_append(&mut self, append: AppendBatch, now_ms: i64) {
+        if self.is_closed {
+            return;
+        }
+        let bytes = append.bytes.len();
+        self.waiting_bytes += bytes;
+        self.pushed += 1;
+        self.arrived += append.entries.len() as u64;
+        let batch = QueuedBatch { append, queued_ms: now_ms };
+        if let Some(Work::Batches(batches)) = self.queue.back_mut()
+            && self.last_bytes < WRITE_BYTES_MAX
+        {
+            self.last_bytes += bytes;
+            batches.push(batch);
+        } else {
+            self.last_bytes = bytes;
+            self.queue.push_back(Work::Batches(vec![batch]));
+        }
+    }
+
+    /// Queues an operation, unless the queue is closed.
+    pub fn push_op(&mut self, op: DiskOp) {
+        if !self.is_closed {
+            self.queue.push_back(Work::Op(op));
+        }
+    }
+
+    /// The work that [`DiskQueue::take`] would return.
+    #[must_use]
+    pub fn peek(&self) -> Option<&Work> {
+        self.queue.front()
+    }
+
+    /// Takes the next unit of work.
+    ///
+    /// # Panics
+    /// Panics if the last batches are not durable yet.
+    pub fn take(&mut self) -> Option<Work> {
+        assert!(self.taken == self.written, "disk work starts before the last write is durable");
+        self.is_worker_waiting = false;
+        let work = self.queue.pop_front()?;
+        if let Work::Batches(batches) = &work {
+            self.writing_bytes = batches.iter().map(|batch| batch.append.bytes.len()).sum();
+            self.waiting_bytes -= self.writing_bytes;
+            self.taken += batches.len() as u64;
+        }
+        Some(work)
+    }
+
+    pub(crate) fn mark_written(&mut self) {
+        (self.writing_bytes, self.arrived, self.written) = (0, 0, self.taken);
+    }
+
+    /// Stops accepting work. Work that is already queued is still done.
+    pub fn close(&mut self) {
+        self.is_closed = true;
+    }
+
+    /// True once the server is shutting down.
+    #[must_use]
+    pub fn is_closed(&self) -> bool {
+        self.is_closed
+    }
+
+    /// True if an operation other than an append is queued.
+    #[must_use]
+    pub fn has_ops(&self) -> bool {
+        self.queue.iter().any(|work| matches!(work, Work::Op(_)))
+    }
+
+    /// Bytes that are not durable yet.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.waiting_bytes + self.writing_bytes
+    }
+
+    /// The number of transactions queued since the last fsync completed.
+    #[must_use]
+    pub fn arrived(&self) -> u64 {
+        self.arrived
+    }
+
+    /// The number of batches queued so far, and how many of them are durable.
+    #[must_use]
+    pub fn progress(&self) -> (u64, u64) {
+        (self.pushed, self.written)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base::Zxid;
+    use node::LogPosition;
+
+    use super::*;
+
+    fn push(queue: &mut DiskQueue, number: i64, bytes: usize) {
+        let position = LogPosition { generation: 0, zxid: Zxid(number) };
+        let (entries, bytes) = (vec![(position.zxid, bytes)], vec![0; bytes].into());
+        queue.push_append(AppendBatch { position, bytes, entries }, 0);
+    }
+
+    /// Takes and completes one unit of work. Returns its zxids, which are none for an operation.
+    fn write(queue: &mut DiskQueue) -> Vec<i64> {
+        let work = queue.take().unwrap();
+        queue.mark_written();
+        let Work::Batches(batches) = work else { return Vec::new() };
+        batches.iter().map(|batch| batch.append.position.zxid.0).collect()
+    }
+
+    #[test]
+    fn long_backlog_is_written_in_parts_and_in_order() {
+        let queue = &mut DiskQueue::default();
+        (1..=5).for_each(|number| push(queue, number, WRITE_BYTES_MAX / 2));
+        queue.push_op(DiskOp::Reload);
+        push(queue, 6, 1);
+        assert_eq!([(); 3].map(|()| write(queue)), [vec![1, 2], vec![3, 4], vec![5]]);
+        assert!(queue.has_ops() && write(queue).is_empty() && !queue.has_ops());
+        assert_eq!((write(queue), queue.bytes()), (vec![6], 0));
+    }
+
+    #[test]
+    fn only_txns_pushed_after_an_fsync_count_as_arrived() {
+        let queue = &mut DiskQueue::default();
+        push(queue, 1, 1);
+        queue.take();
+        push(queue, 2, 1);
+        queue.mark_written();
+        push(queue, 3, 1);
+        queue.close();
+        push(queue, 4, 1);
+        assert_eq!((queue.arrived(), write(queue)), (1, vec![2, 3]));
+    }
+}

@@ -1,0 +1,23 @@
+//! Joins the server core and its storage: the start, the core's turn, the disk worker, and the rule
+//! for which link to a peer counts.
+//!
+//! This crate has no socket, thread or clock. The server runs its steps on threads, and the
+//! simulator interleaves the same steps by a seed. Files are reached through `storage::Disk`.
+#![deny(clippy::wildcard_enum_match_arm)]
+
+mod disk_queue;
+mod shared;
+
+mod boot;
+mod disk;
+mod inbox;
+mod links;
+mod turn;
+
+pub use boot::{EngineSettings, boot, recover};
+pub use disk::{DiskHost, DiskSettings, DiskWorker, LiveSnapshot, Synced, quarantine_notice};
+pub use disk_queue::{DiskQueue, QueuedBatch, Work};
+pub use inbox::{Inbox, Message};
+pub use links::{Attempt, LinkTable};
+pub use shared::Shared;
+pub use turn::{Engine, Shell};

@@ -1,0 +1,164 @@
+//! One turn of the core: it handles the inbox as one batch, proposes, applies what is committed,
+//! and updates backpressure.
+//!
+//! The shell calls [`Engine::handle_inbox`], which takes the replica's read lock, and then
+//! [`Engine::apply`], which takes its write lock. Other threads may run in between.
+
+use std::sync::Arc;
+
+use base::Now;
+use node::{ClientInput, Context, Effect, Input, Load, ServerCore, Sink};
+use tree::Tree;
+use wire::path;
+
+use crate::inbox::{Inbox, Message};
+use crate::shared::Shared;
+
+/// Backpressure on all clients that lasts this long means a disk stall, and suspends session
+/// expiry. Shorter episodes are normal under load and do not keep pings from being read.
+const OVERLOAD_MS: i64 = 500;
+
+/// How long session expiry stays suspended after such backpressure, so that queued pings are read
+/// first.
+const EXPIRY_GRACE_MS: i64 = 2000;
+
+/// Number of prepared transactions that are passed to an idle disk early, so that the disk works
+/// while the rest of the batch is prepared.
+const EARLY_APPEND_TXNS: usize = 64;
+
+/// What a turn needs from the server or the simulator.
+pub trait Shell: Sink {
+    /// The shell's own messages in the inbox.
+    type Event;
+
+    /// Handles such a message, after all earlier effects have been executed. It may become an input.
+    fn handle_event(&mut self, event: Self::Event) -> Option<Input>;
+
+    /// Executes an effect of the core.
+    fn execute(&mut self, effect: Effect, core: &ServerCore);
+
+    /// Called when backpressure on all clients has ended. Their tasks must be woken.
+    fn resume_clients(&mut self) {}
+
+    /// Called before the core handles an input, for metrics.
+    fn on_input(&mut self, _input: &Input) {}
+}
+
+/// The core of a server, and the state of its turns.
+pub struct Engine<E> {
+    /// The request processor.
+    pub core: ServerCore,
+    shared: Arc<Shared>,
+    /// When backpressure on all clients began, while it lasts.
+    overloaded_since_ms: Option<i64>,
+    /// Sessions do not expire before this time, because of recent backpressure.
+    expiry_suspended_until_ms: i64,
+    /// The spare vector that is swapped with the inbox's for each batch.
+    messages: Vec<Message<E>>,
+}
+
+impl<E> Engine<E> {
+    pub(crate) fn new(core: ServerCore, shared: Arc<Shared>) -> Engine<E> {
+        let (overloaded_since_ms, messages) = (None, Vec::new());
+        Engine { core, shared, overloaded_since_ms, expiry_suspended_until_ms: i64::MIN, messages }
+    }
+
+    /// The state that this engine shares with the other steps of the server.
+    #[must_use]
+    pub fn shared(&self) -> &Arc<Shared> {
+        &self.shared
+    }
+
+    /// Passes the queued messages to the core, and executes its effects. Returns their load.
+    pub fn handle_inbox(
+        &mut self,
+        inbox: &Inbox<E>,
+        now: Now,
+        shell: &mut impl Shell<Event = E>,
+    ) -> Load {
+        let (core, shared) = (&mut self.core, &*self.shared);
+        let load = inbox.take(&mut self.messages);
+        let replica = shared.replica.read();
+        let mut rest = self.messages.drain(..);
+        for index in 0.. {
+            if index % Tree::PREFETCH_MAX == 0 {
+                prefetch(&replica.tree, rest.as_slice());
+            }
+            if core.prepared() >= EARLY_APPEND_TXNS && is_disk_idle(shared) {
+                flush(core, now, shell);
+            }
+            let (input, now) = match rest.next() {
+                Some(Message::Core(input)) => (input, now),
+                Some(Message::Tick { mono_ms }) => {
+                    let is_expiry_suspended = mono_ms < self.expiry_suspended_until_ms;
+                    (Input::Tick { is_expiry_suspended }, Now { mono_ms, ..now })
+                }
+                Some(Message::Shell(event)) => {
+                    flush(core, now, shell);
+                    let Some(input) = shell.handle_event(event) else { continue };
+                    (input, now)
+                }
+                None => break,
+            };
+            shell.on_input(&input);
+            core.handle(&mut Context { replica: &replica, now, sink: shell }, input);
+        }
+        drop(replica);
+        flush(core, now, shell);
+        load
+    }
+
+    /// Applies the committed transactions, and executes the effects of that.
+    pub fn apply(&mut self, now: Now, shell: &mut impl Shell<Event = E>) {
+        while self.core.has_committed() {
+            let mut replica = self.shared.replica.write();
+            self.core.apply(&mut Context { replica: &mut replica, now, sink: shell });
+            drop(replica);
+            flush(&mut self.core, now, shell);
+        }
+    }
+
+    /// Ends a turn: publishes the load, and suspends session expiry during a long overload.
+    pub fn update_backpressure(
+        &mut self,
+        inbox: &Inbox<E>,
+        now: Now,
+        shell: &mut impl Shell<Event = E>,
+    ) {
+        let load = self.core.load();
+        let bytes = load.bytes.max(self.shared.disk_queue.lock().bytes());
+        if !inbox.update_load(Load { bytes, ..load }) {
+            return;
+        }
+        if now.mono_ms - *self.overloaded_since_ms.get_or_insert(now.mono_ms) >= OVERLOAD_MS {
+            self.expiry_suspended_until_ms = now.mono_ms + EXPIRY_GRACE_MS;
+        }
+        if !self.shared.backpressure.is_overloaded() {
+            self.overloaded_since_ms = None;
+            shell.resume_clients();
+        }
+    }
+}
+
+/// Proposes the prepared transactions, and executes all effects.
+fn flush(core: &mut ServerCore, now: Now, shell: &mut impl Shell) {
+    core.propose(now);
+    while let Some(effect) = core.poll_effect() {
+        shell.execute(effect, core);
+    }
+}
+
+fn is_disk_idle(shared: &Shared) -> bool {
+    let queue = shared.disk_queue.lock();
+    queue.is_worker_waiting && queue.peek().is_none()
+}
+
+/// Prefetches the znodes of the next writes. Reads queued after them run later and are skipped.
+fn prefetch<E>(tree: &Tree, messages: &[Message<E>]) {
+    tree.prefetch(messages.iter().take(Tree::PREFETCH_MAX).filter_map(|message| {
+        let Message::Core(Input::Client(ClientInput::Requested { op, body, .. })) = message else {
+            return None;
+        };
+        path::leading(body).filter(|_| op.is_write())
+    }));
+}

@@ -1,0 +1,118 @@
+//! The server-wide load that decides whether clients are read.
+
+use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+/// A number of requests and their total size.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Load {
+    /// The number of requests.
+    pub requests: usize,
+    /// Their size in bytes.
+    pub bytes: usize,
+}
+
+impl core::ops::Add for Load {
+    type Output = Load;
+
+    fn add(self, other: Load) -> Load {
+        Load { requests: self.requests + other.requests, bytes: self.bytes + other.bytes }
+    }
+}
+
+/// The limits on requests in flight, over all connections.
+#[derive(Clone, Copy, Debug)]
+pub struct LoadLimits {
+    /// Above this load, connections that have requests in flight are not read. The number is
+    /// `globalOutstandingLimit`.
+    pub soft: Load,
+    /// Above this many bytes, no connection is read.
+    pub hard_bytes: usize,
+    /// The size above which a request is large (`largeRequestThreshold`).
+    pub large_threshold: Option<usize>,
+    /// The total size of large requests (`largeRequestMaxBytes`).
+    pub large_bytes: usize,
+}
+
+impl LoadLimits {
+    /// Limits that are never reached.
+    pub const UNLIMITED: LoadLimits = LoadLimits {
+        soft: Load { requests: usize::MAX, bytes: usize::MAX },
+        hard_bytes: usize::MAX,
+        large_threshold: None,
+        large_bytes: 0,
+    };
+}
+
+/// The load of all requests from their submission to their reply, readable without a lock. Reads
+/// that are served directly are not counted.
+#[derive(Debug)]
+pub struct Backpressure {
+    limits: LoadLimits,
+    requests: AtomicUsize,
+    bytes: AtomicUsize,
+    large_bytes: AtomicUsize,
+    is_memory_short: AtomicBool,
+}
+
+impl Backpressure {
+    /// Starts without load.
+    #[must_use]
+    pub fn new(limits: LoadLimits) -> Backpressure {
+        let [requests, bytes, large_bytes] = [0; 3].map(AtomicUsize::new);
+        Backpressure { limits, requests, bytes, large_bytes, is_memory_short: false.into() }
+    }
+
+    /// The current load.
+    pub fn load(&self) -> Load {
+        Load {
+            requests: self.requests.load(Ordering::SeqCst),
+            bytes: self.bytes.load(Ordering::SeqCst),
+        }
+    }
+
+    /// Publishes the load. Callers must exclude each other, so that no update is lost.
+    pub fn set_load(&self, load: Load) {
+        self.requests.store(load.requests, Ordering::SeqCst);
+        self.bytes.store(load.bytes, Ordering::SeqCst);
+    }
+
+    /// True if no client may be read.
+    pub fn is_overloaded(&self) -> bool {
+        self.bytes.load(Ordering::SeqCst) > self.limits.hard_bytes
+    }
+
+    /// True if connections that already have requests in flight may not be read.
+    pub(crate) fn is_over_soft_limit(&self) -> bool {
+        let (load, soft) = (self.load(), self.limits.soft);
+        load.requests > soft.requests || load.bytes > soft.bytes
+    }
+
+    /// True while writes that grow the tree are rejected (C-042).
+    pub fn is_memory_short(&self) -> bool {
+        self.is_memory_short.load(Ordering::Relaxed)
+    }
+
+    /// Sets [`Backpressure::is_memory_short`], and returns its previous value.
+    pub fn set_memory_short(&self, is_short: bool) -> bool {
+        self.is_memory_short.swap(is_short, Ordering::Relaxed)
+    }
+
+    pub(crate) fn is_large(&self, bytes: usize) -> bool {
+        self.limits.large_threshold.is_some_and(|threshold| bytes > threshold)
+    }
+
+    /// True if a request of this size would fit the large-request budget now.
+    pub(crate) fn has_room_for_request(&self, bytes: usize) -> bool {
+        !self.is_large(bytes)
+            || self.large_bytes.load(Ordering::Relaxed) + bytes <= self.limits.large_bytes
+    }
+
+    pub(crate) fn try_acquire_large(&self, bytes: usize) -> bool {
+        let add = |used: usize| Some(used + bytes).filter(|sum| *sum <= self.limits.large_bytes);
+        self.large_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok()
+    }
+
+    pub(crate) fn release_large(&self, bytes: usize) {
+        self.large_bytes.fetch_sub(bytes, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,385 @@
+//! The protocol of one client connection, as a sans-I/O state machine: framing, the handshake,
+//! dispatch and backpressure.
+//!
+//! A read is served directly from the replica if the connection has nothing in flight (its
+//! [`ReadGate`](super::ReadGate) is open). Other reads and all writes go through the core, which
+//! preserves each client's FIFO order.
+//!
+//! # Invariants
+//! - Backpressure is applied by not processing input. The shell then stops reading the socket.
+//! - A connection that has processed all its input holds no buffer.
+//! - Each turn has a cost budget, so that one connection cannot starve the others on its thread.
+
+use alloc::string::ToString;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::mem;
+use core::net::IpAddr;
+
+use base::Zxid;
+use bytes::Bytes;
+use wire::{
+    ConnectRequest, ErrorCode, Frames, Id, OpCode, Reader, ReplyHeader, RequestHeader,
+    password_matches, write_reply,
+};
+
+use super::direct_reads::{DirectReads, cost};
+use super::host::{ClientError, ClientInput, ConnectionEvent, ConnectionHost, WordMatch};
+use super::read::{ReadContext, is_read};
+use super::session::Handshake;
+use super::state::ConnectionState;
+use super::wrong_protocol::WrongProtocol;
+use crate::settings::Settings;
+
+/// In-flight requests per connection at which its input is no longer processed.
+const IN_FLIGHT_MAX: usize = 4096;
+
+/// Maximum reads of one connection that are queued after its writes. Their reply sizes are unknown,
+/// and all replies are produced at once.
+const QUEUED_READS_MAX: usize = 128;
+
+/// The [`cost`] that a connection may spend in one turn.
+const TURN_BUDGET: usize = 512;
+
+/// Maximum size of a buffered partial handshake. Clients send 49 bytes.
+const HANDSHAKE_BYTES_MAX: usize = 1 << 10;
+
+/// The lifecycle of a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    /// Waiting for a handshake or a four-letter word.
+    AwaitingHandshake,
+    /// The core is processing the handshake. Further input is not processed yet.
+    Connecting,
+    /// Requests are processed.
+    Serving,
+    /// Nothing more is read. The connection closes once all output is sent.
+    Closing,
+}
+
+/// The protocol state of one client connection.
+///
+/// In each turn the shell calls [`begin_turn`](Self::begin_turn), and then, while the connection
+/// [has budget](Self::has_budget) and is not [paused](Self::check_paused), either
+/// [`resume`](Self::resume) if it [has a backlog](Self::has_backlog), or [`receive`](Self::receive).
+pub struct ClientConnection {
+    pub(super) settings: Arc<Settings>,
+    pub(super) state: Arc<ConnectionState>,
+    pub(super) peer: IpAddr,
+    pub(super) identities: Arc<[Id<'static>]>,
+    stage: Stage,
+    /// Unprocessed input: a partial frame, or frames deferred by backpressure or the budget.
+    input: Vec<u8>,
+    /// Bytes at the front of `input` that have been processed.
+    consumed: usize,
+    /// True if `input` may contain complete frames.
+    has_backlog: bool,
+    /// Reads submitted to the core since the connection last had nothing in flight.
+    queued_reads: usize,
+    budget: usize,
+}
+
+impl ClientConnection {
+    /// Starts the protocol for a client at the address `peer`.
+    #[must_use]
+    pub fn new(
+        settings: Arc<Settings>,
+        state: Arc<ConnectionState>,
+        peer: IpAddr,
+    ) -> ClientConnection {
+        ClientConnection {
+            settings,
+            state,
+            peer,
+            identities: Arc::from([Id::new("ip", peer.to_string())]),
+            stage: Stage::AwaitingHandshake,
+            input: Vec::new(),
+            consumed: 0,
+            has_backlog: false,
+            queued_reads: 0,
+            budget: 0,
+        }
+    }
+
+    /// True until a complete connect request or four-letter word has arrived.
+    #[must_use]
+    pub fn is_awaiting_handshake(&self) -> bool {
+        self.stage == Stage::AwaitingHandshake
+    }
+
+    /// Renews the budget.
+    pub fn begin_turn(&mut self) {
+        self.budget = TURN_BUDGET;
+    }
+
+    /// False once the connection must yield to others.
+    #[must_use]
+    pub fn has_budget(&self) -> bool {
+        self.budget > 0
+    }
+
+    /// True if buffered input must be processed before more is received.
+    #[must_use]
+    pub fn has_backlog(&self) -> bool {
+        self.has_backlog
+    }
+
+    /// Returns true if no input may be processed now. The thread that lifts the pause wakes the
+    /// connection's task.
+    pub fn check_paused(&mut self, host: &impl ConnectionHost) -> bool {
+        if self.stage == Stage::Connecting && self.state.is_established() {
+            (self.stage, self.has_backlog) = (Stage::Serving, true);
+        }
+        let is_paused = self.state.gate.pause_unless(|| self.can_read(host));
+        // With a full outbox the client causes the pause, so its session may expire.
+        let is_backpressured = is_paused && self.stage == Stage::Serving && !host.is_outbox_full();
+        self.state.set_backpressured(is_backpressured, || host.now_ms());
+        is_paused
+    }
+
+    /// Processes bytes from the client. Returns true if that has completed a buffered frame.
+    pub fn receive(&mut self, bytes: &[u8], host: &mut impl ConnectionHost) -> bool {
+        self.state.touch(host.now_ms());
+        self.spend(cost(bytes.len()));
+        let has_progress = if self.input.is_empty() {
+            let consumed = self.process(bytes, host);
+            self.input.extend_from_slice(&bytes[consumed..]);
+            false
+        } else {
+            self.input.extend_from_slice(bytes);
+            self.resume(host)
+        };
+        if self.is_awaiting_handshake() && self.input.len() > HANDSHAKE_BYTES_MAX {
+            self.close(Some(ClientError::HandshakeTooLong), host);
+        }
+        has_progress
+    }
+
+    /// Processes buffered input. Returns true if it has consumed any.
+    pub fn resume(&mut self, host: &mut impl ConnectionHost) -> bool {
+        let input = mem::take(&mut self.input);
+        let consumed = self.process(&input[self.consumed..], host);
+        self.consumed += consumed;
+        if self.consumed < input.len() {
+            self.input = input;
+        } else {
+            self.consumed = 0;
+        }
+        consumed > 0
+    }
+
+    /// Frees the processed input, and returns the rest.
+    pub fn compact_input(&mut self) -> &[u8] {
+        if self.consumed > 0 {
+            self.input = self.input.split_off(mem::take(&mut self.consumed));
+        }
+        &self.input
+    }
+
+    /// The size of the input buffer's contents.
+    #[must_use]
+    pub fn buffered_bytes(&self) -> usize {
+        self.input.len()
+    }
+
+    /// Frees the buffered input and accepts no more, because the shell closes the connection.
+    pub fn discard_input(&mut self) {
+        (self.stage, self.input, self.consumed) = (Stage::Closing, Vec::new(), 0);
+    }
+
+    fn can_read(&self, host: &impl ConnectionHost) -> bool {
+        let is_ready = match self.stage {
+            Stage::AwaitingHandshake => true,
+            Stage::Serving => self.has_room(host),
+            Stage::Connecting | Stage::Closing => false,
+        };
+        is_ready && !self.state.backpressure.is_overloaded() && !host.is_outbox_full()
+    }
+
+    fn has_room(&self, host: &impl ConnectionHost) -> bool {
+        let in_flight = self.state.gate.in_flight();
+        in_flight == 0
+            || in_flight < IN_FLIGHT_MAX
+                && self.queued_reads < QUEUED_READS_MAX
+                && host.has_room_for_replies(self.queued_reads)
+                && !self.state.backpressure.is_over_soft_limit()
+    }
+
+    fn spend(&mut self, cost: usize) {
+        self.budget = self.budget.saturating_sub(cost);
+    }
+
+    pub(super) fn close(&mut self, error: Option<ClientError<'_>>, host: &mut impl ConnectionHost) {
+        self.stage = Stage::Closing;
+        host.close(error);
+    }
+
+    /// Passes an input to the core, and closes the gate until the core has answered it.
+    pub(super) fn submit(&self, input: ClientInput, host: &mut impl ConnectionHost) {
+        self.state.gate.enter();
+        host.submit(input);
+    }
+
+    /// Processes the frames at the front of `bytes`. Returns the number of bytes consumed.
+    fn process(&mut self, bytes: &[u8], host: &mut impl ConnectionHost) -> usize {
+        self.has_backlog = false;
+        let mut frames = Frames::new(bytes, self.settings.limits);
+        let result = match self.stage {
+            Stage::AwaitingHandshake => self.process_first_frame(bytes, &mut frames, host),
+            Stage::Serving => self.process_requests(bytes, &mut frames, host),
+            Stage::Connecting | Stage::Closing => Ok(()),
+        };
+        if let Err(error) = result {
+            self.close(Some(error), host);
+        }
+        if self.stage == Stage::Closing { bytes.len() } else { frames.consumed() }
+    }
+
+    fn process_first_frame(
+        &mut self,
+        bytes: &[u8],
+        frames: &mut Frames<'_>,
+        host: &mut impl ConnectionHost,
+    ) -> Result<(), ClientError<'static>> {
+        match host.answer_word(bytes) {
+            WordMatch::None => {}
+            WordMatch::Incomplete => return Ok(()),
+            WordMatch::Answered => {
+                self.close(None, host);
+                return Ok(());
+            }
+        }
+        let explain = |error| {
+            WrongProtocol::detect(bytes)
+                .map_or(ClientError::BadFrame(error), ClientError::WrongProtocol)
+        };
+        let Some(payload) = frames.next_frame().map_err(explain)? else { return Ok(()) };
+        host.on_event(ConnectionEvent::PacketReceived);
+        let request = ConnectRequest::decode(payload, self.settings.limits)
+            .map_err(ClientError::Malformed)?;
+        let handshake = Handshake {
+            last_zxid_seen: request.last_zxid_seen,
+            timeout_ms: request.timeout_ms,
+            session: request.session,
+            password_matches: password_matches(request.session, request.password),
+            read_only: request.read_only,
+        };
+        if host.admit_handshake(&handshake) {
+            self.stage = Stage::Connecting;
+            let (state, identities) = (self.state.clone(), self.identities.clone());
+            self.submit(ClientInput::Connected { state, identities, handshake }, host);
+        } else {
+            self.close(None, host);
+        }
+        Ok(())
+    }
+
+    /// Processes complete requests until backpressure or the budget stops it.
+    fn process_requests(
+        &mut self,
+        bytes: &[u8],
+        frames: &mut Frames<'_>,
+        host: &mut impl ConnectionHost,
+    ) -> Result<(), ClientError<'static>> {
+        let mut batch = Batch { bytes, end: 0, copy: None, received_ms: host.now_ms() };
+        while self.stage == Stage::Serving {
+            if self.budget == 0 || !self.can_read(host) {
+                self.has_backlog = true;
+                break;
+            }
+            if self.serve_direct_reads(frames, batch.received_ms, host) {
+                continue;
+            }
+            let Some(payload) = frames.next_frame().map_err(ClientError::BadFrame)? else {
+                // Reject a large request that does not fit before its body is read.
+                let length = bytes[frames.consumed()..].first_chunk();
+                let length = length.map_or(0, |length| u32::from_be_bytes(*length) as usize);
+                let fits = self.state.backpressure.has_room_for_request(length);
+                return if fits { Ok(()) } else { Err(ClientError::TooLarge(length)) };
+            };
+            self.spend(cost(payload.len()));
+            batch.end = frames.consumed();
+            self.dispatch(payload, &mut batch, host)?;
+        }
+        Ok(())
+    }
+
+    /// Serves the leading reads, if the connection has nothing in flight. Returns true if there
+    /// were any.
+    fn serve_direct_reads(
+        &mut self,
+        frames: &mut Frames<'_>,
+        received_ms: i64,
+        host: &mut impl ConnectionHost,
+    ) -> bool {
+        if !self.state.gate.is_open() {
+            return false;
+        }
+        let (state, mut spent) = (&self.state, 0);
+        let context = ReadContext::new(&self.settings, state.id, state.session(), &self.identities);
+        let Some(reads) = DirectReads::take(frames, context, received_ms, &mut spent) else {
+            return false;
+        };
+        host.serve_reads(reads);
+        self.spend(spent);
+        true
+    }
+
+    /// Handles any request other than a direct read.
+    fn dispatch(
+        &mut self,
+        payload: &[u8],
+        batch: &mut Batch<'_>,
+        host: &mut impl ConnectionHost,
+    ) -> Result<(), ClientError<'static>> {
+        host.on_event(ConnectionEvent::PacketReceived);
+        let mut input = Reader::new(payload, self.settings.limits);
+        let RequestHeader { xid, op } = input.read().map_err(ClientError::Malformed)?;
+        match OpCode::from_code(op).filter(|op| op.is_client_request()) {
+            Some(OpCode::Auth) => self.authenticate(xid, input, host),
+            Some(OpCode::Sasl) => Self::decline_sasl(xid, input, host),
+            Some(op) => {
+                let bytes = input.rest().len();
+                if !self.state.try_charge(bytes) {
+                    return Err(ClientError::TooLarge(bytes));
+                }
+                let before = if self.state.gate.is_open() { 0 } else { self.queued_reads };
+                // Counting takes time proportional to the subtree, so nothing is queued after it.
+                let counts = op == OpCode::GetAllChildrenNumber;
+                self.queued_reads =
+                    before + if counts { QUEUED_READS_MAX } else { is_read(op).into() };
+                let (conn, body, received_ms) =
+                    (self.state.id, batch.last(bytes), batch.received_ms);
+                self.submit(ClientInput::Requested { conn, xid, op, body, received_ms }, host);
+                Ok(())
+            }
+            None => {
+                let header =
+                    ReplyHeader { xid, zxid: Zxid(-1), err: ErrorCode::Unimplemented.code() };
+                host.append(|out| write_reply(out, header, |_| {}));
+                self.close(None, host);
+                Ok(())
+            }
+        }
+    }
+}
+
+/// The input of one socket read. The requests in it that go to the core share one copy.
+struct Batch<'b> {
+    bytes: &'b [u8],
+    /// End offset of the last frame taken.
+    end: usize,
+    /// A start offset, and a copy of all bytes from there on.
+    copy: Option<(usize, Bytes)>,
+    received_ms: i64,
+}
+
+impl Batch<'_> {
+    /// The last `len` bytes of the last frame.
+    fn last(&mut self, len: usize) -> Bytes {
+        let begin = self.end - len;
+        let rest = || (begin, Bytes::copy_from_slice(&self.bytes[begin..]));
+        let (from, copy) = self.copy.get_or_insert_with(rest);
+        copy.slice(begin - *from..self.end - *from)
+    }
+}

@@ -1,0 +1,88 @@
+//! The read fast path: consecutive reads that are served without the core, under one hold of the
+//! replica's read lock.
+
+use alloc::vec::Vec;
+use core::iter;
+
+use tree::Tree;
+use wire::{Frames, Limits, OpCode, Reader, RequestHeader, path};
+
+use super::read::{ReadContext, is_read, read};
+use super::sink::Completion;
+use crate::replica::Replica;
+
+/// Maximum [`cost`] of the reads served per hold of the replica's read lock, which blocks writes.
+const READ_LOCK_COST_MAX: usize = 128;
+
+/// Bytes, received or sent, that cost as much as one request.
+const COST_BYTES: usize = 2 << 10;
+
+/// The cost of a request, reply or socket read of this size.
+pub(super) fn cost(bytes: usize) -> usize {
+    1 + bytes / COST_BYTES
+}
+
+/// The xid, operation and body of a read.
+type Read<'b> = (i32, OpCode, &'b [u8]);
+
+/// The reads at the front of a connection's input. The connection has nothing in flight, and that
+/// cannot change while its task serves them.
+pub struct DirectReads<'c, 'b> {
+    frames: &'c mut Frames<'b>,
+    context: ReadContext<'c>,
+    next: Option<Read<'b>>,
+    received_ms: i64,
+    served: usize,
+    spent: &'c mut usize,
+}
+
+impl<'c, 'b> DirectReads<'c, 'b> {
+    /// Returns `None` unless the next frame is a read. The cost of the reads is added to `spent`.
+    pub(super) fn take(
+        frames: &'c mut Frames<'b>,
+        context: ReadContext<'c>,
+        received_ms: i64,
+        spent: &'c mut usize,
+    ) -> Option<DirectReads<'c, 'b>> {
+        let next = Some(take_read(frames, context.limits)?);
+        Some(DirectReads { frames, context, next, received_ms, served: 0, spent })
+    }
+
+    /// Appends the reply to the next read to `out`. Returns its completion, and its body with the
+    /// size of the data that it has read from one znode.
+    #[inline]
+    pub fn serve_next(
+        &mut self,
+        replica: &Replica,
+        out: &mut Vec<u8>,
+    ) -> Option<(Completion, &'b [u8], Option<usize>)> {
+        let ((xid, op, body), limits) = (self.next.take()?, self.context.limits);
+        if self.served.is_multiple_of(Tree::PREFETCH_MAX) {
+            let mut ahead = self.frames.clone();
+            let later = iter::from_fn(|| Some(take_read(&mut ahead, limits)?.2));
+            let bodies = iter::once(body).chain(later).take(Tree::PREFETCH_MAX);
+            replica.tree.prefetch(bodies.filter_map(path::leading));
+        }
+        self.served += 1;
+        let before = out.len();
+        let bytes_read = read(replica, &self.context, xid, op, body, out);
+        // Counting takes time proportional to the subtree, however short the reply is.
+        let counts = op == OpCode::GetAllChildrenNumber;
+        *self.spent += if counts { READ_LOCK_COST_MAX } else { cost(out.len() - before) };
+        if *self.spent < READ_LOCK_COST_MAX {
+            self.next = take_read(self.frames, limits);
+        }
+        let (zxid, bytes, received_ms) = (replica.tree.last_zxid(), body.len(), self.received_ms);
+        Some((Completion { xid, op, zxid, err: 0, bytes, received_ms }, body, bytes_read))
+    }
+}
+
+/// Takes the next frame if it is a read.
+fn take_read<'b>(frames: &mut Frames<'b>, limits: Limits) -> Option<Read<'b>> {
+    let mut ahead = frames.clone();
+    let mut input = Reader::new(ahead.next_frame().ok()??, limits);
+    let header: RequestHeader = input.read().ok()?;
+    let op = OpCode::from_code(header.op).filter(|op| is_read(*op))?;
+    *frames = ahead;
+    Some((header.xid, op, input.rest()))
+}

@@ -1,0 +1,161 @@
+//! What a [`ClientConnection`](super::ClientConnection) needs from the shell, and what it sends to
+//! the core.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use tree::{AuthError, ConnId};
+use wire::{DecodeError, FrameError, Id, OpCode};
+
+use super::backpressure::Load;
+use super::direct_reads::DirectReads;
+use super::session::Handshake;
+use super::state::ConnectionState;
+use super::wrong_protocol::WrongProtocol;
+
+/// The shell's services for one connection, lent for the duration of one call.
+pub trait ConnectionHost {
+    /// The monotonic time in milliseconds.
+    fn now_ms(&self) -> i64;
+
+    /// Appends whole replies to the outbox. Does nothing if the connection is closing.
+    fn append(&mut self, write: impl FnOnce(&mut Vec<u8>));
+
+    /// Takes the replica's read lock and the outbox, and calls [`DirectReads::serve_next`] until it
+    /// returns `None`. Does nothing if the connection is closing.
+    fn serve_reads(&mut self, reads: DirectReads<'_, '_>);
+
+    /// Queues an input for the core.
+    fn submit(&mut self, input: ClientInput);
+
+    /// Closes the connection once its outbox is sent.
+    fn close(&mut self, error: Option<ClientError<'_>>);
+
+    /// True if the client must read its pending output before more of its requests are read.
+    fn is_outbox_full(&self) -> bool;
+
+    /// True if memory allows this many replies of unknown size at once.
+    fn has_room_for_replies(&self, _replies: usize) -> bool {
+        true
+    }
+
+    /// Answers the four-letter word that a connection's first bytes may start with.
+    fn answer_word(&mut self, _bytes: &[u8]) -> WordMatch {
+        WordMatch::None
+    }
+
+    /// Returns false if too many clients connect at once.
+    fn admit_handshake(&mut self, _handshake: &Handshake) -> bool {
+        true
+    }
+
+    /// Called for logs and metrics.
+    fn on_event(&mut self, _event: ConnectionEvent<'_>) {}
+}
+
+/// Whether a connection starts with a four-letter word.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WordMatch {
+    /// It does not.
+    None,
+    /// It does, and the word's argument has yet to arrive.
+    Incomplete,
+    /// It does, and the answer is in the outbox.
+    Answered,
+}
+
+/// An event that only logs and metrics need.
+#[derive(Clone, Copy, Debug)]
+pub enum ConnectionEvent<'a> {
+    /// A frame other than a direct read has arrived.
+    PacketReceived,
+    /// The client has authenticated with this scheme.
+    Authenticated(&'a str),
+    /// The client expects this ensemble.
+    EnsembleNameMatched,
+    /// The client or the server has no ensemble name to compare.
+    EnsembleNameSkipped,
+}
+
+/// Why the server closes a client's connection.
+#[derive(Debug, thiserror::Error)]
+pub enum ClientError<'a> {
+    /// A frame has an invalid length.
+    #[error(transparent)]
+    BadFrame(FrameError),
+    /// A frame's content cannot be decoded.
+    #[error(transparent)]
+    Malformed(DecodeError),
+    /// The client does not speak ZooKeeper's protocol.
+    #[error(transparent)]
+    WrongProtocol(WrongProtocol),
+    /// The connect request is far longer than any that clients send.
+    #[error("connect request too large")]
+    HandshakeTooLong,
+    /// A request of this size exceeds the large-request budget.
+    #[error("request of {0} bytes: too many large requests in flight (largeRequestMaxBytes)")]
+    TooLarge(usize),
+    /// Authentication with this scheme has failed.
+    #[error("{1}")]
+    AuthFailed(&'a str, AuthError),
+    /// Authentication with this scheme would exceed the limit on identities.
+    #[error("too many authenticated identities")]
+    TooManyIdentities(&'a str),
+    /// The `ensemble` auth scheme names another ensemble.
+    #[error("the client expects another ensemble")]
+    WrongEnsemble,
+}
+
+/// An event on a client connection, for the core. For all but `Disconnected`, the sender has entered
+/// the connection's gate.
+#[derive(Debug)]
+pub enum ClientInput {
+    /// The connect request has arrived.
+    Connected {
+        /// The connection.
+        state: Arc<ConnectionState>,
+        /// The connection's authenticated identities.
+        identities: Arc<[Id<'static>]>,
+        /// The decoded connect request.
+        handshake: Handshake,
+    },
+    /// The client has authenticated. A read that needs the new identity waits at the gate until
+    /// watch events are checked against that identity too.
+    Authenticated {
+        /// The connection.
+        conn: ConnId,
+        /// All identities that the connection now has.
+        identities: Arc<[Id<'static>]>,
+    },
+    /// A request has arrived that must be processed in order.
+    Requested {
+        /// The connection.
+        conn: ConnId,
+        /// The request's xid.
+        xid: i32,
+        /// The operation.
+        op: OpCode,
+        /// The encoded request body.
+        body: Bytes,
+        /// Arrival time on the monotonic clock, in milliseconds.
+        received_ms: i64,
+    },
+    /// The connection has closed.
+    Disconnected {
+        /// The connection.
+        conn: ConnId,
+    },
+}
+
+impl ClientInput {
+    /// What this input adds to the requests in flight.
+    #[must_use]
+    pub fn load(&self) -> Load {
+        if let ClientInput::Requested { body, .. } = self {
+            Load { requests: 1, bytes: body.len() }
+        } else {
+            Load::default()
+        }
+    }
+}

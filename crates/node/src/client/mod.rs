@@ -1,0 +1,39 @@
+//! The client side of a server: the protocol of one connection, and the core's view of them all.
+
+mod backpressure;
+mod gate;
+mod session;
+mod state;
+
+mod auth;
+mod connection;
+mod direct_reads;
+mod host;
+mod read;
+mod wrong_protocol;
+
+mod admission;
+mod queue;
+mod reply;
+mod sink;
+mod table;
+
+// The gate names its atomics through this path, so that a model checker can replace them.
+use core::sync::atomic;
+
+pub use admission::Decision;
+pub(crate) use admission::{Admission, Candidate};
+pub use backpressure::{Backpressure, Load, LoadLimits};
+pub use connection::ClientConnection;
+pub use direct_reads::DirectReads;
+pub use gate::ReadGate;
+pub use host::{ClientError, ClientInput, ConnectionEvent, ConnectionHost, WordMatch};
+pub(crate) use queue::{ClientRequest, PendingRequest, RequestMeta};
+pub use read::{ReadContext, read};
+pub(crate) use reply::{error_of, write_outcome};
+pub use session::Handshake;
+pub(crate) use session::SessionIds;
+pub use sink::{Completion, Sink};
+pub use state::ConnectionState;
+pub(crate) use table::Connections;
+pub use wrong_protocol::WrongProtocol;

@@ -1,0 +1,349 @@
+//! Read requests, which are answered from the local replica.
+
+use alloc::vec::Vec;
+
+use base::{SessionId, Zxid, mutant};
+use tree::{AclCache, Authenticator, ConnId, NodeRef, Tree, Watches, mask_digests, permits};
+use wire::{
+    AddWatchMode, CheckWatchesRequest, ClientInfo, DataResponse, ErrorCode, EventType, Id, Limits,
+    MultiReadPart, MultiResult, OpCode, Perms, ReadRequest, Record, ReplyHeader, SetWatchesRequest,
+    Text, WatcherEvent, WriteRequest, write_reply,
+};
+
+use crate::replica::Replica;
+use crate::settings::Settings;
+
+/// The maximum reply size in bytes: it fits a frame's length field, with room for the header. It
+/// exceeds every client's limit; only a list of tens of millions of children comes near it.
+const REPLY_BYTES_MAX: usize = 1 << 30;
+
+/// The maximum size of a multiRead reply, in bytes. A small request can name a large node thousands
+/// of times; clients accept 1 MiB by default (C-026).
+const MULTI_READ_BYTES_MAX: usize = 64 << 20;
+
+/// The identity of a reader, and the rules that apply to its reads.
+#[derive(Clone, Copy)]
+pub struct ReadContext<'a> {
+    /// The connection, which owns the watches that the read sets.
+    conn: ConnId,
+    session: SessionId,
+    identities: &'a [Id<'static>],
+    /// Cached ACL decisions, for a request that reads many nodes.
+    acl_cache: Option<&'a AclCache>,
+    schemes: &'a Authenticator,
+    skip_acl: bool,
+    pub(super) limits: Limits,
+}
+
+impl<'a> ReadContext<'a> {
+    /// The context of a connection with this session and these authenticated identities.
+    #[must_use]
+    pub fn new(
+        settings: &'a Settings,
+        conn: ConnId,
+        session: SessionId,
+        identities: &'a [Id<'static>],
+    ) -> ReadContext<'a> {
+        let (schemes, skip_acl) = (&settings.rules.schemes, settings.rules.skip_acl);
+        let limits = settings.limits;
+        ReadContext { conn, session, identities, acl_cache: None, schemes, skip_acl, limits }
+    }
+
+    fn check_acl(&self, perms: i32, node: NodeRef<'_>) -> Result<(), ErrorCode> {
+        let (schemes, acl, identities) = (self.schemes, node.acl(), self.identities);
+        let permitted = self.skip_acl
+            || match self.acl_cache {
+                Some(acl_cache) => acl_cache.permits(schemes, acl, perms, identities),
+                None => permits(schemes, acl, perms, identities),
+            };
+        permitted.then_some(()).ok_or(ErrorCode::NoAuth)
+    }
+}
+
+/// True if the request is answered from the local replica, so that it may bypass the core while the
+/// connection's gate is open. False for `sync`: only the core knows whether it needs other servers.
+pub(super) fn is_read(op: OpCode) -> bool {
+    mutant!(
+        SyncAsksNobody,
+        if op == OpCode::Sync {
+            return true;
+        }
+    );
+    op.is_client_request()
+        && !op.is_write()
+        && !matches!(op, OpCode::Sync | OpCode::Auth | OpCode::Sasl)
+}
+
+/// Answers one read: appends any missed watch events and then the reply to `out`. The caller must
+/// hold the replica's read lock.
+///
+/// Returns the bytes of data or child names that it has read, if it is a successful read of those
+/// from a single znode.
+pub fn read(
+    replica: &Replica,
+    context: &ReadContext<'_>,
+    xid: i32,
+    op: OpCode,
+    body: &[u8],
+    out: &mut Vec<u8>,
+) -> Option<usize> {
+    let zxid = replica.tree.last_zxid();
+    let start = out.len();
+    let xid = if op == OpCode::Ping { ReplyHeader::PING_XID } else { xid };
+    let outcome = match ReadRequest::decode(op, body, context.limits) {
+        Ok(ReadRequest::SetWatches(set)) => {
+            set_watches(replica, context, &set, out);
+            write_reply(out, ReplyHeader { xid, zxid, err: 0 }, |_| {});
+            return None;
+        }
+        Ok(request) => {
+            let reply = wire::begin_frame(out);
+            ReplyHeader { xid, zxid, err: 0 }.write(out);
+            let outcome = respond(replica, context, &request, out);
+            if out.len() - start <= REPLY_BYTES_MAX {
+                wire::end_frame(out, reply);
+                outcome
+            } else {
+                Err(ErrorCode::MarshallingError)
+            }
+        }
+        Err(_) => Err(ErrorCode::MarshallingError),
+    };
+    if let Err(code) = outcome {
+        let was_long = out.len() - start > MULTI_READ_BYTES_MAX;
+        out.truncate(start);
+        if was_long {
+            out.shrink_to_fit();
+        }
+        let writes_in_multi_read = op == OpCode::MultiRead
+            && WriteRequest::decode(OpCode::Multi, body, context.limits).is_ok();
+        write_reply(out, ReplyHeader { xid, zxid, err: code.code() }, |out| {
+            // Java detects this only after it has started to write the reply (C-017).
+            if writes_in_multi_read {
+                MultiResult::write_end(out);
+            }
+        });
+    }
+    outcome.ok().flatten()
+}
+
+/// Appends the reply body, and returns the result of [`read`].
+fn respond(
+    replica: &Replica,
+    context: &ReadContext<'_>,
+    request: &ReadRequest<'_>,
+    out: &mut Vec<u8>,
+) -> Result<Option<usize>, ErrorCode> {
+    let tree = &replica.tree;
+    let mut bytes_read = None;
+    let watch = |path: &str, wanted: bool, add: fn(&mut Watches, &Tree, ConnId, &str)| {
+        if wanted {
+            replica.watches.with(|watches| add(watches, tree, context.conn, path));
+        }
+    };
+    match request {
+        ReadRequest::Ping | ReadRequest::SetWatches(_) => {}
+        ReadRequest::Sync(sync) => sync.path.write(out),
+        ReadRequest::Exists(args) => {
+            let found = exists(tree, context, &args.path);
+            if matches!(found, Ok(_) | Err(ErrorCode::NoNode)) {
+                watch(&args.path, args.watch, Watches::watch_data);
+            }
+            found?.stat().write(out);
+            bytes_read = Some(0);
+        }
+        ReadRequest::GetData(args) => {
+            let node = readable(tree, context, &args.path)?;
+            watch(&args.path, args.watch, Watches::watch_data);
+            DataResponse { data: node.data(), stat: node.stat() }.write(out);
+            bytes_read = node.data().map_or(Some(0), |data| Some(data.len()));
+        }
+        ReadRequest::GetAcl(args) => acl(tree, context, &args.path, out)?,
+        ReadRequest::GetChildren(args) => {
+            let node = readable(tree, context, &args.path)?;
+            watch(&args.path, args.watch, Watches::watch_children);
+            bytes_read = Some(node.write_children(out));
+        }
+        ReadRequest::GetChildren2(args) => {
+            let node = readable(tree, context, &args.path)?;
+            watch(&args.path, args.watch, Watches::watch_children);
+            bytes_read = Some(node.write_children(out));
+            node.stat().write(out);
+        }
+        ReadRequest::GetAllChildrenNumber(args) => {
+            let count = readable(tree, context, &args.path)?.descendant_count();
+            // Java compares paths as strings, so even the root is a descendant of the empty path
+            // (C-025).
+            let count = count + usize::from(args.path.is_empty());
+            i32::try_from(count).unwrap_or(i32::MAX).write(out);
+        }
+        ReadRequest::GetEphemerals(prefix) => ephemerals(tree, context, prefix.as_deref(), out),
+        ReadRequest::MultiRead(parts) => {
+            let end = out.len() + MULTI_READ_BYTES_MAX;
+            let acl_cache = AclCache::default();
+            let context = ReadContext { acl_cache: Some(&acl_cache), ..*context };
+            for part in parts {
+                write_part(tree, &context, part, out);
+                if out.len() > end {
+                    return Err(ErrorCode::MarshallingError);
+                }
+            }
+            MultiResult::write_end(out);
+        }
+        ReadRequest::CheckWatches(args) => check_watches(replica, context, args)?,
+        ReadRequest::RemoveWatches(args) => remove_watches(replica, context, args)?,
+        ReadRequest::AddWatch(args) => {
+            replica.watches.with(|watches| {
+                watches.watch_persistent(tree, context.conn, &args.path, args.mode);
+            });
+            0i32.write(out);
+        }
+        ReadRequest::WhoAmI => who_am_i(context, out),
+    }
+    Ok(bytes_read)
+}
+
+fn find<'t>(tree: &'t Tree, path: &str) -> Result<NodeRef<'t>, ErrorCode> {
+    tree.node(path).ok_or(ErrorCode::NoNode)
+}
+
+fn readable<'t>(
+    tree: &'t Tree,
+    context: &ReadContext<'_>,
+    path: &str,
+) -> Result<NodeRef<'t>, ErrorCode> {
+    let node = find(tree, path)?;
+    context.check_acl(Perms::READ, node)?;
+    Ok(node)
+}
+
+fn exists<'t>(
+    tree: &'t Tree,
+    context: &ReadContext<'_>,
+    path: &str,
+) -> Result<NodeRef<'t>, ErrorCode> {
+    if path.contains('\0') {
+        return Err(ErrorCode::BadArguments);
+    }
+    readable(tree, context, path)
+}
+
+fn acl(
+    tree: &Tree,
+    context: &ReadContext<'_>,
+    path: &str,
+    out: &mut Vec<u8>,
+) -> Result<(), ErrorCode> {
+    let node = find(tree, path)?;
+    context.check_acl(Perms::READ | Perms::ADMIN, node)?;
+    match context.check_acl(Perms::ADMIN, node) {
+        Ok(()) => node.acl().to_vec().write(out),
+        Err(_) => mask_digests(node.acl()).write(out),
+    }
+    node.stat().write(out);
+    Ok(())
+}
+
+/// Lists the session's ephemeral nodes. A prefix other than empty or `/` is matched as a string,
+/// not by path components.
+fn ephemerals(tree: &Tree, context: &ReadContext<'_>, prefix: Option<&str>, out: &mut Vec<u8>) {
+    let prefix = prefix.unwrap_or_default();
+    // Java's `trim` also removes control characters.
+    let all = matches!(prefix.trim_matches(|c| c <= ' '), "" | "/");
+    let paths = tree.ephemerals(context.session).filter(|path| all || path.starts_with(prefix));
+    paths.map(Text::Owned).collect::<Vec<Text<'_>>>().write(out);
+}
+
+fn write_part(tree: &Tree, context: &ReadContext<'_>, part: &MultiReadPart<'_>, out: &mut Vec<u8>) {
+    let node_at = |path: &str| readable(tree, context, path);
+    let result = match part {
+        MultiReadPart::GetChildren(args) => node_at(&args.path)
+            .map(|node| MultiResult::Children(node.children().map(Text::Borrowed).collect())),
+        MultiReadPart::GetData(args) => {
+            node_at(&args.path).map(|node| MultiResult::Data(node.data(), node.stat()))
+        }
+    };
+    result.unwrap_or_else(|code| MultiResult::Error(code.code())).write(out);
+}
+
+fn check_watches(
+    replica: &Replica,
+    context: &ReadContext<'_>,
+    args: &CheckWatchesRequest<'_>,
+) -> Result<(), ErrorCode> {
+    let found = replica
+        .watches
+        .with(|watches| watches.contains(&replica.tree, context.conn, &args.path, args.kind));
+    found.then_some(()).ok_or(ErrorCode::NoWatcher)
+}
+
+fn remove_watches(
+    replica: &Replica,
+    context: &ReadContext<'_>,
+    args: &CheckWatchesRequest<'_>,
+) -> Result<(), ErrorCode> {
+    let found = replica
+        .watches
+        .with(|watches| watches.remove(&replica.tree, context.conn, &args.path, args.kind));
+    found.then_some(()).ok_or(ErrorCode::NoWatcher)
+}
+
+fn who_am_i(context: &ReadContext<'_>, out: &mut Vec<u8>) {
+    let to_info = |id: &Id<'static>| ClientInfo {
+        auth_scheme: Text::Owned(id.scheme().into()),
+        user: Text::Owned(context.schemes.user_name(id)),
+    };
+    context.identities.iter().map(to_info).collect::<Vec<ClientInfo<'_>>>().write(out);
+}
+
+/// Restores watches after a reconnect. A missed change triggers its event at once, with zxid -1 and
+/// without an ACL check; otherwise the watch is set.
+fn set_watches(
+    replica: &Replica,
+    context: &ReadContext<'_>,
+    set: &SetWatchesRequest<'_>,
+    out: &mut Vec<u8>,
+) {
+    let (tree, conn) = (&replica.tree, context.conn);
+    let mut notify = |event: EventType, path: &str| {
+        WatcherEvent::new(event, path).write_framed(Zxid(-1), out);
+    };
+    let seen = set.relative_zxid;
+    replica.watches.with(|watches| {
+        for path in &set.data {
+            mutant!(
+                MissedDeletionUntold,
+                if tree.node(path).is_none() {
+                    continue;
+                }
+            );
+            match tree.node(path) {
+                None => notify(EventType::NodeDeleted, path),
+                Some(node) if node.stat().mzxid > seen => notify(EventType::NodeDataChanged, path),
+                Some(_) => watches.watch_data(tree, conn, path),
+            }
+        }
+        for path in &set.exist {
+            match tree.node(path) {
+                Some(_) => notify(EventType::NodeCreated, path),
+                None => watches.watch_data(tree, conn, path),
+            }
+        }
+        mutant!(MissedChildrenUntold, let seen = Zxid(i64::MAX));
+        for path in &set.child {
+            match tree.node(path) {
+                None => notify(EventType::NodeDeleted, path),
+                Some(node) if node.stat().pzxid > seen => {
+                    notify(EventType::NodeChildrenChanged, path);
+                }
+                Some(_) => watches.watch_children(tree, conn, path),
+            }
+        }
+        for path in &set.persistent {
+            watches.watch_persistent(tree, conn, path, AddWatchMode::Persistent);
+        }
+        for path in &set.persistent_recursive {
+            watches.watch_persistent(tree, conn, path, AddWatchMode::PersistentRecursive);
+        }
+    });
+}

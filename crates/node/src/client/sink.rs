@@ -1,0 +1,70 @@
+//! The interface through which the core writes to connections and reports events to the shell.
+
+use alloc::vec::Vec;
+
+use base::{SessionId, Zxid};
+use tree::{Change, ConnId};
+use wire::{EventType, OpCode, TxnHeader};
+
+use super::admission::Decision;
+
+/// A completed request, for statistics and the connection's accounting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Completion {
+    /// The request's xid.
+    pub xid: i32,
+    /// The operation.
+    pub op: OpCode,
+    /// The zxid in the reply header.
+    pub zxid: Zxid,
+    /// The error code of a write or a rejected request; otherwise 0.
+    pub err: i32,
+    /// Length of the request's body in bytes.
+    pub bytes: usize,
+    /// When the request was received, on the monotonic clock, in milliseconds.
+    pub received_ms: i64,
+}
+
+/// The outboxes of the client connections, and the hooks for logs and metrics.
+pub trait Sink {
+    /// Appends to the connection's outbox. Does nothing if the connection is closed.
+    fn append(&mut self, conn: ConnId, write: &mut dyn FnMut(&mut Vec<u8>));
+
+    /// Closes the connection after its outbox has been sent.
+    fn close(&mut self, conn: ConnId);
+
+    /// Called when the handshake is complete. The connection's task must be woken.
+    fn on_established(&mut self, _conn: ConnId) {}
+
+    /// Called when the core has handled a connection's last input.
+    fn on_disconnected(&mut self, _conn: ConnId) {}
+
+    /// Called with the fate of a request that has waited this long for the core.
+    fn on_admission(&mut self, _decision: Decision, _waited_ms: i64) {}
+
+    /// Called when this server expires a session, before it is closed.
+    fn on_session_expired(&mut self, _session: SessionId, _timeout_ms: i32) {}
+
+    /// Called after a reply has been appended.
+    fn on_completed(&mut self, _conn: ConnId, _answered: Completion) {}
+
+    /// Called after a read, with the bytes of data or child names that it returned. The request
+    /// body starts with the node's path.
+    fn on_read(&mut self, _body: &[u8], _bytes: usize) {}
+
+    /// Called before a committed transaction is applied.
+    fn on_commit(&mut self, _header: &TxnHeader) {}
+
+    /// Called for each change to a node.
+    fn on_change(&mut self, _change: &Change<'_>) {}
+
+    /// After this transaction, the tree's digest differs from the leader's. `is_first` is false if
+    /// it differed after the previous transaction too.
+    fn on_digest_mismatch(&mut self, _zxid: Zxid, _is_first: bool) {}
+
+    /// Called with the number of watches that one event has triggered.
+    fn on_watches_fired(&mut self, _event: EventType, _watches: usize) {}
+
+    /// Called when a write to this path is rejected by a hard quota.
+    fn on_quota_exceeded(&mut self, _path: &str) {}
+}

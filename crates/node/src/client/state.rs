@@ -1,0 +1,149 @@
+//! The state of a connection that its task and the core share.
+
+use alloc::sync::Arc;
+use core::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicUsize, Ordering};
+
+use base::SessionId;
+use tree::ConnId;
+
+use super::backpressure::Backpressure;
+use super::gate::ReadGate;
+
+/// The state of a connection that its task and the core share, without a lock.
+#[derive(Debug)]
+pub struct ConnectionState {
+    /// The connection's id.
+    pub id: ConnId,
+    /// Counts the connection's requests in flight.
+    pub gate: ReadGate,
+    pub(crate) backpressure: Arc<Backpressure>,
+    /// Zero until the handshake is complete.
+    session: AtomicI64,
+    timeout_ms: AtomicI32,
+    /// This is the only thing that a request updates for session expiry.
+    last_seen_ms: AtomicI64,
+    /// True while the server's backpressure keeps the client from being read.
+    is_backpressured: AtomicBool,
+    is_closed: AtomicBool,
+    /// Bytes of this connection's large requests in flight.
+    large_bytes: AtomicUsize,
+}
+
+impl ConnectionState {
+    /// Creates the state of a connection that has just been accepted.
+    #[must_use]
+    pub fn new(id: ConnId, backpressure: Arc<Backpressure>, now_ms: i64) -> ConnectionState {
+        ConnectionState {
+            id,
+            gate: ReadGate::default(),
+            backpressure,
+            session: AtomicI64::new(SessionId::NONE.0),
+            timeout_ms: AtomicI32::new(0),
+            last_seen_ms: AtomicI64::new(now_ms),
+            is_backpressured: AtomicBool::new(false),
+            is_closed: AtomicBool::new(false),
+            large_bytes: AtomicUsize::new(0),
+        }
+    }
+
+    /// The session; [`SessionId::NONE`] until the handshake is complete.
+    pub fn session(&self) -> SessionId {
+        SessionId(self.session.load(Ordering::Acquire))
+    }
+
+    /// True once the handshake is complete and requests may be read.
+    pub fn is_established(&self) -> bool {
+        self.session() != SessionId::NONE
+    }
+
+    /// The session timeout; 0 until the handshake is complete.
+    pub fn timeout_ms(&self) -> i32 {
+        self.timeout_ms.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn establish(&self, session: SessionId, timeout_ms: i32) {
+        assert!(!self.is_established(), "a connection completes its handshake twice");
+        self.timeout_ms.store(timeout_ms, Ordering::Relaxed);
+        self.session.store(session.0, Ordering::Release);
+    }
+
+    /// Records activity of the client, on the monotonic clock.
+    pub fn touch(&self, now_ms: i64) {
+        self.last_seen_ms.store(now_ms, Ordering::Relaxed);
+    }
+
+    /// When the client was last active. Under backpressure that is `now_ms`: pings may be unread,
+    /// so the session must not expire.
+    pub fn last_seen_ms(&self, now_ms: i64) -> i64 {
+        match self.is_backpressured.load(Ordering::Acquire) {
+            true => now_ms,
+            false => self.last_seen_ms.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Records whether the server's backpressure keeps the client from being read. Each change
+    /// restarts the session timeout.
+    pub fn set_backpressured(&self, is_backpressured: bool, now_ms: impl FnOnce() -> i64) {
+        if self.is_backpressured.load(Ordering::Relaxed) != is_backpressured {
+            self.touch(now_ms());
+            self.is_backpressured.store(is_backpressured, Ordering::Release);
+        }
+    }
+
+    /// Records that the socket has closed. Requests that still wait for the core are stale.
+    pub fn set_closed(&self) {
+        self.is_closed.store(true, Ordering::Relaxed);
+    }
+
+    /// True once the socket has closed.
+    pub fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::Relaxed)
+    }
+
+    /// Charges a request to the large-request budget. Returns false if it does not fit.
+    pub(crate) fn try_charge(&self, bytes: usize) -> bool {
+        if !self.backpressure.is_large(bytes) {
+            return true;
+        }
+        let fits = self.backpressure.try_acquire_large(bytes);
+        self.large_bytes.fetch_add(if fits { bytes } else { 0 }, Ordering::Relaxed);
+        fits
+    }
+
+    /// Undoes [`ConnectionState::try_charge`] for a request that has been answered.
+    pub(crate) fn discharge(&self, bytes: usize) {
+        if self.backpressure.is_large(bytes) {
+            self.large_bytes.fetch_sub(bytes, Ordering::Relaxed);
+            self.backpressure.release_large(bytes);
+        }
+    }
+}
+
+impl Drop for ConnectionState {
+    fn drop(&mut self) {
+        self.backpressure.release_large(*self.large_bytes.get_mut());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::LoadLimits;
+
+    #[test]
+    fn large_requests_share_a_budget_until_answered_or_disconnected() {
+        let limits =
+            LoadLimits { large_threshold: Some(10), large_bytes: 100, ..LoadLimits::UNLIMITED };
+        let backpressure = Arc::new(Backpressure::new(limits));
+        let [one, other] =
+            [1, 2].map(|id| ConnectionState::new(ConnId(id), backpressure.clone(), 0));
+        assert!(one.try_charge(60));
+        assert!(!backpressure.has_room_for_request(41) && backpressure.has_room_for_request(40));
+        assert!(!other.try_charge(41) && other.try_charge(40));
+        assert!(other.try_charge(10), "small requests are not limited");
+        other.discharge(40);
+        assert!(!other.try_charge(41));
+        drop(one);
+        assert!(other.try_charge(100));
+    }
+}

@@ -1,0 +1,161 @@
+//! The core's table of client connections. It outlives the roles of the server.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use base::{SessionId, Zxid};
+use foldhash::quality::FixedState;
+use hashbrown::HashMap;
+use tree::ConnId;
+use wire::{Id, OpCode, ReplyHeader, TxnHeader, write_reply};
+
+use super::backpressure::Load;
+use super::queue::{PendingRequest, RequestMeta, RequestQueue};
+use super::sink::{Completion, Sink};
+use super::state::ConnectionState;
+
+/// What the core knows of one connection.
+pub(crate) struct Connection {
+    pub(crate) state: Arc<ConnectionState>,
+    /// Known from the start of the handshake, before `state` shows it.
+    pub(crate) session: SessionId,
+    pub(crate) identities: Arc<[Id<'static>]>,
+    /// The read-only flag of the connect response; `None` for old clients.
+    pub(crate) read_only: Option<bool>,
+    pub(crate) requests: RequestQueue,
+}
+
+impl Connection {
+    /// Appends a reply and leaves the gate while the outbox is locked. The thread that sends the
+    /// reply may wake the connection's task, which must then see the updated gate: it is not woken
+    /// again.
+    pub(crate) fn append_reply(&self, sink: &mut dyn Sink, write: &mut dyn FnMut(&mut Vec<u8>)) {
+        sink.append(self.state.id, &mut |out| {
+            write(out);
+            self.state.gate.leave();
+        });
+    }
+
+    /// Answers a request with a reply that has no body.
+    pub(crate) fn reply_with_header(
+        &self,
+        sink: &mut dyn Sink,
+        meta: RequestMeta,
+        zxid: Zxid,
+        err: i32,
+    ) {
+        let header = ReplyHeader { xid: meta.xid, zxid, err };
+        self.append_reply(sink, &mut |out| write_reply(out, header, |_| {}));
+        self.complete(sink, meta, zxid, err);
+    }
+
+    /// Reports that a request has been answered.
+    pub(crate) fn complete(&self, sink: &mut dyn Sink, meta: RequestMeta, zxid: Zxid, err: i32) {
+        let RequestMeta { xid, op, bytes, received_ms } = meta;
+        self.state.discharge(bytes);
+        sink.on_completed(self.state.id, Completion { xid, op, zxid, err, bytes, received_ms });
+    }
+}
+
+/// The connections, by id and by session.
+pub(crate) struct Connections {
+    by_id: HashMap<ConnId, Connection, FixedState>,
+    by_session: HashMap<SessionId, ConnId, FixedState>,
+    /// The sum of all request queues.
+    queued: Load,
+}
+
+impl Connections {
+    pub(crate) fn new(hash_seed: u64) -> Connections {
+        Connections {
+            by_id: HashMap::with_hasher(FixedState::with_seed(hash_seed)),
+            by_session: HashMap::with_hasher(FixedState::with_seed(hash_seed)),
+            queued: Load::default(),
+        }
+    }
+
+    pub(crate) fn open(
+        &mut self,
+        state: Arc<ConnectionState>,
+        identities: Arc<[Id<'static>]>,
+        read_only: Option<bool>,
+    ) {
+        let (conn, session, requests) = (state.id, SessionId::NONE, RequestQueue::default());
+        let connection = Connection { state, session, identities, read_only, requests };
+        assert!(self.by_id.insert(conn, connection).is_none(), "a connection id is used twice");
+    }
+
+    pub(crate) fn get(&self, conn: ConnId) -> Option<&Connection> {
+        self.by_id.get(&conn)
+    }
+
+    /// The connection, and the totals that its queue keeps up to date.
+    pub(crate) fn get_mut(&mut self, conn: ConnId) -> Option<(&mut Connection, &mut Load)> {
+        Some((self.by_id.get_mut(&conn)?, &mut self.queued))
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Connection> {
+        self.by_id.values()
+    }
+
+    /// The connection that serves a session.
+    pub(crate) fn serving(&self, session: SessionId) -> Option<ConnId> {
+        self.by_session.get(&session).copied()
+    }
+
+    /// The requests that have not been answered yet.
+    pub(crate) fn queued(&self) -> Load {
+        self.queued
+    }
+
+    /// When the session's client was last active, if it is connected.
+    pub(crate) fn last_seen_ms(&self, session: SessionId, now_ms: i64) -> Option<i64> {
+        Some(self.get(self.serving(session)?)?.state.last_seen_ms(now_ms))
+    }
+
+    /// Binds the connection to the session.
+    pub(crate) fn attach(&mut self, conn: ConnId, session: SessionId) {
+        if let Some(connection) = self.by_id.get_mut(&conn) {
+            connection.session = session;
+            self.by_session.insert(session, conn);
+        }
+    }
+
+    pub(crate) fn enqueue(&mut self, conn: ConnId, request: PendingRequest) {
+        if let Some((connection, totals)) = self.get_mut(conn) {
+            connection.requests.push(request, totals);
+        }
+    }
+
+    /// The connection that waits for this transaction, if any.
+    pub(crate) fn find_waiter(&self, header: &TxnHeader) -> Option<ConnId> {
+        let conn = self.serving(header.session)?;
+        let meta = self.get(conn)?.requests.next_write()?;
+        // Sessions also expire without a request, and a failed request has the error opcode. So
+        // only session opcodes are compared.
+        let of_session = |op: i32| {
+            [OpCode::CreateSession, OpCode::CloseSession].into_iter().find(|it| it.code() == op)
+        };
+        let is_match =
+            meta.xid == header.cxid && of_session(meta.op.code()) == of_session(header.op);
+        is_match.then_some(conn)
+    }
+
+    /// Removes a connection and drops its requests. Also returns true if it served its session.
+    pub(crate) fn remove(&mut self, conn: ConnId) -> Option<(Connection, bool)> {
+        let mut connection = self.by_id.remove(&conn)?;
+        connection.requests.clear(&mut self.queued);
+        let was_serving = self.serving(connection.session) == Some(conn);
+        if was_serving {
+            self.by_session.remove(&connection.session);
+        }
+        Some((connection, was_serving))
+    }
+
+    /// Removes all connections.
+    pub(crate) fn drain(&mut self) -> impl Iterator<Item = ConnId> {
+        self.by_session.clear();
+        self.queued = Load::default();
+        self.by_id.drain().map(|(conn, _)| conn)
+    }
+}

@@ -1,0 +1,147 @@
+//! Closes sessions at a bounded pace, so that a mass expiry needs little memory and reads go on.
+//!
+//! One round prepares about [`ROUND_ZNODES`] deletions, and the next starts once those are applied.
+//! A session normally ends in one closeSession transaction. One with more than [`ATOMIC_MAX`]
+//! ephemerals ends in steps (C-051):
+//!
+//! 1. a createSession transaction sets its timeout to zero;
+//! 2. multi transactions delete its ephemerals;
+//! 3. closeSession ends it.
+//!
+//! # Invariant
+//! A session that has lost an ephemeral this way is never renewed: its client would believe that it
+//! still holds a lock. The zero timeout tells that to a restarted server and to the next leader.
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+use base::{Now, SessionId, Zxid};
+use tree::{EphemeralCursor, Rules, Tree};
+use wire::{DeleteRequest, WriteRequest};
+
+use super::{Caller, Preparer};
+
+/// The most ephemerals that are deleted in their session's closeSession transaction.
+const ATOMIC_MAX: usize = 10_000;
+
+/// A round takes no more sessions once it deletes this many znodes and sessions.
+const ROUND_ZNODES: usize = 2048;
+
+/// The most bytes of paths in one multi, unless `jute.maxbuffer` allows less.
+const BATCH_BYTES: usize = 256 << 10;
+
+/// An upper bound of the bytes that a deletion takes in a multi, apart from its path.
+const DELETION_BYTES: usize = 16;
+
+/// Sessions whose closeSession transaction is not prepared yet. Each is marked as closing, and
+/// has one entry for its expiry or for each outstanding request to close it.
+#[derive(Default)]
+pub(super) struct ClosingSessions {
+    queue: VecDeque<Caller<'static>>,
+    /// Sessions that end in steps. They have their own queue, so that they delay no other.
+    large: VecDeque<(Caller<'static>, EphemeralCursor)>,
+    /// Znodes and sessions that the current round deletes.
+    round_znodes: usize,
+    /// The last transaction of the current round.
+    round_end: Zxid,
+}
+
+impl ClosingSessions {
+    /// Takes over the sessions that an earlier leader or process had begun to end in steps.
+    pub(super) fn resume(tree: &Tree) -> ClosingSessions {
+        let half_closed = tree.sessions().filter(|(_, timeout_ms)| *timeout_ms == 0);
+        let queue = half_closed.map(|(session, _)| Caller::server(session)).collect();
+        ClosingSessions { queue, ..ClosingSessions::default() }
+    }
+
+    fn has_room(&self) -> bool {
+        self.round_znodes < ROUND_ZNODES
+    }
+
+    /// True if [`Preparer::continue_closing`] has work to do.
+    pub(super) fn is_due(&self) -> bool {
+        self.has_room() && !(self.queue.is_empty() && self.large.is_empty())
+    }
+
+    pub(super) fn handle_applied(&mut self, applied: Zxid) {
+        if applied >= self.round_end {
+            self.round_znodes = 0;
+        }
+    }
+}
+
+impl Preparer {
+    /// Ends a session, now or in a later round. It must be marked as closing.
+    pub(crate) fn close_session(&mut self, tree: &Tree, now: Now, caller: Caller<'_>) {
+        let caller = Caller { session: caller.session, cxid: caller.cxid, identities: &[] };
+        if self.closing.has_room() && self.closing.queue.is_empty() {
+            self.begin_closing(tree, now, caller);
+        } else {
+            self.closing.queue.push_back(caller);
+        }
+    }
+
+    /// Fills the current round.
+    pub(crate) fn continue_closing(&mut self, tree: &Tree, now: Now) {
+        while self.closing.has_room() {
+            if let Some(caller) = self.closing.queue.pop_front() {
+                self.begin_closing(tree, now, caller);
+            } else if let Some((caller, mut cursor)) = self.closing.large.pop_front() {
+                if self.delete_batch(tree, now, &mut cursor) {
+                    self.closing.large.push_front((caller, cursor));
+                } else {
+                    self.finish_closing(tree, now, caller);
+                }
+            } else {
+                return;
+            }
+        }
+    }
+
+    fn begin_closing(&mut self, tree: &Tree, now: Now, caller: Caller<'static>) {
+        if tree.ephemeral_count_of(caller.session) <= ATOMIC_MAX {
+            return self.finish_closing(tree, now, caller);
+        }
+        self.prepare_session(tree, now, Caller::server(caller.session), 0);
+        let cursor = EphemeralCursor::new(tree, caller.session);
+        self.closing.large.push_back((caller, cursor));
+    }
+
+    fn finish_closing(&mut self, tree: &Tree, now: Now, caller: Caller<'_>) {
+        self.prepare(tree, now, caller, &WriteRequest::CloseSession);
+        self.add_to_round(1 + tree.ephemeral_count_of(caller.session));
+    }
+
+    /// Prepares a multi that deletes the next ephemerals. Returns false if none are left.
+    fn delete_batch(&mut self, tree: &Tree, now: Now, cursor: &mut EphemeralCursor) -> bool {
+        let bytes_max = match self.rules.entry_bytes_max {
+            0 => BATCH_BYTES,
+            entry_bytes_max => BATCH_BYTES.min(entry_bytes_max / 2),
+        };
+        let (mut parts, mut bytes) = (Vec::new(), 0);
+        while parts.len() < ROUND_ZNODES
+            && bytes < bytes_max
+            && let Some(path) = cursor.next_path(tree)
+        {
+            // A pending change could make the multi fail, so closeSession deletes that znode.
+            if !self.overlay.is_changing(&path) {
+                bytes += path.len() + DELETION_BYTES;
+                parts.push(WriteRequest::Delete(DeleteRequest { path: path.into(), version: -1 }));
+            }
+        }
+        if parts.is_empty() {
+            return false;
+        }
+        let origin = self.assign_zxid(now, Caller::server(SessionId::NONE));
+        let rules = Rules { skip_acl: true, ..self.rules.clone() };
+        let (overlay, multi) = (&mut self.overlay, WriteRequest::Multi(parts));
+        self.batch.add(origin.zxid, |out| overlay.prepare(tree, &rules, &origin, &multi, out));
+        self.add_to_round(ROUND_ZNODES);
+        true
+    }
+
+    fn add_to_round(&mut self, znodes: usize) {
+        self.closing.round_znodes += znodes;
+        self.closing.round_end = self.last_zxid;
+    }
+}

@@ -1,0 +1,133 @@
+//! Turns write requests into transactions. Only the primary does that: a standalone server, or the
+//! leader during its epoch.
+//!
+//! # Invariants
+//! - Zxids are assigned consecutively. A failed write takes one too.
+//! - A request is checked against the overlay: the tree plus all transactions not yet applied.
+
+mod closing;
+mod pending;
+mod reaper;
+
+use base::{Now, SessionId, Zxid};
+use tree::{Overlay, Rules, Tree, TxnContext};
+use wire::{ErrorCode, Id, PathRequest, WriteRequest};
+
+use self::closing::ClosingSessions;
+pub use self::pending::AppendBatch;
+pub(crate) use self::pending::OpenBatch;
+use self::reaper::Reaper;
+use crate::settings::Settings;
+
+/// The party on whose behalf a transaction is prepared.
+#[derive(Clone, Copy)]
+pub(crate) struct Caller<'r> {
+    pub(crate) session: SessionId,
+    /// The request's xid; 0 for the server itself.
+    pub(crate) cxid: i32,
+    pub(crate) identities: &'r [Id<'static>],
+}
+
+impl Caller<'_> {
+    /// The server acting on its own behalf.
+    pub(crate) fn server(session: SessionId) -> Caller<'static> {
+        Caller { session, cxid: 0, identities: &[] }
+    }
+}
+
+/// Prepares transactions, in one epoch.
+pub(crate) struct Preparer {
+    rules: Rules,
+    pub(crate) overlay: Overlay,
+    /// The zxid of the last prepared transaction.
+    last_zxid: Zxid,
+    /// The transactions that are not proposed yet.
+    pub(crate) batch: OpenBatch,
+    closing: ClosingSessions,
+    reaper: Reaper,
+}
+
+impl Preparer {
+    /// Starts with the zxid after `last_zxid`.
+    pub(crate) fn new(settings: &Settings, tree: &Tree, last_zxid: Zxid, now: Now) -> Preparer {
+        assert!(last_zxid >= tree.last_zxid(), "zxids after {last_zxid} are already applied");
+        Preparer {
+            rules: settings.rules.clone(),
+            overlay: Overlay::new(tree),
+            last_zxid,
+            batch: OpenBatch::default(),
+            closing: ClosingSessions::resume(tree),
+            reaper: Reaper::new(settings, now),
+        }
+    }
+
+    pub(crate) fn last_zxid(&self) -> Zxid {
+        self.last_zxid
+    }
+
+    /// When sessions must next be closed or znodes reaped, on the monotonic clock.
+    pub(crate) fn deadline_ms(&self) -> i64 {
+        if self.closing.is_due() { 0 } else { self.reaper.deadline() }
+    }
+
+    /// Prepares a request. An undecodable one (`None`) becomes an error transaction.
+    pub(crate) fn prepare_request(
+        &mut self,
+        tree: &Tree,
+        now: Now,
+        caller: Caller<'_>,
+        request: Option<&WriteRequest<'_>>,
+    ) {
+        match request {
+            Some(WriteRequest::CloseSession) => self.close_session(tree, now, caller),
+            Some(request) => self.prepare(tree, now, caller, request),
+            None => self.prepare_error(now, caller, ErrorCode::MarshallingError),
+        }
+    }
+
+    pub(crate) fn prepare_error(&mut self, now: Now, caller: Caller<'_>, code: ErrorCode) {
+        let origin = self.assign_zxid(now, caller);
+        self.batch.add(origin.zxid, |out| Overlay::prepare_error(&origin, code, out));
+    }
+
+    /// Prepares the createSession transaction for the caller's session.
+    pub(crate) fn prepare_session(
+        &mut self,
+        tree: &Tree,
+        now: Now,
+        caller: Caller<'_>,
+        timeout_ms: i32,
+    ) {
+        let origin = self.assign_zxid(now, caller);
+        self.batch.add(origin.zxid, |out| {
+            self.overlay.prepare_session(tree, &origin, timeout_ms, out);
+        });
+    }
+
+    /// Deletes the expired containers and TTL nodes that are due.
+    pub(crate) fn reap(&mut self, tree: &Tree, now: Now) {
+        while let Some(path) = self.reaper.next(tree, &self.overlay, now) {
+            let request = WriteRequest::DeleteContainer(PathRequest { path: path.into() });
+            self.prepare(tree, now, Caller::server(SessionId::NONE), &request);
+        }
+    }
+
+    /// Releases the state that was waiting for transactions up to `applied`.
+    pub(crate) fn handle_applied(&mut self, applied: Zxid) {
+        self.overlay.prune_applied(applied);
+        self.closing.handle_applied(applied);
+    }
+
+    fn prepare(&mut self, tree: &Tree, now: Now, caller: Caller<'_>, request: &WriteRequest<'_>) {
+        let origin = self.assign_zxid(now, caller);
+        self.batch.add(origin.zxid, |out| {
+            self.overlay.prepare(tree, &self.rules, &origin, request, out);
+        });
+    }
+
+    fn assign_zxid<'r>(&mut self, now: Now, caller: Caller<'r>) -> TxnContext<'r> {
+        self.last_zxid = self.last_zxid.next();
+        let Caller { session, cxid, identities } = caller;
+        TxnContext { session, cxid, zxid: self.last_zxid, wall_ms: now.wall_ms, identities }
+    }
+}

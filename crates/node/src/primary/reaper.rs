@@ -1,0 +1,60 @@
+//! Deletion of empty containers and expired TTL nodes (Java's `ContainerManager`).
+
+use alloc::collections::VecDeque;
+use alloc::string::String;
+
+use base::Now;
+use tree::{Overlay, Tree};
+
+use crate::settings::Settings;
+
+/// Scans for expired containers and TTL nodes at an interval, and deletes them at a limited rate.
+pub(crate) struct Reaper {
+    interval_ms: i64,
+    gap_ms: i64,
+    never_used_ms: i64,
+    /// Candidates from the last scan that are not deleted yet.
+    due: VecDeque<String>,
+    next_scan_ms: i64,
+    next_reap_ms: i64,
+}
+
+impl Reaper {
+    pub(crate) fn new(settings: &Settings, now: Now) -> Reaper {
+        let interval_ms = settings.reap_interval_ms.max(1);
+        Reaper {
+            interval_ms,
+            gap_ms: 60_000 / settings.reap_per_minute.clamp(1, 60_000),
+            never_used_ms: settings.never_used_ms,
+            due: VecDeque::new(),
+            next_scan_ms: now.mono_ms + interval_ms,
+            next_reap_ms: now.mono_ms,
+        }
+    }
+
+    /// When the next scan or deletion is due, on the monotonic clock.
+    pub(crate) fn deadline(&self) -> i64 {
+        if self.due.is_empty() { self.next_scan_ms } else { self.next_reap_ms }
+    }
+
+    /// The next node to delete, if a deletion is due.
+    pub(crate) fn next(&mut self, tree: &Tree, overlay: &Overlay, now: Now) -> Option<String> {
+        if self.due.is_empty() && now.mono_ms >= self.next_scan_ms {
+            self.next_scan_ms = now.mono_ms + self.interval_ms;
+            self.next_reap_ms = now.mono_ms;
+            self.due = tree.reap_candidates(now.wall_ms, self.never_used_ms).into();
+        }
+        if now.mono_ms < self.next_reap_ms {
+            return None;
+        }
+        // With a long queue the scan may be stale. Check again: the node may be back in use
+        // (C-023), possibly by a pending transaction.
+        let due = |path: &String| {
+            !overlay.is_changing(path)
+                && tree.is_reap_candidate(path, now.wall_ms, self.never_used_ms)
+        };
+        let path = core::iter::from_fn(|| self.due.pop_front()).find(due)?;
+        self.next_reap_ms += self.gap_ms;
+        Some(path)
+    }
+}

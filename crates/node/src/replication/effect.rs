@@ -1,0 +1,153 @@
+//! What replication exchanges with the shell: inputs from peers and the disk, and effects.
+
+use alloc::boxed::Box;
+
+use base::{Epoch, ServerId, Zxid};
+use tree::{Tree, View};
+use zab::{ElectionCause, LogPosition, Notification, PeerFault};
+
+use super::message::{Entry, PeerMessage};
+use crate::primary::AppendBatch;
+
+/// An input from another server or from the disk.
+pub enum PeerInput {
+    /// An input that concerns only ZAB.
+    Zab(zab::Input<Entry>),
+    /// A message has arrived on a quorum link.
+    Message(ServerId, PeerMessage),
+    /// The snapshot that [`Effect::ReceiveSnapshot`] asked for has arrived, and is staged
+    /// durably.
+    SnapshotReceived(LogPosition, Box<Tree>),
+    /// The tree has been reloaded from disk ([`Reload::Required`]).
+    Reloaded(Box<Tree>),
+    /// The link to the leader is not being read, because the disk is behind.
+    Backpressure,
+}
+
+/// The mode of a server, as `srvr` reports it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ServerMode {
+    /// The server is not part of an ensemble.
+    Standalone,
+    /// The server has no leader, and rejects clients.
+    Looking,
+    /// The server has no leader, and serves read-only clients.
+    ReadOnly,
+    /// The server is the leader.
+    Leading,
+    /// The server follows a leader, and votes.
+    Following,
+    /// The server follows a leader, and does not vote.
+    Observing,
+}
+
+/// Leader statistics for monitoring.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LeaderStats {
+    /// The number of connected learners.
+    pub learners: usize,
+    /// The number of voters that are synchronized with the leader.
+    pub synced_followers: usize,
+    /// The number of unanswered `sync` requests.
+    pub pending_syncs: usize,
+    /// When leadership began, on the monotonic clock, in milliseconds.
+    pub since_ms: i64,
+    /// The last, minimum and maximum proposal size in bytes; `None` before the first proposal.
+    pub proposal_bytes: Option<[usize; 3]>,
+}
+
+/// An action for the shell. Effects for the same link, or for the disk, must be executed in order.
+pub enum Effect {
+    /// Sends this server's vote. Only the latest notification matters, and the shell resends it on
+    /// a new connection.
+    Notify(ServerId, Notification),
+    /// Opens a link to a leader.
+    Connect(ServerId),
+    /// Closes a link, with the peer's fault if there is one.
+    Disconnect(ServerId, Option<PeerFault>),
+    /// Sends a message on a link.
+    Send(ServerId, PeerMessage),
+    /// Brings a learner up to `view`: with a snapshot, or with a DIFF if the log on disk still has
+    /// the missing transactions.
+    SendSnapshot {
+        /// The learner.
+        to: ServerId,
+        /// The learner's last zxid, if its log may be a prefix of this server's.
+        since: Option<Zxid>,
+        /// A point-in-time view of the tree.
+        view: View,
+    },
+    /// Receives a snapshot from the leader. Nothing else is read from the link until that is
+    /// reported.
+    ReceiveSnapshot(LogPosition),
+    /// Appends to the log, and reports the position once it is durable.
+    Append(AppendBatch),
+    /// Runs a disk operation, after all earlier appends are durable.
+    Disk(DiskOp),
+    /// Closes all links and abandons any snapshot transfer, because an election starts. Carries the
+    /// cause if the server had a role.
+    StartElection(Option<ElectionCause>),
+    /// Announces that this server now serves clients in this mode and epoch.
+    StartServing(ServerMode, Epoch),
+    /// Frees a tree that is no longer needed, off the request path.
+    DropTree(Box<Tree>),
+}
+
+/// A disk operation of an ensemble member, other than an append.
+#[derive(Clone, Debug)]
+pub enum DiskOp {
+    /// Removes the log entries after a position, and reports it like an append. If a reload is
+    /// required, also rebuilds the tree from the remaining files and reports that.
+    Truncate(LogPosition, Reload),
+    /// Rebuilds the tree from disk, and reports it with [`PeerInput::Reloaded`]. The tree was freed
+    /// for a snapshot that did not arrive.
+    Reload,
+    /// Makes `acceptedEpoch` durable, and reports it.
+    SaveAcceptedEpoch(Epoch),
+    /// Makes `currentEpoch` durable, and reports it.
+    SaveCurrentEpoch(Epoch),
+    /// Directs further appends to a log that continues the staged snapshot. The current files stay
+    /// in place.
+    UseStaged {
+        /// The position of the staged snapshot.
+        snapshot: LogPosition,
+        /// The last zxid of this server's previous tree.
+        own: Zxid,
+        /// True if the previous tree had the wrong digest. Its files are then kept.
+        is_resync: bool,
+    },
+    /// Deletes a staged snapshot that is no longer needed.
+    DiscardStaged(LogPosition),
+    /// Drops the staged snapshot and its log. Appends go to the previous log again.
+    AbortStaged,
+    /// Replaces the current files with the staged ones, atomically with saving `currentEpoch`, and
+    /// reports it.
+    InstallSnapshot(Epoch),
+    /// Stops the server, because the ensemble's member list differs from its own. Two servers with
+    /// the old list could form a separate quorum.
+    Halt,
+    /// Records durably that this server is ahead of its ensemble and must stay out of it.
+    Quarantine {
+        /// This server's last zxid.
+        own: Zxid,
+        /// Where the leader's history ended.
+        leader: Zxid,
+    },
+}
+
+impl DiskOp {
+    /// True if the operation makes `currentEpoch` durable.
+    #[must_use]
+    pub fn saves_current_epoch(&self) -> bool {
+        matches!(self, DiskOp::SaveCurrentEpoch(_) | DiskOp::InstallSnapshot(_))
+    }
+}
+
+/// Whether the tree must be reloaded from disk after a truncation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reload {
+    /// The tree contains truncated transactions.
+    Required,
+    /// The tree contains no truncated transaction.
+    NotRequired,
+}

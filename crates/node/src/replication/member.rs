@@ -1,0 +1,387 @@
+//! The adapter between the server core and ZAB.
+//!
+//! # Invariants
+//! - ZAB's effects are executed in order. One that needs the replica's write lock becomes an
+//!   `ApplyStep`, and all later effects wait for it.
+//! - Consecutive appends are batched, and flushed before any other disk operation.
+//! - A message queued for a link is never sent on the link that replaces it.
+
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::mem;
+
+use base::{Epoch, Now, ServerId, Zxid};
+use tree::Tree;
+use zab::{ElectionCause, Input, LogPosition, Packet, Peer, PingSeq};
+
+use super::digests::DigestMonitor;
+use super::effect::{DiskOp, Effect};
+use super::leader_state::SyncWaiter;
+use super::learner_state::LearnerState;
+use super::message::{Entry, PeerMessage};
+use super::role::Role;
+use super::settings::{DurableState, LocalSessions, QuorumSettings};
+use crate::primary::{AppendBatch, OpenBatch};
+
+/// The shortest interval between sync heartbeats, in milliseconds.
+const SYNC_HEARTBEAT_MS: i64 = 100;
+
+/// Work that needs the replica's write lock.
+pub(crate) enum ApplyStep {
+    Commit(Zxid),
+    SendSnapshot(ServerId, Option<Zxid>),
+    Truncate(LogPosition),
+    ReceiveSnapshot(LogPosition),
+    SaveCurrentEpoch(Epoch),
+    Confirmed(PingSeq),
+    /// The leader has answered the oldest pending `sync`.
+    Synced,
+    Established(Epoch),
+    Looking(Option<ElectionCause>),
+}
+
+/// An effect of ZAB that waits for its turn.
+enum Queued {
+    Apply(ApplyStep),
+    Send(ServerId, Packet<Entry>),
+    Append(LogPosition, Entry),
+    Shell(Effect),
+}
+
+pub(crate) struct QuorumMember {
+    pub(crate) peer: Peer<Entry>,
+    queue: VecDeque<Queued>,
+    effects: VecDeque<Effect>,
+    /// Log entries that have not been passed to the shell yet, and their log generation.
+    appends: (OpenBatch, u64),
+    pub(crate) digests: DigestMonitor,
+    /// The tree of a received snapshot, until it is installed together with its epoch.
+    pub(crate) staged_tree: Option<Box<Tree>>,
+    /// A reload of the tree. No apply step runs until it completes.
+    pub(crate) reload: Option<ReloadState>,
+    /// The last zxid of the tree, while that is freed to make room for its replacement.
+    pub(crate) unloaded: Option<Zxid>,
+    /// When the next [`PeerMessage::SyncHeartbeat`] may be sent, on the monotonic clock.
+    next_heartbeat_ms: i64,
+    /// The start zxid of the serving epoch. Java servers show it to clients as if it were a
+    /// transaction.
+    pub(crate) epoch_start: Zxid,
+    pub(crate) leader_serves: bool,
+    pub(crate) local_sessions: LocalSessions,
+    read_only_after_ms: Option<i64>,
+}
+
+pub(crate) enum ReloadState {
+    InProgress,
+    Done(Box<Tree>),
+}
+
+impl QuorumMember {
+    pub(crate) fn new(settings: QuorumSettings, state: DurableState, now: Now) -> QuorumMember {
+        let QuorumSettings { me, ensemble, timing, .. } = settings;
+        let mut member = QuorumMember {
+            peer: Peer::new(me, ensemble, timing, state.epochs, state.history, now.mono_ms),
+            queue: VecDeque::new(),
+            effects: VecDeque::new(),
+            appends: Default::default(),
+            digests: DigestMonitor::default(),
+            staged_tree: None,
+            reload: None,
+            unloaded: None,
+            next_heartbeat_ms: 0,
+            epoch_start: Zxid::ZERO,
+            leader_serves: settings.leader_serves,
+            local_sessions: settings.local_sessions,
+            read_only_after_ms: settings.read_only_after_ms,
+        };
+        if state.is_quarantined {
+            member.peer.restore_quarantine(now.mono_ms);
+        }
+        member.collect_effects(&mut Role::Looking { since_ms: now.mono_ms });
+        member
+    }
+
+    /// When read-only mode begins. `None` if the server has no trustworthy tree, or is about to get
+    /// another.
+    pub(crate) fn read_only_at_ms(&self, role: &Role) -> Option<i64> {
+        let Role::Looking { since_ms } = role else { return None };
+        let is_eligible = self.peer.is_looking()
+            && !self.peer.is_quarantined()
+            && self.unloaded.is_none()
+            && !self.peer.history().is_lost();
+        self.read_only_after_ms.filter(|_| is_eligible).map(|after_ms| since_ms + after_ms)
+    }
+
+    pub(crate) fn handle_zab_input(&mut self, role: &mut Role, now: Now, input: Input<Entry>) {
+        if let Input::Received(server, Packet::LearnerInfo { .. }) | Input::Disconnected(server) =
+            &input
+        {
+            self.forget_link(role, *server);
+        }
+        self.peer.handle(now.mono_ms, input);
+        self.collect_effects(role);
+        // Keep the leader from giving up a sync that takes longer than `initLimit`.
+        if let Some(leader) = self.peer.syncs_with()
+            && now.mono_ms >= self.next_heartbeat_ms
+        {
+            self.next_heartbeat_ms = now.mono_ms + SYNC_HEARTBEAT_MS;
+            self.push_effect(Effect::Send(leader, PeerMessage::SyncHeartbeat));
+        }
+    }
+
+    /// Drops what is queued for a link that has closed or was replaced. It would otherwise be sent
+    /// on the next link.
+    fn forget_link(&mut self, role: &mut Role, server: ServerId) {
+        if let Some(leader) = role.leader_mut() {
+            leader.forget_learner(server);
+        }
+        self.queue.retain(|queued| {
+            let (Queued::Apply(ApplyStep::SendSnapshot(to, _))
+            | Queued::Send(to, _)
+            | Queued::Shell(Effect::Disconnect(to, _))) = queued
+            else {
+                return true;
+            };
+            *to != server
+        });
+    }
+
+    /// Proposes a prepared batch. If this server no longer leads, the rest is dropped; its clients
+    /// are about to be disconnected.
+    pub(super) fn propose(&mut self, role: &mut Role, now: Now, batch: &AppendBatch) {
+        for (zxid, entry) in batch.slices() {
+            if let Some(leader) = role.leader_mut() {
+                leader.record_proposal_size(entry.len());
+            }
+            let Some(proposed) = self.peer.propose(now.mono_ms, entry) else { break };
+            assert!(proposed == zxid, "transaction prepared as {zxid} but proposed as {proposed}");
+        }
+        self.collect_effects(role);
+    }
+
+    /// Starts a ping round that confirms leadership, if a `sync` waits for one.
+    pub(crate) fn confirm_leadership(&mut self, role: &mut Role, now: Now) {
+        if let Some(leader) = role.leader_mut().filter(|leader| leader.needs_ping()) {
+            if let Some(ping_seq) = self.peer.confirm_leadership(now.mono_ms) {
+                leader.record_ping(ping_seq);
+            }
+            self.collect_effects(role);
+        }
+    }
+
+    /// True if `server` is a synchronized learner of this one. No other server may forward requests
+    /// or report sessions.
+    pub(crate) fn is_followed_by(&self, server: ServerId) -> bool {
+        self.peer.learners().any(|learner| learner == (server, true))
+    }
+
+    /// Moves ZAB's effects into the queue, and dispatches those that need not wait.
+    fn collect_effects(&mut self, role: &mut Role) {
+        use zab::Effect as Zab;
+        while let Some(effect) = self.peer.poll_effect() {
+            self.queue.push_back(match effect {
+                Zab::Commit(zxid) => Queued::Apply(ApplyStep::Commit(zxid)),
+                Zab::SendSnapshot { to, since, .. } => {
+                    Queued::Apply(ApplyStep::SendSnapshot(to, since))
+                }
+                Zab::Truncate(to) => Queued::Apply(ApplyStep::Truncate(to)),
+                Zab::ReceiveSnapshot(at) => Queued::Apply(ApplyStep::ReceiveSnapshot(at)),
+                Zab::SaveCurrentEpoch(epoch) => Queued::Apply(ApplyStep::SaveCurrentEpoch(epoch)),
+                Zab::Confirmed(ping_seq) => Queued::Apply(ApplyStep::Confirmed(ping_seq)),
+                Zab::Established(epoch) => Queued::Apply(ApplyStep::Established(epoch)),
+                Zab::Looking(cause) => Queued::Apply(ApplyStep::Looking(cause)),
+                Zab::Send(to, packet) => Queued::Send(to, packet),
+                Zab::Append(position, entry) => Queued::Append(position, entry),
+                Zab::Notify(to, vote) => Queued::Shell(Effect::Notify(to, vote)),
+                Zab::Connect(leader) => Queued::Shell(Effect::Connect(leader)),
+                Zab::Disconnect(peer, fault) => Queued::Shell(Effect::Disconnect(peer, fault)),
+                Zab::SaveAcceptedEpoch(epoch) => {
+                    Queued::Shell(Effect::Disk(DiskOp::SaveAcceptedEpoch(epoch)))
+                }
+            });
+        }
+        if let Some(step) = self.dispatch_until_step(role) {
+            self.queue.push_front(Queued::Apply(step));
+        }
+    }
+
+    /// Dispatches the queue up to the next step that needs the write lock, and takes that step.
+    fn dispatch_until_step(&mut self, role: &mut Role) -> Option<ApplyStep> {
+        loop {
+            match self.queue.pop_front()? {
+                Queued::Apply(step) => return Some(step),
+                Queued::Send(to, packet) => self.send_packet(role, to, packet),
+                Queued::Append(position, entry) => {
+                    if position.generation != self.appends.1 {
+                        self.flush_appends();
+                        self.appends.1 = position.generation;
+                    }
+                    self.appends.0.add(position.zxid, |out| out.extend_from_slice(&entry));
+                }
+                Queued::Shell(effect) => self.push_effect(effect),
+            }
+        }
+    }
+
+    fn send_packet(&mut self, role: &mut Role, to: ServerId, packet: Packet<Entry>) {
+        if let Packet::Pong(ping_seq) = packet {
+            let touched = role.learner_mut().map(LearnerState::take_touched).unwrap_or_default();
+            return self.push_effect(Effect::Send(to, PeerMessage::Pong(ping_seq, touched)));
+        }
+        // A commit proves that a quorum still followed after each earlier `sync` arrived. The
+        // replies must come before the COMMIT, to keep the order of the clients' requests.
+        if let Packet::Commit(zxid) | Packet::Inform(zxid, _) = &packet
+            && let Some(leader) = role.leader_mut()
+        {
+            while leader.pop_before(*zxid, |waiter| *waiter == SyncWaiter::Learner(to)).is_some() {
+                self.push_effect(Effect::Send(to, PeerMessage::Synced));
+            }
+        }
+        self.push_effect(Effect::Send(to, PeerMessage::Zab(packet)));
+    }
+
+    /// Queues the leader's reply to the oldest `sync`, so that earlier commits are applied first.
+    pub(crate) fn queue_sync_reply(&mut self) {
+        self.queue.push_back(Queued::Apply(ApplyStep::Synced));
+    }
+
+    pub(super) fn has_steps(&self, role: &Role) -> bool {
+        let must_leave_read_only = role.is_read_only() && !self.peer.is_looking();
+        must_leave_read_only
+            || match self.reload {
+                Some(ReloadState::InProgress) => false,
+                Some(ReloadState::Done(_)) => true,
+                None => !self.queue.is_empty(),
+            }
+    }
+
+    pub(super) fn next_step(&mut self, role: &mut Role) -> Option<ApplyStep> {
+        let step = self.dispatch_until_step(role)?;
+        if self.reload.is_none() {
+            return Some(step);
+        }
+        self.queue.push_front(Queued::Apply(step));
+        None
+    }
+
+    pub(super) fn take_entries(&mut self, applied: Zxid, upto: Zxid) -> Vec<Entry> {
+        let committed = self.peer.history().after(applied).take_while(|(zxid, _)| *zxid <= upto);
+        let entries = committed.map(|(_, entry)| entry.clone()).collect();
+        self.peer.record_applied(upto, Entry::len);
+        entries
+    }
+
+    /// Puts another tree in the place of `current`.
+    pub(crate) fn replace_tree(&mut self, current: &mut Tree, mut tree: Box<Tree>, now: Now) {
+        tree.set_config_node(&self.peer.config().to_text(), now.wall_ms);
+        mem::swap(current, &mut *tree);
+        self.unloaded = None;
+        self.push_effect(Effect::DropTree(tree));
+    }
+
+    /// Frees the tree before its replacement is built, so that memory never holds two. The empty
+    /// tree in its place has zxid 0, of which no snapshot is taken.
+    pub(crate) fn unload_tree(&mut self, current: &mut Tree) {
+        let options = *current.options();
+        // Views recognize their tree by its seed.
+        let empty = Tree::new(tree::Options { hash_seed: !options.hash_seed, ..options });
+        let old = mem::replace(current, empty);
+        self.unloaded = Some(old.last_zxid());
+        self.push_effect(Effect::DropTree(Box::new(old)));
+    }
+
+    fn flush_appends(&mut self) {
+        let (batch, generation) = &mut self.appends;
+        self.effects.extend(batch.take(*generation).map(Effect::Append));
+    }
+
+    pub(crate) fn push_disk_op(&mut self, op: DiskOp) {
+        self.push_effect(Effect::Disk(op));
+    }
+
+    pub(crate) fn push_effect(&mut self, effect: Effect) {
+        if matches!(effect, Effect::Disk(_)) {
+            self.flush_appends();
+        }
+        self.effects.push_back(effect);
+    }
+
+    pub(super) fn next_effect(&mut self) -> Option<Effect> {
+        if self.effects.is_empty() {
+            self.flush_appends();
+        }
+        self.effects.pop_front()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use zab::{
+        ElectionTimeouts, Epochs, History, Notification, Quorum, QuorumConfig, Retention, State,
+        Timing, Vote,
+    };
+
+    use super::*;
+
+    const NOW: Now = Now { mono_ms: 0, wall_ms: 0 };
+    const ME: ServerId = ServerId(2);
+    const OTHER: ServerId = ServerId(1);
+
+    fn one_of_two() -> QuorumMember {
+        let (quorum, election) =
+            (Quorum::Majority([ME, OTHER].into()), ElectionTimeouts::default());
+        let (tick_ms, init_ms, sync_ms, backoff_ms_max, epoch_txns_max) = (1, 10, 5, 1, 9);
+        let settings = QuorumSettings {
+            me: ME,
+            ensemble: QuorumConfig::new(quorum, [].into()),
+            timing: Timing { tick_ms, init_ms, sync_ms, backoff_ms_max, election, epoch_txns_max },
+            leader_serves: true,
+            local_sessions: LocalSessions::Disabled,
+            read_only_after_ms: None,
+        };
+        let state = DurableState {
+            epochs: Epochs::default(),
+            is_quarantined: false,
+            history: History::recovered(
+                Zxid::ZERO,
+                [],
+                Zxid::ZERO,
+                Retention { count: 1, bytes: 1 },
+            ),
+        };
+        QuorumMember::new(settings, state, NOW)
+    }
+
+    /// Handles all inputs in one batch, and returns the packets that the member sends.
+    fn sent_packets(
+        member: &mut QuorumMember,
+        inputs: impl IntoIterator<Item = Input<Entry>>,
+    ) -> Vec<Packet<Entry>> {
+        let role = &mut Role::Looking { since_ms: 0 };
+        inputs.into_iter().for_each(|input| member.handle_zab_input(role, NOW, input));
+        while member.next_step(role).is_some() {}
+        let message = |effect| {
+            if let Effect::Send(_, PeerMessage::Zab(packet)) = effect { Some(packet) } else { None }
+        };
+        core::iter::from_fn(|| member.next_effect()).filter_map(message).collect()
+    }
+
+    #[test]
+    fn packets_queued_for_a_closed_link_are_dropped() {
+        let (mut member, message) = (one_of_two(), |packet| Input::Received(OTHER, packet));
+        let vote = Vote { epoch: Epoch::ZERO, zxid: Zxid::ZERO, leader: ME };
+        let discovery = [
+            Input::Notified(OTHER, Notification { state: State::Looking, vote, round: 1 }),
+            message(Packet::LearnerInfo { accepted: Epoch::ZERO }),
+            Input::AcceptedEpochSaved(Epoch(1)),
+            message(Packet::AckEpoch { current: Some(Epoch::ZERO), last: Zxid::ZERO }),
+            Input::CurrentEpochSaved(Epoch(1)),
+        ];
+        assert_eq!(sent_packets(&mut member, discovery).last(), Some(&Packet::NewLeader(Epoch(1))));
+        let reconnect =
+            [Packet::Ack(Epoch(1).start_zxid()), Packet::LearnerInfo { accepted: Epoch(1) }]
+                .map(message);
+        assert_eq!(sent_packets(&mut member, reconnect), [Packet::LeaderInfo(Epoch(1))]);
+    }
+}

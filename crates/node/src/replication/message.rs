@@ -1,0 +1,453 @@
+//! The messages between a leader and its learners, and their encoding on the quorum port.
+//!
+//! ZAB's own messages are [`Packet`]s. Forwarded requests, session revalidation and digest reports
+//! share the same links.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use base::{Epoch, ServerId, SessionId, Zxid};
+use bytes::Bytes;
+use wire::{
+    DecodeError, EXTENSIONS, ElectionNotification, Id, LearnerInfo, Limits, OpCode, PacketKind,
+    QuorumPacket, Reader, Record, SessionTouch,
+};
+use zab::{Notification, Packet, QuorumConfig, State, Vote};
+
+use super::digests::{DigestReport, DigestStatus};
+
+/// A serialized transaction, as it is replicated and logged.
+pub type Entry = Bytes;
+
+/// How a server identifies itself to a leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PeerIdentity {
+    /// The server's id.
+    pub server: ServerId,
+    /// True for a voter, false for an observer.
+    pub votes: bool,
+    /// The version of the server's configuration.
+    pub config_version: Zxid,
+}
+
+impl PeerIdentity {
+    /// The identity of `server` in `config`.
+    #[must_use]
+    pub fn new(server: ServerId, config: &QuorumConfig) -> PeerIdentity {
+        PeerIdentity { server, votes: config.is_voter(server), config_version: config.version }
+    }
+}
+
+/// A client request that a learner forwards to its leader.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForwardedRequest {
+    /// The client's session.
+    pub session: SessionId,
+    /// The request's xid.
+    pub cxid: i32,
+    /// The operation, as the code of an [`OpCode`].
+    pub op: i32,
+    /// The encoded request body.
+    pub body: Bytes,
+    /// The client's authenticated identities.
+    pub identities: Vec<Id<'static>>,
+}
+
+/// A decoded message of the quorum port.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PeerMessage {
+    /// A ZAB packet, in either direction.
+    Zab(Packet<Entry>),
+    /// PING, learner to leader. Answers the ping with this sequence number, and lists the sessions
+    /// that were active since the last reply. Number 0 confirms nothing.
+    Pong(zab::PingSeq, Vec<SessionTouch>),
+    /// REQUEST, learner to leader. A forwarded write or `sync`. The result of a write comes back as
+    /// a transaction.
+    Request(ForwardedRequest),
+    /// REVALIDATE, learner to leader. A client has reconnected to the learner with this session and
+    /// timeout.
+    Revalidate(SessionTouch),
+    /// REVALIDATE, leader to learner. True if the session is alive; the learner then owns it.
+    Revalidated(SessionId, bool),
+    /// SYNC, leader to learner. Answers the oldest pending `sync`: every transaction committed
+    /// before that request has been sent on this link.
+    Synced,
+    /// Learner to leader: how their digests compare.
+    DigestReport(DigestReport),
+    /// Leader to learner: send a digest report.
+    DigestQuery,
+    /// Leader to learner: a quorum has the leader's digest, so the learner may take a snapshot.
+    Resync,
+    /// Learner to leader: the sync is still in progress. It is sent as an empty PING, which a Java
+    /// leader would mistake for the acknowledgement of NEWLEADER (C-052).
+    SyncHeartbeat,
+}
+
+fn write(out: &mut Vec<u8>, kind: PacketKind, zxid: Zxid, data: Option<&[u8]>) {
+    QuorumPacket { kind: kind as i32, zxid, data, identities: None }.write(out);
+}
+
+impl PeerMessage {
+    /// True if it may be sent only to a server that has announced [`EXTENSIONS`].
+    #[must_use]
+    pub fn is_extension(&self) -> bool {
+        matches!(
+            self,
+            PeerMessage::Zab(Packet::Rejected(_))
+                | PeerMessage::DigestReport(_)
+                | PeerMessage::DigestQuery
+                | PeerMessage::Resync
+                | PeerMessage::SyncHeartbeat
+        )
+    }
+
+    /// Appends the encoded message to `out`, with `me` as the sender.
+    pub fn write(&self, me: PeerIdentity, out: &mut Vec<u8>) {
+        match self {
+            PeerMessage::Zab(packet) => write_packet(packet, me, out),
+            PeerMessage::Pong(ping_seq, touched) => write_pong(*ping_seq, touched, out),
+            PeerMessage::SyncHeartbeat => write_pong(0, &[], out),
+            PeerMessage::Request(request) => {
+                let mut data = Vec::with_capacity(16 + request.body.len());
+                request.session.write(&mut data);
+                request.cxid.write(&mut data);
+                request.op.write(&mut data);
+                data.extend_from_slice(&request.body);
+                QuorumPacket {
+                    kind: PacketKind::Request as i32,
+                    zxid: Zxid::NONE,
+                    data: Some(&data),
+                    identities: Some(request.identities.clone()).filter(|all| !all.is_empty()),
+                }
+                .write(out);
+            }
+            PeerMessage::Revalidate(revalidation) => {
+                let mut data = Vec::with_capacity(12);
+                revalidation.write(&mut data);
+                write(out, PacketKind::Revalidate, Zxid::NONE, Some(&data));
+            }
+            PeerMessage::Revalidated(session, is_valid) => {
+                let mut data = Vec::with_capacity(9);
+                session.write(&mut data);
+                is_valid.write(&mut data);
+                write(out, PacketKind::Revalidate, Zxid::NONE, Some(&data));
+            }
+            PeerMessage::Synced => write(out, PacketKind::Sync, Zxid::ZERO, None),
+            PeerMessage::DigestReport(report) => write_digest_report(*report, out),
+            PeerMessage::DigestQuery => write(out, PacketKind::DigestQuery, Zxid::NONE, None),
+            PeerMessage::Resync => write(out, PacketKind::Resync, Zxid::NONE, None),
+        }
+    }
+
+    /// Decodes a message from a learner.
+    ///
+    /// # Errors
+    /// Returns an error if the packet is malformed, or of a type that learners do not send.
+    pub fn decode_from_learner(packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
+        let zxid = packet.zxid;
+        let mut data = Reader::new(packet.data.unwrap_or_default(), Limits::default());
+        Ok(match kind(packet)? {
+            PacketKind::FollowerInfo | PacketKind::ObserverInfo => {
+                PeerMessage::Zab(Packet::LearnerInfo { accepted: zxid.epoch() })
+            }
+            PacketKind::AckEpoch => {
+                // -1 means that the learner had already accepted the epoch.
+                let current = u32::try_from(data.read::<i32>()?).ok().map(Epoch);
+                PeerMessage::Zab(Packet::AckEpoch { current, last: zxid })
+            }
+            PacketKind::Ack => PeerMessage::Zab(Packet::Ack(zxid)),
+            PacketKind::Ping => {
+                let mut touched = Vec::new();
+                while !data.rest().is_empty() {
+                    touched.push(data.read()?);
+                }
+                PeerMessage::Pong(zxid.0, touched)
+            }
+            PacketKind::Revalidate => PeerMessage::Revalidate(data.read()?),
+            PacketKind::Request => PeerMessage::Request(ForwardedRequest {
+                session: data.read()?,
+                cxid: data.read()?,
+                op: data.read()?,
+                body: Bytes::copy_from_slice(data.rest()),
+                identities: owned(packet.identities.as_deref().unwrap_or_default()),
+            }),
+            PacketKind::DigestReport => {
+                let status = match (zxid, data.read()?) {
+                    (Zxid::NONE, _) => DigestStatus::Unknown,
+                    (_, true) => DigestStatus::Matches(zxid),
+                    (_, false) => DigestStatus::Differs(zxid),
+                };
+                PeerMessage::DigestReport(DigestReport { status, requests_resync: data.read()? })
+            }
+            PacketKind::Proposal
+            | PacketKind::Commit
+            | PacketKind::DigestQuery
+            | PacketKind::Resync
+            | PacketKind::Sync
+            | PacketKind::Inform
+            | PacketKind::CommitAndActivate
+            | PacketKind::NewLeader
+            | PacketKind::UpToDate
+            | PacketKind::Diff
+            | PacketKind::Trunc
+            | PacketKind::Snap
+            | PacketKind::LeaderInfo
+            | PacketKind::Rejected
+            | PacketKind::InformAndActivate => return Err(unexpected(packet)),
+        })
+    }
+
+    /// Decodes a message from a leader. Transactions are copied, because they are long-lived and
+    /// must not pin the receive buffer.
+    ///
+    /// # Errors
+    /// Returns an error if the packet is malformed, or of a type that leaders do not send.
+    pub fn decode_from_leader(packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
+        let zxid = packet.zxid;
+        let data = packet.data.unwrap_or_default();
+        Ok(match kind(packet)? {
+            PacketKind::LeaderInfo => PeerMessage::Zab(Packet::LeaderInfo(zxid.epoch())),
+            PacketKind::Diff => PeerMessage::Zab(Packet::Diff(zxid)),
+            PacketKind::Trunc => PeerMessage::Zab(Packet::Trunc(zxid)),
+            PacketKind::Snap => PeerMessage::Zab(Packet::Snap(zxid)),
+            PacketKind::Proposal => {
+                PeerMessage::Zab(Packet::Proposal(zxid, Bytes::copy_from_slice(data)))
+            }
+            // COMMITANDACTIVATE is treated as a plain COMMIT: the new configuration was checked
+            // when it was proposed.
+            PacketKind::Commit | PacketKind::CommitAndActivate => {
+                PeerMessage::Zab(Packet::Commit(zxid))
+            }
+            PacketKind::Inform => {
+                PeerMessage::Zab(Packet::Inform(zxid, Bytes::copy_from_slice(data)))
+            }
+            PacketKind::InformAndActivate => {
+                // Skip the id of the suggested leader.
+                let txn = data.get(8..).ok_or_else(|| unexpected(packet))?;
+                PeerMessage::Zab(Packet::Inform(zxid, Bytes::copy_from_slice(txn)))
+            }
+            PacketKind::NewLeader => PeerMessage::Zab(Packet::NewLeader(zxid.epoch())),
+            PacketKind::UpToDate => PeerMessage::Zab(Packet::UpToDate),
+            PacketKind::Ping => PeerMessage::Zab(Packet::Ping(zxid.0)),
+            PacketKind::Rejected => PeerMessage::Zab(Packet::Rejected(zxid)),
+            PacketKind::DigestQuery => PeerMessage::DigestQuery,
+            PacketKind::Resync => PeerMessage::Resync,
+            PacketKind::Sync => PeerMessage::Synced,
+            PacketKind::Revalidate => {
+                let mut data = Reader::new(data, Limits::default());
+                PeerMessage::Revalidated(data.read()?, data.read()?)
+            }
+            PacketKind::Request
+            | PacketKind::Ack
+            | PacketKind::FollowerInfo
+            | PacketKind::ObserverInfo
+            | PacketKind::DigestReport
+            | PacketKind::AckEpoch => return Err(unexpected(packet)),
+        })
+    }
+}
+
+/// Converts a notification from the election port into ZAB's form.
+#[must_use]
+pub fn decode_notification(message: &ElectionNotification) -> Notification {
+    let state = match message.state {
+        0 => State::Looking,
+        1 => State::Following,
+        2 => State::Leading,
+        _ => State::Observing,
+    };
+    let epoch = Epoch::clamped(message.peer_epoch);
+    let vote = Vote { epoch, zxid: message.zxid, leader: message.leader };
+    Notification { state, vote, round: message.round }
+}
+
+/// Converts a notification into the election port's form. `config` is the sender's
+/// [configuration](QuorumConfig::to_text).
+#[must_use]
+pub fn encode_notification(notification: Notification, config: String) -> ElectionNotification {
+    let Notification { state, vote, round } = notification;
+    // A Java observer's empty vote has the minimum in every field.
+    let peer_epoch = if vote == Vote::NONE { i64::MIN } else { vote.epoch.into() };
+    let Vote { leader, zxid, .. } = vote;
+    ElectionNotification {
+        state: state as i32,
+        leader,
+        zxid,
+        round,
+        peer_epoch,
+        config: Some(config),
+    }
+}
+
+fn kind(packet: &QuorumPacket<'_>) -> Result<PacketKind, DecodeError> {
+    PacketKind::from_code(packet.kind).ok_or_else(|| unexpected(packet))
+}
+
+fn unexpected(packet: &QuorumPacket<'_>) -> DecodeError {
+    DecodeError::Unknown { what: "packet between servers", value: packet.kind }
+}
+
+fn owned(identities: &[Id<'_>]) -> Vec<Id<'static>> {
+    identities.iter().cloned().map(Id::into_owned).collect()
+}
+
+fn write_packet(packet: &Packet<Entry>, me: PeerIdentity, out: &mut Vec<u8>) {
+    match packet {
+        Packet::LearnerInfo { accepted } => {
+            let info = LearnerInfo {
+                server: me.server,
+                protocol: LearnerInfo::PROTOCOL,
+                config_version: me.config_version.0,
+            };
+            let mut data = Vec::with_capacity(20);
+            info.write(&mut data);
+            data.extend_from_slice(EXTENSIONS);
+            let kind = if me.votes { PacketKind::FollowerInfo } else { PacketKind::ObserverInfo };
+            write(out, kind, accepted.start_zxid(), Some(&data));
+        }
+        Packet::AckEpoch { current, last } => {
+            let current = current.and_then(|epoch| i32::try_from(epoch.0).ok()).unwrap_or(-1);
+            write(out, PacketKind::AckEpoch, *last, Some(&current.to_be_bytes()));
+        }
+        Packet::Ack(zxid) => write(out, PacketKind::Ack, *zxid, None),
+        Packet::Pong(ping_seq) => write_pong(*ping_seq, &[], out),
+        Packet::LeaderInfo(epoch) => {
+            let data = [&LearnerInfo::PROTOCOL.to_be_bytes(), EXTENSIONS].concat();
+            write(out, PacketKind::LeaderInfo, epoch.start_zxid(), Some(&data));
+        }
+        Packet::Diff(zxid) => write(out, PacketKind::Diff, *zxid, None),
+        Packet::Trunc(zxid) => write(out, PacketKind::Trunc, *zxid, None),
+        Packet::Snap(zxid) => write(out, PacketKind::Snap, *zxid, None),
+        Packet::Proposal(zxid, entry) => write(out, PacketKind::Proposal, *zxid, Some(entry)),
+        Packet::Commit(zxid) => write(out, PacketKind::Commit, *zxid, None),
+        Packet::Inform(zxid, entry) => write(out, PacketKind::Inform, *zxid, Some(entry)),
+        Packet::NewLeader(epoch) => write(out, PacketKind::NewLeader, epoch.start_zxid(), None),
+        Packet::UpToDate => write(out, PacketKind::UpToDate, Zxid::NONE, None),
+        Packet::Rejected(end) => write(out, PacketKind::Rejected, *end, None),
+        Packet::Ping(ping_seq) => write(out, PacketKind::Ping, Zxid(*ping_seq), None),
+    }
+}
+
+fn write_digest_report(report: DigestReport, out: &mut Vec<u8>) {
+    let (zxid, matches) = match report.status {
+        DigestStatus::Unknown => (Zxid::NONE, false),
+        DigestStatus::Matches(zxid) => (zxid, true),
+        DigestStatus::Differs(zxid) => (zxid, false),
+    };
+    let data = [matches, report.requests_resync].map(u8::from);
+    write(out, PacketKind::DigestReport, zxid, Some(&data));
+}
+
+/// Always writes the data field, because Java leaders read it without a null check.
+fn write_pong(ping_seq: zab::PingSeq, touched: &[SessionTouch], out: &mut Vec<u8>) {
+    let mut data = Vec::with_capacity(12 * touched.len());
+    touched.iter().for_each(|touch| touch.write(&mut data));
+    write(out, PacketKind::Ping, Zxid(ping_seq), Some(&data));
+}
+
+impl ForwardedRequest {
+    /// A createSession request.
+    pub(crate) fn new_session(session: SessionId, timeout_ms: i32) -> ForwardedRequest {
+        let body = Bytes::copy_from_slice(&timeout_ms.to_be_bytes());
+        let op = OpCode::CreateSession.code();
+        ForwardedRequest { session, cxid: 0, op, body, identities: Vec::new() }
+    }
+
+    /// A `sync` that the learner sends on its own behalf.
+    pub(crate) fn sync(session: SessionId) -> ForwardedRequest {
+        let body = Bytes::from_static(b"\0\0\0\x01/");
+        ForwardedRequest { session, cxid: 0, op: OpCode::Sync.code(), body, identities: Vec::new() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::vec;
+    use wire::Packets;
+
+    const ME: PeerIdentity =
+        PeerIdentity { server: ServerId(3), votes: true, config_version: Zxid::ZERO };
+
+    fn round_trip(
+        message: &PeerMessage,
+        read: impl Fn(&QuorumPacket<'_>) -> Result<PeerMessage, DecodeError>,
+    ) -> PeerMessage {
+        let mut out = Vec::new();
+        message.write(ME, &mut out);
+        let mut packets = Packets::new(&out, Limits::default());
+        let packet = packets.next_packet().unwrap().unwrap();
+        assert_eq!(packets.consumed(), out.len());
+        read(&packet).unwrap()
+    }
+
+    #[test]
+    fn learner_messages_round_trip() {
+        let request = ForwardedRequest {
+            session: SessionId(7),
+            cxid: 5,
+            op: 1,
+            body: Bytes::from_static(b"body"),
+            identities: vec![Id::new("ip", "10.0.0.1")],
+        };
+        for message in [
+            PeerMessage::Zab(Packet::LearnerInfo { accepted: Epoch(4) }),
+            PeerMessage::Zab(Packet::AckEpoch { current: Some(Epoch(3)), last: Zxid(3 << 32 | 9) }),
+            PeerMessage::Zab(Packet::AckEpoch { current: None, last: Zxid::ZERO }),
+            PeerMessage::Zab(Packet::Ack(Epoch(5).start_zxid())),
+            PeerMessage::Pong(8, vec![SessionTouch { session: SessionId(1), timeout_ms: 4000 }]),
+            PeerMessage::Pong(9, vec![]),
+            PeerMessage::Request(request),
+            PeerMessage::DigestReport(DigestReport {
+                status: DigestStatus::Unknown,
+                requests_resync: false,
+            }),
+            PeerMessage::DigestReport(DigestReport {
+                status: DigestStatus::Differs(Zxid(4)),
+                requests_resync: true,
+            }),
+            PeerMessage::Revalidate(SessionTouch { session: SessionId(2), timeout_ms: 6000 }),
+        ] {
+            assert_eq!(round_trip(&message, PeerMessage::decode_from_learner), message);
+        }
+    }
+
+    #[test]
+    fn leader_messages_round_trip() {
+        let (zxid, entry) = (Zxid(5 << 32 | 1), Bytes::from_static(b"entry"));
+        for message in [
+            PeerMessage::Zab(Packet::LeaderInfo(Epoch(6))),
+            PeerMessage::Zab(Packet::Diff(zxid)),
+            PeerMessage::Zab(Packet::Trunc(zxid)),
+            PeerMessage::Zab(Packet::Snap(zxid)),
+            PeerMessage::Zab(Packet::Proposal(zxid, entry.clone())),
+            PeerMessage::Zab(Packet::Commit(zxid)),
+            PeerMessage::Zab(Packet::Inform(zxid, entry)),
+            PeerMessage::Zab(Packet::NewLeader(Epoch(6))),
+            PeerMessage::Zab(Packet::UpToDate),
+            PeerMessage::Zab(Packet::Ping(3)),
+            PeerMessage::Zab(Packet::Rejected(zxid)),
+            PeerMessage::Revalidated(SessionId(2), true),
+            PeerMessage::Synced,
+            PeerMessage::DigestQuery,
+            PeerMessage::Resync,
+        ] {
+            assert_eq!(round_trip(&message, PeerMessage::decode_from_leader), message);
+        }
+    }
+
+    #[test]
+    fn an_observers_empty_vote_is_encoded_as_in_java() {
+        let notification = Notification { state: State::Looking, vote: Vote::NONE, round: 1 };
+        let message = encode_notification(notification, String::new());
+        assert_eq!((message.peer_epoch, decode_notification(&message)), (i64::MIN, notification));
+    }
+
+    #[test]
+    fn leader_message_from_a_learner_is_rejected() {
+        let mut out = Vec::new();
+        PeerMessage::Zab(Packet::UpToDate).write(ME, &mut out);
+        let packet = Packets::new(&out, Limits::default()).next_packet().unwrap().unwrap();
+        assert!(PeerMessage::decode_from_learner(&packet).is_err());
+    }
+}

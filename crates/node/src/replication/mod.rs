@@ -1,0 +1,102 @@
+//! How a prepared transaction becomes committed: through the local log alone, or through ZAB.
+//!
+//! The core proposes batches, and gets back [`ApplyStep`]s to run under the replica's write lock
+//! and [`Effect`]s for the shell. That is the same for a standalone server and for a member.
+
+mod effect;
+mod message;
+mod settings;
+
+mod digests;
+mod leader_state;
+mod learner_state;
+mod role;
+
+mod member;
+mod standalone;
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+use base::{Now, Zxid};
+use zab::LogPosition;
+
+pub use self::digests::{DigestReport, DigestStatus};
+pub use self::effect::{DiskOp, Effect, LeaderStats, PeerInput, Reload, ServerMode};
+pub(crate) use self::leader_state::{LeaderState, SyncWaiter};
+pub(crate) use self::learner_state::{LearnerState, LearnerSyncWaiter, Revalidation};
+pub(crate) use self::member::{ApplyStep, QuorumMember, ReloadState};
+pub use self::message::{
+    Entry, ForwardedRequest, PeerIdentity, PeerMessage, decode_notification, encode_notification,
+};
+pub(crate) use self::role::Role;
+pub use self::settings::{DurableState, LocalSessions, QuorumSettings};
+pub(crate) use self::standalone::Standalone;
+use crate::primary::AppendBatch;
+
+/// The replicated log of one server.
+pub(crate) enum Replication {
+    Standalone(Standalone),
+    Quorum(Box<QuorumMember>),
+}
+
+impl Replication {
+    pub(crate) fn member(&self) -> Option<&QuorumMember> {
+        if let Replication::Quorum(member) = self { Some(member) } else { None }
+    }
+
+    pub(crate) fn member_mut(&mut self) -> Option<&mut QuorumMember> {
+        if let Replication::Quorum(member) = self { Some(member) } else { None }
+    }
+
+    pub(crate) fn propose(&mut self, role: &mut Role, now: Now, batch: AppendBatch) {
+        match self {
+            Replication::Standalone(log) => log.propose(batch),
+            Replication::Quorum(member) => member.propose(role, now, &batch),
+        }
+    }
+
+    pub(crate) fn handle_persisted(&mut self, role: &mut Role, now: Now, position: LogPosition) {
+        match self {
+            Replication::Standalone(log) => log.handle_persisted(position.zxid),
+            Replication::Quorum(member) => {
+                member.handle_zab_input(role, now, zab::Input::Persisted(position));
+            }
+        }
+    }
+
+    /// True if a step is ready to run under the write lock.
+    pub(crate) fn has_steps(&self, role: &Role) -> bool {
+        match self {
+            Replication::Standalone(log) => log.committed.is_some(),
+            Replication::Quorum(member) => member.has_steps(role),
+        }
+    }
+
+    pub(crate) fn next_step(&mut self, role: &mut Role) -> Option<ApplyStep> {
+        match self {
+            Replication::Standalone(log) => log.committed.take().map(ApplyStep::Commit),
+            Replication::Quorum(member) => member.next_step(role),
+        }
+    }
+
+    /// Takes the committed transactions after `applied` and up to `upto`. The caller applies them.
+    pub(crate) fn take_entries(&mut self, applied: Zxid, upto: Zxid) -> Vec<Entry> {
+        match self {
+            Replication::Standalone(log) => log.take_entries(upto),
+            Replication::Quorum(member) => member.take_entries(applied, upto),
+        }
+    }
+
+    /// True if this server, which leads, has prepared the transaction itself.
+    pub(crate) fn has_prepared(&self, zxid: Zxid) -> bool {
+        self.member().is_none_or(|member| member.peer.leading_epoch() == Some(zxid.epoch()))
+    }
+
+    pub(crate) fn next_effect(&mut self) -> Option<Effect> {
+        match self {
+            Replication::Standalone(log) => log.appends.pop_front().map(Effect::Append),
+            Replication::Quorum(member) => member.next_effect(),
+        }
+    }
+}

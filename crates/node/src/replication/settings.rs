@@ -1,0 +1,48 @@
+//! What an ensemble member starts with.
+
+use base::ServerId;
+use zab::{Epochs, History, QuorumConfig, Timing};
+
+use super::message::Entry;
+
+/// The configuration of an ensemble member.
+#[derive(Clone, Debug)]
+pub struct QuorumSettings {
+    /// This server's id (`myid`).
+    pub me: ServerId,
+    /// The ensemble's membership. The core's [`Peer`](zab::Peer) takes ownership of it.
+    pub ensemble: QuorumConfig,
+    /// The protocol's timeouts.
+    pub timing: Timing,
+    /// Whether this server accepts clients while it leads (`leaderServes`).
+    pub leader_serves: bool,
+    /// Whether new sessions are local.
+    pub local_sessions: LocalSessions,
+    /// Time without a leader after which the server enters read-only mode, in milliseconds. `None`
+    /// disables read-only mode (`readonlymode.enabled`).
+    pub read_only_after_ms: Option<i64>,
+}
+
+/// What an ensemble member has recovered from its files, apart from the tree.
+#[derive(Clone, Debug)]
+pub struct DurableState {
+    /// The contents of the epoch files.
+    pub epochs: Epochs,
+    /// True if an earlier run has recorded a [quarantine](super::DiskOp::Quarantine).
+    pub is_quarantined: bool,
+    /// The tail of the log from which the tree was recovered.
+    pub history: History<Entry>,
+}
+
+/// Whether a new session is local: known only to the server that the client connected to.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum LocalSessions {
+    /// All sessions are global.
+    #[default]
+    Disabled,
+    /// Sessions stay local, and cannot create ephemeral nodes (`localSessionsEnabled`).
+    Enabled,
+    /// A session becomes global when it creates an ephemeral node
+    /// (`localSessionsUpgradingEnabled`).
+    Upgradable,
+}

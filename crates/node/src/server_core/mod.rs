@@ -1,0 +1,201 @@
+//! The request processor of one server, as a sans-I/O state machine.
+//!
+//! On a standalone server or a leader, a write is prepared against the overlay (the tree plus all
+//! pending changes), proposed, committed, applied and then answered. A learner forwards the write
+//! to its leader and answers when it applies the resulting transaction.
+//!
+//! # Invariants
+//! - Each connection gets its replies in the order of its requests.
+//! - No reply or watch event reveals a transaction before it is committed.
+//! - Only the primary (a standalone server or the leader) prepares transactions and expires global
+//!   sessions.
+
+mod requests;
+
+mod apply;
+mod handshake;
+mod sessions;
+
+mod lead;
+mod learn;
+mod local;
+mod membership;
+mod resync;
+mod status;
+
+use alloc::boxed::Box;
+
+use base::{Now, Zxid, mutant};
+use tree::{SessionTracker, Tree};
+use zab::LogPosition;
+
+use crate::client::{Admission, ClientInput, Connections, SessionIds, Sink};
+use crate::primary::Preparer;
+use crate::replica::Replica;
+use crate::replication::{
+    DurableState, Effect, LeaderState, PeerInput, QuorumMember, QuorumSettings, Replication, Role,
+    Standalone,
+};
+use crate::settings::Settings;
+
+/// An input for the core.
+pub enum Input {
+    /// An event on a client connection.
+    Client(ClientInput),
+    /// An input from another server, or the result of a member's disk operation.
+    Peer(PeerInput),
+    /// The log is durable up to this position.
+    Persisted(LogPosition),
+    /// Time has passed. Runs the timers that are due.
+    Tick {
+        /// True during and shortly after backpressure. Pings may be unread, so sessions must not
+        /// expire.
+        is_expiry_suspended: bool,
+    },
+}
+
+/// What the shell lends to the core for one call.
+pub struct Context<'a, R = &'a Replica> {
+    /// The replica, under its read lock, or under its write lock for [`ServerCore::apply`].
+    pub replica: R,
+    /// The current time.
+    pub now: Now,
+    /// The clients' outboxes.
+    pub sink: &'a mut dyn Sink,
+}
+
+/// The context while the replica's write lock is held.
+type ApplyContext<'a, 'r> = Context<'a, &'r mut Replica>;
+
+impl ApplyContext<'_, '_> {
+    fn shared(&mut self) -> Context<'_> {
+        Context { replica: self.replica, now: self.now, sink: self.sink }
+    }
+}
+
+/// The request processor: it owns the sessions, the pending transactions and the order of requests.
+///
+/// The shell passes it a batch of inputs with [`handle`](Self::handle), calls
+/// [`propose`](Self::propose), and executes what [`poll_effect`](Self::poll_effect) returns. While
+/// the core [has committed](Self::has_committed) work, the shell calls [`apply`](Self::apply), and
+/// then proposes and polls again.
+pub struct ServerCore {
+    settings: Settings,
+    admission: Admission,
+    connections: Connections,
+    ids: SessionIds,
+    /// All global sessions on the primary; those of its own connections on a learner.
+    sessions: SessionTracker,
+    /// Local sessions, which no other server knows.
+    locals: SessionTracker,
+    role: Role,
+    replication: Replication,
+}
+
+impl ServerCore {
+    /// Creates the core of a standalone server from its recovered tree. Every session in the tree
+    /// starts with its full timeout.
+    #[must_use]
+    pub fn standalone(settings: Settings, tree: &Tree, now: Now) -> ServerCore {
+        let replication = Replication::Standalone(Standalone::default());
+        let mut core = ServerCore::new(settings, tree, now, replication);
+        core.start_leading(tree, now, tree.last_zxid(), LeaderState::standalone());
+        core
+    }
+
+    /// Creates the core of an ensemble member from its recovered tree. It starts in LOOKING and
+    /// rejects clients.
+    #[must_use]
+    pub fn member(
+        settings: Settings,
+        tree: &mut Tree,
+        now: Now,
+        quorum: QuorumSettings,
+        state: DurableState,
+    ) -> ServerCore {
+        tree.set_config_node(&quorum.ensemble.to_text(), now.wall_ms);
+        let member = Box::new(QuorumMember::new(quorum, state, now));
+        ServerCore::new(settings, tree, now, Replication::Quorum(member))
+    }
+
+    fn new(settings: Settings, tree: &Tree, now: Now, replication: Replication) -> ServerCore {
+        let hash_seed = tree.options().hash_seed;
+        ServerCore {
+            admission: Admission::new(settings.throttle),
+            connections: Connections::new(hash_seed),
+            ids: SessionIds::new(settings.server_id, now),
+            sessions: SessionTracker::new(settings.tick_ms, hash_seed),
+            locals: SessionTracker::new(settings.tick_ms, hash_seed),
+            role: Role::Looking { since_ms: now.mono_ms },
+            replication,
+            settings,
+        }
+    }
+
+    /// Handles an input. A read with no pending request before it is answered at once.
+    pub fn handle(&mut self, cx: &mut Context<'_>, input: Input) {
+        match input {
+            Input::Client(input) => return self.handle_client_input(cx, input),
+            Input::Peer(input) => self.handle_peer_input(cx, input),
+            Input::Persisted(position) => {
+                self.replication.handle_persisted(&mut self.role, cx.now, position);
+            }
+            Input::Tick { is_expiry_suspended } => self.tick(cx, is_expiry_suspended),
+        }
+        self.admit_held(cx);
+    }
+
+    /// Proposes the transactions prepared since the last call as one batch, and starts one ping
+    /// round for all new `sync` requests.
+    pub fn propose(&mut self, now: Now) {
+        let Role::Leading(preparer, leader) = &mut self.role else { return };
+        if let Some(batch) = preparer.batch.take(0) {
+            leader.proposed_bytes += batch.bytes.len();
+            self.replication.propose(&mut self.role, now, batch);
+        }
+        if let Some(member) = self.replication.member_mut() {
+            member.confirm_leadership(&mut self.role, now);
+        }
+    }
+
+    /// True if [`ServerCore::apply`] has work to do.
+    #[must_use]
+    pub fn has_committed(&self) -> bool {
+        self.replication.has_steps(&self.role)
+    }
+
+    /// Returns the next effect. The shell must execute effects in order.
+    #[must_use]
+    pub fn poll_effect(&mut self) -> Option<Effect> {
+        self.replication.next_effect()
+    }
+
+    /// When an [`Input::Tick`] is next due, on the monotonic clock.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<i64> {
+        let member = self.replication.member();
+        let deadlines = [
+            member.and_then(|member| member.peer.poll_timeout()),
+            member.and_then(|member| member.read_only_at_ms(&self.role)),
+            self.role.preparer().map(Preparer::deadline_ms),
+            self.sessions.next_deadline(),
+            self.locals.next_deadline(),
+        ];
+        deadlines.into_iter().flatten().min()
+    }
+
+    /// Becomes the primary. Every session in the tree gets its full timeout from now.
+    fn start_leading(&mut self, tree: &Tree, now: Now, last_zxid: Zxid, leader: LeaderState) {
+        let preparer = Box::new(Preparer::new(&self.settings, tree, last_zxid, now));
+        self.role.enter(Role::Leading(preparer, leader));
+        mutant!(SessionsForgotten, return);
+        for (session, timeout_ms) in tree.sessions() {
+            mutant!(HalfTimeAfterStart, let timeout_ms = timeout_ms / 2);
+            self.sessions.track(session, timeout_ms, now.mono_ms);
+            if timeout_ms == 0 {
+                // The session has begun to end in steps (C-051).
+                self.sessions.set_closing(session);
+            }
+        }
+    }
+}

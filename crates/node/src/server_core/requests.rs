@@ -1,0 +1,141 @@
+//! Admits client requests, and starts them: as a transaction, a forwarded request or a queued read.
+
+use base::mutant;
+use wire::{DecodeError, ErrorCode, OpCode, WriteRequest};
+
+use super::{Context, ServerCore};
+use crate::client::{Candidate, ClientInput, ClientRequest, Decision, PendingRequest, RequestMeta};
+use crate::primary::Caller;
+
+impl ServerCore {
+    pub(super) fn handle_client_input(&mut self, cx: &mut Context<'_>, input: ClientInput) {
+        let held = if self.admission.has_held() { Some(input) } else { self.try_admit(cx, input) };
+        if let Some(input) = held {
+            cx.sink.on_admission(Decision::Hold, 0);
+            self.admission.hold_last(input);
+        }
+    }
+
+    /// Handles the held inputs for which there is room by now.
+    pub(super) fn admit_held(&mut self, cx: &mut Context<'_>) {
+        while let Some(input) = self.admission.take_held() {
+            if let Some(input) = self.try_admit(cx, input) {
+                return self.admission.hold_first(input);
+            }
+        }
+    }
+
+    /// Handles an input, or returns it if the request throttle holds it.
+    fn try_admit(&mut self, cx: &mut Context<'_>, input: ClientInput) -> Option<ClientInput> {
+        let tree = &cx.replica.tree;
+        let (conn, candidate) = match &input {
+            ClientInput::Requested { conn, op, body, received_ms, .. } => {
+                // The core has closed the connection. Its gate stays closed, so that no later read
+                // overtakes the dropped request.
+                let connection = self.connections.get(*conn)?;
+                let candidate = Candidate::new(&connection.state, *op, body, tree);
+                (*conn, Candidate { waited_ms: cx.now.mono_ms - received_ms, ..candidate })
+            }
+            ClientInput::Connected { state, .. } => {
+                (state.id, Candidate::new(state, OpCode::CreateSession, &[], tree))
+            }
+            ClientInput::Authenticated { .. } | ClientInput::Disconnected { .. } => {
+                self.start(cx, input, Decision::Admit);
+                return None;
+            }
+        };
+        let candidate = Candidate { in_flight: self.connections.queued().requests, ..candidate };
+        let decision = self.admission.decide(&candidate);
+        match decision {
+            Decision::Hold => return Some(input),
+            Decision::Drop => self.close_connection(cx, conn),
+            Decision::Admit | Decision::AdmitStale | Decision::Reject => {
+                self.start(cx, input, decision)
+            }
+        }
+        cx.sink.on_admission(decision, candidate.waited_ms);
+        None
+    }
+
+    fn start(&mut self, cx: &mut Context<'_>, input: ClientInput, decision: Decision) {
+        match input {
+            ClientInput::Connected { state, identities, handshake } => {
+                let read_only = handshake.read_only.map(|_| self.role.is_read_only());
+                let conn = state.id;
+                self.connections.open(state, identities, read_only);
+                self.handle_handshake(cx, conn, &handshake);
+            }
+            ClientInput::Authenticated { conn, identities } => {
+                if let Some((connection, _)) = self.connections.get_mut(conn) {
+                    connection.identities = identities;
+                    // Nothing is sent, but the task may be paused until the gate opens.
+                    connection.append_reply(cx.sink, &mut |_| {});
+                }
+            }
+            ClientInput::Requested { conn, xid, op, body, received_ms } => {
+                let meta = RequestMeta { xid, op, bytes: body.len(), received_ms };
+                let request = ClientRequest { conn, meta, body };
+                self.handle_request(cx, request, decision == Decision::Reject);
+            }
+            ClientInput::Disconnected { conn } => {
+                self.remove_connection(cx, conn);
+                cx.sink.on_disconnected(conn);
+            }
+        }
+    }
+
+    fn handle_request(&mut self, cx: &mut Context<'_>, request: ClientRequest, is_throttled: bool) {
+        let (conn, meta, op) = (request.conn, request.meta, request.meta.op);
+        let Some(session) = self.connections.get(conn).map(|it| it.session) else { return };
+        // A closing session's requests are dropped, and its gate stays closed. No later request is
+        // answered before the connection closes.
+        let is_accepted = self.is_alive(session);
+        mutant!(ClosingSessionCreates, let is_accepted = self.tracked(session).is_some());
+        if !is_accepted {
+            return;
+        }
+        let pending = if is_throttled {
+            PendingRequest::Rejected(meta, ErrorCode::ThrottledOp)
+        } else if let Some(pending) = self.handle_local_request(cx, session, &request) {
+            pending
+        } else if op == OpCode::Sync && self.replication.member().is_some() {
+            return self.start_sync(request);
+        } else if !op.is_write() {
+            PendingRequest::Read(meta, request.body)
+        } else {
+            match WriteRequest::decode(op, &request.body, self.settings.limits) {
+                // As in Java, an undecodable multi consumes a zxid.
+                Err(error) if op != OpCode::Multi || error == DecodeError::NullAcl => {
+                    PendingRequest::Rejected(meta, ErrorCode::MarshallingError)
+                }
+                write => return self.start_write(cx, &request, write.as_ref().ok()),
+            }
+        };
+        self.connections.enqueue(conn, pending);
+        self.drain_requests(cx, conn);
+    }
+
+    /// Prepares a write, or forwards it to the leader.
+    fn start_write(
+        &mut self,
+        cx: &mut Context<'_>,
+        request: &ClientRequest,
+        write: Option<&WriteRequest<'_>>,
+    ) {
+        let Some((connection, totals)) = self.connections.get_mut(request.conn) else { return };
+        let (session, meta) = (connection.session, request.meta);
+        if meta.op == OpCode::CloseSession {
+            self.sessions.set_closing(session);
+        }
+        let Some(preparer) = self.role.preparer_mut() else {
+            connection.requests.push(PendingRequest::Forwarded(meta), totals);
+            return self.forward(request);
+        };
+        connection.requests.push(PendingRequest::Write(meta), totals);
+        let caller = Caller { session, cxid: meta.xid, identities: &connection.identities };
+        preparer.prepare_request(&cx.replica.tree, cx.now, caller, write);
+        if let Some(path) = preparer.overlay.take_exceeded_quota() {
+            cx.sink.on_quota_exceeded(&path);
+        }
+    }
+}

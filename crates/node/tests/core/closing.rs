@@ -1,0 +1,114 @@
+//! Sessions that own very many ephemerals (C-051).
+
+use base::SessionId;
+use node::{Handshake, ServerCore};
+use tree::{ConnId, Options};
+use wire::{Acl, CreateMode, CreateRequest, OpCode, Perms};
+
+use crate::world::{Harness, Request, settings};
+
+const TIMEOUT_MS: i32 = 2000;
+
+/// Persists and applies the prepared transactions.
+fn commit(harness: &mut Harness) {
+    harness.append();
+    harness.persist(usize::MAX);
+    harness.apply();
+}
+
+fn connect(harness: &mut Harness, conn: ConnId, session: SessionId) -> SessionId {
+    let handshake = Handshake {
+        last_zxid_seen: harness.applied(),
+        timeout_ms: TIMEOUT_MS,
+        session,
+        password_matches: true,
+        read_only: None,
+    };
+    let connected = harness.connect(conn, handshake);
+    harness.handle(connected);
+    commit(harness);
+    harness.client(conn).state.session()
+}
+
+fn send(harness: &mut Harness, conn: ConnId, op: OpCode, body: Vec<u8>) {
+    let input = harness.take(conn, &Request { xid: 1, op, body }).unwrap();
+    harness.handle(input);
+}
+
+fn with_ephemerals(sessions: u64, each: usize) -> Harness {
+    let mut harness = Harness::new(settings(), Options::default());
+    for conn in (1..=sessions).map(ConnId) {
+        connect(&mut harness, conn, SessionId::NONE);
+        for number in 0..each {
+            let mut body = Vec::new();
+            CreateRequest {
+                op: OpCode::Create,
+                path: format!("/{}-{number}", conn.0).into(),
+                data: None,
+                acl: Some(vec![Acl::world(Perms::ALL)]),
+                flags: CreateMode::Ephemeral as i32,
+                ttl_ms: 0,
+            }
+            .write(&mut body);
+            send(&mut harness, conn, OpCode::Create, body);
+        }
+        commit(&mut harness);
+        harness.client(conn).sent();
+    }
+    harness
+}
+
+/// Ticks until no session is left, and checks that each round is small.
+fn close_in_rounds(harness: &mut Harness) {
+    while harness.replica.tree.sessions().next().is_some() {
+        assert!(harness.server_core.poll_timeout() <= Some(harness.now.mono_ms), "a tick is due");
+        // A second tick must not add to a round that is in flight.
+        (0..2).for_each(|_| harness.tick());
+        let changes = harness.server_core.pending_changes();
+        assert!(changes <= 6000, "{changes} changes are pending at once");
+        commit(harness);
+    }
+    assert_eq!(harness.replica.tree.ephemeral_count(), 0);
+}
+
+#[test]
+fn many_sessions_expire_in_small_rounds() {
+    let mut harness = with_ephemerals(40, 300);
+    harness.sleep(10_000);
+    close_in_rounds(&mut harness);
+}
+
+#[test]
+fn one_large_session_expires_in_small_rounds() {
+    let mut harness = with_ephemerals(1, 12_000);
+    harness.sleep(10_000);
+    close_in_rounds(&mut harness);
+}
+
+#[test]
+fn a_large_session_gets_its_close_reply_after_the_last_deletion() {
+    let mut harness = with_ephemerals(1, 12_000);
+    send(&mut harness, ConnId(1), OpCode::CloseSession, Vec::new());
+    commit(&mut harness);
+    assert!(harness.client(ConnId(1)).sent().is_empty());
+    close_in_rounds(&mut harness);
+    assert_eq!(harness.client(ConnId(1)).sent().len(), 1);
+}
+
+#[test]
+fn a_half_closed_session_is_not_renewed_after_a_restart() {
+    let mut harness = with_ephemerals(1, 12_000);
+    let session = harness.client(ConnId(1)).state.session();
+    harness.sleep(10_000);
+    for _ in 0..2 {
+        harness.tick();
+        commit(&mut harness);
+    }
+    assert!((1..12_000).contains(&harness.replica.tree.ephemeral_count()));
+    harness.server_core = ServerCore::standalone(settings(), &harness.replica.tree, harness.now);
+    assert_eq!(connect(&mut harness, ConnId(2), session), SessionId::NONE);
+    assert!(!harness.is_open(ConnId(2)));
+    harness.tick();
+    commit(&mut harness);
+    assert_eq!(harness.replica.tree.ephemeral_count(), 0);
+}

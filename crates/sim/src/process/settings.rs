@@ -1,0 +1,75 @@
+//! The configuration of a simulated server.
+
+use engine::{DiskSettings, EngineSettings};
+use node::{Load, LoadLimits, RequestThrottle, SessionLimits, Settings};
+use storage::{LogOptions, RecoveryOptions};
+use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules};
+use wire::Limits;
+
+use super::topology::Topology;
+
+/// Width of an expiry bucket, in milliseconds.
+const TICK_MS: i64 = 1000;
+
+/// Interval between scans for expired containers and TTL nodes, in milliseconds.
+pub(crate) const REAP_INTERVAL_MS: i64 = 2000;
+
+/// Transactions between snapshots. Low, so that snapshots are frequent.
+const SNAP_COUNT: u64 = 400;
+
+/// Log entries that a member retains in memory for learners. Low, so that SNAP syncs happen.
+const RETAINED_ENTRIES: usize = 100;
+
+/// How much load a simulated server accepts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Capacity {
+    Unlimited,
+    /// A slow disk soon causes backpressure.
+    Small,
+    /// Like `Small`, and the request throttle holds and drops requests.
+    Throttled,
+}
+
+pub(super) fn settings(
+    topology: Option<&Topology>,
+    capacity: Capacity,
+    hash_seed: u64,
+) -> EngineSettings {
+    let schemes = Authenticator { digest: Some(DigestScheme::default()) };
+    let types = ExtendedTypes { enabled: true, ..ExtendedTypes::default() };
+    let max_requests = if capacity == Capacity::Throttled { 4 } else { 0 };
+    let small = LoadLimits {
+        soft: Load { requests: 8, bytes: 512 },
+        hard_bytes: 1024,
+        ..LoadLimits::UNLIMITED
+    };
+    EngineSettings {
+        core: Settings {
+            server_id: topology.map_or(1, |topology| topology.me.0.to_le_bytes()[0]),
+            tick_ms: TICK_MS,
+            sessions: SessionLimits { timeout_ms_min: 2000, timeout_ms_max: 20_000 },
+            rules: Rules { schemes, ..Rules::default() },
+            limits: Limits::default(),
+            reap_interval_ms: REAP_INTERVAL_MS,
+            reap_per_minute: 10_000,
+            never_used_ms: 0,
+            throttle: RequestThrottle { max_requests, ..RequestThrottle::default() },
+            ensemble_names: None,
+        },
+        quorum: topology.map(Topology::quorum_settings),
+        recovery: RecoveryOptions {
+            tree: tree::Options { hash_seed, types, ..tree::Options::default() },
+            is_member: topology.is_some(),
+            tail_entries_max: topology.map_or(0, |_| RETAINED_ENTRIES),
+            tail_bytes_max: 1 << 20,
+            ..RecoveryOptions::default()
+        },
+        disk: DiskSettings {
+            log: LogOptions { preallocate_bytes: 64 << 10, force_sync: true },
+            log_bytes_max: None,
+            snap_count: Some(SNAP_COUNT),
+            snap_bytes_max: None,
+        },
+        load: if capacity == Capacity::Unlimited { LoadLimits::UNLIMITED } else { small },
+    }
+}

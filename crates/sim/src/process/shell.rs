@@ -1,0 +1,193 @@
+//! The simulator's side of the core's turn and of the disk worker's steps. It queues what must go to
+//! the network or to the checkers.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use base::{Epoch, ServerId, Zxid};
+use engine::{Attempt, DiskHost, Inbox, LinkTable, LiveSnapshot, Message, Shared, Shell};
+use node::zab::Input as ZabInput;
+use node::{AppendBatch, Effect, Input, LogPosition, PeerInput, PeerMessage, ServerCore, Sink};
+use storage::{EpochFile, SnapshotFile, Unthrottled};
+use tree::ConnId;
+use wire::TxnHeader;
+
+use super::connections::Connection;
+
+/// Identifies a connection between a learner and its leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct PeerLink {
+    pub(crate) number: u64,
+    pub(crate) leader: ServerId,
+}
+
+/// A learner has connected on this link, and this is its first packet.
+pub(crate) struct LearnerConnected(
+    pub(super) ServerId,
+    pub(super) PeerLink,
+    pub(super) PeerMessage,
+);
+
+/// What a process does to the world outside it. The simulation executes these in order.
+pub(crate) enum HostEffect {
+    Connect(ServerId, Attempt),
+    Send(ServerId, PeerLink, PeerMessage),
+    /// Brings a learner, whose log may end at the zxid, up to the snapshot.
+    SyncLearner(ServerId, Option<PeerLink>, Option<Zxid>, LiveSnapshot),
+    Close(ServerId, PeerLink),
+    /// An effect that needs no link.
+    Core(Effect),
+    /// An epoch file is durable.
+    EpochSaved(EpochFile, Epoch),
+}
+
+/// The state of a process outside the engine.
+pub(crate) struct SimShell {
+    pub(crate) shared: Arc<Shared>,
+    pub(super) inbox: Arc<Inbox<LearnerConnected>>,
+    pub(super) now_ms: i64,
+    pub(crate) connections: BTreeMap<ConnId, Connection>,
+    pub(crate) links: LinkTable<PeerLink>,
+    pub(crate) effects: VecDeque<HostEffect>,
+    /// The position of the snapshot that the core waits to receive.
+    pub(crate) expected_snapshot: Option<LogPosition>,
+    /// The snapshot in progress.
+    pub(super) snapshot: Option<LiveSnapshot>,
+    /// Batches queued for the log, which the online checker has yet to see.
+    pub(crate) logged: Vec<AppendBatch>,
+    /// The transactions applied since the last check, as (previous zxid if known, zxid).
+    pub(crate) applied: Vec<(Option<Zxid>, Zxid)>,
+    /// The last transaction whose digest did not match this server's tree.
+    pub(crate) digest_mismatch: Option<Zxid>,
+}
+
+impl SimShell {
+    pub(super) fn new(shared: Arc<Shared>) -> SimShell {
+        SimShell {
+            inbox: Arc::new(Inbox::new(shared.backpressure.clone())),
+            shared,
+            now_ms: 0,
+            connections: BTreeMap::new(),
+            links: LinkTable::default(),
+            effects: VecDeque::new(),
+            expected_snapshot: None,
+            snapshot: None,
+            logged: Vec::new(),
+            applied: Vec::new(),
+            digest_mismatch: None,
+        }
+    }
+
+    /// Changes the link table, and closes the links that have left it.
+    pub(crate) fn update_links<R>(
+        &mut self,
+        change: impl FnOnce(&mut LinkTable<PeerLink>) -> R,
+    ) -> R {
+        let result = change(&mut self.links);
+        let dropped = self.links.take_dropped().into_iter();
+        self.effects.extend(dropped.map(|(peer, link)| HostEffect::Close(peer, link)));
+        result
+    }
+}
+
+impl Shell for SimShell {
+    type Event = LearnerConnected;
+
+    fn handle_event(
+        &mut self,
+        LearnerConnected(learner, link, message): LearnerConnected,
+    ) -> Option<Input> {
+        let is_admitted = self.update_links(|links| links.admit(learner, &link));
+        is_admitted.then(|| Input::Peer(PeerInput::Message(learner, message)))
+    }
+
+    fn execute(&mut self, effect: Effect, _core: &ServerCore) {
+        match effect {
+            Effect::Append(append) => {
+                self.logged.push(append.clone());
+                self.shared.disk_queue.lock().push_append(append, self.now_ms);
+            }
+            Effect::Disk(op) => self.shared.disk_queue.lock().push_op(op),
+            Effect::Connect(leader) => {
+                self.effects.push_back(HostEffect::Connect(leader, self.links.begin_attempt()));
+            }
+            Effect::Disconnect(peer, _) => _ = self.update_links(|links| links.disconnect(peer)),
+            Effect::Send(to, message) => {
+                self.effects
+                    .extend(self.links.get(to).map(|link| HostEffect::Send(to, *link, message)));
+            }
+            Effect::SendSnapshot { to, since, view } => {
+                let (snapshot, link) = (LiveSnapshot::new(&self.shared, view), self.links.get(to));
+                self.effects.push_back(HostEffect::SyncLearner(to, link.copied(), since, snapshot));
+            }
+            Effect::ReceiveSnapshot(position) => self.expected_snapshot = Some(position),
+            Effect::StartElection(_) => {
+                self.expected_snapshot = None;
+                self.effects.push_back(HostEffect::Core(effect));
+                self.update_links(LinkTable::disconnect_all);
+            }
+            Effect::Notify(..) | Effect::StartServing(..) => {
+                self.effects.push_back(HostEffect::Core(effect))
+            }
+            Effect::DropTree(_) => {}
+        }
+    }
+}
+
+impl Sink for SimShell {
+    fn append(&mut self, conn: ConnId, write: &mut dyn FnMut(&mut Vec<u8>)) {
+        if let Some(connection) = self.connections.get_mut(&conn) {
+            connection.outbox.append(write);
+        }
+    }
+
+    fn close(&mut self, conn: ConnId) {
+        if let Some(connection) = self.connections.get_mut(&conn) {
+            connection.outbox.is_closing = true;
+        }
+    }
+
+    fn on_commit(&mut self, header: &TxnHeader) {
+        let before = self.applied.last().map(|(_, zxid)| *zxid);
+        self.applied.push((before, header.zxid));
+    }
+
+    fn on_digest_mismatch(&mut self, zxid: Zxid, _is_first: bool) {
+        self.digest_mismatch = Some(zxid);
+    }
+}
+
+impl DiskHost for SimShell {
+    fn now_ms(&self) -> i64 {
+        self.now_ms
+    }
+
+    fn report_persisted(&mut self, position: LogPosition) {
+        self.inbox.put([Message::Core(Input::Persisted(position))]);
+    }
+
+    fn report(&mut self, input: PeerInput) {
+        self.effects.extend(match input {
+            PeerInput::Zab(ZabInput::AcceptedEpochSaved(epoch)) => {
+                Some(HostEffect::EpochSaved(EpochFile::Accepted, epoch))
+            }
+            PeerInput::Zab(ZabInput::CurrentEpochSaved(epoch)) => {
+                Some(HostEffect::EpochSaved(EpochFile::Current, epoch))
+            }
+            _ => None,
+        });
+        self.inbox.put([input.into()]);
+    }
+
+    fn spawn_snapshot(&mut self, snapshot: LiveSnapshot) {
+        self.snapshot = Some(snapshot);
+    }
+
+    fn is_snapshot_running(&self) -> bool {
+        self.snapshot.is_some()
+    }
+
+    fn join_snapshot(&mut self) -> Option<SnapshotFile> {
+        self.snapshot.take()?.write(&mut Unthrottled).ok()
+    }
+}
