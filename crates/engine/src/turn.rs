@@ -114,6 +114,10 @@ impl<E> Engine<E> {
             let mut replica = self.shared.replica.write();
             self.core.apply(&mut Context { replica: &mut replica, now, sink: shell });
             drop(replica);
+            if self.core.has_held() {
+                let replica = self.shared.replica.read();
+                self.core.admit_held(&mut Context { replica: &replica, now, sink: shell });
+            }
             flush(&mut self.core, now, shell);
         }
     }

@@ -98,11 +98,13 @@ impl DiskWorker {
             host.join_snapshot();
         }
         self.log.roll()?;
-        let removed_files = self.shared.directory.truncate(to.zxid)?.len();
+        let removed = self.shared.directory.truncate(to.zxid)?;
         self.reopen_log(to.zxid);
-        self.durable = to.zxid;
+        // The start of an epoch is a valid target, even if it is beyond the end of the log.
+        self.durable = self.durable.min(to.zxid);
         host.report_persisted(to);
-        tracing::warn!(to = %to.zxid, removed_files, "truncated uncommitted transactions");
+        let removed: Vec<_> = removed.iter().map(|path| path.display().to_string()).collect();
+        tracing::warn!(to = %to.zxid, removed = removed.join(", "), "truncated uncommitted transactions");
         if reload == Reload::Required { self.reload(host) } else { Ok(()) }
     }
 

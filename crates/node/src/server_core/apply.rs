@@ -26,7 +26,6 @@ impl ServerCore {
         }
         self.apply_upto(cx, committed);
         self.complete_syncs(&mut cx.shared());
-        self.admit_held(&mut cx.shared());
     }
 
     /// Applies committed transactions. A local `sync` is answered before any transaction that was

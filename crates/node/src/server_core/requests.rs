@@ -11,13 +11,21 @@ impl ServerCore {
     pub(super) fn handle_client_input(&mut self, cx: &mut Context<'_>, input: ClientInput) {
         let held = if self.admission.has_held() { Some(input) } else { self.try_admit(cx, input) };
         if let Some(input) = held {
-            cx.sink.on_admission(Decision::Hold, 0);
+            if input.load().requests > 0 {
+                cx.sink.on_admission(Decision::Hold, 0);
+            }
             self.admission.hold_last(input);
         }
     }
 
-    /// Handles the held inputs for which there is room by now.
-    pub(super) fn admit_held(&mut self, cx: &mut Context<'_>) {
+    /// True if the request throttle holds inputs.
+    #[must_use]
+    pub fn has_held(&self) -> bool {
+        self.admission.has_held()
+    }
+
+    /// Handles the held inputs for which there is room by now. Call it after [`ServerCore::apply`].
+    pub fn admit_held(&mut self, cx: &mut Context<'_>) {
         while let Some(input) = self.admission.take_held() {
             if let Some(input) = self.try_admit(cx, input) {
                 return self.admission.hold_first(input);
