@@ -17,7 +17,8 @@ use crate::workspace::root;
 const SOURCES: &[&str] = &["crates", "compat", "xtask"];
 
 /// The crates whose folders must not import each other in a cycle.
-const ACYCLIC: &[&str] = &["compat", "crates/bench", "crates/recipes", "crates/tree"];
+const ACYCLIC: &[&str] =
+    &["compat", "crates/bench", "crates/recipes", "crates/server", "crates/tree"];
 
 /// Runs all checks and prints every problem.
 pub fn run() -> Result<()> {

@@ -5,40 +5,30 @@
 //! writes the log. They share the `Driver`, in which any thread that submits a message may run the
 //! core (flat combining).
 
-mod acceptor;
-mod auth_gaps;
-mod buffer_pool;
-pub mod capture;
-mod clock;
-mod commit_delay;
-pub mod config;
-mod connection;
-mod connection_handle;
-mod connection_host;
-mod disk_thread;
-mod doctor;
+// Each module imports only modules that are listed after it.
+mod lifecycle;
+
+mod client;
+mod disk;
+mod quorum;
+
+mod admin;
+
 mod driver;
-mod driver_shell;
-mod ensemble;
-mod flush_queue;
-pub mod four_letter;
-mod listening;
-mod log_queue;
+
+mod net;
+
+pub mod config;
+
+pub mod capture;
 mod memory;
 pub mod metrics;
-mod outbox;
-mod recovery;
-mod send_buffer;
-mod server;
-mod signals;
-mod startup_port;
-mod status_collector;
-mod throttle;
-mod traffic;
+mod runtime;
 pub mod version;
 
-pub use doctor::DoctorReport;
-pub use ensemble::has_quorum_without_me;
-pub use server::{ExitReason, Server, ServerError};
-pub use signals::{Signals, is_not_ignored};
+pub use admin::four_letter;
+pub use lifecycle::doctor::DoctorReport;
+pub use lifecycle::signals::{Signals, is_not_ignored};
+pub use lifecycle::{ExitReason, Server, ServerError};
+pub use quorum::has_quorum_without_me;
 pub use storage::{DataDirectory, Origin, Progress};

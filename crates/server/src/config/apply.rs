@@ -1,13 +1,17 @@
 //! Applies system properties to a [`ServerConfig`], for every form of the command line.
 
+use storage::Compression;
+use tree::DigestAlgorithm;
+
 use super::ensemble::Ensemble;
 use super::error::ConfigError;
 use super::pitfalls::check_whitelist;
 use super::server_config::{
-    Access, AllowedWords, Compression, ConnectionThrottle, ConnectionWeights, DigestAlg, Features,
-    Limits, Listen, Reaper, RequestThrottle, Secret, ServerConfig, Snapshots, TxnLog,
+    Access, ConnectionThrottle, ConnectionWeights, Features, Limits, Listen, Reaper,
+    RequestThrottle, Secret, ServerConfig, Snapshots, TxnLog,
 };
 use super::settings::Settings;
+use super::whitelist::Whitelist;
 
 impl ServerConfig {
     /// Applies every implemented property.
@@ -328,21 +332,21 @@ fn skip_acl(settings: &mut Settings) -> bool {
 }
 
 /// Java accepts the names with or without the dash, in any case.
-fn digest_alg(settings: &Settings) -> Result<DigestAlg, ConfigError> {
+fn digest_alg(settings: &Settings) -> Result<DigestAlgorithm, ConfigError> {
     let Some(setting) = settings.property("zookeeper.DigestAuthenticationProvider.digestAlg")
     else {
-        return Ok(DigestAlg::default());
+        return Ok(DigestAlgorithm::default());
     };
     match setting.value.to_ascii_uppercase().replacen("SHA-", "SHA", 1).as_str() {
-        "SHA" | "SHA1" => Ok(DigestAlg::Sha1),
-        "SHA224" => Ok(DigestAlg::Sha224),
-        "SHA256" => Ok(DigestAlg::Sha256),
-        "SHA384" => Ok(DigestAlg::Sha384),
-        "SHA512" => Ok(DigestAlg::Sha512),
-        "SHA3-224" => Ok(DigestAlg::Sha3With224),
-        "SHA3-256" => Ok(DigestAlg::Sha3With256),
-        "SHA3-384" => Ok(DigestAlg::Sha3With384),
-        "SHA3-512" => Ok(DigestAlg::Sha3With512),
+        "SHA" | "SHA1" => Ok(DigestAlgorithm::Sha1),
+        "SHA224" => Ok(DigestAlgorithm::Sha224),
+        "SHA256" => Ok(DigestAlgorithm::Sha256),
+        "SHA384" => Ok(DigestAlgorithm::Sha384),
+        "SHA512" => Ok(DigestAlgorithm::Sha512),
+        "SHA3-224" => Ok(DigestAlgorithm::Sha3_224),
+        "SHA3-256" => Ok(DigestAlgorithm::Sha3_256),
+        "SHA3-384" => Ok(DigestAlgorithm::Sha3_384),
+        "SHA3-512" => Ok(DigestAlgorithm::Sha3_512),
         _ => Err(setting.invalid("write SHA1, or SHA or SHA3 with -224, -256, -384 or -512")),
     }
 }
@@ -376,29 +380,12 @@ impl Reaper {
     }
 }
 
-fn whitelist(settings: &mut Settings, read_only_mode: bool) -> AllowedWords {
-    let AllowedWords::Listed(mut whitelist) = default_whitelist(read_only_mode) else {
-        return AllowedWords::All;
-    };
-    let Some(setting) = settings.property("zookeeper.4lw.commands.whitelist") else {
-        return AllowedWords::Listed(whitelist);
-    };
-    for warning in check_whitelist(&setting) {
+fn whitelist(settings: &mut Settings, read_only_mode: bool) -> Whitelist {
+    let setting = settings.property("zookeeper.4lw.commands.whitelist");
+    for warning in setting.iter().flat_map(check_whitelist) {
         settings.add_notice(warning);
     }
-    let listed = setting.value.split(',').map(str::trim);
-    whitelist.extend(listed.filter(|word| !word.is_empty()).map(str::to_owned));
-    if whitelist.contains("*") { AllowedWords::All } else { AllowedWords::Listed(whitelist) }
-}
-
-fn default_whitelist(read_only_mode: bool) -> AllowedWords {
-    match AllowedWords::default() {
-        AllowedWords::Listed(mut whitelist) if read_only_mode => {
-            whitelist.insert("isro".to_owned());
-            AllowedWords::Listed(whitelist)
-        }
-        whitelist => whitelist,
-    }
+    Whitelist::parse(setting.as_ref().map(|setting| setting.value.as_str()), read_only_mode)
 }
 
 #[cfg(test)]
@@ -408,6 +395,7 @@ mod tests {
     use super::*;
     use crate::config::origin::Origin;
     use crate::config::system::SystemProperties;
+    use crate::config::word::Word;
 
     /// Applies a `zoo.cfg` and system properties to the default configuration.
     fn apply(text: &str, defined: &[(&str, &str)]) -> Result<ServerConfig, ConfigError> {
@@ -525,7 +513,10 @@ mod tests {
             &[],
         )
         .expect("good");
-        assert_eq!((config.access.skip_acl, config.access.digest_alg), (true, DigestAlg::Sha256));
+        assert_eq!(
+            (config.access.skip_acl, config.access.digest_alg),
+            (true, DigestAlgorithm::Sha256)
+        );
         assert_eq!(config.access.super_digest, Some(Secret::new("super:abc=")));
         assert!(config.features.enforce_quota);
         assert!(!format!("{config:?}").contains("abc"));
@@ -535,7 +526,7 @@ mod tests {
     fn whitelist() {
         let allowed = |text: &str, defined: &[(&str, &str)]| {
             let whitelist = apply(text, defined).expect("good").whitelist;
-            ["srvr", "ruok", "isro", "mntr"].map(|word| whitelist.allows(word))
+            [Word::Srvr, Word::Ruok, Word::Isro, Word::Mntr].map(|word| whitelist.allows(word))
         };
         assert_eq!(allowed("", &[]), [true, false, false, false]);
         assert_eq!(allowed("4lw.commands.whitelist=*", &[]), [true; 4]);

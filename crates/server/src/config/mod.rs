@@ -26,6 +26,8 @@ mod settings;
 mod system;
 pub mod table;
 mod upgrade;
+mod whitelist;
+mod word;
 
 pub use command_line::CommandLine;
 pub use ensemble::{Ensemble, GroupWeight, Peer};
@@ -36,8 +38,9 @@ pub use notice::{Notice, Severity};
 pub use origin::Origin;
 pub use properties::{Entry, MalformedEscape, Properties};
 pub use server_config::{
-    Access, AllowedWords, Compression, ConnectionThrottle, ConnectionWeights, DigestAlg, Dirs,
-    Features, Limits, Listen, Purge, Reaper, RequestThrottle, Secret, ServerConfig, Sessions,
-    Snapshots, TxnLog,
+    Access, ConnectionThrottle, ConnectionWeights, Dirs, Features, Limits, Listen, Purge, Reaper,
+    RequestThrottle, Secret, ServerConfig, Sessions, Snapshots, TxnLog,
 };
 pub use system::{Property, SystemProperties};
+pub use whitelist::Whitelist;
+pub use word::Word;

@@ -8,7 +8,7 @@ use super::error::redact;
 use super::notice::Notice;
 use super::properties::Entry;
 use super::settings::Setting;
-use crate::four_letter::Word;
+use super::word::Word;
 
 /// Returns the warnings for one entry of the file.
 pub fn check_entry(entry: &Entry, setting: &Setting) -> Vec<Notice> {
@@ -133,7 +133,7 @@ mod tests {
     #[test]
     fn a_whitelist_with_spaces_enables_nothing() {
         let (config, warnings) = read("dataDir=/data\n4lw.commands.whitelist=ruok mntr,stats");
-        assert!(!config.whitelist.allows("ruok"));
+        assert!(!config.whitelist.allows(super::Word::Ruok));
         assert!(warnings.contains("\"ruok mntr\" enables nothing; separate"), "{warnings}");
         assert!(warnings.contains("\"stats\" enables nothing"), "{warnings}");
     }

@@ -4,15 +4,18 @@
 //! the field says otherwise. The constructors supply what has no default: the directories and the
 //! client port.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
 use std::path::PathBuf;
+
+use storage::Compression;
+use tree::DigestAlgorithm;
 
 pub use node::RequestThrottle;
 
 use super::ensemble::Ensemble;
 use super::notice::Notice;
+use super::whitelist::Whitelist;
 
 /// The complete configuration of a server.
 #[derive(Debug, Clone, PartialEq)]
@@ -47,7 +50,7 @@ pub struct ServerConfig {
     /// The reaper of containers and TTL nodes.
     pub reaper: Reaper,
     /// The enabled four-letter words.
-    pub whitelist: AllowedWords,
+    pub whitelist: Whitelist,
     /// Messages to log at startup: ignored keys, suspicious values and their replacements.
     pub notices: Vec<Notice>,
     /// One line for each key in use whose effect has changed since the last release.
@@ -75,7 +78,7 @@ impl ServerConfig {
             access: Access::default(),
             features: Features::default(),
             reaper: Reaper::default(),
-            whitelist: AllowedWords::default(),
+            whitelist: Whitelist::parse(None, false),
             notices: Vec::new(),
             upgrade_notes: Vec::new(),
         }
@@ -297,18 +300,6 @@ impl Default for Snapshots {
     }
 }
 
-/// The compression of new snapshots. When reading, the file's suffix decides.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Compression {
-    /// Uncompressed.
-    #[default]
-    None,
-    /// `gz`.
-    Gzip,
-    /// `snappy`.
-    Snappy,
-}
-
 /// The removal of old snapshots and logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Purge {
@@ -332,7 +323,7 @@ pub struct Access {
     /// `DigestAuthenticationProvider.enabled`: enable the `digest` scheme.
     pub digest_provider_enabled: bool,
     /// `DigestAuthenticationProvider.digestAlg`.
-    pub digest_alg: DigestAlg,
+    pub digest_alg: DigestAlgorithm,
     /// `DigestAuthenticationProvider.superDigest`: the superuser's `user:hash`.
     pub super_digest: Option<Secret>,
     /// `ensembleAuthName`: the names that clients may expect of this ensemble. `None` if the
@@ -347,36 +338,12 @@ impl Default for Access {
         Self {
             skip_acl: false,
             digest_provider_enabled: true,
-            digest_alg: DigestAlg::Sha1,
+            digest_alg: DigestAlgorithm::Sha1,
             super_digest: None,
             ensemble_names: None,
             unsupported_providers: Vec::new(),
         }
     }
-}
-
-/// The algorithm that hashes `user:password` in a digest id.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum DigestAlg {
-    /// `SHA1` and its other spellings.
-    #[default]
-    Sha1,
-    /// `SHA-224`.
-    Sha224,
-    /// `SHA-256`.
-    Sha256,
-    /// `SHA-384`.
-    Sha384,
-    /// `SHA-512`.
-    Sha512,
-    /// `SHA3-224`.
-    Sha3With224,
-    /// `SHA3-256`.
-    Sha3With256,
-    /// `SHA3-384`.
-    Sha3With384,
-    /// `SHA3-512`.
-    Sha3With512,
 }
 
 /// A value that must not be logged. `Debug` prints a placeholder.
@@ -453,31 +420,5 @@ pub struct Reaper {
 impl Default for Reaper {
     fn default() -> Self {
         Self { check_interval_ms: 60_000, max_per_minute: 10_000, max_never_used_interval_ms: None }
-    }
-}
-
-/// The enabled four-letter words (`4lw.commands.whitelist`).
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum AllowedWords {
-    /// All words (`*`).
-    All,
-    /// The listed words. Always includes `srvr`, and `isro` if read-only mode is enabled.
-    Listed(BTreeSet<String>),
-}
-
-impl AllowedWords {
-    /// True if the word is enabled. Otherwise the server replies that it is not in the whitelist.
-    #[must_use]
-    pub fn allows(&self, word: &str) -> bool {
-        match self {
-            Self::All => true,
-            Self::Listed(words) => words.contains(word),
-        }
-    }
-}
-
-impl Default for AllowedWords {
-    fn default() -> Self {
-        Self::Listed(BTreeSet::from(["srvr".to_owned()]))
     }
 }

@@ -7,8 +7,6 @@
 //! would end this process, and every other member because of the same znodes.
 
 mod budget;
-mod compactor;
-mod eviction;
 mod input;
 mod limit;
 mod output;
@@ -18,7 +16,6 @@ use std::sync::Arc;
 use node::Backpressure;
 
 pub(crate) use self::budget::MemoryBudget;
-pub(crate) use self::compactor::Compactor;
 pub(crate) use self::input::{InputBudget, InputPermit};
 use self::limit::{LIMIT_BYTES, RssGauge};
 pub(crate) use self::limit::{configure, is_limited};
@@ -65,12 +62,12 @@ impl Memory {
         }
     }
 
-    fn is_short(&self) -> bool {
+    pub(crate) fn is_short(&self) -> bool {
         self.backpressure.is_memory_short()
     }
 
     /// Reads the current usage and updates the low-memory state. Returns true if it is critical.
-    fn measure(&self) -> bool {
+    pub(crate) fn measure(&self) -> bool {
         let Some(used_bytes) = self.gauge.used_bytes() else { return false };
         self.record_usage(used_bytes);
         used_bytes > self.limit_bytes / 100 * CRITICAL_PERCENT

@@ -40,7 +40,7 @@ pub(crate) struct OutputUsage {
 
 impl OutputBudget {
     /// Creates a budget in which all slow clients together may have `slow_bytes_max` unsent.
-    pub(super) fn new(slow_bytes_max: usize) -> OutputBudget {
+    pub(crate) fn new(slow_bytes_max: usize) -> OutputBudget {
         OutputBudget(Arc::new(Totals { slow_bytes_max, ..Totals::default() }))
     }
 

@@ -275,7 +275,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::four_letter::{Mode, answer, mntr};
+    use crate::admin::four_letter::{Mode, answer, mntr};
 
     #[test]
     fn every_gauge_is_documented() {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use base::{SessionId, Zxid};
 use server::Server;
-use server::config::{AllowedWords, ServerConfig};
+use server::config::{ServerConfig, Whitelist};
 use tempfile::TempDir;
 use wire::{
     AuthPacket, ConnectRequest, CreateRequest, Limits, OpCode, Reader, Record, ReplyHeader,
@@ -30,7 +30,7 @@ impl TestServer {
         let data = tempfile::tempdir().unwrap();
         let ip = Ipv4Addr::LOCALHOST.into();
         let mut config = ServerConfig::with_defaults(Some(ip), 0, data.path().to_owned());
-        config.whitelist = AllowedWords::All;
+        config.whitelist = Whitelist::parse(Some("*"), false);
         config.txn_log.pre_alloc_kb = 64;
         change(&mut config);
         let server = Server::start(&config).unwrap();

@@ -1,0 +1,73 @@
+//! The four-letter words: the commands that operators and monitoring tools send to the client port.
+//!
+//! This module only formats text. A word arrives as the first four bytes of a connection, in place
+//! of a frame length. The `StatusCollector` gathers a view of the server, and a function here
+//! writes the response.
+
+mod address;
+mod connections;
+mod dump;
+mod environment;
+mod server;
+mod text;
+mod watches;
+
+pub use address::JavaAddress;
+pub use connections::{ConnectionView, SessionView, cons, stat};
+pub use dump::{ConnectionEntry, ExpirySet, ExpirySets, SessionEntry, Sessions, dump};
+pub use environment::Environment;
+pub use server::{
+    ConfView, DirsView, LatencyView, Mode, ProposalSizes, QuorumConf, ServerView, conf, dirs, hash,
+    mntr, srvr,
+};
+pub use text::{BoundedText, answer};
+pub use watches::{WatchSummary, wchc, wchp, wchs};
+
+pub use crate::config::{Whitelist, Word};
+
+/// The answer to `ruok`.
+pub const IMOK: &str = "imok";
+/// The answer to most words while the server has no leader.
+pub const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests\n";
+/// The answer to `crst`.
+pub const CONNECTION_STATS_RESET: &str = "Connection stats reset.\n";
+/// The answer to `srst`.
+pub const SERVER_STATS_RESET: &str = "Server stats reset.\n";
+/// The initial trace mask, which `gtmk` returns in decimal without a newline until `stmk` changes
+/// it.
+pub const TRACE_MASK: i64 = 306;
+
+/// Parses the mask that follows `stmk`. Returns `None` if fewer than eight bytes are given.
+#[must_use]
+pub fn trace_mask(after_word: &[u8]) -> Option<i64> {
+    after_word.first_chunk().copied().map(i64::from_be_bytes)
+}
+
+/// Returns the answer to `isro`. `mode` is `None` if the server is not serving.
+#[must_use]
+pub const fn isro(mode: Option<Mode>) -> &'static str {
+    match mode {
+        None => "null",
+        Some(Mode::ReadOnly) => "ro",
+        Some(Mode::Standalone | Mode::Leader | Mode::Follower | Mode::Observer) => "rw",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_trace_mask_is_the_next_eight_bytes() {
+        assert_eq!(trace_mask(&[0, 0, 0, 0, 0, 0, 0, 5, 9]), Some(5));
+        assert_eq!(trace_mask(&[0xff; 8]), Some(-1));
+        assert_eq!(trace_mask(&[0; 7]), None);
+    }
+
+    #[test]
+    fn isro_tells_how_the_server_serves() {
+        assert_eq!(isro(Some(Mode::Standalone)), "rw");
+        assert_eq!(isro(Some(Mode::ReadOnly)), "ro");
+        assert_eq!(isro(None), "null");
+    }
+}

@@ -1,0 +1,251 @@
+//! Accepts client connections, enforces the connection limits, and distributes the connections
+//! round-robin over the I/O threads.
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::future::{Future, poll_fn};
+use std::io;
+use std::net::{IpAddr, SocketAddr, TcpStream};
+use std::os::fd::AsRawFd;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::Poll;
+use std::time::{Duration, Instant};
+
+use node::ConnectionState;
+use parking_lot::Mutex;
+use rustix::process::{Resource, getrlimit};
+use tokio::net::TcpListener;
+use tokio::sync::{mpsc, watch};
+use tree::ConnId;
+
+use crate::client::connection::{Connection, ConnectionContext, WorkerContext};
+use crate::client::startup_port::Waiting;
+use crate::config::Listen;
+use crate::metrics::Counter;
+use crate::net::buffer_pool::BufferPool;
+use crate::net::connection_handle::ConnectionHandle;
+use crate::net::listener::ACCEPT_RETRY;
+use crate::net::outbox::Outbox;
+use crate::net::transport::Transport;
+use crate::runtime::{Stage, closing};
+
+/// File descriptors that clients cannot use up, so that the server can always write its log
+/// (C-030).
+const RESERVED_FDS: u64 = 64;
+
+/// True if keeping this socket leaves enough file descriptors for the server. The kernel assigns
+/// the lowest free descriptor, so its number indicates how many are open.
+pub(crate) fn has_fd_headroom(socket: &impl AsRawFd) -> bool {
+    let Some(limit) = getrlimit(Resource::Nofile).current else { return true };
+    let number = u64::try_from(socket.as_raw_fd()).unwrap_or(0);
+    number < limit - RESERVED_FDS.min(limit / 4)
+}
+
+/// An accepted connection on its way to an I/O thread.
+pub(crate) struct Accepted {
+    socket: TcpStream,
+    peer: SocketAddr,
+    permit: ConnectionPermit,
+}
+
+/// Enforces `maxClientCnxns` (per address) and `maxCnxns` (total). A limit of 0 means unlimited.
+#[derive(Debug)]
+pub(crate) struct ConnectionLimiter {
+    per_ip_max: u32,
+    total_max: u32,
+    counts: Mutex<ConnectionCounts>,
+}
+
+#[derive(Debug, Default)]
+struct ConnectionCounts {
+    by_ip: HashMap<IpAddr, u32>,
+    total: u32,
+}
+
+/// Counts one connection against the limits until it is dropped.
+#[derive(Debug)]
+pub(crate) struct ConnectionPermit {
+    limiter: Arc<ConnectionLimiter>,
+    ip: IpAddr,
+}
+
+impl ConnectionLimiter {
+    pub(crate) fn new(per_ip_max: u32, total_max: u32) -> Arc<ConnectionLimiter> {
+        Arc::new(ConnectionLimiter { per_ip_max, total_max, counts: Mutex::default() })
+    }
+
+    fn try_acquire(self: &Arc<ConnectionLimiter>, ip: IpAddr) -> Option<ConnectionPermit> {
+        let mut counts = self.counts.lock();
+        let ConnectionCounts { by_ip, total } = &mut *counts;
+        let ip_count = by_ip.get(&ip).copied().unwrap_or(0);
+        let is_full = |counts: u32, max: u32| max > 0 && counts >= max;
+        if is_full(ip_count, self.per_ip_max) || is_full(*total, self.total_max) {
+            return None;
+        }
+        by_ip.insert(ip, ip_count + 1);
+        *total += 1;
+        Some(ConnectionPermit { limiter: self.clone(), ip })
+    }
+}
+
+impl Drop for ConnectionPermit {
+    fn drop(&mut self) {
+        let mut counts = self.limiter.counts.lock();
+        counts.total -= 1;
+        if let Some(ip_count) = counts.by_ip.get_mut(&self.ip) {
+            *ip_count -= 1;
+            if *ip_count == 0 {
+                counts.by_ip.remove(&self.ip);
+            }
+        }
+    }
+}
+
+/// How long an event must not have occurred before it is logged again.
+const LOG_QUIET_PERIOD: Duration = Duration::from_secs(60);
+
+/// Limits a recurring event to one log line per burst.
+#[derive(Debug, Default)]
+struct LogLimiter(Option<Instant>);
+
+impl LogLimiter {
+    /// Records an occurrence. Returns true if it should be logged.
+    fn should_log(&mut self) -> bool {
+        let before = self.0.replace(Instant::now());
+        before.is_none_or(|before| before.elapsed() > LOG_QUIET_PERIOD)
+    }
+}
+
+/// Admits the connections that waited during startup, then accepts new ones until shutdown.
+pub(crate) async fn accept(
+    listener: TcpListener,
+    waiting: Vec<Waiting>,
+    limiter: Arc<ConnectionLimiter>,
+    context: Arc<ConnectionContext>,
+    workers: Vec<mpsc::Sender<Accepted>>,
+    mut stage: watch::Receiver<Stage>,
+) {
+    let (mut next, mut waiting) = (workers.iter().cycle(), waiting.into_iter());
+    let metrics = context.driver.metrics.clone();
+    let (mut failure, mut full) = (LogLimiter::default(), LogLimiter::default());
+    loop {
+        let accepted = match waiting.next() {
+            Some(waiting) => Ok(waiting),
+            None => tokio::select! {
+                accepted = listener.accept() => accepted,
+                () = closing(&mut stage) => return,
+            },
+        };
+        let (socket, peer) = match accepted {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                if failure.should_log() {
+                    tracing::error!(%error, "cannot accept clients");
+                }
+                tokio::time::sleep(ACCEPT_RETRY).await;
+                continue;
+            }
+        };
+        if !has_fd_headroom(&socket) {
+            metrics.add(Counter::ConnectionRejected, 1);
+            if full.should_log() {
+                tracing::error!(%peer, "too many open files to accept clients; raise ulimit -n");
+            }
+            continue;
+        }
+        let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
+        let Some(permit) = limiter.try_acquire(peer.ip()) else {
+            metrics.add(Counter::ConnectionRejected, 1);
+            tracing::warn!(%peer, "too many connections: maxClientCnxns or maxCnxns is reached");
+            continue;
+        };
+        let (Ok(socket), Some(worker)) = (socket.into_std(), next.next()) else { continue };
+        if worker.send(Accepted { socket, peer, permit }).await.is_err() {
+            return;
+        }
+    }
+}
+
+/// The connection id counter that all I/O threads share.
+#[derive(Debug, Default)]
+pub(crate) struct ConnIds(AtomicU64);
+
+/// Main task of an I/O thread: spawns a task for each connection from the acceptor, until the
+/// channel closes.
+pub(crate) async fn serve_clients(
+    context: Arc<ConnectionContext>,
+    ids: Arc<ConnIds>,
+    listen: Listen,
+    mut incoming: mpsc::Receiver<Accepted>,
+) {
+    let worker = Rc::new(RefCell::new(WorkerContext::new(context.driver.metrics.recorder())));
+    let (flush_worker, driver) = (worker.clone(), context.driver.clone());
+    tokio::task::spawn_local(poll_fn(move |cx| {
+        flush_worker.borrow_mut().poll_flush_task(cx, &driver);
+        Poll::<()>::Pending
+    }));
+    // One pool per thread, so that the hot path does not move cache lines between cores.
+    let buffers = BufferPool::default();
+    while let Some(accepted_conn) = incoming.recv().await {
+        let conn = ConnId(ids.0.fetch_add(1, Ordering::Relaxed));
+        let Accepted { socket, peer, permit } = accepted_conn;
+        match init_connection(&context, conn, socket, peer, &listen, &buffers) {
+            Ok(connection) => {
+                let handshake_timeout =
+                    Duration::from_millis(listen.sessionless_cnxn_timeout_ms.into());
+                let serve = serve(connection, worker.clone(), handshake_timeout, permit);
+                tokio::task::spawn_local(serve);
+            }
+            Err(error) => tracing::debug!(%peer, %error, "client already disconnected"),
+        }
+    }
+}
+
+fn init_connection(
+    context: &Arc<ConnectionContext>,
+    conn: ConnId,
+    socket: TcpStream,
+    peer: SocketAddr,
+    listen: &Listen,
+    buffers: &BufferPool,
+) -> io::Result<Connection> {
+    let transport = Arc::new(Transport::for_client(socket, listen.tcp_keep_alive)?);
+    let driver = &context.driver;
+    let outbox = Outbox::new(transport.clone(), &driver.memory.output, buffers);
+    let now = driver.clock.now();
+    let state = ConnectionState::new(conn, driver.shared.backpressure.clone(), now.mono_ms);
+    let client = ConnectionHandle::new(state, peer, outbox, now.wall_ms);
+    Ok(Connection::new(context.clone(), Arc::new(client), transport))
+}
+
+async fn serve(
+    mut connection: Connection,
+    worker: Rc<RefCell<WorkerContext>>,
+    handshake_timeout: Duration,
+    permit: ConnectionPermit,
+) {
+    let driver = connection.context.driver.clone();
+    // The timer is dropped after the handshake, so that idle connections hold none.
+    let mut handshake_timer = Some(Box::pin(tokio::time::sleep(handshake_timeout)));
+    poll_fn(|cx| {
+        let mut worker = worker.borrow_mut();
+        let ended = connection.poll(cx, &mut worker);
+        if ended.is_pending() && connection.protocol.is_awaiting_handshake() {
+            // Close a connection that sends no handshake in time.
+            if handshake_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready()) {
+                worker.recorder.add(Counter::SessionlessConnectionsExpired, 1);
+                return Poll::Ready(());
+            }
+        } else {
+            handshake_timer = None;
+        }
+        ended
+    })
+    .await;
+    // The core must see the connection's requests before its disconnect.
+    worker.borrow_mut().flush(&driver);
+    drop(connection);
+    drop(permit);
+}

@@ -1,0 +1,267 @@
+//! The task of a client connection: moves bytes between the socket and the `ClientConnection`, which
+//! has the protocol.
+//!
+//! Backpressure is applied by not reading the socket.
+
+use std::future::Future;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
+
+use node::{ClientConnection, ClientInput, Input};
+use tokio::time::{Sleep, sleep};
+
+use crate::admin::status::StatusCollector;
+use crate::client::host::Host;
+use crate::driver::{Driver, Event, Message};
+use crate::memory::{InputPermit, MemoryBudget, UNCOUNTED_BYTES};
+use crate::metrics::{Counter, Recorder};
+use crate::net::connection_handle::ConnectionHandle;
+use crate::net::outbox::Flushed;
+use crate::net::transport::Transport;
+
+/// Size of the per-thread buffer that sockets are read into.
+const SCRATCH_BYTES: usize = 64 << 10;
+
+/// Batch size above which enqueued messages are submitted immediately.
+const BATCH_BYTES_MAX: usize = 1 << 20;
+
+/// The settings and services that all connections share.
+pub(crate) struct ConnectionContext {
+    pub(crate) driver: Arc<Driver>,
+    pub(crate) settings: Arc<node::Settings>,
+    pub(crate) status: StatusCollector,
+}
+
+/// Per-I/O-thread state, lent to each connection while it is polled.
+pub(crate) struct WorkerContext {
+    /// The target of every socket read, so that an idle connection needs no buffer.
+    scratch: Vec<u8>,
+    /// Messages to submit to the driver once all ready connections have been polled.
+    batch: Vec<Message>,
+    batch_bytes: usize,
+    /// Bytes received since this thread last enforced the memory limits.
+    unmeasured_bytes: usize,
+    /// Wakes the thread's flush task.
+    flush_waker: Option<Waker>,
+    pub(crate) recorder: Recorder,
+}
+
+impl WorkerContext {
+    pub(crate) fn new(recorder: Recorder) -> WorkerContext {
+        WorkerContext {
+            scratch: vec![0; SCRATCH_BYTES],
+            batch: Vec::new(),
+            batch_bytes: 0,
+            unmeasured_bytes: 0,
+            flush_waker: None,
+            recorder,
+        }
+    }
+
+    /// Adds a message to the batch and wakes the flush task. That task runs after the tasks that
+    /// are already ready, so it submits their messages together. A large batch is submitted
+    /// immediately, so that it counts toward backpressure.
+    pub(crate) fn enqueue(&mut self, driver: &Driver, message: Message) {
+        if self.batch.is_empty()
+            && let Some(flush_waker) = &self.flush_waker
+        {
+            flush_waker.wake_by_ref();
+        }
+        self.batch_bytes += message.load().bytes;
+        self.batch.push(message);
+        if self.batch_bytes > BATCH_BYTES_MAX {
+            self.flush(driver);
+        }
+    }
+
+    /// Submits the batch to the driver.
+    pub(crate) fn flush(&mut self, driver: &Driver) {
+        if !self.batch.is_empty() {
+            self.batch_bytes = 0;
+            driver.submit(self.batch.drain(..));
+        }
+    }
+
+    /// The body of the flush task.
+    pub(crate) fn poll_flush_task(&mut self, cx: &mut Context<'_>, driver: &Driver) {
+        self.flush_waker = Some(cx.waker().clone());
+        self.flush(driver);
+    }
+
+    fn record_received(&mut self, driver: &Driver, bytes: usize) {
+        self.recorder.add(Counter::BytesReceivedCount, bytes as u64);
+        self.unmeasured_bytes += bytes;
+        if self.unmeasured_bytes > MemoryBudget::CHECK_INTERVAL.bytes() {
+            self.unmeasured_bytes = 0;
+            driver.enforce_memory_limits();
+        }
+    }
+}
+
+/// How long a closing connection waits for a client that reads none of its last replies.
+const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The state of a connection's task.
+pub(crate) struct Connection {
+    pub(crate) context: Arc<ConnectionContext>,
+    client: Arc<ConnectionHandle>,
+    transport: Arc<Transport>,
+    pub(crate) protocol: ClientConnection,
+    /// The reservation for the first buffered frame, if that frame is large.
+    permit: Option<Box<InputPermit>>,
+    /// Set once the connection is closing and its socket is full.
+    linger: Option<Pin<Box<Sleep>>>,
+}
+
+impl Connection {
+    pub(crate) fn new(
+        context: Arc<ConnectionContext>,
+        client: Arc<ConnectionHandle>,
+        transport: Arc<Transport>,
+    ) -> Connection {
+        context.driver.submit([Message::Shell(Event::Opened(client.clone()))]);
+        let protocol =
+            ClientConnection::new(context.settings.clone(), client.state.clone(), client.peer.ip());
+        Connection { context, client, transport, protocol, permit: None, linger: None }
+    }
+
+    /// Makes all progress that is possible without waiting. Ready once the connection has closed.
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>, worker: &mut WorkerContext) -> Poll<()> {
+        self.client.waker.register(cx.waker());
+        self.context.driver.enforce_output_limit();
+        self.protocol.begin_turn();
+        while ready!(self.poll_flush(cx)) != Flushed::Ended {
+            if !self.protocol.has_budget() {
+                // Yield so that the runtime polls for I/O events before this connection runs again.
+                let _ = pin!(tokio::task::yield_now()).poll(cx);
+                return Poll::Pending;
+            }
+            let host = &mut Host { context: &self.context, client: &self.client, worker };
+            if self.protocol.check_paused(host) {
+                return Poll::Pending;
+            }
+            let has_progress = match self.protocol.has_backlog() {
+                true => self.protocol.resume(host),
+                false => match ready!(self.poll_read(cx, worker)) {
+                    Some(has_progress) => has_progress,
+                    None => break,
+                },
+            };
+            if has_progress && self.permit.take().is_some() {
+                // Free the large buffer together with its permit.
+                self.protocol.compact_input();
+            }
+        }
+        Poll::Ready(())
+    }
+
+    /// Flushes the outbox. Pending while the socket is full and the connection can do nothing else.
+    fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<Flushed> {
+        let (mut outbox, clock) = (self.client.outbox.lock(), self.context.driver.clock);
+        loop {
+            let before = outbox.unsent_bytes();
+            let flushed = outbox.flush();
+            if flushed != Flushed::Blocked {
+                return Poll::Ready(flushed);
+            }
+            if outbox.unsent_bytes() < before {
+                // A client that reads replies is alive, even if its own requests are not being
+                // read.
+                self.client.state.touch(clock.mono_ms());
+                self.linger = None;
+            }
+            if self.transport.poll_write_ready(cx).is_pending() {
+                break;
+            }
+        }
+        if outbox.is_open() {
+            if outbox.is_full() {
+                // The client now causes the pause, so its session may expire.
+                self.client.state.set_backpressured(false, || clock.mono_ms());
+                drop(outbox);
+                return self.poll_stalled(cx).map(|()| Flushed::Ended);
+            }
+            return Poll::Ready(Flushed::Blocked);
+        }
+        // The connection is closing, and the client does not read the remaining output.
+        self.permit = None;
+        self.protocol.discard_input();
+        let linger = self.linger.get_or_insert_with(|| Box::pin(sleep(LINGER_TIMEOUT)));
+        ready!(linger.as_mut().poll(cx));
+        outbox.abort();
+        Poll::Ready(Flushed::Ended)
+    }
+
+    /// Reads from the socket and passes the bytes to [`ClientConnection::receive`]. Ready with its
+    /// result, or with `None` on EOF, error or eviction.
+    fn poll_read(
+        &mut self,
+        cx: &mut Context<'_>,
+        worker: &mut WorkerContext,
+    ) -> Poll<Option<bool>> {
+        let read_limit = ready!(self.poll_input_budget(cx));
+        let Poll::Ready(polled) = self.transport.poll_read(cx, &mut worker.scratch[..read_limit])
+        else {
+            return self.poll_stalled(cx).map(|()| None);
+        };
+        let Ok(len @ 1..) = polled else {
+            worker.recorder.add(Counter::ConnectionDropCount, u64::from(polled.is_ok()));
+            return Poll::Ready(None);
+        };
+        worker.record_received(&self.context.driver, len);
+        let scratch = std::mem::take(&mut worker.scratch);
+        let host = &mut Host { context: &self.context, client: &self.client, worker };
+        let has_progress = self.protocol.receive(&scratch[..len], host);
+        worker.scratch = scratch;
+        Poll::Ready(Some(has_progress))
+    }
+
+    /// Waits for a permit if the buffered input is the start of a large frame. Ready with the number
+    /// of bytes that may be read.
+    fn poll_input_budget(&mut self, cx: &mut Context<'_>) -> Poll<usize> {
+        let (partial, memory) = (self.protocol.compact_input(), &self.context.driver.memory);
+        if partial.len() <= UNCOUNTED_BYTES {
+            return Poll::Ready(if memory.input.is_full() {
+                UNCOUNTED_BYTES
+            } else {
+                SCRATCH_BYTES
+            });
+        }
+        let len = partial.first_chunk().map_or(0, |len| u32::from_be_bytes(*len));
+        memory.output.record_length(len as usize);
+        let missing = (size_of::<u32>() + len as usize).saturating_sub(partial.len());
+        if self.permit.is_none()
+            && (1..=SCRATCH_BYTES).contains(&missing)
+            && memory.input.is_full()
+            && self.transport.bytes_available() >= missing as u64
+        {
+            // The frame is completed and processed in this poll, so it needs no permit.
+            return Poll::Ready(missing);
+        }
+        let permit = self.permit.get_or_insert_with(|| Box::new(memory.input.acquire(len)));
+        permit.poll_granted(cx, partial.len()).map(|()| SCRATCH_BYTES)
+    }
+
+    /// Called when the client keeps the server from reading. Ready once the connection must close
+    /// for holding an input permit while others wait.
+    fn poll_stalled(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let Some(permit) = &mut self.permit else { return Poll::Pending };
+        let input_budget = &self.context.driver.memory.input;
+        ready!(permit.poll_stalled(cx, self.protocol.buffered_bytes(), input_budget));
+        let (peer, session) = (self.client.peer, self.client.state.session());
+        let error = "large request stalled while others wait for buffer space";
+        tracing::warn!(%peer, %session, %error, "closing the connection");
+        Poll::Ready(())
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.client.state.set_closed();
+        self.client.outbox.lock().abort();
+        let disconnected = ClientInput::Disconnected { conn: self.client.state.id };
+        self.context.driver.submit([Message::Core(Input::Client(disconnected))]);
+    }
+}

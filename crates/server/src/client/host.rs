@@ -1,0 +1,138 @@
+//! The server's services for a `ClientConnection`: its outbox, the replica, four-letter words, the
+//! connection throttle, logs and metrics.
+
+use std::sync::atomic::Ordering;
+
+use base::SessionId;
+use node::{
+    ClientError, ClientInput, ConnectionEvent, ConnectionHost, DirectReads, Handshake, Input,
+    WordMatch,
+};
+
+use crate::admin::four_letter::Word;
+use crate::client::connection::{ConnectionContext, WorkerContext};
+use crate::driver::Message;
+use crate::driver::throttle::ConnectKind;
+use crate::metrics::{Counter, Summary};
+use crate::net::connection_handle::ConnectionHandle;
+use crate::net::traffic::record_read;
+
+/// Capacity reserved for the replies to a batch of small reads.
+const BATCH_BYTES: usize = 4 << 10;
+
+/// What a connection's protocol sees of the server during one call.
+pub(crate) struct Host<'c> {
+    pub(crate) context: &'c ConnectionContext,
+    pub(crate) client: &'c ConnectionHandle,
+    pub(crate) worker: &'c mut WorkerContext,
+}
+
+impl ConnectionHost for Host<'_> {
+    fn now_ms(&self) -> i64 {
+        self.context.driver.clock.mono_ms()
+    }
+
+    fn append(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
+        self.client.outbox.lock().append(&self.worker.recorder, write);
+    }
+
+    fn serve_reads(&mut self, mut reads: DirectReads<'_, '_>) {
+        let replica = self.context.driver.shared.replica.read();
+        let (mut outbox, mut stats) = (self.client.outbox.lock(), self.client.stats.lock());
+        let recorder = &self.worker.recorder;
+        outbox.append(recorder, |out| {
+            out.reserve(BATCH_BYTES);
+            while let Some((answered, body, bytes_read)) = reads.serve_next(&replica, out) {
+                if let Some(bytes) = bytes_read {
+                    record_read(recorder, body, bytes);
+                }
+                stats.received += 1;
+                stats.record_response(answered, answered.received_ms);
+                recorder.packet_received();
+                recorder.request_answered(0);
+                recorder.sample(Summary::ReadLatency, 0);
+            }
+        });
+    }
+
+    fn submit(&mut self, input: ClientInput) {
+        self.worker.enqueue(&self.context.driver, Message::Core(Input::Client(input)));
+    }
+
+    fn close(&mut self, error: Option<ClientError<'_>>) {
+        self.client.outbox.lock().close();
+        let Some(error) = error else { return };
+        let (peer, session) = (self.client.peer, self.client.state.session());
+        match &error {
+            ClientError::AuthFailed(scheme, _) | ClientError::TooManyIdentities(scheme) => {
+                self.context.driver.auth_failed.fetch_add(1, Ordering::Relaxed);
+                return tracing::warn!(peer = %peer.ip(), scheme, %error, "closing the connection");
+            }
+            ClientError::WrongEnsemble => {
+                self.worker.recorder.add(Counter::EnsembleAuthFail, 1);
+                return tracing::warn!(%peer, "closing a client that expects another ensemble");
+            }
+            ClientError::TooLarge(_) => self.worker.recorder.add(Counter::LargeRequestsRejected, 1),
+            _ => {}
+        }
+        tracing::warn!(%peer, %session, %error, "closing the connection");
+    }
+
+    fn is_outbox_full(&self) -> bool {
+        self.client.outbox.lock().is_full()
+    }
+
+    fn has_room_for_replies(&self, replies: usize) -> bool {
+        self.context.driver.memory.output.has_room_for(replies)
+    }
+
+    fn answer_word(&mut self, bytes: &[u8]) -> WordMatch {
+        let Some(word) = bytes.first_chunk().and_then(|code| Word::from_code(*code)) else {
+            return WordMatch::None;
+        };
+        // The mask follows `stmk` and may arrive later. If `stmk` is not whitelisted, reply at once.
+        let status = &self.context.status;
+        if word == Word::Stmk && status.whitelist.allows(word) && bytes.len() < 12 {
+            return WordMatch::Incomplete;
+        }
+        self.on_event(ConnectionEvent::PacketReceived);
+        let answer = status.answer(&self.context.driver, self.client, word, &bytes[4..]);
+        let write = |out: &mut Vec<u8>| out.extend_from_slice(answer.as_bytes());
+        self.client.outbox.lock().append_raw(&self.worker.recorder, write);
+        WordMatch::Answered
+    }
+
+    fn admit_handshake(&mut self, handshake: &Handshake) -> bool {
+        let (driver, recorder) = (&self.context.driver, &self.worker.recorder);
+        let is_new = handshake.session == SessionId::NONE;
+        let mut limiter = driver.connect_limiter.lock();
+        let kind = if is_new { limiter.new_session } else { ConnectKind::Renew };
+        // Attempts during an election are refused anyway. They must not use up the tokens that
+        // the same clients need once there is a leader.
+        if !driver.is_looking.load(Ordering::Relaxed) && !limiter.try_admit(kind, self.now_ms()) {
+            recorder.add(Counter::ConnectionRejected, 1);
+            let peer = self.client.peer;
+            tracing::warn!(%peer, "closing the connection: too many clients connect at once");
+            return false;
+        }
+        recorder.sample(Summary::ConnectionTokenDeficit, limiter.throttle.deficit());
+        recorder.add(Counter::ConnectionRequestCount, 1);
+        recorder.add(Counter::ConnectionRevalidateCount, u64::from(!is_new));
+        true
+    }
+
+    fn on_event(&mut self, event: ConnectionEvent<'_>) {
+        let recorder = &self.worker.recorder;
+        match event {
+            ConnectionEvent::PacketReceived => {
+                recorder.packet_received();
+                self.client.stats.lock().received += 1;
+            }
+            ConnectionEvent::Authenticated(scheme) => {
+                tracing::info!(peer = %self.client.peer.ip(), scheme, "authenticated");
+            }
+            ConnectionEvent::EnsembleNameMatched => recorder.add(Counter::EnsembleAuthSuccess, 1),
+            ConnectionEvent::EnsembleNameSkipped => recorder.add(Counter::EnsembleAuthSkip, 1),
+        }
+    }
+}

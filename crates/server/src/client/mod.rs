@@ -1,0 +1,7 @@
+//! The client port: accepts connections, and runs a task for each around the `ClientConnection` of
+//! `node`, which has the protocol.
+
+pub(crate) mod acceptor;
+pub(crate) mod connection;
+mod host;
+pub(crate) mod startup_port;

@@ -1,0 +1,100 @@
+//! Adaptive delay for group commit (decision 0006).
+//!
+//! A client that writes again as soon as it gets a reply just misses the next fsync, which starts
+//! immediately with the writes queued meanwhile. Such clients split into two alternating groups,
+//! and each write takes two fsyncs. On a slow disk it is faster to wait for them.
+//!
+//! # Invariants
+//! - A delay never exceeds half an fsync or [`DELAY_MAX`]. A fast disk never delays.
+//! - Each useless delay doubles the backoff before the next, up to [`BACKOFF_FSYNCS_MAX`] fsyncs.
+
+use std::time::Duration;
+
+use crate::driver::log_queue::DELAYED_BYTES_MAX;
+
+/// The fsync time from which a disk is slow: a client round trip takes less than half of it.
+const SLOW_FSYNC: Duration = Duration::from_millis(1);
+
+const DELAY_MAX: Duration = Duration::from_millis(5);
+
+const BACKOFF_FSYNCS_MAX: u32 = 32;
+
+/// Tracks the fsync time and whether delays have been worthwhile.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CommitDelay {
+    last_took: Duration,
+    /// The current backoff in fsyncs, and how much of it remains.
+    backoff: u32,
+    backoff_left: u32,
+}
+
+impl CommitDelay {
+    /// Records an fsync, and returns how long the next one may be delayed, if at all.
+    pub(crate) fn next_delay(&mut self, bytes: usize, took: Duration) -> Option<Duration> {
+        // Use the faster of the last two fsyncs, so that one outlier causes no delay.
+        let usual = took.min(std::mem::replace(&mut self.last_took, took));
+        self.backoff_left = self.backoff_left.saturating_sub(1);
+        let is_worthwhile =
+            usual >= SLOW_FSYNC && bytes <= DELAYED_BYTES_MAX && self.backoff_left == 0;
+        is_worthwhile.then(|| DELAY_MAX.min(usual / 2))
+    }
+
+    /// Records that `arrived` transactions came during a delay that waited for `answered`. Clients
+    /// that do not wait for replies contribute at most half as many.
+    pub(crate) fn record_outcome(&mut self, arrived: u64, answered: u64) {
+        let was_worthwhile = 5 * arrived >= 4 * answered;
+        self.backoff = if was_worthwhile {
+            self.backoff / 2
+        } else {
+            (2 * self.backoff).clamp(1, BACKOFF_FSYNCS_MAX)
+        };
+        self.backoff_left = if was_worthwhile { 0 } else { self.backoff };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MS: Duration = Duration::from_millis(1);
+
+    /// Returns the delays after `syncs` fsyncs of ten transactions each.
+    fn waits(
+        commit_delay: &mut CommitDelay,
+        syncs: u32,
+        took: Duration,
+        arrived: u64,
+    ) -> Vec<Duration> {
+        let sync = |_| {
+            commit_delay
+                .next_delay(2000, took)
+                .inspect(|_| commit_delay.record_outcome(arrived, 10))
+        };
+        (0..syncs).filter_map(sync).collect()
+    }
+
+    #[test]
+    fn fast_disk_never_delays_even_after_one_slow_fsync() {
+        let mut commit_delay = CommitDelay::default();
+        for (syncs, took) in [(9, MS / 2), (1, 50 * MS), (9, MS / 2)] {
+            assert_eq!(waits(&mut commit_delay, syncs, took, 10), []);
+        }
+    }
+
+    #[test]
+    fn slow_disk_delays_half_an_fsync_unless_batch_is_large() {
+        let mut commit_delay = CommitDelay::default();
+        assert_eq!(waits(&mut commit_delay, 4, 2 * MS, 10), [MS; 3]);
+        assert_eq!(waits(&mut commit_delay, 2, 900 * MS, 10), [MS, DELAY_MAX]);
+        assert_eq!(commit_delay.next_delay(DELAYED_BYTES_MAX + 1, 2 * MS), None);
+    }
+
+    #[test]
+    fn useless_delays_back_off_and_recover() {
+        let mut commit_delay = CommitDelay::default();
+        waits(&mut commit_delay, 2 * BACKOFF_FSYNCS_MAX, 2 * MS, 5);
+        assert_eq!(waits(&mut commit_delay, 10 * BACKOFF_FSYNCS_MAX, 2 * MS, 5).len(), 10);
+        waits(&mut commit_delay, BACKOFF_FSYNCS_MAX, 2 * MS, 10);
+        assert_eq!(waits(&mut commit_delay, 10, 2 * MS, 10).len(), 10);
+    }
+}

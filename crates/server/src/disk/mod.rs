@@ -1,0 +1,219 @@
+//! The disk thread: runs the engine's `DiskWorker`, and adds what needs a clock or a thread: the
+//! commit delay, the watermark's schedule, snapshot threads and metrics.
+//!
+//! The first I/O error stops the thread, and with it the server.
+
+mod commit_delay;
+pub(crate) mod purge;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use engine::{DiskHost, DiskWorker, LiveSnapshot, Synced, Work};
+use node::{LogPosition, PeerInput};
+use storage::{ChunkSynced, Error, SharedDiskThrottle, SnapshotFile, Throttle, ThrottleStep};
+
+use self::commit_delay::CommitDelay;
+use crate::driver::Driver;
+use crate::driver::log_queue::LogQueue;
+use crate::metrics::{Counter, Summary};
+
+/// Idle time after which the durability watermark is fsynced.
+const WATERMARK_IDLE_DELAY: Duration = Duration::from_millis(100);
+
+/// Under load, fsyncing the watermark takes 1 part in this many of the time, but happens at least
+/// once per `WATERMARK_INTERVAL_MAX`.
+const WATERMARK_TIME_DIVISOR: u32 = 200;
+const WATERMARK_INTERVAL_MAX: Duration = Duration::from_secs(1);
+
+/// The state of the disk thread, apart from the worker.
+pub(crate) struct DiskThread {
+    driver: Arc<Driver>,
+    fsync_warning: Duration,
+    /// Bytes logged since startup. The snapshot throttle reads this.
+    logged: Arc<AtomicU64>,
+    /// When the watermark was last known to be durable, and the interval until its next fsync under
+    /// load.
+    watermark_synced: Instant,
+    watermark_interval: Duration,
+    /// The thread that is writing a snapshot, if any.
+    snapshot: Option<JoinHandle<Option<SnapshotFile>>>,
+}
+
+impl DiskThread {
+    pub(crate) fn new(driver: Arc<Driver>, fsync_warning: Duration) -> DiskThread {
+        DiskThread {
+            driver,
+            fsync_warning,
+            logged: Arc::default(),
+            watermark_synced: Instant::now(),
+            watermark_interval: Duration::ZERO,
+            snapshot: None,
+        }
+    }
+
+    /// Processes the queue until it is closed and empty.
+    ///
+    /// # Errors
+    /// Returns the first failed write or fsync. Only durable transactions have been acknowledged,
+    /// and none may be acknowledged afterward.
+    pub(crate) fn run(mut self, mut worker: DiskWorker) -> Result<(), Error> {
+        let mut commit_delay = CommitDelay::default();
+        while let Some(work) = self.next_work(&mut worker)? {
+            let started = Instant::now();
+            worker.start(work, &mut self)?;
+            let written = Instant::now();
+            let Some(synced) = worker.sync()? else { continue };
+            let now = Instant::now();
+            self.record_synced(&synced, now - started, now - written);
+            let delay = commit_delay.next_delay(synced.bytes, now - started);
+            worker.finish(&synced, &mut self)?;
+            if let Some(delay) = delay {
+                let arrived = self.driver.log.wait_for_txns(synced.txns, delay);
+                commit_delay.record_outcome(arrived, synced.txns);
+            }
+        }
+        worker.stop(&mut self)
+    }
+
+    /// Waits for work, meanwhile fsyncing the watermark and starting idle snapshots. Returns `None`
+    /// once the queue is closed and empty.
+    fn next_work(&mut self, worker: &mut DiskWorker) -> Result<Option<Work>, Error> {
+        if !worker.is_watermark_synced() {
+            if self.watermark_synced.elapsed() < self.watermark_interval
+                && let Some(work) = self.driver.log.take(Some(WATERMARK_IDLE_DELAY))
+            {
+                return Ok(Some(work));
+            }
+            let started = Instant::now();
+            worker.sync_watermark()?;
+            self.watermark_interval =
+                WATERMARK_INTERVAL_MAX.min(started.elapsed() * WATERMARK_TIME_DIVISOR);
+        }
+        let mut work = None;
+        while work.is_none() && worker.is_snapshot_due_when_idle() && !self.driver.log.is_closed() {
+            // Take the snapshot even if no more writes arrive; otherwise a restart has much to
+            // replay.
+            work = self.driver.log.take(Some(WATERMARK_INTERVAL_MAX));
+            if work.is_none() {
+                worker.snapshot_or_roll(self)?;
+            }
+        }
+        let work = work.or_else(|| self.driver.log.take(None));
+        self.watermark_synced = Instant::now();
+        Ok(work)
+    }
+
+    /// Records a write that took `total` from dequeuing to the end of its `fsync`.
+    fn record_synced(&self, synced: &Synced, total: Duration, fsync: Duration) {
+        self.logged.fetch_add(synced.bytes as u64, Ordering::Relaxed);
+        let (now_ms, total_ms, took_ms) = (self.now_ms(), whole_ms(total), whole_ms(fsync));
+        if fsync > self.fsync_warning {
+            tracing::warn!(took_ms, "slow fsync of the transaction log; check the disk's load");
+        }
+        self.driver.metrics.local(|recorder| {
+            recorder.sample(Summary::FsyncTime, took_ms);
+            recorder.sample(Summary::SyncProcessorQueueFlushTimeMs, took_ms);
+            recorder.sample(Summary::SyncProcessorQueueSize, synced.txns);
+            recorder.sample(Summary::SyncProcessorBatchSize, synced.txns);
+            recorder.sample(Summary::SyncProcessTime, total_ms);
+            for batch in &synced.batches {
+                let waited_ms = u64::try_from(now_ms - batch.queued_ms).unwrap_or(0);
+                recorder
+                    .sample(Summary::SyncProcessorQueueTimeMs, waited_ms.saturating_sub(total_ms));
+                recorder.sample(Summary::SyncProcessorQueueAndFlushTimeMs, waited_ms);
+            }
+        });
+    }
+}
+
+impl DiskHost for DiskThread {
+    fn now_ms(&self) -> i64 {
+        self.driver.clock.mono_ms()
+    }
+
+    fn report_persisted(&mut self, position: LogPosition) {
+        self.driver.log.notify_written();
+        self.driver.on_persisted(position);
+    }
+
+    fn report(&mut self, input: PeerInput) {
+        self.driver.submit([input.into()]);
+    }
+
+    fn spawn_snapshot(&mut self, snapshot: LiveSnapshot) {
+        let (driver, logged) = (self.driver.clone(), self.logged.clone());
+        let write = move || write_snapshot(snapshot, &driver, &logged);
+        match thread::Builder::new().name("snapshot".into()).spawn(write) {
+            Ok(running) => self.snapshot = Some(running),
+            Err(error) => tracing::error!(%error, "failed to spawn snapshot thread"),
+        }
+    }
+
+    fn is_snapshot_running(&self) -> bool {
+        self.snapshot.as_ref().is_some_and(|snapshot| !snapshot.is_finished())
+    }
+
+    fn join_snapshot(&mut self) -> Option<SnapshotFile> {
+        // The snapshot thread has logged its own error.
+        self.snapshot.take()?.join().ok()?
+    }
+
+    fn join_transfer(&mut self) {
+        if let Some(links) = &self.driver.links {
+            drop(links.transfer.blocking_lock());
+        }
+    }
+}
+
+fn whole_ms(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+fn write_snapshot(
+    snapshot: LiveSnapshot,
+    driver: &Driver,
+    logged: &AtomicU64,
+) -> Option<SnapshotFile> {
+    let started = Instant::now();
+    let shared = SharedDiskThrottle::new(logged.load(Ordering::Relaxed));
+    let mut throttle =
+        SnapshotThrottle { shared, logged, log: &driver.log, chunk_started: started };
+    let written = snapshot.write(&mut throttle);
+    match &written {
+        Ok(file) => {
+            let took_ms = whole_ms(started.elapsed());
+            driver.metrics.sample(Summary::SnapshotTime, took_ms);
+            let (path, bytes) = (file.path.display().to_string(), file.bytes);
+            tracing::info!(path, bytes, took_ms, "snapshot written");
+        }
+        Err(_) if driver.log.is_closed() => tracing::info!("snapshot canceled by shutdown"),
+        Err(error) => {
+            driver.metrics.add(Counter::SnapshotErrorCount, 1);
+            tracing::error!(%error, "snapshot failed; the transaction log still has all data");
+        }
+    }
+    written.ok()
+}
+
+/// Throttles a snapshot that shares the disk with the transaction log.
+struct SnapshotThrottle<'h> {
+    shared: SharedDiskThrottle,
+    logged: &'h AtomicU64,
+    log: &'h LogQueue,
+    chunk_started: Instant,
+}
+
+impl Throttle for SnapshotThrottle<'_> {
+    fn next_chunk(&mut self, synced: u64) -> u64 {
+        let (took, logged) = (self.chunk_started.elapsed(), self.logged.load(Ordering::Relaxed));
+        let ThrottleStep { delay, chunk } = self.shared.next(ChunkSynced { synced, took, logged });
+        if !delay.is_zero() && !self.log.is_closed() {
+            thread::sleep(delay);
+        }
+        self.chunk_started = Instant::now();
+        chunk
+    }
+}

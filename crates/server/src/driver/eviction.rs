@@ -1,0 +1,55 @@
+//! Disconnects clients when a memory budget is exhausted.
+
+use node::ServerMode;
+
+use crate::driver::Driver;
+use crate::memory::MemoryBudget;
+use crate::net::connection_handle::ConnectionHandle;
+
+impl Driver {
+    /// Measures memory usage and disconnects clients that exceed a budget. No lock may be held.
+    pub(crate) fn enforce_memory_limits(&self) {
+        let is_critical = self.memory.measure();
+        if let Some(links) = self.links.as_ref().filter(|_| is_critical)
+            && self.lock().engine.core.mode() == ServerMode::Leading
+        {
+            links.close_lagging();
+        }
+        self.enforce_output_limit();
+        let largest_watchers = self
+            .shared
+            .replica
+            .read()
+            .watches
+            .with(|it| it.largest_watchers(MemoryBudget::MISSING_PATH_WATCHES.bytes()));
+        for conn in largest_watchers {
+            let Some(client) = self.lock().clients.get(&conn).cloned() else { continue };
+            // Disconnect first, so that the client cannot read a change whose watch event it
+            // missed.
+            evict(&client, "closing client with too many watches on missing paths");
+            self.shared.replica.read().watches.with(|watches| watches.remove_conn(conn));
+        }
+    }
+
+    /// If the total unsent output exceeds its budget, disconnects the clients that have lagged
+    /// longest; a client that reads its replies has caught up more recently. No lock may be held.
+    pub(crate) fn enforce_output_limit(&self) {
+        let (output, bytes_max) = (&self.memory.output, MemoryBudget::TOTAL_OUTPUT.bytes());
+        if output.bytes() <= bytes_max {
+            return;
+        }
+        let clients: Vec<_> = self.lock().clients.values().cloned().collect();
+        let lagging = clients.iter().filter_map(|it| Some((it.outbox.lock().lagging_since()?, it)));
+        let mut lagging: Vec<_> = lagging.collect();
+        lagging.sort_unstable_by_key(|(since, _)| *since);
+        for (_, client) in lagging.iter().take_while(|_| output.bytes() > bytes_max / 4 * 3) {
+            evict(client, "closing slow client");
+        }
+    }
+}
+
+fn evict(client: &ConnectionHandle, reason: &str) {
+    tracing::warn!(peer = %client.peer, "{reason}");
+    client.outbox.lock().abort();
+    client.waker.wake();
+}

@@ -1,0 +1,274 @@
+//! The table of links to other members. Executes the core's effects on the links, and passes their
+//! input to the inbox.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::{ServerId, Zxid};
+use engine::{Attempt, Inbox, LinkTable};
+use node::zab::{ElectionCause, Input, Notification, Packet, PeerFault};
+use node::{Effect, PeerIdentity, PeerInput, PeerMessage};
+use parking_lot::{Condvar, Mutex};
+use tokio::sync::{mpsc, watch};
+use tree::{Tree, View};
+
+use crate::driver::{Event, Message};
+use crate::net::link::{Link, SyncWriter};
+
+/// Work that takes too long to run under the driver's lock.
+pub(crate) enum BackgroundJob {
+    /// Connect to a leader.
+    Connect(ServerId, Attempt),
+    /// Synchronize a learner up to `view`. If the link is gone, only release the view.
+    SyncLearner {
+        to: Option<SyncWriter>,
+        /// The learner's last zxid, if a DIFF from the log may be possible.
+        since: Option<Zxid>,
+        view: View,
+    },
+    /// Free a tree, which may be large.
+    DropTree(Box<Tree>),
+}
+
+/// The connections to other members.
+pub(crate) struct PeerLinks {
+    pub(crate) me: PeerIdentity,
+    table: Mutex<LinkTable<Arc<Link>>>,
+    /// Notified when the server has left the ensemble.
+    left: Condvar,
+    /// The vote to send to each member. A newer vote replaces an unsent one.
+    votes: Mutex<BTreeMap<ServerId, watch::Sender<Option<Notification>>>>,
+    /// Bounded in practice: each link has one sync transfer, and only one connection attempt is
+    /// valid.
+    jobs: mpsc::UnboundedSender<BackgroundJob>,
+    /// Held while a snapshot is received. The number names its staged files.
+    pub(crate) transfer: Arc<tokio::sync::Mutex<u64>>,
+}
+
+impl PeerLinks {
+    pub(crate) fn new(
+        me: PeerIdentity,
+        votes: BTreeMap<ServerId, watch::Sender<Option<Notification>>>,
+        jobs: mpsc::UnboundedSender<BackgroundJob>,
+    ) -> PeerLinks {
+        PeerLinks {
+            me,
+            table: Mutex::default(),
+            left: Condvar::new(),
+            votes: Mutex::new(votes),
+            jobs,
+            transfer: Arc::default(),
+        }
+    }
+
+    /// Adds a server that no `server.N` line names to those that can be sent votes.
+    pub(crate) fn add_vote_receiver(
+        &self,
+        server: ServerId,
+    ) -> watch::Receiver<Option<Notification>> {
+        let (sender, receiver) = watch::channel(None);
+        self.votes.lock().insert(server, sender);
+        receiver
+    }
+
+    pub(crate) fn remove_vote_receiver(&self, server: ServerId) {
+        self.votes.lock().remove(&server);
+    }
+
+    /// The number of links, admitted or not, to the servers that `is_counted` selects.
+    pub(crate) fn count(&self, is_counted: impl Fn(ServerId) -> bool) -> usize {
+        self.table.lock().iter().filter(|(server, _)| is_counted(*server)).count()
+    }
+
+    /// True if the server has connected to this leader as a follower, not as an observer.
+    pub(crate) fn is_follower(&self, server: ServerId) -> bool {
+        self.link_to(server).is_some_and(|link| link.is_to_follower())
+    }
+
+    /// Changes the table, and closes the links that have left it.
+    fn update<R>(&self, change: impl FnOnce(&mut LinkTable<Arc<Link>>) -> R) -> R {
+        let mut table = self.table.lock();
+        let result = change(&mut table);
+        table.take_dropped().into_iter().for_each(|(_, link)| link.close());
+        result
+    }
+
+    /// Executes an effect of the core, if it concerns other members.
+    pub(crate) fn execute(&self, effect: Effect) {
+        match effect {
+            Effect::Notify(to, notification) => {
+                if let Some(vote) = self.votes.lock().get(&to) {
+                    vote.send_replace(Some(notification));
+                }
+            }
+            Effect::Connect(leader) => {
+                self.spawn_job(BackgroundJob::Connect(
+                    leader,
+                    self.update(LinkTable::begin_attempt),
+                ));
+            }
+            Effect::Disconnect(peer, fault) => {
+                if self.update(|table| table.disconnect(peer))
+                    && let Some(fault) = fault
+                {
+                    tracing::warn!(server = peer.0, "disconnected peer: {}", describe_fault(fault));
+                }
+            }
+            Effect::Send(to, message) => self.send(to, &message),
+            Effect::SendSnapshot { to, since, view } => {
+                let to = self.link_to(to).map(|link| link.begin_sync());
+                self.spawn_job(BackgroundJob::SyncLearner { to, since, view });
+            }
+            Effect::ReceiveSnapshot(position) => {
+                self.table.lock().admitted().for_each(|link| link.request_snapshot(position));
+            }
+            Effect::StartElection(Some(ElectionCause::Shutdown)) => self.leave(),
+            Effect::StartElection(_) => self.update(LinkTable::disconnect_all),
+            Effect::DropTree(tree) => self.spawn_job(BackgroundJob::DropTree(tree)),
+            Effect::StartServing(..) | Effect::Append(_) | Effect::Disk(_) => {}
+        }
+    }
+
+    fn spawn_job(&self, job: BackgroundJob) {
+        // The receiver is gone during shutdown.
+        let _ = self.jobs.send(job);
+    }
+
+    fn send(&self, to: ServerId, peer_message: &PeerMessage) {
+        if let PeerMessage::Zab(Packet::Rejected(end)) = peer_message {
+            tracing::error!(
+                server = to.0,
+                leader_zxid = %end,
+                "rejected a member that is ahead of the leader: it has history that this quorum \
+                 lacks, as after a restore from backup; stop it and run `rookeeper recover resync`, \
+                 or it may win a later election if it is not quarantined"
+            );
+        }
+        if *peer_message == PeerMessage::Resync {
+            tracing::warn!(server = to.0, "told a member with a digest mismatch to resync");
+        }
+        if let Some(link) =
+            self.link_to(to).filter(|link| !peer_message.is_extension() || link.has_extensions())
+        {
+            link.append(|out| match peer_message {
+                // A Java follower does not know INFORM, even if this leader gives it no vote.
+                PeerMessage::Zab(Packet::Inform(zxid, entry)) if link.is_to_follower() => {
+                    PeerMessage::Zab(Packet::Proposal(*zxid, entry.clone())).write(self.me, out);
+                    PeerMessage::Zab(Packet::Commit(*zxid)).write(self.me, out);
+                }
+                _ => peer_message.write(self.me, out),
+            });
+        }
+    }
+
+    fn link_to(&self, server: ServerId) -> Option<Arc<Link>> {
+        self.table.lock().get(server).cloned()
+    }
+
+    /// Flushes all links.
+    pub(crate) fn flush(&self) {
+        let links: Vec<Arc<Link>> = self.table.lock().admitted().cloned().collect();
+        links.iter().for_each(|link| link.flush());
+    }
+
+    /// Frees the memory that lagging learners take.
+    pub(crate) fn close_lagging(&self) {
+        let links: Vec<Arc<Link>> = self.table.lock().admitted().cloned().collect();
+        links.iter().for_each(|link| link.close_if_lagging());
+    }
+
+    /// Waits until the core has left the ensemble or the timeout passes, then closes all links.
+    pub(crate) fn wait_until_left(&self, timeout: Duration) {
+        self.left.wait_while_for(&mut self.table.lock(), |table| !table.is_shut_down(), timeout);
+        self.leave();
+    }
+
+    /// Closes all links for shutdown and refuses new ones.
+    fn leave(&self) {
+        self.update(LinkTable::shut_down);
+        self.left.notify_all();
+    }
+
+    // Inputs are queued while the table is locked, so that none follows its link's replacement.
+
+    /// Registers a new learner's link as pending, and queues its first packet for the core.
+    pub(crate) fn add_pending(&self, link: &Arc<Link>, message: PeerMessage, inbox: &Inbox<Event>) {
+        self.update(|table| {
+            if table.add_pending(link.peer, link.clone()) {
+                inbox.put([Message::Shell(Event::LearnerConnected(link.clone(), message))]);
+            }
+        });
+    }
+
+    /// See [`LinkTable::admit`].
+    pub(crate) fn admit(&self, link: &Arc<Link>) -> bool {
+        self.update(|table| table.admit(link.peer, link))
+    }
+
+    /// Registers a link to the leader. Returns false if the attempt is obsolete.
+    pub(crate) fn on_connected(
+        &self,
+        link: &Arc<Link>,
+        attempt: Attempt,
+        inbox: &Inbox<Event>,
+    ) -> bool {
+        self.update(|table| {
+            let is_wanted = table.complete_attempt(attempt, link.peer, link.clone());
+            inbox.put(is_wanted.then(|| PeerInput::Zab(Input::Connected(link.peer)).into()));
+            is_wanted
+        })
+    }
+
+    /// Reports that the leader is unreachable, unless the attempt is obsolete.
+    pub(crate) fn on_connect_failed(
+        &self,
+        leader: ServerId,
+        attempt: Attempt,
+        inbox: &Inbox<Event>,
+    ) {
+        let table = self.table.lock();
+        if table.is_current_attempt(attempt) {
+            inbox.put([PeerInput::Zab(Input::Disconnected(leader)).into()]);
+        }
+    }
+
+    pub(crate) fn is_current_attempt(&self, attempt: Attempt) -> bool {
+        self.table.lock().is_current_attempt(attempt)
+    }
+
+    /// Queues input from a link. Returns false, and queues nothing, if the link is no longer
+    /// current.
+    pub(crate) fn submit(
+        &self,
+        link: &Arc<Link>,
+        inputs: impl IntoIterator<Item = PeerInput>,
+        inbox: &Inbox<Event>,
+    ) -> bool {
+        let table = self.table.lock();
+        let is_current = table.is_current(link.peer, link);
+        if is_current {
+            inbox.put(inputs.into_iter().map(Message::from));
+        }
+        is_current
+    }
+
+    /// Reports that a link has ended, if it is still current.
+    pub(crate) fn on_closed(&self, link: &Arc<Link>, inbox: &Inbox<Event>) {
+        let mut table = self.table.lock();
+        if table.handle_ended(link.peer, link) {
+            inbox.put([PeerInput::Zab(Input::Disconnected(link.peer)).into()]);
+        }
+    }
+}
+
+fn describe_fault(fault: PeerFault) -> &'static str {
+    match fault {
+        PeerFault::DuplicateId => "it has this server's id",
+        PeerFault::ImplausibleEpoch => "its acceptedEpoch is implausible for this ensemble",
+        PeerFault::UnexpectedPacket => "unexpected packet",
+        PeerFault::InvalidProposal => "invalid proposal",
+        PeerFault::Timeout => "timed out (syncLimit, or initLimit while joining)",
+        PeerFault::NotAcking => "no ACK within syncLimit; check whether its disk has stalled",
+    }
+}

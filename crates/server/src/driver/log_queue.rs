@@ -1,0 +1,111 @@
+//! Lets threads wait on the engine's `DiskQueue`.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::{DiskQueue, Shared, Work};
+use parking_lot::{Condvar, MutexGuard};
+use tokio::sync::Notify;
+
+use crate::memory::MemoryBudget;
+
+/// Above this batch size, fsync time grows with the bytes, so a larger batch gains nothing.
+pub(crate) const DELAYED_BYTES_MAX: usize = 128 << 10;
+
+/// The queue from the driver to the disk thread.
+pub(crate) struct LogQueue {
+    shared: Arc<Shared>,
+    changed: Condvar,
+    /// Notified after each fsync, for threads and for tasks.
+    has_written: Condvar,
+    has_room: Notify,
+}
+
+impl LogQueue {
+    pub(crate) fn new(shared: Arc<Shared>) -> LogQueue {
+        LogQueue {
+            shared,
+            changed: Condvar::new(),
+            has_written: Condvar::new(),
+            has_room: Notify::new(),
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, DiskQueue> {
+        self.shared.disk_queue.lock()
+    }
+
+    /// Changes the queue, and wakes the disk thread.
+    pub(crate) fn update(&self, change: impl FnOnce(&mut DiskQueue)) {
+        change(&mut self.lock());
+        self.changed.notify_one();
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.lock().peek().is_none()
+    }
+
+    /// True once the server is shutting down and no more work is accepted.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.lock().is_closed()
+    }
+
+    /// True if the bytes that are not durable yet are within the backpressure limit.
+    pub(crate) fn has_room(&self) -> bool {
+        self.lock().bytes() <= MemoryBudget::IN_FLIGHT_SOFT.bytes()
+    }
+
+    pub(crate) async fn wait_for_room(&self) {
+        loop {
+            let mut notified = pin!(self.has_room.notified());
+            // Register before checking, so that no notification is missed.
+            notified.as_mut().enable();
+            if self.has_room() {
+                return;
+            }
+            notified.await;
+        }
+    }
+
+    /// Waits for the next unit of work. Returns `None` after the timeout, or once the queue is
+    /// closed and empty.
+    pub(crate) fn take(&self, timeout: Option<Duration>) -> Option<Work> {
+        let mut queue = self.lock();
+        queue.is_worker_waiting = true;
+        let waits = |queue: &mut DiskQueue| queue.peek().is_none() && !queue.is_closed();
+        match timeout {
+            Some(timeout) => _ = self.changed.wait_while_for(&mut queue, waits, timeout),
+            None => self.changed.wait_while(&mut queue, waits),
+        }
+        queue.take()
+    }
+
+    /// Waits until `wanted` transactions have arrived since the last fsync, and returns how many
+    /// have. Returns early on timeout, on close, if another operation is queued, or if the queued
+    /// bytes are already large.
+    pub(crate) fn wait_for_txns(&self, wanted: u64, timeout: Duration) -> u64 {
+        let mut queue = self.lock();
+        let waits = |queue: &mut DiskQueue| {
+            queue.arrived() < wanted
+                && queue.bytes() <= DELAYED_BYTES_MAX
+                && !queue.has_ops()
+                && !queue.is_closed()
+        };
+        self.changed.wait_while_for(&mut queue, waits, timeout);
+        queue.arrived()
+    }
+
+    /// Waits until all batches pushed so far are durable, or the timeout passes.
+    pub(crate) fn wait_until_written(&self, timeout: Duration) {
+        let mut queue = self.lock();
+        let (pushed, _) = queue.progress();
+        self.has_written.wait_while_for(&mut queue, |queue| queue.progress().1 < pushed, timeout);
+    }
+
+    /// Wakes those who wait for an fsync.
+    pub(crate) fn notify_written(&self) {
+        self.has_written.notify_all();
+        self.has_room.notify_waiters();
+    }
+}

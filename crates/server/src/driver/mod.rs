@@ -1,0 +1,311 @@
+//! The driver: runs the core for all threads, using flat combining.
+//!
+//! Threads put messages in the inbox, and the thread that gets the lock handles all of them in one
+//! turn of the `Engine`.
+//!
+//! # Invariants
+//! - A thread that releases the lock checks the inbox again, or wakes a thread that does, so no
+//!   message is stranded.
+//! - Client outboxes and links are flushed after the lock is released.
+
+pub(crate) mod clock;
+mod compactor;
+mod eviction;
+mod flush_queue;
+pub(crate) mod links;
+pub(crate) mod log_queue;
+mod quorum_metrics;
+mod shell;
+mod state_log;
+pub(crate) mod throttle;
+pub(crate) mod timer;
+
+use std::ops::Deref;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+
+use base::Prng;
+use engine::{Engine, Inbox, Shared};
+use node::{Input, LocalSessions, LogPosition, PeerInput, PeerMessage};
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::Notify;
+
+use self::clock::Clock;
+use self::flush_queue::FlushQueue;
+use self::links::PeerLinks;
+use self::log_queue::LogQueue;
+use self::quorum_metrics::QuorumMetrics;
+use self::shell::{Connections, DriverShell};
+use self::state_log::StateLog;
+use self::throttle::{ConnectKind, ConnectionThrottle};
+use crate::config::ServerConfig;
+use crate::memory::Memory;
+use crate::metrics::{Counter, Metrics, Recorder, Summary};
+use crate::net::connection_handle::ConnectionHandle;
+use crate::net::link::Link;
+
+/// With at least this many requests in flight, the disk thread leaves the replies to an I/O thread.
+/// Otherwise the first client's next write would wait until the last reply is sent.
+const DISK_THREAD_REPLY_LIMIT: usize = 4;
+
+/// The server's own messages in the inbox.
+pub(crate) enum Event {
+    /// A client connection was accepted.
+    Opened(Arc<ConnectionHandle>),
+    /// A learner has connected on this link, and this is its first packet.
+    LearnerConnected(Arc<Link>, PeerMessage),
+}
+
+pub(crate) type Message = engine::Message<Event>;
+
+/// The state under the driver's lock: the core and its connections.
+pub(crate) struct DriverState {
+    pub(crate) engine: Engine<Event>,
+    pub(crate) clients: Connections,
+    recorder: Recorder,
+    quorum_metrics: QuorumMetrics,
+    state_log: StateLog,
+}
+
+/// The connection throttle with its random number generator.
+pub(crate) struct ConnectRateLimiter {
+    pub(crate) throttle: ConnectionThrottle,
+    pub(crate) prng: Prng,
+    /// The kind of session that a new client gets on this server.
+    pub(crate) new_session: ConnectKind,
+}
+
+impl ConnectRateLimiter {
+    /// Returns true if a connecting client is admitted.
+    pub(crate) fn try_admit(&mut self, kind: ConnectKind, now_ms: i64) -> bool {
+        let draw = u32::try_from(self.prng.below(1 << 31)).unwrap_or(0);
+        self.throttle.try_admit(kind, now_ms, f64::from(draw) / f64::from(1u32 << 31))
+    }
+}
+
+/// Read access to the driver's state. Dropping it handles the messages that other threads submitted
+/// while it held the lock.
+pub(crate) struct StateGuard<'h> {
+    driver: &'h Driver,
+    state: Option<MutexGuard<'h, DriverState>>,
+}
+
+impl Deref for StateGuard<'_> {
+    type Target = DriverState;
+
+    fn deref(&self) -> &DriverState {
+        self.state.as_ref().expect("held until dropped")
+    }
+}
+
+impl Drop for StateGuard<'_> {
+    fn drop(&mut self) {
+        self.state = None;
+        if !self.driver.inbox.is_empty() {
+            self.driver.drive();
+        }
+    }
+}
+
+/// The state that all threads share: the core, the replica and their queues.
+///
+/// Submitting never waits for the core. A thread puts its messages in the inbox and, if the lock is
+/// free, runs the core until the inbox is empty. Otherwise the lock holder handles them. So a write
+/// needs no thread switch on its way in. Under light load the disk thread also sends the reply;
+/// under heavy load it keeps writing and an I/O thread replies.
+///
+/// The lock order is state, replica, then watches or outbox. Replies are not sent under the state
+/// lock, and it is released after each turn so that four-letter words can take it.
+pub(crate) struct Driver {
+    pub(crate) inbox: Inbox<Event>,
+    state: Mutex<DriverState>,
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) log: LogQueue,
+    /// Wakes an I/O thread to process the inbox or the flush queue.
+    work_ready: Notify,
+    flush_queue: FlushQueue,
+    pub(crate) clock: Clock,
+    pub(crate) metrics: Metrics,
+    pub(crate) connect_limiter: Mutex<ConnectRateLimiter>,
+    pub(crate) memory: Memory,
+    pub(crate) auth_failed: AtomicU64,
+    next_timeout_ms: AtomicI64,
+    /// Notified when the core's next timeout moves earlier.
+    pub(crate) timer_changed: Notify,
+    /// True while this member has no leader and accepts no session.
+    pub(crate) is_looking: AtomicBool,
+    /// The connections to other members; `None` if standalone.
+    pub(crate) links: Option<PeerLinks>,
+}
+
+impl Driver {
+    pub(crate) fn new(
+        engine: Engine<Event>,
+        clock: Clock,
+        metrics: Metrics,
+        config: &ServerConfig,
+        links: Option<PeerLinks>,
+    ) -> Driver {
+        let shared = engine.shared().clone();
+        let state = DriverState {
+            engine,
+            clients: Connections::default(),
+            recorder: metrics.recorder(),
+            quorum_metrics: QuorumMetrics::default(),
+            state_log: StateLog::new(clock.mono_ms()),
+        };
+        let has_local_sessions =
+            config.ensemble.as_ref().is_some_and(|it| it.local_sessions != LocalSessions::Disabled);
+        let connect_limiter = ConnectRateLimiter {
+            new_session: if has_local_sessions { ConnectKind::NewLocal } else { ConnectKind::New },
+            throttle: ConnectionThrottle::new(config.connection_throttle, clock.mono_ms()),
+            prng: Prng::new(clock.now().wall_ms.cast_unsigned()),
+        };
+        Driver {
+            inbox: Inbox::new(shared.backpressure.clone()),
+            state: Mutex::new(state),
+            log: LogQueue::new(shared.clone()),
+            work_ready: Notify::new(),
+            flush_queue: FlushQueue::default(),
+            clock,
+            metrics,
+            connect_limiter: Mutex::new(connect_limiter),
+            memory: Memory::of_process(shared.backpressure.clone()),
+            shared,
+            auth_failed: AtomicU64::new(0),
+            next_timeout_ms: AtomicI64::new(0),
+            timer_changed: Notify::new(),
+            is_looking: AtomicBool::new(links.is_some()),
+            links,
+        }
+    }
+
+    /// The monotonic time at which the core next needs a tick.
+    pub(crate) fn next_timeout_ms(&self) -> i64 {
+        self.next_timeout_ms.load(Ordering::Relaxed)
+    }
+
+    /// Queues messages for the core, and handles them unless another thread holds the lock.
+    pub(crate) fn submit(&self, messages: impl IntoIterator<Item = Message>) {
+        self.inbox.put(messages);
+        self.drive();
+    }
+
+    /// Submits input from a link. Returns false if the link is no longer current.
+    pub(crate) fn submit_from_link(
+        &self,
+        link: &Arc<Link>,
+        peer_input: impl IntoIterator<Item = PeerInput>,
+    ) -> bool {
+        let Some(links) = &self.links else { return false };
+        let is_current = links.submit(link, peer_input, &self.inbox);
+        self.drive();
+        is_current
+    }
+
+    /// Locks the state for reading. No other lock may be held when the guard is dropped.
+    pub(crate) fn lock(&self) -> StateGuard<'_> {
+        StateGuard { driver: self, state: Some(self.state.lock()) }
+    }
+
+    /// Called by the disk thread when the log is durable up to `position`. That thread also runs
+    /// the core, but only while few requests are in flight and it has nothing to write. Otherwise
+    /// it wakes an I/O thread, unless the core is already running.
+    pub(crate) fn on_persisted(&self, position: LogPosition) {
+        self.inbox.put([Message::Core(Input::Persisted(position))]);
+        let are_few = || self.shared.backpressure.load().requests < DISK_THREAD_REPLY_LIMIT;
+        self.drive_while(|| self.log.is_empty() && are_few());
+        // A thread that holds the lock checks the inbox again after releasing it.
+        if !self.inbox.is_empty() && self.state.try_lock().is_some() {
+            self.work_ready.notify_one();
+        }
+        while self.log.is_empty() && self.flush_queue.flush_batch() {}
+    }
+
+    /// The task in each I/O thread that processes the inbox and the flush queue when woken.
+    pub(crate) async fn run(&self) {
+        loop {
+            self.work_ready.notified().await;
+            self.drive();
+            while self.flush_queue.flush_batch() {
+                // Between flushes, give priority to new requests and to completed fsyncs.
+                tokio::task::yield_now().await;
+                if !self.inbox.is_empty() {
+                    self.drive();
+                }
+            }
+        }
+    }
+
+    /// Flushes the connections that a turn wrote to, sharing the work if there are many.
+    fn flush_connections(&self, dirty: &mut Vec<Arc<ConnectionHandle>>) {
+        if FlushQueue::should_share(dirty) {
+            // Reverse the order: the reply to the writer was appended after all watch events.
+            self.flush_queue.extend(dirty.drain(..).rev());
+            // Wake all I/O threads. Flushing everything here would starve this thread's
+            // connections.
+            self.work_ready.notify_waiters();
+            // Also store a permit, for a thread that found no work and is about to wait.
+            self.work_ready.notify_one();
+        } else {
+            dirty.drain(..).for_each(|client| client.flush());
+        }
+    }
+
+    /// Handles the queued messages, unless another thread holds the lock.
+    pub(crate) fn drive(&self) {
+        self.drive_while(|| true);
+    }
+
+    /// Runs turns until the inbox is empty, another thread holds the lock, or `has_time` returns
+    /// false.
+    fn drive_while(&self, has_time: impl Fn() -> bool) {
+        let mut dirty = Vec::new();
+        while has_time() {
+            {
+                let Some(mut state) = self.state.try_lock() else { return };
+                self.run_turn(&mut state, &mut dirty);
+            }
+            if let Some(links) = &self.links {
+                links.flush();
+            }
+            self.flush_connections(&mut dirty);
+            // Messages submitted while this thread held the lock are its responsibility.
+            if self.inbox.is_empty() {
+                return;
+            }
+        }
+    }
+
+    fn run_turn(&self, state: &mut DriverState, dirty: &mut Vec<Arc<ConnectionHandle>>) {
+        let DriverState { engine, clients, recorder, quorum_metrics, state_log } = state;
+        let (now, recorder) = (self.clock.now(), &*recorder);
+        let shell = &mut DriverShell {
+            driver: self,
+            now,
+            clients,
+            recorder,
+            quorum_metrics,
+            state_log,
+            dirty,
+        };
+        let before = engine.core.pending_changes();
+        let load = engine.handle_inbox(&self.inbox, now, shell);
+        if load.requests > 0 {
+            let took_ms = u64::try_from(self.clock.mono_ms() - now.mono_ms).unwrap_or(0);
+            recorder.sample(Summary::PrepProcessorQueueSize, load.requests as u64);
+            recorder.sample(Summary::PrepProcessTime, took_ms);
+        }
+        let prepared = engine.core.pending_changes();
+        engine.apply(now, shell);
+        let left = engine.core.pending_changes();
+        let queued = prepared.max(left) - before;
+        recorder.add(Counter::OutstandingChangesQueued, queued as u64);
+        recorder.add(Counter::OutstandingChangesRemoved, prepared.saturating_sub(left) as u64);
+        engine.update_backpressure(&self.inbox, now, shell);
+        let timeout_ms = engine.core.poll_timeout().unwrap_or(i64::MAX);
+        if timeout_ms < self.next_timeout_ms.swap(timeout_ms, Ordering::Relaxed) {
+            self.timer_changed.notify_one();
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! The server's side of a turn: writes the core's output to outboxes, links and the disk queue, and
+//! records logs and metrics.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use base::{Now, SessionId, Zxid};
+use engine::Shell;
+use node::{Completion, Decision, Effect, Input, PeerInput, ServerCore, ServerMode, Sink};
+use tree::{Change, ConnId};
+use wire::{EventType, TxnHeader};
+
+use super::quorum_metrics::QuorumMetrics;
+use super::state_log::StateLog;
+use crate::driver::{Driver, Event};
+use crate::metrics::{Counter, CounterSet, Recorder, Summary, namespace};
+use crate::net::connection_handle::ConnectionHandle;
+use crate::net::traffic::{record_read, record_write};
+
+/// The connections by id. Clients cannot choose the ids, so a fixed hash seed is safe.
+pub(crate) type Connections = HashMap<ConnId, Arc<ConnectionHandle>, foldhash::fast::FixedState>;
+
+/// Initial capacity of an empty buffer: enough for a short reply or one watch event, which a single
+/// change may send to all clients.
+const INITIAL_CAPACITY: usize = 128;
+
+/// What the engine sees of the server during one turn.
+pub(crate) struct DriverShell<'d> {
+    pub(crate) driver: &'d Driver,
+    pub(crate) now: Now,
+    pub(crate) clients: &'d mut Connections,
+    pub(crate) recorder: &'d Recorder,
+    pub(crate) quorum_metrics: &'d mut QuorumMetrics,
+    pub(crate) state_log: &'d mut StateLog,
+    /// Connections with new output to flush, each listed once.
+    pub(crate) dirty: &'d mut Vec<Arc<ConnectionHandle>>,
+}
+
+impl Shell for DriverShell<'_> {
+    type Event = Event;
+
+    fn handle_event(&mut self, event: Event) -> Option<Input> {
+        match event {
+            Event::Opened(client) => {
+                // The task may have paused for backpressure that ended before it was registered
+                // here.
+                client.waker.wake();
+                tracing::debug!(peer = %client.peer, "connection accepted");
+                self.clients.insert(client.state.id, client);
+                None
+            }
+            Event::LearnerConnected(link, message) => {
+                let is_admitted = self.driver.links.as_ref()?.admit(&link);
+                is_admitted.then(|| Input::Peer(PeerInput::Message(link.peer, message)))
+            }
+        }
+    }
+
+    fn execute(&mut self, effect: Effect, core: &ServerCore) {
+        let (driver, now_ms) = (self.driver, self.now.mono_ms);
+        if let Some(links) = &driver.links {
+            if matches!(effect, Effect::StartElection(_) | Effect::StartServing(..)) {
+                driver.is_looking.store(core.mode() == ServerMode::Looking, Ordering::Relaxed);
+            }
+            self.state_log.record(&effect, links.me.server, core, now_ms);
+            self.quorum_metrics.record_effect(&effect, now_ms, self.recorder);
+        }
+        match (effect, &driver.links) {
+            (Effect::Append(append), _) => {
+                self.recorder.add(Counter::SyncProcessorRequestQueued, append.entries.len() as u64);
+                driver.log.update(|queue| queue.push_append(append, now_ms));
+            }
+            (Effect::Disk(op), _) => driver.log.update(|queue| queue.push_op(op)),
+            (effect, Some(links)) => links.execute(effect),
+            (_, None) => unreachable!("a standalone server only appends"),
+        }
+    }
+
+    fn resume_clients(&mut self) {
+        self.clients.values().for_each(|client| client.waker.wake());
+    }
+
+    fn on_input(&mut self, input: &Input) {
+        if let Input::Peer(input) = input {
+            QuorumMetrics::record_input(input, self.recorder);
+        }
+    }
+}
+
+impl Sink for DriverShell<'_> {
+    fn append(&mut self, conn: ConnId, write: &mut dyn FnMut(&mut Vec<u8>)) {
+        let Some(client) = self.clients.get(&conn) else { return };
+        let mut outbox = client.outbox.lock();
+        let was_open = if client.state.is_established() {
+            outbox.append(self.recorder, |out| {
+                if out.is_empty() {
+                    out.reserve(INITIAL_CAPACITY);
+                }
+                write(out);
+            })
+        } else {
+            outbox.append_raw(self.recorder, write)
+        };
+        if was_open && !std::mem::replace(&mut outbox.is_dirty, true) {
+            self.dirty.push(client.clone());
+        }
+    }
+
+    fn on_established(&mut self, conn: ConnId) {
+        if let Some(client) = self.clients.get(&conn) {
+            let (session, timeout_ms) = (client.state.session(), client.state.timeout_ms());
+            tracing::debug!(peer = %client.peer, %session, timeout_ms, "session established");
+            client.waker.wake();
+        }
+    }
+
+    fn on_disconnected(&mut self, conn: ConnId) {
+        if let Some(client) = self.clients.remove(&conn) {
+            tracing::debug!(peer = %client.peer, "connection closed");
+            self.recorder.add(Counter::StaleReplies, client.state.gate.in_flight() as u64);
+        }
+    }
+
+    fn on_admission(&mut self, decision: Decision, waited_ms: i64) {
+        let (recorder, waited_ms) = (self.recorder, u64::try_from(waited_ms).unwrap_or(0));
+        match decision {
+            Decision::Hold => return recorder.add(Counter::RequestThrottleWaitCount, 1),
+            Decision::Drop => return recorder.add(Counter::StaleRequestsDropped, 1),
+            Decision::Reject => recorder.add(Counter::ThrottledOps, 1),
+            Decision::AdmitStale => recorder.add(Counter::StaleRequests, 1),
+            Decision::Admit => {}
+        }
+        recorder.add(Counter::PrepProcessorRequestQueued, 1);
+        recorder.sample(Summary::RequestThrottleQueueTimeMs, waited_ms);
+        recorder.sample(Summary::PrepProcessorQueueTimeMs, waited_ms);
+    }
+
+    fn on_session_expired(&mut self, session: SessionId, timeout_ms: i32) {
+        self.recorder.add(Counter::StaleSessionsExpired, 1);
+        tracing::info!(%session, timeout_ms, "session expired");
+    }
+
+    fn on_completed(&mut self, conn: ConnId, answered: Completion) {
+        let Some(client) = self.clients.get(&conn) else { return };
+        let latency_ms = client.stats.lock().record_response(answered, self.now.mono_ms);
+        self.recorder.request_answered(latency_ms);
+        let is_write = answered.op.is_write();
+        let summary = if is_write { Summary::UpdateLatency } else { Summary::ReadLatency };
+        self.recorder.sample(summary, latency_ms);
+    }
+
+    fn on_read(&mut self, body: &[u8], bytes: usize) {
+        record_read(self.recorder, body, bytes);
+    }
+
+    fn on_commit(&mut self, header: &TxnHeader) {
+        if let Ok(latency_ms) = u64::try_from(self.now.wall_ms - header.time_ms) {
+            self.recorder.sample(Summary::PropagationLatency, latency_ms);
+        }
+    }
+
+    fn on_change(&mut self, change: &Change<'_>) {
+        record_write(self.recorder, change);
+    }
+
+    fn on_quota_exceeded(&mut self, path: &str) {
+        if let Some(namespace) = namespace(path) {
+            self.recorder.add_set(CounterSet::QuotaExceededErrorPerNamespace, namespace, 1);
+        }
+    }
+
+    fn on_digest_mismatch(&mut self, zxid: Zxid, is_first: bool) {
+        self.recorder.add(Counter::DigestMismatchesCount, 1);
+        if is_first {
+            tracing::error!(
+                %zxid,
+                "digest mismatch: this server's tree differs from the leader's; unless it resyncs by \
+                 itself, stop the server that is wrong and run `rookeeper recover resync` there"
+            );
+        }
+    }
+
+    fn on_watches_fired(&mut self, event: EventType, watches: usize) {
+        let summary = match event {
+            EventType::NodeCreated => Summary::NodeCreatedWatchCount,
+            EventType::NodeDeleted => Summary::NodeDeletedWatchCount,
+            EventType::NodeDataChanged => Summary::NodeChangedWatchCount,
+            EventType::NodeChildrenChanged => Summary::NodeChildrenWatchCount,
+        };
+        self.recorder.sample(summary, watches as u64);
+    }
+
+    fn close(&mut self, conn: ConnId) {
+        let Some(client) = self.clients.get(&conn) else { return };
+        let mut outbox = client.outbox.lock();
+        outbox.close();
+        if !std::mem::replace(&mut outbox.is_dirty, true) {
+            self.dirty.push(client.clone());
+        }
+    }
+}

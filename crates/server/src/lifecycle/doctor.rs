@@ -1,0 +1,87 @@
+//! The checks of `rookeeper doctor`: a dry run of startup and recovery that changes no file.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use base::Zxid;
+use engine::quarantine_notice;
+use rustix::fs::{Access, access};
+use storage::{DataDirectory, Epochs, Error, Origin, OverlayDisk, Progress};
+
+use crate::config::ServerConfig;
+use crate::lifecycle::ServerError;
+use crate::lifecycle::auth_gaps;
+use crate::lifecycle::ports::probe_ports;
+use crate::lifecycle::settings::recovery_options;
+
+/// The state that a server would recover from a data directory.
+#[derive(Clone, Debug)]
+pub struct DoctorReport {
+    /// The zxid of the last transaction.
+    pub zxid: Zxid,
+    /// The source from which the state was recovered.
+    pub origin: Origin,
+    /// Number of znodes.
+    pub znodes: usize,
+    /// Number of sessions.
+    pub sessions: usize,
+    /// Number of ephemeral znodes.
+    pub ephemerals: usize,
+    /// The epoch files.
+    pub epochs: Epochs,
+    /// Messages that the server would log at startup, one line each.
+    pub notes: Vec<String>,
+    /// Reasons why the server would start, but not serve its clients as they expect.
+    pub problems: Vec<String>,
+}
+
+impl DoctorReport {
+    /// Loads the data as a startup with `config` would. Safe while a server runs on the directory.
+    ///
+    /// # Errors
+    /// Returns the error with which startup would fail.
+    pub fn collect(
+        config: &ServerConfig,
+        progress: &mut dyn FnMut(Progress),
+    ) -> Result<DoctorReport, ServerError> {
+        let ports_in_use = probe_ports(config)?;
+        check_writable(&config.dirs.data_dir)?;
+        check_writable(&config.dirs.data_log_dir)?;
+        let disk = Arc::new(OverlayDisk::default());
+        let directory = DataDirectory::open_on(disk, &config.dirs.options())?;
+        let recovered = directory.recover(&recovery_options(config), progress)?;
+        let tree = &recovered.tree;
+        let in_use = |address: &String| {
+            format!("{address} is in use by a running server or another process")
+        };
+        let found = recovered.warnings().map(ToString::to_string);
+        let quarantine = directory.quarantine_reason()?.filter(|_| config.ensemble.is_some());
+        Ok(DoctorReport {
+            problems: quarantine
+                .iter()
+                .map(|reason| quarantine_notice(reason))
+                .chain(auth_gaps::find(config, tree))
+                .collect(),
+            zxid: tree.last_zxid(),
+            origin: recovered.origin,
+            znodes: tree.node_count(),
+            sessions: tree.sessions().count(),
+            ephemerals: tree.ephemeral_count(),
+            epochs: recovered.epochs,
+            notes: ports_in_use.iter().map(in_use).chain(found).collect(),
+        })
+    }
+}
+
+/// Checks that this user can create files in `version-2`, or in its nearest existing ancestor.
+fn check_writable(data_dir: &Path) -> Result<(), Error> {
+    let folder = data_dir.join("version-2");
+    // A missing directory is rejected elsewhere.
+    let folder = std::path::absolute(&folder).unwrap_or(folder);
+    let Some(nearest) = folder.ancestors().find(|folder| folder.exists()) else { return Ok(()) };
+    access(nearest, Access::WRITE_OK | Access::EXEC_OK).map_err(|error| Error::Directory {
+        path: nearest.to_owned(),
+        what: format!("not writable by this user: {error}"),
+        remedy: "give the server's user read and write access, or run this command as that user",
+    })
+}

@@ -1,0 +1,258 @@
+//! The server's lifecycle: bind the client port, recover the data, start the threads, serve, and
+//! shut down.
+
+mod auth_gaps;
+pub(crate) mod doctor;
+mod io_threads;
+mod ports;
+mod recovery;
+mod settings;
+pub(crate) mod signals;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use engine::{DiskQueue, EngineSettings};
+use node::PeerInput;
+use node::zab::Input;
+use storage::{DataDirectory, Origin, Recovered};
+use tokio::sync::{mpsc, watch};
+
+use self::io_threads::{Listeners, io_threads};
+use self::ports::{bind_client_port, bind_peer_ports};
+use self::recovery::recover;
+use self::settings::{connection_context, engine_settings};
+use self::signals::Signals;
+use crate::admin::status::log_status;
+use crate::client::startup_port::StartupPort;
+use crate::config::ServerConfig;
+use crate::disk::DiskThread;
+use crate::disk::purge::spawn_purge;
+use crate::driver::Driver;
+use crate::driver::clock::Clock;
+use crate::metrics::Metrics;
+use crate::quorum::{Ports, QuorumTasks};
+use crate::runtime::{Stage, random_seed, single_threaded};
+
+/// How long shutdown waits for the inbox to drain while clients keep sending.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long shutdown waits for the core to leave the ensemble. A hand-over takes less, unless the
+/// core is waiting for the disk.
+const LEAVE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// An error that keeps the server from starting or continuing.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ServerError {
+    /// The data directory or its contents are unusable.
+    #[error(transparent)]
+    Storage(#[from] storage::Error),
+    /// There is no database, and creating one is disabled.
+    #[error("{0}")]
+    Unformatted(String),
+    /// A port cannot be bound.
+    #[error("cannot listen on {address}: {source}{hint}")]
+    Listen {
+        /// The address that could not be bound.
+        address: String,
+        /// The operating system's error.
+        source: std::io::Error,
+        /// The suggested remedy.
+        hint: String,
+    },
+    /// A thread or runtime cannot be created.
+    #[error("cannot start a thread: {0}")]
+    Thread(#[from] std::io::Error),
+}
+
+impl ServerError {
+    /// Returns the exit code that a Java server uses for this error.
+    #[must_use]
+    pub fn exit_code(&self) -> u8 {
+        match self {
+            ServerError::Storage(storage::Error::Directory { .. }) => 3,
+            ServerError::Storage(_)
+            | ServerError::Unformatted(_)
+            | ServerError::Listen { .. }
+            | ServerError::Thread(_) => 1,
+        }
+    }
+}
+
+/// A running server. It runs until [`Server::stop`] is called or its disk fails.
+pub struct Server {
+    address: SocketAddr,
+    driver: Arc<Driver>,
+    stages: watch::Sender<Stage>,
+    failed: mpsc::Receiver<storage::Error>,
+    disk: JoinHandle<()>,
+    threads: Vec<JoinHandle<()>>,
+}
+
+/// The reason that the server stopped serving.
+#[derive(Debug)]
+pub enum ExitReason {
+    /// SIGTERM.
+    Terminated,
+    /// SIGINT.
+    Interrupted,
+    /// SIGHUP: the terminal was closed.
+    HungUp,
+    /// The log cannot be written. Nothing that was acknowledged is lost.
+    DiskFailed(storage::Error),
+    /// The ensemble has changed in a way that this server's files or configuration do not allow.
+    /// The error includes the remedy.
+    ConfigMismatch(storage::Error),
+}
+
+impl ExitReason {
+    /// Classifies the error that stopped the disk thread.
+    fn from_disk_error(error: storage::Error) -> ExitReason {
+        match error {
+            storage::Error::Directory { .. } => ExitReason::ConfigMismatch(error),
+            _ => ExitReason::DiskFailed(error),
+        }
+    }
+}
+
+impl Server {
+    /// Binds the ports, recovers the data directory, and starts serving.
+    ///
+    /// # Errors
+    /// Returns a [`ServerError`] if any step fails. Files that recovery does not understand are
+    /// left unchanged.
+    pub fn start(config: &ServerConfig) -> Result<Server, ServerError> {
+        config.memory_limit_bytes.into_iter().for_each(crate::memory::configure);
+        let clock = Clock::start();
+        let metrics = Metrics::new();
+        // Bind first, so that a port in use is reported before any file is touched.
+        let runtime = single_threaded()?;
+        let listener = runtime.block_on(bind_client_port(config))?;
+        let address = listener.local_addr()?;
+        let port =
+            StartupPort { whitelist: config.whitelist, is_member: config.ensemble.is_some() };
+        let settings = engine_settings(config);
+        let (loaded, waiting) =
+            runtime.block_on(port.serve_during(&listener, load(config, &settings, &metrics)));
+        let (directory, recovered, ports) = loaded?;
+        let is_lost = recovered.origin == Origin::Unformatted;
+        let (engine, worker) =
+            engine::boot(directory.clone(), &settings, recovered, clock.now(), random_seed())?;
+        let tasks = config.ensemble.as_ref().zip(ports);
+        let (links, tasks) =
+            tasks.map(|(ensemble, ports)| QuorumTasks::new(ensemble, ports)).unzip();
+        let driver = Arc::new(Driver::new(engine, clock, metrics, config, links));
+
+        let (fail, failed) = mpsc::channel(1);
+        let fsync_warning = Duration::from_millis(config.txn_log.fsync_warning_threshold_ms);
+        let disk = DiskThread::new(driver.clone(), fsync_warning);
+        let disk = thread::Builder::new().name("log".into()).spawn(move || {
+            if let Err(error) = disk.run(worker) {
+                // The receiver is gone only if the server is already stopping.
+                let _ = fail.try_send(error);
+            }
+        })?;
+        let (stages, stage) = watch::channel(Stage::Serving);
+        spawn_purge(config, &directory, stage.clone(), is_lost)?;
+        let connection_context =
+            Arc::new(connection_context(config, &driver, settings.core, address));
+        let listeners = Listeners { runtime, listener, waiting, members: tasks };
+        let threads = io_threads(config, &connection_context, listeners, &stage)?;
+        Ok(Server { address, driver, stages, failed, disk, threads })
+    }
+
+    /// Returns the address of the client port.
+    #[must_use]
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Serves until SIGTERM, SIGINT or SIGHUP and then stops cleanly, or until the disk thread
+    /// fails.
+    pub fn serve(mut self, signals: &mut Signals) -> ExitReason {
+        let failure = async {
+            // The channel closes without an error only when the server is stopped.
+            match self.failed.recv().await {
+                Some(error) => ExitReason::from_disk_error(error),
+                None => std::future::pending().await,
+            }
+        };
+        signals.wait_for(failure, || log_status(&self.driver)).unwrap_or_else(|end| {
+            let signal = match end {
+                ExitReason::Interrupted => "SIGINT",
+                ExitReason::HungUp => "SIGHUP",
+                _ => "SIGTERM",
+            };
+            tracing::info!(%signal, "shutting down; sending pending replies and closing the log");
+            self.stop();
+            end
+        })
+    }
+
+    /// Stops accepting connections, persists and answers the requests in flight, and joins the
+    /// threads.
+    pub fn stop(self) {
+        let voters = self.driver.lock().engine.core.voters();
+        if let Some(links) = self.driver.links.as_ref().filter(|_| voters > Some(1)) {
+            // A leader hands over first, so that the others elect at once and clients reconnect
+            // elsewhere.
+            self.driver.submit([PeerInput::Zab(Input::Shutdown).into()]);
+            links.wait_until_left(LEAVE_TIMEOUT);
+            close_connections(&self.driver);
+        }
+        self.stages.send_replace(Stage::Closing);
+        self.driver.log.update(DiskQueue::close);
+        join(self.disk);
+        // Let the last durable transactions be answered. Clients may keep sending, hence the
+        // deadline.
+        let deadline = Instant::now() + DRAIN_TIMEOUT;
+        loop {
+            let _state = self.driver.lock();
+            if self.driver.inbox.is_empty() || Instant::now() > deadline {
+                break;
+            }
+        }
+        close_connections(&self.driver);
+        self.stages.send_replace(Stage::Ended);
+        self.threads.into_iter().for_each(join);
+    }
+}
+
+/// Waits until a member's ports can be bound, recovers the data, and binds them.
+async fn load(
+    config: &ServerConfig,
+    settings: &EngineSettings,
+    metrics: &Metrics,
+) -> Result<(Arc<DataDirectory>, Recovered, Option<Ports>), ServerError> {
+    // The ports stay closed during recovery; otherwise elections would wait for this member.
+    drop(bind_peer_ports(config).await?);
+    let (owned, settings, metrics) = (config.clone(), settings.clone(), metrics.clone());
+    let recovering = tokio::task::spawn_blocking(move || {
+        let directory = Arc::new(DataDirectory::open(&owned.dirs.options())?);
+        if !directory.is_locked() {
+            tracing::warn!(
+                "cannot lock rookeeper.lock; a second server on this directory may not be refused"
+            );
+        }
+        recover(&owned, &settings, &directory, &metrics).map(|recovered| (directory, recovered))
+    });
+    let (directory, recovered) = recovering.await.map_err(std::io::Error::from)??;
+    Ok((directory, recovered, bind_peer_ports(config).await?))
+}
+
+/// Closes all client connections once their buffered output is sent.
+fn close_connections(driver: &Driver) {
+    let clients: Vec<_> = driver.lock().clients.values().cloned().collect();
+    for client in clients {
+        client.outbox.lock().close();
+        client.flush();
+    }
+}
+
+fn join(thread: JoinHandle<()>) {
+    // A thread that panicked has already printed its message.
+    let _ = thread.join();
+}

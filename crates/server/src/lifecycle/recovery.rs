@@ -1,0 +1,93 @@
+//! Recovers the data directory at startup, and reports progress and timing.
+
+use std::time::{Duration, Instant};
+
+use engine::EngineSettings;
+use storage::{Case, DataDirectory, Origin, Progress, Recovered};
+
+use crate::config::ServerConfig;
+use crate::lifecycle::ServerError;
+use crate::lifecycle::auth_gaps;
+use crate::metrics::{Counter, Metrics, Summary};
+
+/// Interval between progress lines in the log.
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Times the phases of recovery.
+struct Stopwatch {
+    started: Instant,
+    /// When the snapshot was loaded and log replay started.
+    replay_started: Option<Instant>,
+    reported: Instant,
+}
+
+impl Stopwatch {
+    fn start() -> Stopwatch {
+        let now = Instant::now();
+        Stopwatch { started: now, replay_started: None, reported: now }
+    }
+
+    fn on_progress(&mut self, progress: Progress) {
+        let now = Instant::now();
+        if matches!(progress, Progress::Log { .. }) {
+            self.replay_started.get_or_insert(now);
+        }
+        if now.duration_since(self.reported) > REPORT_INTERVAL {
+            self.reported = now;
+            match progress {
+                Progress::Snapshot { read, of } => {
+                    tracing::info!(read_bytes = read, total_bytes = of, "loading snapshot");
+                }
+                Progress::Log { txns, zxid } => {
+                    tracing::info!(txns, %zxid, "replaying transaction log");
+                }
+            }
+        }
+    }
+}
+
+/// Recovers the tree.
+///
+/// # Errors
+/// Returns an error if the recovered tree might differ from the acknowledged state.
+pub(crate) fn recover(
+    config: &ServerConfig,
+    settings: &EngineSettings,
+    directory: &DataDirectory,
+    metrics: &Metrics,
+) -> Result<Recovered, ServerError> {
+    let mut stopwatch = Stopwatch::start();
+    let recovered = engine::recover(directory, settings, &mut |it| stopwatch.on_progress(it))?;
+    auth_gaps::find(config, &recovered.tree).iter().for_each(|gap| tracing::warn!("{gap}"));
+    if recovered.origin != Origin::Unformatted {
+        record_recovery(metrics, &stopwatch, &recovered);
+    } else if config.ensemble.is_none() {
+        // Java serves here with zxid -1 and names its files after it, which is unusable later
+        // (C-013).
+        let findings: Vec<String> = recovered.findings.iter().map(ToString::to_string).collect();
+        return Err(ServerError::Unformatted(findings.join("; ")));
+    }
+    Ok(recovered)
+}
+
+fn record_recovery(metrics: &Metrics, stopwatch: &Stopwatch, recovered: &Recovered) {
+    let whole_ms = |took: Duration| u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
+    let took = stopwatch.started.elapsed();
+    let replay = stopwatch.replay_started.map_or(Duration::ZERO, |begun| begun.elapsed());
+    metrics.sample(Summary::DbInitTime, whole_ms(took));
+    metrics.sample(Summary::StartupSnapLoadTime, whole_ms(took.saturating_sub(replay)));
+    if recovered.origin != Origin::FirstStart {
+        metrics.sample(Summary::StartupTxnsLoaded, recovered.replayed_txns);
+        metrics.sample(Summary::StartupTxnsLoadTime, whole_ms(replay));
+    }
+    let is_mismatch = |case| matches!(case, Case::LogDigest | Case::SnapshotDigest);
+    let mismatches = recovered.findings.iter().filter(|finding| is_mismatch(finding.case));
+    metrics.add(Counter::DigestMismatchesCount, mismatches.count() as u64);
+    tracing::info!(
+        zxid = %recovered.tree.last_zxid(),
+        nodes = recovered.tree.node_count(),
+        replayed = recovered.replayed_txns,
+        took_ms = whole_ms(took),
+        "data loaded"
+    );
+}

@@ -1,0 +1,156 @@
+//! Derives the settings of each component from the configuration.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::AtomicI64;
+
+use engine::{DiskSettings, EngineSettings};
+use node::{Load, LoadLimits, SessionLimits, Settings};
+use storage::{LogOptions, RecoveryOptions, SnapshotOptions};
+use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules};
+
+use crate::admin::four_letter::{self, Environment};
+use crate::admin::status::{StatusCollector, quorum_conf};
+use crate::client::connection::ConnectionContext;
+use crate::config::ServerConfig;
+use crate::driver::Driver;
+use crate::memory::MemoryBudget;
+use crate::quorum::quorum_settings;
+use crate::runtime::random_seed;
+use crate::version::full_version;
+
+/// The server id in the session ids of a standalone server.
+const STANDALONE_ID: u8 = 1;
+
+pub(super) fn schemes(config: &ServerConfig) -> Authenticator {
+    let access = &config.access;
+    let super_digest = access.super_digest.as_ref().map(|digest| digest.reveal().to_owned());
+    let digest = DigestScheme { algorithm: access.digest_alg, super_digest };
+    Authenticator { digest: access.digest_provider_enabled.then_some(digest) }
+}
+
+fn core_settings(config: &ServerConfig) -> Settings {
+    let clamp = |ms: u32| i32::try_from(ms).unwrap_or(i32::MAX);
+    let limits = wire::Limits::new(
+        config.limits.jute_max_buffer_bytes,
+        config.limits.jute_max_buffer_extra_bytes,
+    );
+    Settings {
+        server_id: config.ensemble.as_ref().map_or(STANDALONE_ID, |ensemble| {
+            // As in Java, session ids contain only the lowest byte of the server id.
+            ensemble.my_id.to_le_bytes()[0]
+        }),
+        tick_ms: config.sessions.tick_time_ms.into(),
+        sessions: SessionLimits {
+            timeout_ms_min: clamp(config.sessions.min_session_timeout_ms),
+            timeout_ms_max: clamp(config.sessions.max_session_timeout_ms),
+        },
+        rules: Rules {
+            schemes: schemes(config),
+            skip_acl: config.access.skip_acl,
+            enforce_quota: config.features.enforce_quota,
+            close_session_without_paths: !config.features.close_session_txn,
+            reconfig_enabled: config.features.reconfig,
+            entry_bytes_max: limits.field_bytes_max as usize,
+        },
+        limits,
+        reap_interval_ms: config.reaper.check_interval_ms.into(),
+        reap_per_minute: config.reaper.max_per_minute.into(),
+        never_used_ms: config
+            .reaper
+            .max_never_used_interval_ms
+            .map_or(0, |ms| i64::try_from(ms).unwrap_or(i64::MAX)),
+        throttle: config.request_throttle,
+        ensemble_names: config.access.ensemble_names.clone(),
+    }
+}
+
+pub(super) fn recovery_options(config: &ServerConfig) -> RecoveryOptions {
+    let features = &config.features;
+    let tree = tree::Options {
+        hash_seed: random_seed(),
+        digest_disabled: !features.digest,
+        types: ExtendedTypes {
+            enabled: features.extended_types,
+            emulate_353: features.emulate_353_ttl_nodes,
+        },
+        // Logged transactions were accepted once, so no size limit applies to them.
+        limits: wire::Limits::new(i32::MAX.cast_unsigned(), 0),
+    };
+    RecoveryOptions {
+        tree,
+        snapshot: SnapshotOptions {
+            compression: config.snapshots.compression,
+            digest: features.digest,
+            last_zxid: config.snapshots.serialize_last_processed_zxid,
+        },
+        trust_empty: config.snapshots.trust_empty,
+        db_autocreate: config.snapshots.db_autocreate,
+        tail_bytes_max: MemoryBudget::HISTORY.bytes(),
+        tail_entries_max: config.ensemble.as_ref().map_or(0, |e| e.commit_log_count as usize),
+        is_member: config.ensemble.is_some(),
+        is_running: false,
+    }
+}
+
+pub(super) fn engine_settings(config: &ServerConfig) -> EngineSettings {
+    let (log, limits, bytes) = (&config.txn_log, &config.limits, |kb: u64| kb.saturating_mul(1024));
+    EngineSettings {
+        core: core_settings(config),
+        quorum: config.ensemble.as_ref().map(|ensemble| quorum_settings(ensemble, config)),
+        recovery: recovery_options(config),
+        disk: DiskSettings {
+            log: LogOptions {
+                preallocate_bytes: bytes(log.pre_alloc_kb),
+                force_sync: log.force_sync,
+            },
+            log_bytes_max: log.size_limit_kb.map(bytes),
+            snap_count: config.snapshots.snap_count.map(u64::from),
+            snap_bytes_max: config.snapshots.size_limit_kb.map(bytes),
+        },
+        load: LoadLimits {
+            soft: Load {
+                requests: limits.global_outstanding_limit as usize,
+                bytes: MemoryBudget::IN_FLIGHT_SOFT.bytes(),
+            },
+            hard_bytes: MemoryBudget::IN_FLIGHT_HARD.bytes(),
+            large_threshold: limits.large_request_threshold_bytes.map(|bytes| bytes as usize),
+            large_bytes: limits.large_request_max_bytes as usize,
+        },
+    }
+}
+
+pub(super) fn connection_context(
+    config: &ServerConfig,
+    driver: &Arc<Driver>,
+    settings: Settings,
+    address: SocketAddr,
+) -> ConnectionContext {
+    let version_2 = |dir: &std::path::Path| dir.join("version-2");
+    let conf = four_letter::ConfView {
+        client_port: address.port().into(),
+        secure_client_port: -1,
+        data_dir: version_2(&config.dirs.data_dir),
+        data_log_dir: version_2(&config.dirs.data_log_dir),
+        sizes: four_letter::DirsView { data_dir_bytes: 0, log_dir_bytes: 0 },
+        tick_time_ms: config.sessions.tick_time_ms.into(),
+        max_client_cnxns: config.limits.max_client_cnxns.into(),
+        min_session_timeout_ms: config.sessions.min_session_timeout_ms.into(),
+        max_session_timeout_ms: config.sessions.max_session_timeout_ms.into(),
+        client_port_listen_backlog: config.listen.backlog.map_or(-1, i64::from),
+        server_id: config.ensemble.as_ref().map_or(0, |ensemble| ensemble.my_id),
+        quorum: config.ensemble.as_ref().and_then(quorum_conf),
+    };
+    ConnectionContext {
+        driver: driver.clone(),
+        settings: Arc::new(settings),
+        status: StatusCollector {
+            whitelist: config.whitelist,
+            conf,
+            environment: Environment::of_process(full_version()),
+            directory: driver.shared.directory.clone(),
+            idle_bucket_ms: i64::from(config.listen.sessionless_cnxn_timeout_ms).max(1),
+            trace_mask: AtomicI64::new(four_letter::TRACE_MASK),
+        },
+    }
+}

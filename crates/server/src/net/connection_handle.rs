@@ -1,0 +1,123 @@
+//! The shared half of a client connection: its outbox, flags and statistics.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use atomic_waker::AtomicWaker;
+use base::Zxid;
+use node::{Completion, ConnectionState};
+use parking_lot::Mutex;
+use wire::OpCode;
+
+use crate::net::outbox::{Flushed, Outbox};
+
+/// The connection state that the connection's task, the driver and the four-letter words share.
+#[derive(Debug)]
+pub(crate) struct ConnectionHandle {
+    pub(crate) state: Arc<ConnectionState>,
+    pub(crate) peer: SocketAddr,
+    pub(crate) opened_wall_ms: i64,
+    pub(crate) outbox: Mutex<Outbox>,
+    /// Wakes the connection's task, for example when the handshake completes or the socket is full.
+    pub(crate) waker: AtomicWaker,
+    pub(crate) stats: Mutex<ConnectionStats>,
+}
+
+/// The statistics that `cons` shows for a connection.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ConnectionStats {
+    pub(crate) received: u64,
+    pub(crate) last: LastResponse,
+    pub(crate) latency: Latency,
+}
+
+/// The most recently answered request.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LastResponse {
+    /// `None` before the first response, and after a failed request other than a multi.
+    pub(crate) op: Option<OpCode>,
+    /// The last non-negative xid. Pings and other requests with reserved xids do not change it.
+    pub(crate) xid: Option<i32>,
+    pub(crate) zxid: Zxid,
+    pub(crate) response_ms: i64,
+}
+
+impl Default for LastResponse {
+    fn default() -> LastResponse {
+        LastResponse { op: None, xid: None, zxid: Zxid(-1), response_ms: 0 }
+    }
+}
+
+/// Latencies in milliseconds.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Latency {
+    pub(crate) count: u64,
+    pub(crate) total_ms: u64,
+    pub(crate) last_ms: u64,
+    pub(crate) min_ms: u64,
+    pub(crate) max_ms: u64,
+}
+
+impl Latency {
+    fn add(&mut self, ms: u64) {
+        self.min_ms = if self.count == 0 { ms } else { self.min_ms.min(ms) };
+        self.max_ms = self.max_ms.max(ms);
+        self.last_ms = ms;
+        self.total_ms += ms;
+        self.count += 1;
+    }
+}
+
+impl ConnectionStats {
+    /// Records a response and returns its latency in milliseconds.
+    pub(crate) fn record_response(&mut self, answered: Completion, now_ms: i64) -> u64 {
+        let latency_ms = u64::try_from(now_ms - answered.received_ms).unwrap_or(0);
+        self.latency.add(latency_ms);
+        // As in Java, a failed request is not shown by name, unless it is a multi.
+        let hides_op = answered.err != 0 && answered.op != OpCode::Multi;
+        self.last = LastResponse {
+            op: (!hides_op).then_some(answered.op),
+            xid: Some(answered.xid).filter(|xid| *xid >= 0).or(self.last.xid),
+            zxid: answered.zxid,
+            response_ms: now_ms,
+        };
+        latency_ms
+    }
+}
+
+impl ConnectionHandle {
+    pub(crate) fn new(
+        state: ConnectionState,
+        peer: SocketAddr,
+        outbox: Outbox,
+        wall_ms: i64,
+    ) -> ConnectionHandle {
+        ConnectionHandle {
+            state: Arc::new(state),
+            peer,
+            opened_wall_ms: wall_ms,
+            outbox: Mutex::new(outbox),
+            waker: AtomicWaker::new(),
+            stats: Mutex::default(),
+        }
+    }
+
+    /// Resets the statistics, for `crst`.
+    pub(crate) fn reset_stats(&self) {
+        *self.stats.lock() = ConnectionStats::default();
+        self.outbox.lock().packets = 0;
+    }
+
+    /// Writes as much as the socket accepts. Wakes the connection's task if it is paused, or if the
+    /// socket is full or closed.
+    pub(crate) fn flush(&self) {
+        let flushed = {
+            let mut outbox = self.outbox.lock();
+            outbox.is_dirty = false;
+            outbox.flush()
+        };
+        if flushed != Flushed::All || self.state.gate.take_paused() {
+            self.waker.wake();
+        }
+    }
+}

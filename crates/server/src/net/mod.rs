@@ -1,0 +1,17 @@
+//! Sockets and their output, for clients and peers alike.
+//!
+//! Every established connection is a `Transport`, and every write goes through a `SendBuffer`. A
+//! client's `Outbox` and a peer's `Link` add their own limits to it. Nothing here calls the core.
+
+pub(crate) mod buffer_pool;
+pub(crate) mod connection_handle;
+pub(crate) mod dialer;
+pub(crate) mod link;
+pub(crate) mod listener;
+pub(crate) mod outbox;
+mod send_buffer;
+pub(crate) mod traffic;
+pub(crate) mod transport;
+
+#[cfg(test)]
+mod interleavings;

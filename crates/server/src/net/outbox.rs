@@ -1,0 +1,180 @@
+//! The output side of a client connection.
+//!
+//! Replies and watch events share one buffer, so the client receives them in the order in which
+//! they were appended. Unsent bytes count against the `OutputBudget`.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use rustix::net::Shutdown;
+
+use crate::memory::{OutputBudget, OutputUsage};
+use crate::metrics::Recorder;
+use crate::net::buffer_pool::BufferPool;
+use crate::net::send_buffer::{SendBuffer, Socket};
+use crate::net::traffic::record_sent;
+use crate::net::transport::Transport;
+
+/// Unsent bytes above which the client's requests are not read, so that a client that reads slowly
+/// throttles only itself.
+const PAUSE_BYTES: usize = 1 << 20;
+
+/// The lifecycle of the output side.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    Open,
+    /// Closes once everything is sent.
+    Closing,
+    Closed,
+}
+
+/// The replies and events for one client, in delivery order.
+///
+/// The thread that appends also writes as much as the socket accepts. The connection's task writes
+/// the rest when the socket becomes writable.
+#[derive(Debug)]
+pub(crate) struct Outbox<S = Transport> {
+    /// `None` once closed, so that the descriptor is released when the connection's task ends.
+    socket: Option<Arc<S>>,
+    buffer: SendBuffer,
+    /// The pool that the buffer is taken from, and returned to when it is empty.
+    pool: BufferPool,
+    budget: OutputUsage,
+    stage: Stage,
+    /// Packets sent so far, for `cons`.
+    pub(crate) packets: u64,
+    /// True if the connection is already listed for flushing after the current batch.
+    pub(crate) is_dirty: bool,
+}
+
+/// The result of a flush.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Flushed {
+    /// Everything was sent.
+    All,
+    /// The socket is full, and data remains.
+    Blocked,
+    /// The connection is closed.
+    Ended,
+}
+
+impl<S: Socket> Outbox<S> {
+    pub(crate) fn new(socket: Arc<S>, budget: &OutputBudget, pool: &BufferPool) -> Self {
+        Outbox {
+            socket: Some(socket),
+            buffer: SendBuffer::default(),
+            pool: pool.clone(),
+            budget: budget.register(),
+            stage: Stage::Open,
+            packets: 0,
+            is_dirty: false,
+        }
+    }
+
+    /// Appends replies and events. Returns false if the connection is closing.
+    pub(crate) fn append(&mut self, recorder: &Recorder, write: impl FnOnce(&mut Vec<u8>)) -> bool {
+        self.evict_if_slow();
+        let start = self.buffer.len();
+        let was_open = self.write(write);
+        self.budget.total().record_length(self.buffer.len() - start);
+        self.packets += record_sent(recorder, &self.buffer.unsent()[start..]);
+        was_open
+    }
+
+    /// Appends output without a reply header: a handshake response or the answer to a four-letter
+    /// word.
+    pub(crate) fn append_raw(
+        &mut self,
+        recorder: &Recorder,
+        write: impl FnOnce(&mut Vec<u8>),
+    ) -> bool {
+        let was_open = self.write(write);
+        if was_open {
+            self.packets += 1;
+            recorder.packet_sent();
+        }
+        was_open
+    }
+
+    fn evict_if_slow(&mut self) {
+        self.update_usage();
+        if self.budget.is_over_limit() {
+            tracing::warn!(unsent = self.unsent_bytes(), "closing slow client");
+            self.abort();
+        }
+    }
+
+    fn update_usage(&mut self) {
+        self.budget.set(self.unsent_bytes());
+    }
+
+    fn write(&mut self, write: impl FnOnce(&mut Vec<u8>)) -> bool {
+        let is_open = self.is_open();
+        if is_open {
+            if self.buffer.bytes.capacity() == 0 {
+                self.buffer.bytes = self.pool.take();
+            }
+            write(&mut self.buffer.bytes);
+        }
+        is_open
+    }
+
+    /// Closes the connection once the buffered output is sent.
+    pub(crate) fn close(&mut self) {
+        if self.stage == Stage::Open {
+            self.stage = Stage::Closing;
+        }
+    }
+
+    /// Closes the connection now, discarding unsent output.
+    pub(crate) fn abort(&mut self) {
+        self.stage = Stage::Closed;
+        if let Some(socket) = self.socket.take() {
+            socket.shutdown(Shutdown::Write);
+        }
+        self.buffer = SendBuffer::default();
+        self.update_usage();
+    }
+
+    /// True if the client must read its pending output before more of its requests are read.
+    pub(crate) fn is_full(&self) -> bool {
+        self.unsent_bytes() > PAUSE_BYTES
+    }
+
+    pub(crate) fn unsent_bytes(&self) -> usize {
+        self.buffer.len()
+    }
+
+    pub(crate) fn lagging_since(&self) -> Option<Instant> {
+        self.budget.since()
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.stage == Stage::Open
+    }
+
+    /// Writes as much as the socket accepts without blocking.
+    pub(crate) fn flush(&mut self) -> Flushed {
+        let Some(socket) = &self.socket else { return Flushed::Ended };
+        match self.buffer.write_to(&**socket) {
+            Ok(true) => {}
+            Ok(false) => {
+                self.buffer.compact();
+                self.buffer.shrink(0);
+                self.evict_if_slow();
+                return if self.socket.is_some() { Flushed::Blocked } else { Flushed::Ended };
+            }
+            Err(_) => {
+                self.abort();
+                return Flushed::Ended;
+            }
+        }
+        self.pool.put(std::mem::take(&mut self.buffer).bytes);
+        self.update_usage();
+        if self.stage == Stage::Closing {
+            self.abort();
+            return Flushed::Ended;
+        }
+        Flushed::All
+    }
+}

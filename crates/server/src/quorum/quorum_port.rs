@@ -1,0 +1,305 @@
+//! The quorum port: accepts learners, connects to the leader, and reads packets from both.
+//!
+//! A link's task decodes packets and submits them to the driver. After SNAP it hands the stream to
+//! the `SnapshotReceiver`. A learner stops reading from its leader while its log queue is full.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::ServerId;
+use bytes::{Bytes, BytesMut};
+use engine::{Attempt, LiveSnapshot};
+use node::zab::{Packet, QuorumConfig};
+use node::{PeerInput, PeerMessage, WrongProtocol};
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+use wire::{DecodeError, LearnerInfo, Limits, PacketKind, Packets, QuorumPacket};
+
+use super::setup::{Endpoint, UNLISTED_MAX};
+use super::snapshot::{REPORT_INTERVAL, SnapshotReceiver};
+use super::sync::SyncSource;
+use crate::driver::Driver;
+use crate::driver::links::{BackgroundJob, PeerLinks};
+use crate::net::link::Link;
+use crate::net::transport::{READ_BYTES, Transport};
+
+/// Backoff after each failed attempt to connect to the leader, which may not know yet that it was
+/// elected. Java servers wait 200 ms for a better vote before they open their quorum port.
+const RETRIES_MS: [u64; 9] = [5, 20, 50, 100, 100, 100, 200, 400, 800];
+
+/// How long a link is still read after writing to it has ended. A leader that hands over
+/// disconnects right after its last commits.
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(10);
+
+/// The role of the server at the other end of a link.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PeerRole {
+    Learner,
+    Leader,
+}
+
+impl PeerRole {
+    fn message(self, packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
+        match self {
+            PeerRole::Learner => PeerMessage::decode_from_learner(packet),
+            PeerRole::Leader => PeerMessage::decode_from_leader(packet),
+        }
+    }
+}
+
+/// The state that the tasks of all links share.
+pub(crate) struct QuorumContext {
+    pub(crate) driver: Arc<Driver>,
+    pub(crate) me: ServerId,
+    pub(crate) ensemble: QuorumConfig,
+    /// True if servers that no `server.N` line names are refused.
+    pub(super) is_strict: bool,
+    pub(super) endpoints: BTreeMap<ServerId, Endpoint>,
+    pub(crate) limits: Limits,
+    /// See [`SyncSource`].
+    pub(crate) log_share: Option<u32>,
+}
+
+impl QuorumContext {
+    fn has_room_for_unlisted(&self, peer: ServerId) -> bool {
+        let is_unlisted = |server| server != peer && !self.ensemble.contains(server);
+        let has_room = |links: &PeerLinks| links.count(is_unlisted) < UNLISTED_MAX;
+        !self.is_strict && self.driver.links.as_ref().is_some_and(has_room)
+    }
+
+    /// Validates the id and role that a connecting learner claims.
+    fn check_learner(&self, peer: ServerId, is_observer: bool) -> Result<(), String> {
+        let id = peer.0;
+        if peer == self.me {
+            Err(format!("its myid is {id}, like this server's"))
+        } else if !self.ensemble.contains(peer) && !self.has_room_for_unlisted(peer) {
+            Err(format!("there is no line server.{id} here"))
+        } else if is_observer && self.ensemble.quorum.is_voter(peer) {
+            // Its acknowledgments would count toward a quorum, but an observer gives no such
+            // guarantee.
+            Err(format!("it is an observer, but server.{id} here lists it as a participant"))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+/// Reads the handshake of an inbound connection, and starts the task that serves the learner.
+pub(super) async fn admit_learner(
+    quorum: Rc<QuorumContext>,
+    transport: Transport,
+) -> io::Result<()> {
+    let (link, message, remainder) = read_handshake(&quorum, transport).await?;
+    if !quorum.ensemble.contains(link.peer) {
+        tracing::info!(
+            server = link.peer.0,
+            "admitting a server that no server.N line names; it has no vote"
+        );
+    }
+    tokio::task::spawn_local(async move {
+        let Some(links) = &quorum.driver.links else { return };
+        links.add_pending(&link, message, &quorum.driver.inbox);
+        quorum.driver.drive();
+        serve(&quorum, link, PeerRole::Learner, remainder).await;
+    });
+    Ok(())
+}
+
+/// Returns a learner's link, its FOLLOWERINFO or OBSERVERINFO, and the bytes received after that.
+async fn read_handshake(
+    quorum: &QuorumContext,
+    transport: Transport,
+) -> io::Result<(Arc<Link>, PeerMessage, BytesMut)> {
+    let mut received = BytesMut::new();
+    loop {
+        if let Some(wrong_protocol) = WrongProtocol::detect(&received) {
+            return Err(io::Error::other(wrong_protocol));
+        }
+        let run = Bytes::copy_from_slice(&received);
+        let mut packets = Packets::new(&run, Limits::default());
+        if let Some(packet) = packets.next_packet().map_err(io::Error::other)? {
+            let kind = PacketKind::from_code(packet.kind);
+            if !matches!(kind, Some(PacketKind::FollowerInfo | PacketKind::ObserverInfo)) {
+                return Err(io::Error::other("it sent no server id"));
+            }
+            let info = LearnerInfo::read_any(packet.data.unwrap_or_default());
+            let LearnerInfo { server: learner, protocol, .. } = info.map_err(io::Error::other)?;
+            if protocol < LearnerInfo::PROTOCOL {
+                return Err(io::Error::other("it is a ZooKeeper before 3.4, too old to join"));
+            }
+            let is_follower = kind == Some(PacketKind::FollowerInfo);
+            quorum.check_learner(learner, !is_follower).map_err(io::Error::other)?;
+            let message = PeerMessage::decode_from_learner(&packet).map_err(io::Error::other)?;
+            let link = Link::new(learner, transport);
+            if packet.announces_extensions() {
+                link.enable_extensions();
+            }
+            if is_follower {
+                link.mark_follower();
+            }
+            return Ok((link, message, BytesMut::from(&run[packets.consumed()..])));
+        }
+        if received.len() > READ_BYTES {
+            return Err(io::Error::other("it sent no server id"));
+        }
+        transport.read_more(&mut received).await?;
+    }
+}
+
+/// Runs a link's reader and writer until the link ends.
+async fn serve(quorum: &QuorumContext, link: Arc<Link>, role: PeerRole, remainder: BytesMut) {
+    let sending = async {
+        link.run_writer().await;
+        sleep(DRAIN_TIMEOUT).await;
+    };
+    let ended = tokio::select! {
+        ended = read(quorum, &link, role, remainder) => ended,
+        () = sending => Ok(()),
+    };
+    if let Some(links) = &quorum.driver.links {
+        links.on_closed(&link, &quorum.driver.inbox);
+        quorum.driver.drive();
+    }
+    link.close();
+    match ended {
+        Err(error) if error.kind() == io::ErrorKind::Other => {
+            tracing::warn!(server = link.peer.0, %error, "malformed packet from peer");
+        }
+        Err(error) => {
+            tracing::info!(server = link.peer.0, %error, "peer link closed");
+        }
+        Ok(()) => {}
+    }
+}
+
+/// Converts a decode error, adding the remedy if a field exceeds this server's `jute.maxbuffer`.
+fn decode_error(error: DecodeError) -> io::Error {
+    match error {
+        DecodeError::UnreasonableLength(length) => io::Error::other(format!(
+            "a field of {length} bytes: jute.maxbuffer must be the same on all servers"
+        )),
+        _ => io::Error::other(error),
+    }
+}
+
+async fn read(
+    quorum: &QuorumContext,
+    link: &Arc<Link>,
+    role: PeerRole,
+    mut received: BytesMut,
+) -> io::Result<()> {
+    loop {
+        let run = received.split().freeze();
+        let mut packets = Packets::new(&run, quorum.limits);
+        let mut inputs = Vec::new();
+        let mut is_snapshot_next = false;
+        while !is_snapshot_next && let Some(packet) = packets.next_packet().map_err(decode_error)? {
+            let message = role.message(&packet).map_err(io::Error::other)?;
+            if packet.announces_extensions() {
+                link.enable_extensions();
+            }
+            is_snapshot_next = matches!(message, PeerMessage::Zab(Packet::Snap(_)));
+            inputs.push(PeerInput::Message(link.peer, message));
+        }
+        let remainder = run.slice(packets.consumed()..);
+        if !inputs.is_empty() && !quorum.driver.submit_from_link(link, inputs) {
+            return Ok(());
+        }
+        if is_snapshot_next {
+            let position = link.wait_for_snapshot_request().await;
+            let remainder = SnapshotReceiver { driver: quorum.driver.clone() }
+                .receive(link, position, remainder)
+                .await?;
+            received.extend_from_slice(&remainder);
+            if !received.is_empty() {
+                continue;
+            }
+        } else {
+            received.extend_from_slice(&remainder);
+        }
+        if role == PeerRole::Leader {
+            // Only learners apply backpressure. A leader must read acknowledgments even while its
+            // own disk is slow, and learners limit the requests that they forward.
+            wait_for_disk(&quorum.driver, link).await;
+        }
+        let more = link.transport.read_more(&mut received).await;
+        more.map_err(|error| WrongProtocol::detect(&received).map_or(error, io::Error::other))?;
+    }
+}
+
+/// Waits until the log queue has room. Meanwhile it reports to the core that the leader's pings are
+/// unread.
+async fn wait_for_disk(driver: &Driver, link: &Arc<Link>) {
+    while !driver.log.has_room() && driver.submit_from_link(link, [PeerInput::Backpressure]) {
+        // A timeout only repeats the report.
+        let _ = timeout(REPORT_INTERVAL, driver.log.wait_for_room()).await;
+    }
+}
+
+/// Starts each background job that the core requests.
+pub(crate) async fn run_jobs(
+    quorum: Rc<QuorumContext>,
+    mut jobs: mpsc::UnboundedReceiver<BackgroundJob>,
+) {
+    while let Some(job) = jobs.recv().await {
+        let started = match job {
+            BackgroundJob::Connect(leader, attempt) => {
+                tokio::task::spawn_local(follow(quorum.clone(), leader, attempt));
+                Ok(())
+            }
+            BackgroundJob::SyncLearner { to, since, view } => {
+                // Dropping this releases the view, even if the thread cannot be spawned.
+                let state = LiveSnapshot::new(&quorum.driver.shared, view);
+                let (driver, log_share) = (quorum.driver.clone(), quorum.log_share);
+                in_background(move || {
+                    SyncSource { driver: &driver, log_share }.sync_learner(state, since, to);
+                })
+            }
+            BackgroundJob::DropTree(tree) => in_background(move || drop(tree)),
+        };
+        if let Err(error) = started {
+            tracing::error!(%error, "failed to spawn snapshot transfer thread");
+        }
+    }
+}
+
+fn in_background(work: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    std::thread::Builder::new().name("state".into()).spawn(work).map(|_| ())
+}
+
+/// Connects to the leader, with retries, and runs the link until it ends.
+async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
+    let driver = &quorum.driver;
+    let (Some(links), Some(endpoint)) = (&driver.links, quorum.endpoints.get(&leader)) else {
+        return;
+    };
+    let mut last_error = None;
+    for backoff_ms in RETRIES_MS {
+        if !links.is_current_attempt(attempt) {
+            return;
+        }
+        match endpoint.host.connect(endpoint.quorum_port).await {
+            Ok(transport) => {
+                let link = Link::new(leader, transport);
+                if links.on_connected(&link, attempt, &driver.inbox) {
+                    driver.drive();
+                    serve(&quorum, link, PeerRole::Leader, BytesMut::new()).await;
+                }
+                return;
+            }
+            Err(error) => {
+                last_error = Some(error);
+                sleep(Duration::from_millis(backoff_ms)).await;
+            }
+        }
+    }
+    if let Some(error) = last_error {
+        let address = endpoint.host.with_port(endpoint.quorum_port);
+        tracing::warn!(server = leader.0, address, %error, "cannot connect to leader's quorum port");
+    }
+    links.on_connect_failed(leader, attempt, &driver.inbox);
+    driver.drive();
+}
