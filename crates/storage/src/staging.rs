@@ -207,7 +207,7 @@ impl StagedSnapshot {
     /// # Panics
     /// Panics if the zxids do not rise, or if the last entry is incomplete.
     pub fn append(&mut self, first: Zxid, frames: &[u8]) -> Result<(), Error> {
-        assert_appendable(Some(self.previous), first, frames);
+        assert_appendable(self.previous, first, frames);
         self.previous = first;
         let log = match &mut self.log {
             Some(log) => log,

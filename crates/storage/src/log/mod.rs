@@ -76,11 +76,9 @@ pub fn frame_entry(payload: &[u8], out: &mut Vec<u8>) {
 
 /// Asserts that a batch of framed entries that starts at `first` may be appended after `previous`.
 #[track_caller]
-pub(crate) fn assert_appendable(previous: Option<Zxid>, first: Zxid, entries: &[u8]) {
+pub(crate) fn assert_appendable(previous: Zxid, first: Zxid, entries: &[u8]) {
     assert_eq!(entries.last(), Some(&END_OF_ENTRY), "batch {first} ends within an entry");
-    if let Some(previous) = previous {
-        assert!(order(previous) < order(first), "zxid {first} appended after {previous}");
-    }
+    assert!(order(previous) < order(first), "zxid {first} appended after {previous}");
 }
 
 /// The position of a zxid in a log. Unsigned, because a peer may name any 32-bit epoch.

@@ -60,8 +60,6 @@ pub struct LogWriter {
     options: LogOptions,
     /// The last logged transaction, or 0 if unknown.
     last: Zxid,
-    /// True once this writer has appended, so that `last` is certain.
-    has_appended: bool,
     /// The directory's log files.
     logs: Exclusive,
     open: Option<OpenLog>,
@@ -97,7 +95,6 @@ impl LogWriter {
             record_name_in: None,
             options,
             last: Zxid::ZERO,
-            has_appended: false,
             logs: Exclusive::default(),
             open: None,
             watermark: None,
@@ -140,7 +137,7 @@ impl LogWriter {
         }
         let (first, last) = (*zxids.start(), *zxids.end());
         assert!(order(first) <= order(last), "batch runs backward from {first} to {last}");
-        assert_appendable(self.has_appended.then_some(self.last), first, entries);
+        assert_appendable(self.last, first, entries);
         let result = self.write(&zxids, entries);
         self.record_failure(result)
     }
@@ -222,7 +219,7 @@ impl LogWriter {
         // Recovery rewrites only this much of a log that has no watermark.
         let is_bounded = !self.options.force_sync || log.unsynced <= UNSYNCED_BYTES_MAX;
         assert!(is_bounded, "{} bytes written without an fsync", log.unsynced);
-        (log.last, self.last, self.has_appended) = (*zxids.end(), *zxids.end(), true);
+        (log.last, self.last) = (*zxids.end(), *zxids.end());
         mutant!(
             MarkRunsAhead,
             if let Some(watermark) = &mut self.watermark {
