@@ -106,7 +106,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "worlds",
-        suite: &["--profile=campaign", "-p", "rookeeper-sim", "--test", "worlds", "a_server"],
+        suite: &["--profile=campaign", "-p", "rookeeper-sim", "--test", "servers", "a_server"],
         variable: "ROOKEEPER_WORLDS",
         slice: 2000,
         total: 100_000,
@@ -114,7 +114,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "ensembles",
-        suite: &["--profile=campaign", "-p", "rookeeper-sim", "--test", "worlds", "an_ensemble"],
+        suite: &["--profile=campaign", "-p", "rookeeper-sim", "--test", "servers", "an_ensemble"],
         variable: "ROOKEEPER_WORLDS",
         slice: 1000,
         total: 200_000,

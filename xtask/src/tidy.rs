@@ -18,7 +18,7 @@ const SOURCES: &[&str] = &["crates", "compat", "xtask"];
 
 /// The crates whose folders must not import each other in a cycle.
 const ACYCLIC: &[&str] =
-    &["compat", "crates/bench", "crates/recipes", "crates/server", "crates/tree"];
+    &["compat", "crates/bench", "crates/recipes", "crates/server", "crates/sim", "crates/tree"];
 
 /// Runs all checks and prints every problem.
 pub fn run() -> Result<()> {

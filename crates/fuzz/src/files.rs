@@ -2,13 +2,14 @@
 
 use std::path::Path;
 
-use base::{SessionId, Zxid};
+use base::Zxid;
+use sim::create_txn;
 use storage::{
     Compression, Error, FakeDisk, FrozenTree, Layout, RecoveryOptions, SnapshotFile,
     SnapshotOptions, Unthrottled, frame_entry, load_snapshot, recover, write_snapshot,
 };
 use tree::Tree;
-use wire::{CreateTxn, Frames, Limits, LogEntry, Txn, TxnHeader};
+use wire::{Frames, Limits, LogEntry};
 
 use crate::requests::{framed, transactions};
 
@@ -35,7 +36,7 @@ pub(crate) fn log(bytes: &[u8]) {
     match start() {
         Ok(recovered) => {
             let mut restarted =
-                start().unwrap_or_else(|e| panic!("it started once and not again: {e}"));
+                start().unwrap_or_else(|e| panic!("the second recovery failed: {e}"));
             assert_eq!(restarted.tree.digest(), recovered.tree.digest());
             snapshot_of(&mut restarted.tree, Compression::None);
         }
@@ -118,21 +119,5 @@ fn snapshot_of(tree: &mut Tree, compression: Compression) -> Vec<u8> {
 
 /// Two create transactions.
 fn payloads() -> Vec<Vec<u8>> {
-    vec![payload(Zxid(1), "/a"), payload(Zxid(2), "/a/b")]
-}
-
-/// An encoded transaction that creates a znode.
-pub(crate) fn payload(zxid: Zxid, path: &str) -> Vec<u8> {
-    let txn = Txn::Create(CreateTxn {
-        path: path.into(),
-        data: Some(b"data"),
-        acl: None,
-        ephemeral: false,
-        parent_cversion: 1,
-    });
-    let op = txn.op().code();
-    let header = TxnHeader { session: SessionId(1), cxid: 1, zxid, time_ms: 5, op };
-    let mut bytes = Vec::new();
-    LogEntry { header, txn, digest: None }.write(&mut bytes);
-    bytes
+    vec![create_txn(Zxid(1), "/a"), create_txn(Zxid(2), "/a/b")]
 }

@@ -46,7 +46,7 @@ impl Target {
         let before = MEMORY.current_usage();
         (self.run)(bytes);
         let taken = MEMORY.peak_usage().saturating_sub(before);
-        assert!(taken < MEMORY_BYTES_MAX, "{taken} bytes taken");
+        assert!(taken < MEMORY_BYTES_MAX, "{taken} bytes allocated");
     }
 }
 

@@ -17,7 +17,7 @@ struct Shown<'b>(&'static str, &'b [u8]);
 impl Drop for Shown<'_> {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("the target {} fails with {:02x?}", self.0, self.1);
+            eprintln!("target {} failed with {:02x?}", self.0, self.1);
         }
     }
 }

@@ -5,13 +5,12 @@ use base::{Epoch, ServerId, SessionId, Zxid};
 use bytes::Bytes;
 use node::zab::{Input, Notification, Packet, State, Vote};
 use node::{Entry, ForwardedRequest, PeerIdentity, PeerInput, PeerMessage, decode_notification};
-use sim::MemberHarness;
+use sim::{MemberHarness, create_txn};
 use wire::{
     ElectionGreeting, ElectionNotification, Frames, Limits, NOTIFICATION_BYTES_MAX, OpCode,
     Packets, SessionTouch, begin_frame, end_frame,
 };
 
-use crate::files::payload;
 use crate::requests::requests;
 
 /// Parses the input as an election greeting followed by notifications.
@@ -85,7 +84,7 @@ pub fn quorums() -> Vec<Vec<u8>> {
         out
     };
     let (epoch, first, session) = (Epoch(1).start_zxid(), Zxid(1 << 32 | 1), SessionId(5));
-    let proposal = || Packet::Proposal(first, Entry::from(payload(first, "/a")));
+    let proposal = || Packet::Proposal(first, Entry::from(create_txn(first, "/a")));
     let leader_stream = |history: Packet<Entry>| {
         let packets = [
             Packet::LeaderInfo(Epoch(1)),

@@ -1,14 +1,17 @@
-//! Harnesses that drive a single server synchronously, for the fuzz targets.
+//! Harnesses that drive a single server synchronously, for fuzz targets and directed tests.
 
-use base::{Now, Prng, ServerId};
+use base::{Now, Prng, ServerId, SessionId, Zxid};
 use node::zab::Input as ZabInput;
 use node::{AppendBatch, Effect, PeerInput};
 use storage::{Error, FakeDisk, FrozenTree, send_snapshot};
 use tree::{ConnId, Tree};
+use wire::{CreateTxn, LogEntry, Txn, TxnHeader};
 
 use crate::process::{Capacity, HostEffect, Process, Topology};
 
 const CONN: ConnId = ConnId(1);
+
+const START: Now = Now { mono_ms: 0, wall_ms: 1_700_000_000_000 };
 
 /// A standalone server with one client connection that accepts arbitrary bytes.
 pub struct StandaloneHarness {
@@ -26,15 +29,10 @@ impl Default for StandaloneHarness {
 
 impl StandaloneHarness {
     /// Starts a server on an empty disk and opens a connection to it.
-    ///
-    /// # Panics
-    /// Panics if the server does not start.
     #[must_use]
     pub fn new() -> StandaloneHarness {
-        let (mut prng, now) = (Prng::new(1), Now { mono_ms: 0, wall_ms: 1_700_000_000_000 });
-        let disk = FakeDisk::new();
-        let mut process = Process::start(&disk, now, &mut prng, None, Capacity::Unlimited)
-            .expect("an empty disk");
+        let (disk, now, mut prng) = (FakeDisk::new(), START, Prng::new(1));
+        let mut process = start(&disk, now, &mut prng, None);
         process.open(CONN, now);
         StandaloneHarness { disk, process, prng, now }
     }
@@ -74,21 +72,21 @@ impl StandaloneHarness {
     /// # Panics
     /// Panics if the restart fails or the digests differ.
     pub fn assert_restarts(mut self) {
-        let restarted =
-            Process::start(&self.disk, self.now, &mut self.prng, None, Capacity::Unlimited);
-        let restarted =
-            restarted.unwrap_or_else(|error| panic!("it does not start again: {error}"));
+        let restarted = start(&self.disk, self.now, &mut self.prng, None);
         assert_eq!(restarted.replica().tree.digest(), self.process.replica().tree.digest());
     }
 }
 
 /// One member of an ensemble of three voters and an observer. The caller plays the other members.
 pub struct MemberHarness {
+    /// True if a SNAP is followed by the snapshot of an empty tree, false if by nothing.
+    pub delivers_snapshots: bool,
+    disk: FakeDisk,
     process: Process,
     prng: Prng,
     now: Now,
-    /// True once the server has failed or started a new election.
-    has_stopped: bool,
+    /// True after a storage error, which stops the server.
+    has_failed: bool,
 }
 
 impl MemberHarness {
@@ -96,63 +94,106 @@ impl MemberHarness {
     pub const ME: ServerId = ServerId(2);
 
     /// Starts a server on an empty disk, in the LOOKING state.
-    ///
-    /// # Panics
-    /// Panics if the server does not start.
     #[must_use]
     pub fn start() -> MemberHarness {
-        let (mut prng, now) = (Prng::new(1), Now { mono_ms: 0, wall_ms: 1_700_000_000_000 });
-        let topology = Topology {
-            me: MemberHarness::ME,
-            voters: 3,
-            observers: 1,
-            epoch_txns_max: u32::MAX,
-            groups: &[],
-        };
-        let process =
-            Process::start(&FakeDisk::new(), now, &mut prng, Some(&topology), Capacity::Unlimited);
-        MemberHarness { process: process.expect("an empty disk"), prng, now, has_stopped: false }
+        MemberHarness::start_on(FakeDisk::new())
+    }
+
+    /// Kills the server and starts it again from its disk. Panics if it does not start.
+    #[must_use]
+    pub fn restart(self) -> MemberHarness {
+        drop(self.process);
+        MemberHarness::start_on(self.disk)
+    }
+
+    fn start_on(disk: FakeDisk) -> MemberHarness {
+        let me = MemberHarness::ME;
+        let topology =
+            Topology { me, voters: 3, observers: 1, epoch_txns_max: u32::MAX, groups: &[] };
+        let mut prng = Prng::new(1);
+        let process = start(&disk, START, &mut prng, Some(&topology));
+        MemberHarness {
+            delivers_snapshots: true,
+            disk,
+            process,
+            prng,
+            now: START,
+            has_failed: false,
+        }
+    }
+
+    /// True if the server's tree has this znode.
+    #[must_use]
+    pub fn has_znode(&self, path: &str) -> bool {
+        self.process.replica().tree.node(path).is_some()
+    }
+
+    /// Advances the clock, and fires the timeouts that are due.
+    pub fn wait(&mut self, ms: i64) {
+        self.now.mono_ms += ms;
+        self.receive(PeerInput::Zab(ZabInput::Tick));
     }
 
     /// Feeds an input from a peer and runs the server until it is idle. Returns false if the server
-    /// has failed or started a new election.
-    ///
-    /// # Panics
-    /// Panics if serializing a snapshot into memory fails.
+    /// has failed, or if the input has started a new election.
     pub fn receive(&mut self, input: PeerInput) -> bool {
         self.now.mono_ms += 1;
         self.now.wall_ms += 1;
         self.process.push_input(input);
-        // A storage error stops the server cleanly, so it is not a finding.
-        while !self.has_stopped && self.step().unwrap_or(false) {}
-        !self.has_stopped
-    }
-
-    /// Runs one step. Returns true if more work is pending.
-    fn step(&mut self) -> Result<bool, Error> {
-        let (now, process) = (self.now, &mut self.process);
-        process.step_core(now);
-        self.has_stopped = true;
-        process.write()?;
-        process.fsync(now)?;
-        if process.shell.expected_snapshot.is_some() {
-            let mut snapshot = Vec::new();
-            let mut tree = Tree::new(tree::Options::default());
-            send_snapshot(&mut FrozenTree::new(&mut tree), &mut snapshot).expect("memory takes it");
-            process.on_snapshot_received(&snapshot, &mut self.prng)?;
-        }
-        self.has_stopped = false;
-        process.apply(now);
-        process.shell.logged.clear();
-        while let Some(effect) = process.shell.effects.pop_front() {
-            match effect {
-                HostEffect::Connect(leader, _) => {
-                    process.push_input(PeerInput::Zab(ZabInput::Connected(leader)));
+        let mut keeps_role = true;
+        while !self.has_failed && self.process.is_busy() {
+            // A storage error stops the server cleanly, so it is not a finding.
+            self.has_failed = self.step().is_err();
+            while let Some(effect) = self.process.shell.effects.pop_front() {
+                match effect {
+                    HostEffect::Connect(leader, _) => {
+                        self.process.push_input(PeerInput::Zab(ZabInput::Connected(leader)));
+                    }
+                    HostEffect::Core(Effect::StartElection(Some(_))) => keeps_role = false,
+                    _ => {}
                 }
-                HostEffect::Core(Effect::StartElection(Some(_))) => self.has_stopped = true,
-                _ => {}
             }
         }
-        Ok(process.has_input() || process.can_write())
+        keeps_role && !self.has_failed
     }
+
+    /// Runs one step of each thread.
+    fn step(&mut self) -> Result<(), Error> {
+        let (now, process) = (self.now, &mut self.process);
+        process.step_core(now);
+        process.write()?;
+        process.fsync(now)?;
+        process.apply(now);
+        process.shell.logged.clear();
+        if self.delivers_snapshots && process.shell.expected_snapshot.is_some() {
+            let mut snapshot = Vec::new();
+            let mut tree = Tree::new(tree::Options::default());
+            send_snapshot(&mut FrozenTree::new(&mut tree), &mut snapshot)
+                .expect("a write to a Vec");
+            process.on_snapshot_received(&snapshot, &mut self.prng)?;
+        }
+        Ok(())
+    }
+}
+
+fn start(disk: &FakeDisk, now: Now, prng: &mut Prng, topology: Option<&Topology>) -> Process {
+    Process::start(disk, now, prng, topology, Capacity::Unlimited)
+        .unwrap_or_else(|error| panic!("the server failed to start: {error}"))
+}
+
+/// An encoded transaction that creates a znode.
+#[must_use]
+pub fn create_txn(zxid: Zxid, path: &str) -> Vec<u8> {
+    let txn = Txn::Create(CreateTxn {
+        path: path.into(),
+        data: Some(b"data"),
+        acl: None,
+        ephemeral: false,
+        parent_cversion: 1,
+    });
+    let op = txn.op().code();
+    let header = TxnHeader { session: SessionId(1), cxid: 1, zxid, time_ms: 5, op };
+    let mut bytes = Vec::new();
+    LogEntry { header, txn, digest: None }.write(&mut bytes);
+    bytes
 }

@@ -3,41 +3,30 @@
 //!
 //! [`run`] executes a [`Plan`] and passes the history to the [`checkers`]. Equal plans give
 //! identical runs, so a failing seed is a reproducible test.
+//!
+//! From the bottom up: `model` (time and network), `process` (one server), [`history`], `plan`,
+//! [`checkers`], `workload` (clients), `simulation` (the event loop) and `runner` (many runs).
 
-mod batch;
 pub mod checkers;
-mod client;
-mod delivery_checker;
-mod event_queue;
-mod executor;
-mod fault;
 mod harness;
 pub mod history;
-mod mutation;
-mod network;
-mod online_checker;
-pub mod operation;
-mod partition;
+mod model;
 mod plan;
 mod process;
-mod programs;
-mod protocol_checker;
-mod shrink;
-mod sim_client;
+mod runner;
 mod simulation;
-mod trace;
+mod workload;
 
-pub use batch::{Summary, run_many};
-pub use client::Client;
-pub use fault::{Fault, TriggeredFault};
-pub use harness::{MemberHarness, StandaloneHarness};
-pub use mutation::{Detection, find_seed, plan_for_mutant, with_mutant};
-pub use network::LinkId;
-pub use partition::PartitionShape;
-pub use plan::Plan;
-pub use programs::Recipe;
-pub use protocol_checker::SyncStep;
-pub use shrink::shrink;
-pub use sim_client::{ClientAction, ClientEvent, SimClient};
-pub use simulation::{Action, Report, run};
-pub use trace::Trace;
+pub use harness::{MemberHarness, StandaloneHarness, create_txn};
+pub use history::trace::Trace;
+pub use model::network::LinkId;
+pub use model::partition::PartitionShape;
+pub use model::sync_step::SyncStep;
+pub use plan::fault::{Action, Fault, TriggeredFault};
+pub use plan::{Plan, Recipe};
+pub use runner::batch::{Summary, run_many};
+pub use runner::mutation::{Detection, find_seed, plan_for_mutant, with_mutant};
+pub use runner::shrink::shrink;
+pub use simulation::{Report, run};
+pub use workload::client::Client;
+pub use workload::sim_client::{ClientAction, ClientEvent, SimClient};

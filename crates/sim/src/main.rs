@@ -52,7 +52,7 @@ fn mutants(name: &str) -> Result<SelectedMutants, String> {
     let found: Vec<Mutant> = Mutant::ALL.iter().filter(is_selected).copied().collect();
     if found.is_empty() {
         let names: Vec<&str> = Mutant::ALL.iter().map(|mutant| mutant.name()).collect();
-        return Err(format!("there are {}, or all", names.join(", ")));
+        return Err(format!("expected one of {}, or all", names.join(", ")));
     }
     Ok(SelectedMutants(found))
 }
@@ -109,12 +109,12 @@ fn run_seeds(make_plan: impl Fn(u64) -> Plan + Sync, seeds: &[u64]) -> ExitCode 
     let took = started.elapsed().as_secs_f64();
     failed.iter().for_each(|(seed, violation)| println!("seed {seed}: {violation}"));
     println!(
-        "{} seeds, {seconds} simulated seconds, {checked} answers in {took:.1} s; {} failed",
+        "{} seeds, {seconds} simulated seconds, {checked} replies in {took:.1} s; {} failed",
         seeds.len(),
         failed.len()
     );
     let (seconds, checked) = (seconds as f64 / took, checked as f64 / took);
-    println!("in one second: {seconds:.0} simulated seconds, {checked:.0} answers");
+    println!("per second: {seconds:.0} simulated seconds, {checked:.0} replies");
     if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 

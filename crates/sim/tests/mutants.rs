@@ -147,10 +147,11 @@ fn a_failure_can_be_read() {
         let report = run(&Plan { is_traced: true, ..plan.clone() });
         (plan, report)
     });
-    assert!(plan.faults.len() < Plan::from_seed(9).faults.len(), "the others are needless");
+    assert!(plan.faults.len() < Plan::from_seed(9).faults.len(), "shrinking removed no fault");
     let text = report.trace.to_string();
     // A write is acknowledged, the power is cut, and the server restarts without the write.
-    let positions = ["is answered at", "power is cut", "VIOLATION durability"]
-        .map(|words| text.find(words).unwrap_or_else(|| panic!("nothing says {words:?}:\n{text}")));
+    let positions = ["gets a reply at", "power is cut", "VIOLATION durability"].map(|words| {
+        text.find(words).unwrap_or_else(|| panic!("the trace lacks {words:?}:\n{text}"))
+    });
     assert!(positions.is_sorted(), "{text}");
 }

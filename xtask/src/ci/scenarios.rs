@@ -26,7 +26,7 @@ const SCENARIOS: &[(&str, Location, &str)] = &[
     ("TailNotTakenBack", Unit, "fault_01_"),
     ("PartByLength", Unit, "fault_02_"),
     ("UndecidedShown", Unit, "fault_03_"),
-    ("CutTreeStays", Suite("brain"), "acknowledged_writes_reach_every_server"),
+    ("CutTreeStays", Suite("member"), "fault_04_2845_"),
     ("StateGetsNoRest", Unit, "fault_05_06_"),
     ("HistoryOutlivesState", Unit, "fault_05_06_"),
     ("SnapshotNotSynced", Unit, "fault_07_"),

@@ -12,8 +12,8 @@ use wire::{
 
 use super::Violation;
 use super::model::{Model, Node, WriteResult, parent};
+use crate::history::operation::Operation;
 use crate::history::{History, SessionEvent, SessionHistory};
-use crate::operation::Operation;
 
 /// A reply, with its request and session.
 struct Exchange<'h> {
@@ -81,21 +81,21 @@ pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(usize, M
             if !seen.operation.is_write() {
                 check_read(&model, &seen)?;
             } else if seen.session_history.session() != Some(header.session) {
-                return Err(mismatch(&seen, &format!("the write of {}", header.session)));
+                return Err(mismatch(&seen, &format!("a write by session {}", header.session)));
             } else if decode_write_result(&seen).as_ref() != Some(&actual) {
                 return Err(mismatch(&seen, &format!("{actual:?}")));
             }
         }
     }
     match replies.next() {
-        Some(seen) => Err(mismatch(&seen, "a state that is lost")),
+        Some(seen) => Err(mismatch(&seen, "that its zxid does not exist")),
         None => Ok((count, model)),
     }
 }
 
 fn mismatch(seen: &Exchange<'_>, expected: &str) -> Violation {
     let Exchange { operation, reply, .. } = seen;
-    let what = format!("{operation} was answered {reply:?}; the log says {expected}");
+    let what = format!("{operation} returned {reply:?}; the log says {expected}");
     Violation::new("answers", what)
 }
 
@@ -188,7 +188,11 @@ fn check_read(model: &Model, seen: &Exchange<'_>) -> Result<(), Violation> {
     };
     let Some(node) = model.nodes.get(path) else {
         let is_correct = seen.reply.err == ErrorCode::NoNode.code();
-        return if is_correct { Ok(()) } else { Err(mismatch(seen, "that there is no such node")) };
+        return if is_correct {
+            Ok(())
+        } else {
+            Err(mismatch(seen, "that the znode does not exist"))
+        };
     };
     let mut input = Reader::new(&seen.reply.body, Limits::default());
     let actual = match seen.operation {

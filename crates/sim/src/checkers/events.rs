@@ -10,8 +10,8 @@ use wire::{ErrorCode, EventType, WatchedKind};
 
 use super::Violation;
 use super::model::Change;
+use crate::history::operation::Operation;
 use crate::history::{History, SessionEvent, SessionHistory};
-use crate::operation::Operation;
 
 /// The kind of a one-shot watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -103,22 +103,24 @@ impl PersistentWatches<'_> {
         let was_disconnected = std::mem::take(&mut self.was_disconnected);
         if self.watches.is_empty() {
             // These were notified before the last watch was removed.
-            self.notified.retain(|told| told.zxid > zxid);
+            self.notified.retain(|delivered| delivered.zxid > zxid);
             return Ok(());
         }
         for change in &self.changes[before..self.observed] {
-            let told = self.notified.iter().position(|told| told == change);
-            match told {
+            let delivered = self.notified.iter().position(|delivered| delivered == change);
+            match delivered {
                 Some(index) => drop(self.notified.swap_remove(index)),
                 None if self.is_watched(change) && !was_disconnected => {
-                    let what = format!("{change:?} is not told, and {zxid:#x} is shown");
+                    let what = format!("no event for {change:?} before a reply at {zxid:#x}");
                     return Err(Violation::new("events", what));
                 }
                 None => {}
             }
         }
-        match self.notified.iter().find(|told| told.zxid <= zxid) {
-            Some(told) => Err(Violation::new("events", format!("{told:?} is told too often"))),
+        match self.notified.iter().find(|delivered| delivered.zxid <= zxid) {
+            Some(delivered) => {
+                Err(Violation::new("events", format!("duplicate event {delivered:?}")))
+            }
             None => Ok(()),
         }
     }
@@ -179,12 +181,14 @@ impl<'c> WatchChecker<'c> {
         self.resolve_absent_nodes(zxid)?;
         let caught_up = std::mem::take(&mut self.caught_up);
         if caught_up > zxid {
-            let what = format!("a change of {caught_up:#x} is told at {zxid:#x}");
+            let what = format!("the event for {caught_up:#x} is delivered at {zxid:#x}");
             return Err(Violation::new("events", what));
         }
         match self.due.first() {
             Some((due, target)) if *due <= zxid => {
-                let what = format!("{target:?} changed at {due:#x}, and {zxid:#x} is shown first");
+                let what = format!(
+                    "{target:?} changed at {due:#x}, but a reply at {zxid:#x} precedes the event"
+                );
                 Err(Violation::new("events", what))
             }
             _ => Ok(()),
@@ -204,7 +208,7 @@ impl<'c> WatchChecker<'c> {
             let changes = self.changes.get(target).map_or(&[][..], Vec::as_slice);
             let (before, after) = changes.split_at(changes.partition_point(|(at, _)| *at <= zxid));
             if before.last().is_some_and(|(_, kind)| *kind != EventType::NodeDeleted) {
-                let what = format!("{target:?} is there at {zxid:#x}, and nobody is told");
+                let what = format!("{target:?} exists at {zxid:#x}, but its watch did not fire");
                 return Err(Violation::new("events", what));
             }
             let next = after.first().map(|(at, _)| *at);
@@ -276,7 +280,7 @@ impl<'c> WatchChecker<'c> {
             self.persistent.is_watched(&Change { zxid: i64::MAX, ..change.clone() })
         };
         if dues.is_empty() && !is_persistent {
-            return violation("nobody watches that");
+            return violation("no watch is set");
         }
         if is_persistent && zxid.0 > 0 {
             self.persistent.notified.push(change);
@@ -284,9 +288,9 @@ impl<'c> WatchChecker<'c> {
         let is_late = |due: &Due| *due != Due::Unknown && *due != Due::At(Some(zxid.0));
         match zxid.0 {
             // Sent on a reconnect, so the client must have missed a change.
-            -1 if dues.contains(&Due::At(None)) => violation("nothing has changed"),
+            -1 if dues.contains(&Due::At(None)) => violation("the znode did not change"),
             -1 if *kind == EventType::NodeDeleted && dues == [Due::Unknown] && !is_persistent => {
-                violation("it was not there")
+                violation("the znode did not exist")
             }
             -1 => {
                 let due = dues.iter().filter_map(|due| match due {
@@ -296,7 +300,7 @@ impl<'c> WatchChecker<'c> {
                 self.caught_up = due.fold(self.caught_up, i64::max);
                 Ok(())
             }
-            _ if dues.iter().any(is_late) => violation("that was not the first change"),
+            _ if dues.iter().any(is_late) => violation("the watch missed an earlier change"),
             _ => Ok(()),
         }
     }

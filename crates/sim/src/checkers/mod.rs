@@ -1,7 +1,12 @@
-//! History checkers, one file per property.
+//! Checkers, one file per property.
 //!
-//! The checkers are independent of the server's code. They use only what clients observed, the
+//! `online`, `protocol` and `delivery` watch the servers during a run. The others check its history
+//! afterward, and are independent of the server's code. They use only what clients observed, the
 //! order of writes in the log, and the final tree.
+
+mod delivery;
+pub(crate) mod online;
+pub(crate) mod protocol;
 
 mod answers;
 mod events;

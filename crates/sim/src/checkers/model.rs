@@ -10,7 +10,7 @@ use wire::{
 };
 
 use super::Violation;
-use crate::operation::{Operation, Permissions};
+use crate::history::operation::{Operation, Permissions};
 
 /// The result code of a multi operation that is rolled back because a later one failed.
 const ROLLED_BACK: i32 = 0;
@@ -45,7 +45,7 @@ impl WriteResult {
             MultiResult::SetData(stat) => WriteResult::Set(*stat),
             MultiResult::Check => WriteResult::Checked,
             MultiResult::Error(code) => WriteResult::Failed(*code),
-            other => unreachable!("{other:?} was not asked for"),
+            other => unreachable!("{other:?} was never requested"),
         }
     }
 }
@@ -186,7 +186,7 @@ impl Model {
             Txn::Error(code) => WriteResult::Failed(*code),
             Txn::Multi(parts) => WriteResult::Multi(self.multi(header, parts)?),
             Txn::Reconfig(_) => {
-                return Err(Violation::new("log", format!("{txn:?} was not asked for")));
+                return Err(Violation::new("log", format!("{txn:?} was never requested")));
             }
         })
     }
@@ -215,7 +215,7 @@ impl Model {
         let (data, is_ephemeral) =
             (data.unwrap_or_default().to_vec(), lifetime == Lifetime::Session);
         if is_ephemeral && !self.sessions.contains(&session) {
-            let what = format!("{path} is created at {zxid} for {session}, which is over");
+            let what = format!("{path} is created at {zxid} for the closed session {session}");
             return Err(Violation::new("ephemerals", what));
         }
         let stat = Stat {
@@ -230,7 +230,7 @@ impl Model {
         };
         let node = Node { data, stat, permissions: Permissions::from_acl(acl), lifetime };
         if self.nodes.insert(path.into(), node).is_some() {
-            return Err(Violation::new("log", format!("{path} is there twice at {zxid}")));
+            return Err(Violation::new("log", format!("{path} is created twice at {zxid}")));
         }
         self.count_child(zxid, path, 1)?;
         self.record_change(zxid, EventType::NodeCreated, path);
@@ -249,7 +249,10 @@ impl Model {
         if is_due {
             return Ok(());
         }
-        let what = format!("{path} is removed at {} and {}: {node:?}", header.zxid, header.time_ms);
+        let what = format!(
+            "{path} is reaped early, at zxid {} and time {}: {node:?}",
+            header.zxid, header.time_ms
+        );
         Err(Violation::new("reaper", what))
     }
 
@@ -323,7 +326,7 @@ impl Model {
         if node.stat.num_children > 0 {
             return Err(Violation::new(
                 "log",
-                format!("{path} goes at {zxid} before its children"),
+                format!("{path} is deleted at {zxid} before its children"),
             ));
         }
         self.count_child(zxid, path, -1)?;
@@ -343,11 +346,11 @@ impl Model {
 
     fn end_session(&mut self, zxid: Zxid, session: SessionId) -> Result<(), Violation> {
         if !self.sessions.remove(&session) {
-            return Err(Violation::new("sessions", format!("{session} ends again at {zxid}")));
+            return Err(Violation::new("sessions", format!("{session} is closed again at {zxid}")));
         }
         let left = self.nodes.iter().find(|(_, node)| node.stat.ephemeral_owner == session.0);
         left.map_or(Ok(()), |(path, _)| {
-            let what = format!("{path} stays when {session} ends at {zxid}");
+            let what = format!("{path} remains after {session} is closed at {zxid}");
             Err(Violation::new("ephemerals", what))
         })
     }
@@ -381,5 +384,5 @@ fn check_version(expected: i32, version: i32) -> Result<(), ErrorCode> {
 }
 
 fn missing(zxid: Zxid, path: &str) -> Violation {
-    Violation::new("log", format!("{path} is changed at {zxid} and not there"))
+    Violation::new("log", format!("{path} is changed at {zxid} but does not exist"))
 }

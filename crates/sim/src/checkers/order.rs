@@ -11,8 +11,8 @@ use session::{Outcome, RequestId};
 use wire::{LogEntry, Txn};
 
 use super::Violation;
+use crate::history::operation::Operation;
 use crate::history::{History, SessionEvent};
-use crate::operation::Operation;
 
 pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(), Violation> {
     for session in &history.sessions {
@@ -55,7 +55,7 @@ fn check_fifo(history: &History, written: &HashMap<&[u8], i64>) -> Result<(), Vi
                     let earlier = lost.iter().find(|(lost, _)| lost < request_id);
                     if let Some((lost, at)) = earlier {
                         let what = format!(
-                            "{request_id:?} shows {}, though {lost:?} was asked before, and done at {at:#x}",
+                            "{request_id:?} shows {}, but the earlier request {lost:?} was applied at {at:#x}",
                             reply.zxid
                         );
                         return Err(Violation::new("order", what));
@@ -111,7 +111,7 @@ fn check_acknowledged(history: &History) -> Result<(), Violation> {
                 let floor = floors.remove(&(session, *request_id)).unwrap_or(0);
                 if reply.zxid.0 < floor {
                     let what = format!(
-                        "{request_id:?} shows {}, though {floor:#x} was seen before it was made",
+                        "{request_id:?} shows {}, but a client saw {floor:#x} before it was sent",
                         reply.zxid
                     );
                     return Err(Violation::new("acknowledged", what));

@@ -9,15 +9,15 @@ use session::{Outcome, Reply, RequestId, WatchEvent};
 use wire::{CloseSessionTxn, ErrorCode, EventType, Limits, LogEntry, Stat, Txn, TxnHeader};
 
 use super::{Violation, check};
+use crate::history::operation::Operation;
 use crate::history::{History, SessionEvent, SessionHistory};
-use crate::operation::Operation;
 use crate::plan::Plan;
 use crate::simulation;
 
 /// A valid history without faults that contains every kind of operation.
 fn history() -> History {
     let history = simulation::history(&Plan { faults: vec![], clients: 4, ..Plan::from_seed(11) });
-    assert!(check(&history).expect("it is true") > 1000);
+    assert!(check(&history).expect("a valid history") > 1000);
     history
 }
 
@@ -34,7 +34,7 @@ fn first<T>(
             }
         }
     }
-    panic!("the history has nothing of that kind");
+    panic!("the history has no matching event");
 }
 
 /// Applies `change` to the first successful reply to a matching request.
@@ -84,7 +84,7 @@ fn entry(
         LogEntry { header, txn, digest: None }.write(&mut payload);
         Some((index, payload))
     });
-    let (index, payload) = found.expect("the log has nothing of that kind");
+    let (index, payload) = found.expect("the log has no matching transaction");
     history.log[index] = payload;
 }
 
@@ -124,13 +124,13 @@ fn add_stale_reply(history: &mut History, operation: Operation, err: i32) {
 type Corruption = (&'static str, &'static str, fn(&mut History));
 
 const CORRUPTIONS: &[Corruption] = &[
-    ("answers", "other data is read than was written", |history| {
+    ("answers", "a read returns the wrong data", |history| {
         corrupt_reply(history, is_get, |reply| reply.body[5] ^= 1);
     }),
     ("answers", "a stat is wrong", |history| {
         corrupt_reply(history, is_get, |reply| *reply.body.last_mut().unwrap() ^= 1);
     }),
-    ("answers", "a node is missing that is there", |history| {
+    ("answers", "an existing znode is reported missing", |history| {
         corrupt_reply(history, is_get, |reply| reply.err = ErrorCode::NoNode.code());
     }),
     ("answers", "a child is missing", |history| {
@@ -140,29 +140,29 @@ const CORRUPTIONS: &[Corruption] = &[
             |reply| reply.body[3] ^= 1,
         );
     }),
-    ("answers", "an ephemeral of the session is not named", |history| {
+    ("answers", "an ephemeral of the session is not listed", |history| {
         let is_match = |operation: &Operation| matches!(operation, Operation::GetEphemerals { .. });
         corrupt_reply(history, is_match, |reply| reply.body = vec![0, 0, 0, 1, 0, 0, 0, 1, b'/']);
     }),
-    ("answers", "more is below a node than there is", |history| {
+    ("answers", "a descendant count is too high", |history| {
         corrupt_reply(
             history,
             |operation| matches!(operation, Operation::CountDescendants { .. }),
             |reply| reply.body[3] ^= 1,
         );
     }),
-    ("answers", "one of several reads shows what never was", |history| {
+    ("answers", "a multiRead returns data that was never written", |history| {
         let several = |operation: &Operation| matches!(operation, Operation::MultiRead(parts) if !parts.is_empty());
         // The field after the first header is a length or an error code.
         corrupt_reply(history, several, |reply| reply.body[12] ^= 1);
     }),
-    ("answers", "a write fails that was carried out", |history| {
+    ("answers", "an applied write is reported as failed", |history| {
         corrupt_reply(history, is_set, |reply| reply.err = ErrorCode::BadVersion.code());
     }),
-    ("answers", "a write has the answer of another", |history| {
+    ("answers", "a write gets the reply of another", |history| {
         corrupt_reply(history, is_set, |reply| *reply.body.last_mut().unwrap() ^= 1);
     }),
-    ("answers", "a node has another name than its creator is told", |history| {
+    ("answers", "a create returns the wrong path", |history| {
         corrupt_reply(history, is_create, |reply| reply.body[5] ^= 1);
     }),
     ("answers", "a write was acknowledged and is lost", |history| {
@@ -171,7 +171,7 @@ const CORRUPTIONS: &[Corruption] = &[
             _ => None,
         });
     }),
-    ("answers", "a write of one session is carried out for another", |history| {
+    ("answers", "a write of one session is applied for another", |history| {
         entry(history, |entry| match &entry.txn {
             txn @ Txn::SetData(_) => {
                 Some((TxnHeader { session: SessionId(1), ..entry.header }, txn.clone()))
@@ -186,7 +186,7 @@ const CORRUPTIONS: &[Corruption] = &[
     ("order", "a session sees an older state than before", |history| {
         corrupt_reply(history, is_get, |reply| reply.zxid = Zxid(1));
     }),
-    ("answers", "a write is refused that nothing speaks against", |history| {
+    ("answers", "a valid write is rejected", |history| {
         let code = ErrorCode::BadVersion.code();
         let zxid = first(history, |facts, index| {
             let (request_id, reply) = successful_set_data(facts, index)?;
@@ -198,7 +198,7 @@ const CORRUPTIONS: &[Corruption] = &[
             (entry.header.zxid == zxid).then_some((entry.header, Txn::Error(code)))
         });
     }),
-    ("order", "a write is carried out behind what was asked for later", |history| {
+    ("order", "a write is applied after a later request", |history| {
         first(history, |facts, index| {
             let (request_id, write) = successful_set_data(facts, index)?;
             let next = facts[index + 1..].iter_mut().find_map(|(_, fact)| match fact {
@@ -210,7 +210,7 @@ const CORRUPTIONS: &[Corruption] = &[
             Some(())
         });
     }),
-    ("reaper", "a node is removed that nobody wanted removed", |history| {
+    ("reaper", "a znode is reaped without cause", |history| {
         entry(history, |entry| match &entry.txn {
             Txn::Delete(delete) => Some((entry.header, Txn::DeleteContainer(delete.clone()))),
             _ => None,
@@ -220,19 +220,19 @@ const CORRUPTIONS: &[Corruption] = &[
         let operation = Operation::Exists { path: "/nothing".into(), watch: false };
         add_stale_reply(history, operation, ErrorCode::NoNode.code());
     }),
-    ("acknowledged", "a sync does not see what was acknowledged, of several servers", |history| {
+    ("acknowledged", "a sync in an ensemble misses an acknowledged write", |history| {
         history.is_standalone = false;
         add_stale_reply(history, Operation::Sync, 0);
     }),
-    ("events", "an event never comes", |history| {
+    ("events", "an event is lost", |history| {
         event(history, |facts, index, _| drop(facts.remove(index)));
     }),
-    ("events", "an event comes twice", |history| {
+    ("events", "an event is duplicated", |history| {
         event(history, |facts, index, event| {
             facts.insert(index, (0, SessionEvent::WatchFired(event)))
         });
     }),
-    ("events", "an event comes after an answer that shows the change", |history| {
+    ("events", "an event follows a reply that shows the change", |history| {
         first(history, |facts, index| {
             let SessionEvent::WatchFired(event) = &facts[index].1 else { return None };
             let shown = facts[index..].iter().position(|(_, fact)| match fact {
@@ -244,25 +244,25 @@ const CORRUPTIONS: &[Corruption] = &[
             Some(())
         });
     }),
-    ("events", "an event is of another node", |history| {
+    ("events", "an event has the wrong path", |history| {
         event(history, |facts, index, event| {
             facts[index].1 =
                 SessionEvent::WatchFired(WatchEvent { path: "/nothing".into(), ..event });
         });
     }),
-    ("events", "an event is of another transaction", |history| {
+    ("events", "an event has the wrong zxid", |history| {
         event(history, |facts, index, event| {
             facts[index].1 =
                 SessionEvent::WatchFired(WatchEvent { zxid: event.zxid.next(), ..event });
         });
     }),
-    ("events", "something fires that nobody watches", |history| {
+    ("events", "an event has no watch", |history| {
         let (kind, path) = (EventType::NodeCreated, "/nothing".into());
         history.sessions[0]
             .events
             .push((0, SessionEvent::WatchFired(WatchEvent { kind, path, zxid: Zxid(-1) })));
     }),
-    ("ephemerals", "a session ends and a node of its stays", |history| {
+    ("ephemerals", "an ephemeral outlives its session", |history| {
         let owners = RefCell::new(BTreeSet::new());
         entry(history, |entry| match &entry.txn {
             // Pick a session that already owns an ephemeral node.
@@ -275,7 +275,7 @@ const CORRUPTIONS: &[Corruption] = &[
             _ => None,
         });
     }),
-    ("ephemerals", "a node is created for a session that is over", |history| {
+    ("ephemerals", "an ephemeral is created for a closed session", |history| {
         entry(history, |entry| match &entry.txn {
             txn @ Txn::Create2(create) if create.ephemeral => {
                 Some((TxnHeader { session: SessionId(7), ..entry.header }, txn.clone()))
@@ -283,7 +283,7 @@ const CORRUPTIONS: &[Corruption] = &[
             _ => None,
         });
     }),
-    ("once", "a write is carried out twice", |history| {
+    ("once", "a write is applied twice", |history| {
         let set = history.log.iter().position(|payload| {
             let entry = LogEntry::decode(payload, Limits::default()).unwrap();
             matches!(entry.txn, Txn::SetData(_))
@@ -295,18 +295,18 @@ const CORRUPTIONS: &[Corruption] = &[
         LogEntry { header, ..again }.write(&mut payload);
         history.log[set + 1] = payload;
     }),
-    ("tree", "a node is gone in the end", |history| {
+    ("tree", "the final tree lacks a znode", |history| {
         let path = history.tree.keys().find(|path| path.len() == 2).unwrap().clone();
         history.tree.remove(&path);
     }),
-    ("quota", "what is there is not counted", |history| {
+    ("quota", "a quota count is too low", |history| {
         for (zxid, name, data) in [(1, "limits", &b""[..]), (2, "stats", b"count=0,bytes=0")] {
             let path = format!("/zookeeper/quota/a/zookeeper_{name}");
             let stat = Stat { czxid: Zxid(zxid), ..Stat::default() };
             history.tree.insert(path, (data.to_vec(), stat));
         }
     }),
-    ("tree", "a node has other data in the end", |history| {
+    ("tree", "the final tree has the wrong data", |history| {
         history.tree.iter_mut().find(|(path, _)| path.len() == 2).unwrap().1.0.push(b'!');
     }),
 ];

@@ -19,7 +19,7 @@ pub(super) fn check(history: &History, model: &Model) -> Result<(), Violation> {
         expected != found.get(*path).map(|(data, stat)| (data, *stat))
     }) {
         let (expected, found) = (expected.get(path), found.get(path));
-        let what = format!("{path} is {found:?}; the log makes it {expected:?}");
+        let what = format!("{path} is {found:?}; the log implies {expected:?}");
         return Err(Violation::new("tree", what));
     }
     check_quota(&history.tree, "/a")
@@ -48,7 +48,7 @@ fn check_quota(tree: &Tree, top: &str) -> Result<(), Violation> {
         return Ok(());
     }
     let what = format!(
-        "{} is counted below {top}, and {there} is there",
+        "the quota stats of {top} say {}, but the tree has {there}",
         String::from_utf8_lossy(counted)
     );
     Err(Violation::new("quota", what))

@@ -23,11 +23,11 @@ use storage::{Case, DataDirectory, DirectoryOptions, Error, FakeDisk, SnapshotFi
 use tree::ConnId;
 use wire::Stat;
 
-use self::connections::Connection;
-pub(crate) use self::settings::{Capacity, REAP_INTERVAL_MS};
-pub(crate) use self::shell::{HostEffect, PeerLink};
-use self::shell::{LearnerConnected, SimShell};
-pub(crate) use self::topology::Topology;
+use connections::Connection;
+pub(crate) use settings::{Capacity, REAP_INTERVAL_MS};
+pub(crate) use shell::{HostEffect, PeerLink};
+use shell::{LearnerConnected, SimShell};
+pub(crate) use topology::Topology;
 
 /// A running server.
 pub(crate) struct Process {

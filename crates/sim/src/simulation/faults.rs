@@ -7,11 +7,11 @@ use storage::Fault as DiskFault;
 
 use super::host::Host;
 use super::{Event, Simulation, Step};
-use crate::fault::{Fault, TriggeredFault};
-use crate::network::End;
-use crate::partition::PartitionShape;
+use crate::model::network::End;
+use crate::model::partition::PartitionShape;
+use crate::model::sync_step::SyncStep;
+use crate::plan::fault::{Fault, TriggeredFault};
 use crate::process::Process;
-use crate::protocol_checker::SyncStep;
 
 impl Simulation {
     pub(super) fn inject(&mut self, server: usize, fault: Fault) {
@@ -126,7 +126,7 @@ impl Simulation {
             Fault::Stop => self.request_shutdown(server),
             Fault::Operator(action) => self.operate(server, action),
             Fault::Blackout => (0..self.hosts.len()).for_each(|server| self.cut_power(server)),
-            other => unreachable!("{other} happens to one server"),
+            other => unreachable!("{other} targets a single server"),
         }
     }
 
@@ -190,7 +190,7 @@ impl Simulation {
             let mut prng = Prng::new(self.prng.bits());
             let loses_all_unsynced = self.prng.one_in(3);
             host.disk.power_cut((!loses_all_unsynced).then_some(&mut prng));
-            self.trace.line(self.now_us, || format!("server {server} ends: power is cut"));
+            self.trace.line(self.now_us, || format!("server {server} exits: power is cut"));
             self.stop(server);
         }
     }

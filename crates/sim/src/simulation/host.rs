@@ -3,8 +3,8 @@
 use base::Zxid;
 use storage::{FakeDisk, QUARANTINE_FILE};
 
-use super::{Event, Step, WALL_START_MS};
-use crate::client::ms;
+use super::{Event, Step};
+use crate::model::{WALL_START_MS, ms};
 use crate::process::{Process, Topology};
 
 /// A host, and the server process that runs on it.

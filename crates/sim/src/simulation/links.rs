@@ -3,8 +3,8 @@
 use tree::ConnId;
 
 use super::{Event, Simulation};
-use crate::network::{End, LinkId};
-use crate::sim_client::{ClientAction, ClientEvent};
+use crate::model::network::{End, LinkId};
+use crate::workload::sim_client::{ClientAction, ClientEvent};
 
 impl Simulation {
     pub(super) fn issue_request(&mut self, number: usize) {

@@ -3,46 +3,18 @@
 //! A restore or wipe of a majority forks the history on purpose. The checkers then start over with
 //! the restored quorum's history, and a stale member must adopt it or stay out.
 
-use std::fmt;
-
 use storage::FakeDisk;
 
 use super::{Event, Simulation};
-use crate::client::Client;
-use crate::fault::Fault;
-use crate::online_checker::OnlineChecker;
+use crate::checkers::online::OnlineChecker;
+use crate::model::ms;
+use crate::plan::RETURN_US_MAX;
+use crate::plan::fault::{Action, Fault};
 use crate::process::open_directory;
-
-/// The longest time from a restore until the stale members return, in microseconds.
-pub(crate) const RETURN_US_MAX: u64 = 15_000_000;
+use crate::workload::client::Client;
 
 /// The shortest time until the stale members return. By then the restored members have a leader.
 const RETURN_US_MIN: u64 = 9_000_000;
-
-/// An operator's action.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
-    /// Copies the files of all servers.
-    Backup,
-    /// Stops all servers, and gives a majority their backups, or empty disks if there are none. It
-    /// starts those, and the other servers later.
-    Restore,
-    /// Starts the servers that were not restored.
-    ReturnStale,
-    /// Runs `rookeeper recover resync` on each quarantined member.
-    Resync,
-}
-
-impl fmt::Display for Action {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Action::Backup => "the operator backs up all servers",
-            Action::Restore => "the operator restores or wipes a majority",
-            Action::ReturnStale => "the operator starts the stale members",
-            Action::Resync => "the operator resyncs the quarantined members",
-        })
-    }
-}
 
 impl Simulation {
     pub(super) fn operate(&mut self, server: usize, action: Action) {
@@ -77,7 +49,7 @@ impl Simulation {
             }
         }
         // Servers refuse the old clients, which have seen newer zxids.
-        let (servers, now_ms) = (self.hosts.len(), crate::client::ms(self.now_us));
+        let (servers, now_ms) = (self.hosts.len(), ms(self.now_us));
         for number in 0..self.clients.len() {
             let client = Client::new(number, servers, self.prng.bits(), now_ms);
             self.clients[number].user = Box::new(client);

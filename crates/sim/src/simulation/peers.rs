@@ -15,9 +15,9 @@ use wire::{Limits, Packets};
 
 use super::{Event, Simulation, Step};
 use crate::checkers::Violation;
-use crate::partition::PartitionShape;
+use crate::model::partition::PartitionShape;
+use crate::model::sync_step::SyncStep;
 use crate::process::{HostEffect, PeerLink, Process};
-use crate::protocol_checker::SyncStep;
 
 /// A pair of server indices: the sender or owner, and its peer.
 type Ends = (usize, usize);
@@ -222,7 +222,8 @@ impl Simulation {
                         LeaderLostReason::ProtocolViolation | LeaderLostReason::Gap
                     ))
                 ) {
-                    let what = format!("server {server} was told what no leader says then");
+                    let what =
+                        format!("server {server} received an unexpected packet from its leader");
                     self.checker.record_violation("protocol", what);
                 }
                 if cause == Some(ElectionCause::SteppedDown(StepDownReason::ZxidRollover)) {
@@ -232,7 +233,7 @@ impl Simulation {
                     let in_us = self.peers.prng.below(500);
                     self.schedule_step(server, Step::Exit, in_us);
                 }
-                self.trace.line(self.now_us, || format!("server {server} looks: {cause:?}"));
+                self.trace.line(self.now_us, || format!("server {server} is LOOKING: {cause:?}"));
                 self.peers.unread.remove(&server);
             }
             Effect::StartServing(mode, epoch) => {
@@ -380,11 +381,12 @@ impl Simulation {
         if let PeerEvent::Message(from, _, PeerMessage::Zab(packet)) = &event
             && let Ok(sync_step) = SyncStep::of(packet)
         {
-            self.trace
-                .line(self.now_us, || format!("  server {server} hears of {from}: {packet:?}"));
+            self.trace.line(self.now_us, || {
+                format!("  server {server} receives from {from}: {packet:?}")
+            });
             self.fire_trigger(sync_step, *from, server);
         }
-        if let Some(input) = self.to_input(server, event)
+        if let Some(input) = self.translate(server, event)
             && let Some(process) = &mut self.hosts[server].process
         {
             process.push_input(input);
@@ -393,7 +395,7 @@ impl Simulation {
     }
 
     /// Passes an event through the server's link table. Returns the input for its core, if any.
-    fn to_input(&mut self, server: usize, event: PeerEvent) -> Option<PeerInput> {
+    fn translate(&mut self, server: usize, event: PeerEvent) -> Option<PeerInput> {
         let is_up: Vec<bool> = self.hosts.iter().map(|host| host.process.is_some()).collect();
         let host = &mut self.hosts[server];
         let (process, zab) = (host.process.as_mut()?, |input| Some(PeerInput::Zab(input)));
@@ -440,7 +442,7 @@ impl Simulation {
     fn deliver_snapshot(&mut self, server: usize, bytes: &[u8]) {
         let Some(process) = &mut self.hosts[server].process else { return };
         if let Err(error) = process.on_snapshot_received(bytes, &mut self.peers.prng) {
-            self.trace.line(self.now_us, || format!("server {server} ends: {error}"));
+            self.trace.line(self.now_us, || format!("server {server} exits: {error}"));
             self.hosts[server].disk.kill();
             self.stop(server);
         }
@@ -464,8 +466,9 @@ impl Simulation {
         let keeps = |voter: usize| self.hosts[voter].durable >= committed;
         if !self.hosts[server].topology.as_ref().is_some_and(|topology| topology.is_quorum(keeps)) {
             let keep: Vec<usize> = (0..self.hosts.len()).filter(|it| keeps(*it)).collect();
-            let what =
-                format!("server {server} has committed {committed}, and only {keep:?} have it");
+            let what = format!(
+                "server {server} has committed {committed}, but it is durable only on {keep:?}"
+            );
             self.checker.record_violation("quorum", what);
         }
     }
@@ -478,7 +481,7 @@ impl Simulation {
         for (number, host) in hosts.filter(|(_, host)| !host.is_quarantined()) {
             let mode = host.process.as_ref().map(|process| process.mode());
             if matches!(mode, None | Some(ServerMode::Looking)) {
-                let what = format!("server {number} does not serve in quiet times");
+                let what = format!("server {number} does not serve after the faults have stopped");
                 return Err(Violation::new("liveness", what));
             }
             let replica = host.process.as_ref().map(Process::replica);

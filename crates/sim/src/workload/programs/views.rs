@@ -49,14 +49,14 @@ pub(super) fn check(state: &OracleState, tree: &Tree) -> Result<(), Violation> {
         tree.keys().map(String::as_str).filter(|path| path.starts_with("/made/")).collect();
     let created: BTreeSet<&str> = state.names(Claim::Done).collect();
     if let Some(path) = created.difference(&existing).next() {
-        return Err(Violation::new("loss", format!("{path} is gone")));
+        return Err(Violation::new("loss", format!("{path} is missing")));
     }
     let is_excused = |path: &str| {
         let (data, _) = &tree[path];
         state.count(Claim::Went, &String::from_utf8_lossy(data)) > 0
     };
     match existing.difference(&created).find(|path| !is_excused(path)) {
-        Some(path) => Err(Violation::new("orphan", format!("{path} was created for nobody"))),
+        Some(path) => Err(Violation::new("orphan", format!("{path} has no owner"))),
         None => Ok(()),
     }
 }
@@ -115,7 +115,7 @@ pub(super) async fn members(participant: Participant) {
         participant
             .oracle
             .state()
-            .record_violation("view", format!("program {id} knows only {all:?}"));
+            .record_violation("view", format!("program {id} sees only {all:?}"));
     }
     expect_one_view(&participant, &format!("{all:?}"));
     participant.runtime.sleep(CONVERGENCE_TIME).await;
@@ -127,6 +127,6 @@ fn expect_one_view(participant: &Participant, view: &str) {
     let mut state = participant.oracle.state();
     let views: Vec<String> = state.names(Claim::Came).map(str::to_owned).collect();
     if views.len() > 1 {
-        state.record_violation("view", format!("they differ: {views:?}"));
+        state.record_violation("view", format!("the views differ: {views:?}"));
     }
 }

@@ -13,54 +13,23 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use base::Zxid;
-use clap::ValueEnum;
 use rookeeper_client::{BoxFuture, Client, Runtime};
 use rookeeper_recipes::Sessions;
 use wire::Stat;
 
 use crate::checkers::Violation;
-use crate::client::TIMEOUT_MS;
-use crate::executor::{Executor, Handle, SocketEvent};
 use crate::history::SessionHistory;
-use crate::network::LinkId;
-use crate::plan::Plan;
-use crate::sim_client::{ClientAction, ClientEvent, SimClient};
-use crate::simulation::WALL_START_MS;
+use crate::model::WALL_START_MS;
+use crate::model::network::LinkId;
+use crate::plan::{Plan, Recipe, TIMEOUT_MS};
+use crate::workload::executor::{Executor, Handle, SocketEvent};
+use crate::workload::sim_client::{ClientAction, ClientEvent, SimClient};
 
 /// For this long before the end, programs start no new work, so that their nodes are cleaned up.
 const CLEANUP_PERIOD: Duration = Duration::from_secs(15);
 
 /// Every program must make progress within this time before it stops.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(12);
-
-/// The recipe that the programs exercise.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Recipe {
-    /// Mutex.
-    Lock,
-    /// Read-write lock.
-    ReadWriteLock,
-    /// Semaphore with two leases.
-    Semaphore,
-    /// Leader election.
-    Election,
-    /// Queue.
-    Queue,
-    /// Shared counter.
-    Counter,
-    /// Double barrier.
-    DoubleBarrier,
-    /// Protected create, which must not leave duplicate znodes.
-    Protected,
-    /// Tree cache under concurrent changes.
-    Cache,
-    /// Shard assignment.
-    Shards,
-    /// Job queue.
-    Jobs,
-    /// Group membership.
-    Members,
-}
 
 impl Recipe {
     fn start(self, participant: Participant) -> BoxFuture<'static, ()> {
@@ -249,7 +218,7 @@ impl Participant {
         let count = state.counts.entry((claim, name.to_owned())).or_default();
         *count += 1;
         if *count > 1 && claim == Claim::Finished {
-            state.record_violation("once", format!("{name} was finished twice"));
+            state.record_violation("once", format!("{name} was processed twice"));
         }
     }
 
@@ -279,9 +248,9 @@ impl Participant {
             *newest = fencing_token.max(*newest);
         }
         let wrong = if is_full {
-            Some(("exclusion", format!("{me:?} beside {others:?}")))
+            Some(("exclusion", format!("{me:?} overlaps with {others:?}")))
         } else {
-            later.map(|later| ("fence", format!("{me:?} behind {later:?}")))
+            later.map(|later| ("fence", format!("{me:?} entered after {later:?}")))
         };
         // A program that resumes at this instant may not know of its loss yet. It must find out
         // before any time passes.

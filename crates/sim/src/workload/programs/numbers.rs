@@ -36,7 +36,8 @@ pub(super) fn check(state: &OracleState, tree: &Tree) -> Result<(), Violation> {
     if (done..=done + uncertain).contains(&value) {
         return Ok(());
     }
-    let what = format!("{value}, but {done} were added, and {uncertain} perhaps");
+    let what =
+        format!("counter is {value} after {done} confirmed and {uncertain} uncertain increments");
     Err(Violation::new("count", what))
 }
 
@@ -52,7 +53,7 @@ pub(super) async fn double_barrier(participant: Participant) {
         let guard = loop {
             match barrier.enter(&id).await {
                 Ok(guard) => break Some(guard),
-                Err(error) => participant.log(&format!("does not enter: {error}")),
+                Err(error) => participant.log(&format!("failed to enter: {error}")),
             }
             // This program was counted and then its session expired, so the others have moved on.
             if participant.oracle.state().count(Claim::Went, &path) > 0 {
@@ -71,7 +72,7 @@ pub(super) async fn double_barrier(participant: Participant) {
         participant.claim(Claim::Went, &path);
         match guard.leave().await {
             Ok(()) => expect_all(&participant, Claim::Went, &path),
-            Err(error) => participant.log(&format!("does not leave: {error}")),
+            Err(error) => participant.log(&format!("failed to leave: {error}")),
         }
         participant.record_progress();
     }
@@ -83,6 +84,6 @@ fn expect_all(participant: &Participant, claim: Claim, path: &str) {
     let is_excused = state.has_unresponsive_client && claim == Claim::Went;
     let count = state.count(claim, path);
     if count < participant.oracle.programs as u64 && !is_excused {
-        state.record_violation("together", format!("{path}: {claim:?} only {count}"));
+        state.record_violation("together", format!("{path}: only {count} reached {claim:?}"));
     }
 }

@@ -11,54 +11,7 @@ use node::zab::Packet;
 use storage::EpochFile;
 
 use crate::checkers::Violation;
-
-/// The packets of discovery and synchronization, in protocol order. Each is sent once per link.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SyncStep {
-    /// FOLLOWERINFO or OBSERVERINFO.
-    Greeting,
-    /// LEADERINFO.
-    Epoch,
-    /// ACKEPOCH.
-    Promise,
-    /// DIFF, TRUNC or SNAP.
-    History,
-    /// NEWLEADER.
-    EndOfHistory,
-    /// The ACK of NEWLEADER.
-    Adoption,
-    /// UPTODATE.
-    Service,
-}
-
-impl SyncStep {
-    pub(crate) const ALL: [SyncStep; 7] = [
-        SyncStep::Greeting,
-        SyncStep::Epoch,
-        SyncStep::Promise,
-        SyncStep::History,
-        SyncStep::EndOfHistory,
-        SyncStep::Adoption,
-        SyncStep::Service,
-    ];
-
-    /// Returns `Ok` with the step that the packet is, or `Err` with the step that must precede it.
-    pub(crate) fn of<P>(packet: &Packet<P>) -> Result<SyncStep, SyncStep> {
-        match packet {
-            Packet::LearnerInfo { .. } => Ok(SyncStep::Greeting),
-            Packet::LeaderInfo(_) => Ok(SyncStep::Epoch),
-            Packet::AckEpoch { .. } => Ok(SyncStep::Promise),
-            Packet::Diff(_) | Packet::Trunc(_) | Packet::Snap(_) => Ok(SyncStep::History),
-            Packet::NewLeader(_) => Ok(SyncStep::EndOfHistory),
-            Packet::Ack(zxid) if zxid.counter() == 0 => Ok(SyncStep::Adoption),
-            Packet::UpToDate => Ok(SyncStep::Service),
-            Packet::Proposal(..) | Packet::Commit(_) | Packet::Inform(..) => Err(SyncStep::History),
-            Packet::Rejected(_) => Err(SyncStep::Greeting),
-            Packet::Ping(_) => Err(SyncStep::EndOfHistory),
-            Packet::Ack(_) | Packet::Pong(_) => Err(SyncStep::Adoption),
-        }
-    }
-}
+use crate::model::sync_step::SyncStep;
 
 /// The protocol state that the packets and saved epochs so far imply.
 #[derive(Debug, Default)]
@@ -83,18 +36,20 @@ impl ProtocolChecker {
         let violation = |what| Err(Violation::new("conduct", what));
         match SyncStep::of(packet) {
             // Two servers may connect to each other at the same time.
-            Ok(SyncStep::Greeting) => *passed = 1,
+            Ok(SyncStep::LearnerInfo) => *passed = 1,
             Ok(next) if next as usize == *passed => *passed += 1,
-            Ok(next) => return violation(format!("says {next:?} behind {passed} such words")),
+            Ok(next) => {
+                return violation(format!("sends {next:?} after {passed} synchronization steps"));
+            }
             Err(first) if first as usize >= *passed => {
-                return violation(format!("says before {first:?} what must come behind it"));
+                return violation(format!("sends a packet that must follow {first:?} before it"));
             }
             Err(_) => {}
         }
         match packet {
-            Packet::Ack(zxid) if zxid.counter() > 0 && *zxid > durable => {
-                violation(format!("acknowledges {zxid}, and its disk holds {durable}"))
-            }
+            Packet::Ack(zxid) if zxid.counter() > 0 && *zxid > durable => violation(format!(
+                "acknowledges {zxid}, but its log is durable only up to {durable}"
+            )),
             _ => Ok(()),
         }
     }
@@ -110,7 +65,7 @@ impl ProtocolChecker {
         let accepted_epoch = self.accepted_epoch.entry(server).or_default();
         if epoch < *accepted_epoch {
             return violation(format!(
-                "goes back to epoch {epoch}, and has promised {accepted_epoch}"
+                "saves epoch {epoch} after accepting epoch {accepted_epoch}"
             ));
         }
         *accepted_epoch = epoch;
@@ -120,7 +75,7 @@ impl ProtocolChecker {
         // The leader is the first to save an epoch as its current one.
         let history = *self.histories.entry(epoch).or_insert(durable);
         if durable < history {
-            return violation(format!("takes part in epoch {epoch} with {durable} of {history}"));
+            return violation(format!("joins epoch {epoch} at {durable}, before {history}"));
         }
         Ok(())
     }

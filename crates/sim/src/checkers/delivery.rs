@@ -82,7 +82,7 @@ impl DeliveryChecker {
         let earlier =
             self.epochs.range(..epoch).map(|(_, it)| it.delivered).fold(Zxid::ZERO, Zxid::max);
         require(earlier <= initial, "I-7, primary integrity", || {
-            format!("leads epoch {epoch} with {initial}, and {earlier} was delivered")
+            format!("leads epoch {epoch} with {initial}, but {earlier} was delivered")
         })?;
         if initial == Zxid::ZERO { Ok(()) } else { self.on_delivery(None, initial) }
     }
@@ -123,10 +123,10 @@ impl DeliveryChecker {
         own.into_iter().for_each(|epoch| epoch.delivered = epoch.delivered.max(zxid));
         let later = self.epochs.range(epoch_of(zxid) + 1..).find(|(_, later)| later.initial < zxid);
         require(later.is_none(), "I-3, agreement", || {
-            format!("delivers {zxid}, and epoch {} began without it", later.map_or(0, |it| *it.0))
+            format!("delivers {zxid}, but epoch {} began without it", later.map_or(0, |it| *it.0))
         })?;
         let Some(before) = before else { return Ok(()) };
-        let what = || format!("delivers {zxid} behind {before}");
+        let what = || format!("delivers {zxid} after {before}");
         require(epoch_of(before) <= epoch_of(zxid), "I-6, global primary order", what)?;
         match zxid.counter() {
             1 => require(before == self.before_epoch_of(zxid), "I-4, total order", what),

@@ -19,25 +19,20 @@ use base::{Now, Prng, Zxid, mutant};
 use node::ServerMode;
 use storage::Error;
 
+use crate::checkers::online::{self, LIVENESS_TIMEOUT_US, OnlineChecker};
 use crate::checkers::{self, Violation};
-use crate::client::Client;
-use crate::event_queue::EventQueue;
-use crate::fault::{Fault, TriggeredFault};
+use crate::history::trace::Trace;
 use crate::history::{History, SessionHistory};
-use crate::network::{End, LinkId, Network};
-use crate::online_checker::{self, LIVENESS_TIMEOUT_US, OnlineChecker};
+use crate::model::event_queue::EventQueue;
+use crate::model::network::{End, LinkId, Network};
 use crate::plan::Plan;
+use crate::plan::fault::{Fault, TriggeredFault};
 use crate::process::{Capacity, Process};
-use crate::programs::{Oracle, Program};
-use crate::sim_client::{ClientEvent, SimClient};
-use crate::trace::Trace;
+use crate::workload::client::Client;
+use crate::workload::programs::{Oracle, Program};
+use crate::workload::sim_client::{ClientEvent, SimClient};
 use host::Host;
-pub use operator::Action;
-pub(crate) use operator::RETURN_US_MAX;
 use peers::{PeerEvent, Peers};
-
-/// 2023-11-14, so that timestamps are realistic.
-pub(crate) const WALL_START_MS: i64 = 1_700_000_000_000;
 
 /// No client may lose its connection within this time before the end, in microseconds.
 const QUIET_US: u64 = 5_000_000;
@@ -235,7 +230,7 @@ impl Simulation {
         let host = &self.hosts[server];
         let mono_ms = host.mono_ms(self.now_us);
         let wall_ms = host.wall_offset_ms + mono_ms;
-        mutant!(WallClock, let mono_ms = wall_ms - WALL_START_MS);
+        mutant!(WallClock, let mono_ms = wall_ms - crate::model::WALL_START_MS);
         Now { mono_ms, wall_ms }
     }
 
@@ -391,7 +386,7 @@ impl Simulation {
     }
 
     fn on_start_failed(&mut self, server: usize, error: &Error) {
-        self.trace.line(self.now_us, || format!("server {server} does not start: {error}"));
+        self.trace.line(self.now_us, || format!("server {server} failed to start: {error}"));
         let disk = &self.hosts[server].disk;
         match error {
             // The disk failed during startup, so retry.
@@ -460,7 +455,7 @@ impl Simulation {
                 Ok(written) => {
                     written.iter().for_each(|file| self.checker.on_snapshot(&host.disk, file));
                 }
-                Err(error) => self.trace.line(self.now_us, || format!("no snapshot: {error}")),
+                Err(error) => self.trace.line(self.now_us, || format!("snapshot failed: {error}")),
             },
         }
         if step == Step::Write && done.is_ok() && std::mem::take(&mut host.power_cut_before_fsync) {
@@ -479,7 +474,7 @@ impl Simulation {
             self.schedule_step(server, Step::SyncWatermark, WATERMARK_INTERVAL_US);
         }
         if let Err(error) = done {
-            self.trace.line(self.now_us, || format!("server {server} ends: {error}"));
+            self.trace.line(self.now_us, || format!("server {server} exits: {error}"));
             self.hosts[server].disk.kill();
             return self.stop(server);
         }
@@ -586,7 +581,7 @@ impl Simulation {
         if let Some(oracle) = &self.oracle {
             oracle.check(&process.tree())?;
         }
-        online_checker::check_reaped(&process.replica().tree, self.now(server))
+        online::check_reaped(&process.replica().tree, self.now(server))
     }
 
     /// The leader or the standalone server.

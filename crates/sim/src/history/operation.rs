@@ -35,8 +35,8 @@ impl Permissions {
     fn random(prng: &mut Prng) -> Permissions {
         let lacking = [0, 0, 0, 0, 0, Perms::WRITE, Perms::CREATE, Perms::DELETE];
         let drawn = usize::try_from(prng.below(lacking.len() as u64)).unwrap_or(0);
-        let friends = if prng.one_in(2) { lacking[drawn] } else { 0 };
-        Permissions { anyone: Perms::ALL & !lacking[drawn], user: friends }
+        let user = if prng.one_in(2) { lacking[drawn] } else { 0 };
+        Permissions { anyone: Perms::ALL & !lacking[drawn], user }
     }
 
     /// Converts to an ACL.
@@ -57,15 +57,15 @@ impl Permissions {
 
     /// True if a client, authenticated or not, has at least one of `perms`.
     pub(crate) fn allows(self, perms: i32, is_authenticated: bool) -> bool {
-        let friends = if is_authenticated { self.user } else { 0 };
-        (self.anyone | friends) & perms != 0
+        let user = if is_authenticated { self.user } else { 0 };
+        (self.anyone | user) & perms != 0
     }
 }
 
 impl fmt::Display for Permissions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:#x}", self.anyone)?;
-        if self.user == 0 { Ok(()) } else { write!(f, " (friends {:#x})", self.user) }
+        if self.user == 0 { Ok(()) } else { write!(f, " (user permissions {:#x})", self.user) }
     }
 }
 
@@ -342,7 +342,7 @@ impl Operation {
                     let (path, op) = match part {
                         Operation::GetData { path, .. } => (path, OpCode::GetData),
                         Operation::GetChildren { path, .. } => (path, OpCode::GetChildren),
-                        other => unreachable!("{other} does not stand within another"),
+                        other => unreachable!("{other} cannot be part of a multi"),
                     };
                     MultiHeader { op: op.code(), done: false, err: -1 }.write(&mut body);
                     WatchRequest { path: path.into(), watch: false }.write(&mut body);
@@ -428,7 +428,7 @@ impl Operation {
             | Operation::CountDescendants { .. }
             | Operation::AddWatch { .. }
             | Operation::RemoveWatches { .. }
-            | Operation::Sync => unreachable!("{self} is no write"),
+            | Operation::Sync => unreachable!("{self} is not a write"),
         }
     }
 }
@@ -470,16 +470,16 @@ impl fmt::Display for Operation {
             Operation::Exists { path, watch } => write!(f, "exists {path}{}", watched(watch)),
             Operation::GetData { path, watch } => write!(f, "get {path}{}", watched(watch)),
             Operation::GetChildren { path, watch } => {
-                write!(f, "children of {path}{}", watched(watch))
+                write!(f, "getChildren {path}{}", watched(watch))
             }
             Operation::GetAcl { path } => write!(f, "getAcl {path}"),
-            Operation::GetEphemerals { prefix } => write!(f, "its ephemerals {prefix}..."),
-            Operation::CountDescendants { path } => write!(f, "count all below {path}"),
-            Operation::AddWatch { path, recursive: false } => write!(f, "watch {path} for ever"),
+            Operation::GetEphemerals { prefix } => write!(f, "getEphemerals {prefix}"),
+            Operation::CountDescendants { path } => write!(f, "getAllChildrenNumber {path}"),
+            Operation::AddWatch { path, recursive: false } => write!(f, "addWatch {path}"),
             Operation::AddWatch { path, recursive: true } => {
-                write!(f, "watch all of {path} for ever")
+                write!(f, "addWatch {path} recursive")
             }
-            Operation::RemoveWatches { path, kind } => write!(f, "watch {path} no more ({kind:?})"),
+            Operation::RemoveWatches { path, kind } => write!(f, "removeWatches {path} {kind:?}"),
             Operation::Sync => write!(f, "sync"),
         }
     }

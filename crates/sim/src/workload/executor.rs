@@ -17,8 +17,8 @@ use base::Prng;
 use rookeeper_client::{BoxFuture, Runtime, Server, Transport};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::network::LinkId;
-use crate::sim_client::ClientAction;
+use crate::model::network::LinkId;
+use crate::workload::sim_client::ClientAction;
 
 /// The executor and simulated environment of one client program.
 pub(crate) struct Executor {

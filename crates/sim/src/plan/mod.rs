@@ -1,20 +1,55 @@
 //! The plan of a run: its topology, workload and fault schedule, derived from a seed.
 
+pub(crate) mod fault;
+
 use std::mem::{Discriminant, discriminant};
 
 use base::{Prng, ServerId};
 use clap::ValueEnum;
 
-use crate::fault::{Fault, TriggeredFault};
+use self::fault::{Action, Fault, TriggeredFault};
 use crate::process::{Capacity, Topology};
-use crate::programs::Recipe;
-use crate::simulation::{Action, RETURN_US_MAX};
+
+/// The longest time from a restore until the stale members return, in microseconds.
+pub(crate) const RETURN_US_MAX: u64 = 15_000_000;
+
+/// The session timeout that clients request, in milliseconds.
+pub(crate) const TIMEOUT_MS: i32 = 6000;
 
 /// Seconds without new faults at the end of a run, in which the system must recover.
 const QUIET_S: u64 = 20;
 
 /// The maximum delay of a fault that is meant to overlap the previous one, in microseconds.
 const OVERLAP_US: u64 = 500_000;
+
+/// The recipe that the programs exercise.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Recipe {
+    /// Mutex.
+    Lock,
+    /// Read-write lock.
+    ReadWriteLock,
+    /// Semaphore with two leases.
+    Semaphore,
+    /// Leader election.
+    Election,
+    /// Queue.
+    Queue,
+    /// Shared counter.
+    Counter,
+    /// Double barrier.
+    DoubleBarrier,
+    /// Protected create, which must not leave duplicate znodes.
+    Protected,
+    /// Tree cache under concurrent changes.
+    Cache,
+    /// Shard assignment.
+    Shards,
+    /// Job queue.
+    Jobs,
+    /// Group membership.
+    Members,
+}
 
 /// The maximum clock drift in either direction, in parts per thousand.
 pub(crate) const CLOCK_DRIFT_MAX: i64 = 2;

@@ -101,11 +101,11 @@ async fn work(participant: &Participant, jobs: &Jobs) {
 pub(super) fn check(state: &OracleState, tree: &Tree) -> Result<(), Violation> {
     let folders = ["/queue/", "/queue-claims/", "/jobs/waiting/", "/jobs/taken/"];
     if let Some(left) = tree.keys().find(|path| folders.iter().any(|it| path.starts_with(it))) {
-        return Err(Violation::new("orphan", format!("{left} is still there")));
+        return Err(Violation::new("orphan", format!("{left} was not deleted")));
     }
     for item in state.names(Claim::Done) {
         if state.count(Claim::Came, item) == 0 {
-            return Err(Violation::new("loss", format!("{item} was put, and never done")));
+            return Err(Violation::new("loss", format!("{item} was enqueued but never processed")));
         }
     }
     Ok(())

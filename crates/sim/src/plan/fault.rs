@@ -5,9 +5,8 @@ use std::fmt;
 use base::Prng;
 use storage::SilentFault;
 
-use crate::partition::PartitionShape;
-use crate::protocol_checker::SyncStep;
-use crate::simulation::Action;
+use crate::model::partition::PartitionShape;
+use crate::model::sync_step::SyncStep;
 
 /// An injected fault. Unless it names a client, it targets the server that the plan picks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -232,54 +231,79 @@ impl fmt::Display for Fault {
         match self {
             Fault::Kill => write!(f, "the server is killed"),
             Fault::PowerCut => write!(f, "power is cut"),
-            Fault::PowerCutBeforeFsync => write!(f, "power will be cut before the next sync"),
+            Fault::PowerCutBeforeFsync => write!(f, "power will be cut before the next fsync"),
             Fault::PowerCutBeforeEpoch => {
-                write!(f, "power will be cut before it takes part in a new epoch")
+                write!(f, "power will be cut before the server saves currentEpoch")
             }
-            Fault::CloseSession { client } => write!(f, "client {client} ends its session"),
+            Fault::CloseSession { client } => write!(f, "client {client} closes its session"),
             Fault::Io { after } => write!(f, "the disk will fail after {after} calls"),
             Fault::DiskFull { after } => write!(f, "the disk will be full after {after} calls"),
             Fault::TornWrite { after } => write!(f, "a write will be torn after {after} calls"),
-            Fault::BitRot => write!(f, "a bit turns on the disk, and power is cut"),
+            Fault::BitRot => write!(f, "a bit flips on the disk, and power is cut"),
             Fault::SilentDiskFault(SilentFault::Lost) => {
                 write!(f, "the disk will lose the next write")
             }
             Fault::SilentDiskFault(SilentFault::Misdirected(by)) => {
-                write!(f, "the disk will put the next write {by} bytes further on")
+                write!(f, "the disk will misdirect the next write by {by} bytes")
             }
-            Fault::SlowDisk { by_us } => write!(f, "syncs take {by_us} us more"),
+            Fault::SlowDisk { by_us } => write!(f, "fsyncs are {by_us} us slower"),
             Fault::Disconnect { client } => write!(f, "the connection of client {client} breaks"),
             Fault::HalfOpen { client } => {
-                write!(f, "the connection of client {client} breaks, and nobody is told")
+                write!(f, "the connection of client {client} becomes half-open")
             }
             Fault::SlowLink { client, by_us } => {
-                write!(f, "what client {client} sends and gets takes {by_us} us more")
+                write!(f, "client {client} has up to {by_us} us more latency")
             }
             Fault::Isolation { client, for_us } => {
-                write!(f, "nothing reaches or leaves client {client} for {for_us} us")
+                write!(f, "client {client} is isolated for {for_us} us")
             }
             Fault::ClientPause { client, for_us } => {
-                write!(f, "client {client} sleeps for {for_us} us")
+                write!(f, "client {client} pauses for {for_us} us")
             }
             Fault::PauseAndDisconnect { client, for_us } => {
-                write!(f, "client {client} loses its connection, and sleeps for {for_us} us")
+                write!(f, "client {client} disconnects and pauses for {for_us} us")
             }
             Fault::Triggered(TriggeredFault { at, fault, .. }) => {
-                write!(f, "at anybody's next {at:?}: {fault}")
+                write!(f, "at the next {at:?}: {fault}")
             }
             Fault::Partition { shape, for_us } => write!(f, "{shape} for {for_us} us"),
-            Fault::SlowPeer { by_us } => write!(f, "what others hear of it takes {by_us} us more"),
-            Fault::Rolling(fault) => write!(f, "at all, one after the other: {fault}"),
-            Fault::Reset => write!(f, "its connections to other servers break"),
+            Fault::SlowPeer { by_us } => write!(f, "peer traffic is up to {by_us} us slower"),
+            Fault::Rolling(fault) => write!(f, "on each server in turn: {fault}"),
+            Fault::Reset => write!(f, "the server's peer connections are reset"),
             Fault::UnnoticedReset { for_us } => {
-                write!(f, "all leave their leader, unnoticed for {for_us} us")
+                write!(f, "the leader's connections break, undetected for {for_us} us")
             }
-            Fault::Stop => write!(f, "it is told to end"),
+            Fault::Stop => write!(f, "the server shuts down gracefully"),
             Fault::Operator(action) => action.fmt(f),
-            Fault::Blackout => write!(f, "power is cut everywhere"),
-            Fault::DiskStall { for_us } => write!(f, "its disk does nothing for {for_us} us"),
-            Fault::ServerPause { for_us } => write!(f, "it stands still for {for_us} us"),
+            Fault::Blackout => write!(f, "power is cut on all hosts"),
+            Fault::DiskStall { for_us } => write!(f, "the disk stalls for {for_us} us"),
+            Fault::ServerPause { for_us } => write!(f, "the server pauses for {for_us} us"),
             Fault::ClockJump { by_ms } => write!(f, "the server's clock jumps by {by_ms} ms"),
         }
+    }
+}
+
+/// An operator's action.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Copies the files of all servers.
+    Backup,
+    /// Stops all servers, and gives a majority their backups, or empty disks if there are none. It
+    /// starts those, and the other servers later.
+    Restore,
+    /// Starts the servers that were not restored.
+    ReturnStale,
+    /// Runs `rookeeper recover resync` on each quarantined member.
+    Resync,
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Action::Backup => "the operator backs up all servers",
+            Action::Restore => "the operator restores or wipes a majority",
+            Action::ReturnStale => "the operator starts the stale members",
+            Action::Resync => "the operator resyncs the quarantined members",
+        })
     }
 }

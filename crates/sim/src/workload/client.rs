@@ -7,13 +7,12 @@ use base::{Prng, Zxid};
 use session::{Effect, Input, RequestId, Session, Settings, State};
 use wire::{Limits, Record, RequestHeader, begin_frame, end_frame};
 
+use crate::history::operation::{Operation, USER_CREDENTIALS};
 use crate::history::{SessionEvent, SessionHistory};
-use crate::network::LinkId;
-use crate::operation::{Operation, USER_CREDENTIALS};
-use crate::sim_client::{ClientAction, ClientEvent, SimClient};
-
-/// The session timeout that clients request, in milliseconds.
-pub(crate) const TIMEOUT_MS: i32 = 6000;
+use crate::model::ms;
+use crate::model::network::LinkId;
+use crate::plan::TIMEOUT_MS;
+use crate::workload::sim_client::{ClientAction, ClientEvent, SimClient};
 
 /// One client never writes, and another is so idle that pings keep its session alive. The server's
 /// core sees no traffic from either.
@@ -94,10 +93,10 @@ impl Client {
         &self.history
     }
 
-    fn submit(&mut self, now_us: u64, ask: Operation) {
+    fn submit(&mut self, now_us: u64, operation: Operation) {
         let request_id = RequestId(self.request_count);
-        if self.session.submit(ms(now_us), request_id, ask.request()).is_ok() {
-            self.history.events.push((now_us, SessionEvent::Requested(request_id, ask)));
+        if self.session.submit(ms(now_us), request_id, operation.request()).is_ok() {
+            self.history.events.push((now_us, SessionEvent::Requested(request_id, operation)));
         }
     }
 
@@ -199,11 +198,11 @@ impl SimClient for Client {
             return;
         }
         let name = format!("{}:{}", self.number, self.request_count);
-        let mut ask = Operation::random(&mut self.prng, &name);
-        while self.number == READ_ONLY_CLIENT && ask.is_write() {
-            ask = Operation::random(&mut self.prng, &name);
+        let mut operation = Operation::random(&mut self.prng, &name);
+        while self.number == READ_ONLY_CLIENT && operation.is_write() {
+            operation = Operation::random(&mut self.prng, &name);
         }
-        self.submit(now_us, ask);
+        self.submit(now_us, operation);
     }
 
     /// Sends a write, closes the session, and sends another write after the close.
@@ -233,13 +232,13 @@ impl SimClient for Client {
     ) -> Option<(&'static str, String)> {
         let violation = |rule, what: &str| Some((rule, format!("client {} {what}", self.number)));
         if self.protocol_errors + self.session.protocol_errors() > 0 {
-            return violation("protocol", "was told what cannot be");
+            return violation("protocol", "saw a protocol violation");
         }
         if !self.is_connected() || self.losses.last_us >= Some(quiet_us) {
-            return violation("liveness", "is without a server in quiet times");
+            return violation("liveness", "is disconnected after the faults have stopped");
         }
         if self.has_pending_before(issued_before_us) {
-            return violation("liveness", "waits for an answer in quiet times");
+            return violation("liveness", "still waits for a reply after the faults have stopped");
         }
         None
     }
@@ -266,9 +265,4 @@ fn session(servers: usize, is_authenticated: bool, prng: &mut Prng, now_ms: i64)
         session.authenticate(now_ms, "digest", USER_CREDENTIALS.as_bytes());
     }
     session
-}
-
-/// Converts microseconds to milliseconds.
-pub(crate) fn ms(us: u64) -> i64 {
-    i64::try_from(us / 1000).unwrap_or(i64::MAX)
 }

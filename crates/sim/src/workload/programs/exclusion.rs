@@ -162,7 +162,7 @@ pub(super) fn check(tree: &Tree) -> Result<(), Violation> {
     let left =
         tree.iter().find(|(path, (_, stat))| path.starts_with(ROOT) && stat.ephemeral_owner != 0);
     match left {
-        Some((path, _)) => Err(Violation::new("orphan", format!("{path} is still there"))),
+        Some((path, _)) => Err(Violation::new("orphan", format!("{path} was not deleted"))),
         None => Ok(()),
     }
 }

@@ -1,5 +1,8 @@
 //! The input of the checkers: what clients observed, the log, and the final tree.
 
+pub mod operation;
+pub(crate) mod trace;
+
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -7,7 +10,7 @@ use base::SessionId;
 use session::{Outcome, RequestId, State, WatchEvent};
 use wire::{ErrorCode, Stat};
 
-use crate::operation::Operation;
+use self::operation::Operation;
 
 /// An action or observation of a client.
 #[derive(Clone, Debug)]
@@ -48,16 +51,16 @@ pub struct History {
 impl fmt::Display for SessionEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            SessionEvent::Requested(_, operation) => write!(f, "asks: {operation}"),
+            SessionEvent::Requested(_, operation) => write!(f, "requests: {operation}"),
             SessionEvent::Completed(_, Outcome::Answered(reply)) => {
                 match ErrorCode::from_code(reply.err) {
-                    None => write!(f, "is answered at {}", reply.zxid),
-                    Some(error) => write!(f, "is refused at {}: {error:?}", reply.zxid),
+                    None => write!(f, "gets a reply at {}", reply.zxid),
+                    Some(error) => write!(f, "gets an error at {}: {error:?}", reply.zxid),
                 }
             }
-            SessionEvent::Completed(_, outcome) => write!(f, "hears nothing of it: {outcome:?}"),
+            SessionEvent::Completed(_, outcome) => write!(f, "gets no reply: {outcome:?}"),
             SessionEvent::WatchFired(event) => {
-                write!(f, "is told at {}: {:?} {}", event.zxid, event.kind, event.path)
+                write!(f, "gets an event at {}: {:?} {}", event.zxid, event.kind, event.path)
             }
             SessionEvent::StateChanged(state) => write!(f, "is {state:?}"),
         }

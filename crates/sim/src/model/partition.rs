@@ -52,14 +52,14 @@ impl PartitionShape {
 impl fmt::Display for PartitionShape {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            PartitionShape::Isolated => "nothing reaches or leaves it",
-            PartitionShape::NoOutbound => "no other server hears it",
-            PartitionShape::NoInbound => "it hears no other server",
-            PartitionShape::Pair => "it and the next do not hear each other",
-            PartitionShape::Split => "it and half of the others do not hear the rest",
-            PartitionShape::Bridge => "two halves hear each other by way of one server only",
-            PartitionShape::OneWay => "no server is heard by the next",
-            PartitionShape::Ring => "each server hears its neighbours only",
+            PartitionShape::Isolated => "the server is isolated from its peers",
+            PartitionShape::NoOutbound => "the server's outbound peer traffic is dropped",
+            PartitionShape::NoInbound => "the server's inbound peer traffic is dropped",
+            PartitionShape::Pair => "the server is partitioned from the next one",
+            PartitionShape::Split => "the ensemble is split in half",
+            PartitionShape::Bridge => "only one server reaches both halves",
+            PartitionShape::OneWay => "traffic from each server to the next is dropped",
+            PartitionShape::Ring => "each server reaches only its neighbors",
         })
     }
 }

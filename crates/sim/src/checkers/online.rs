@@ -10,11 +10,11 @@ use tree::{Owner, Tree};
 use wire::{Limits, OpCode, Reader, TxnHeader};
 
 use crate::checkers::Violation;
-use crate::client::{TIMEOUT_MS, ms};
-use crate::delivery_checker::DeliveryChecker;
-use crate::plan::CLOCK_DRIFT_MAX;
+use crate::checkers::delivery::DeliveryChecker;
+use crate::checkers::protocol::ProtocolChecker;
+use crate::model::ms;
+use crate::plan::{CLOCK_DRIFT_MAX, TIMEOUT_MS};
 use crate::process::REAP_INTERVAL_MS;
-use crate::protocol_checker::ProtocolChecker;
 
 /// The time within which anything must complete once faults have stopped, in microseconds.
 pub(crate) const LIVENESS_TIMEOUT_US: u64 = 3_000_000;
@@ -118,7 +118,7 @@ impl OnlineChecker {
             return;
         }
         if seen > last {
-            let what = format!("a client has seen {seen}, the server starts at {last}");
+            let what = format!("a client has seen {seen}, but the server starts at {last}");
             self.record_violation("durability", what);
         }
         self.started_us = now_us;
@@ -146,9 +146,10 @@ impl OnlineChecker {
         for ((zxid, _), payload) in append.entries.iter().zip(append.payloads()) {
             match self.log.get(zxid) {
                 Some(known) if known == payload => {}
-                Some(_) => {
-                    self.record_violation("agreement", format!("there are two transactions {zxid}"))
-                }
+                Some(_) => self.record_violation(
+                    "agreement",
+                    format!("two different transactions have zxid {zxid}"),
+                ),
                 // The first server to log a transaction is the one that prepared it.
                 None => {
                     self.log.insert(*zxid, payload.to_vec());
@@ -175,7 +176,8 @@ impl OnlineChecker {
             return;
         }
         let grace_us = if self.is_standalone { 0 } else { PARTITION_GRACE_US };
-        let span_us = self.contacts.get(&header.session).map_or(0, |heard| heard.span_us(now_us));
+        let span_us =
+            self.contacts.get(&header.session).map_or(0, |contact| contact.span_us(now_us));
         // A follower reports sessions only when pinged, and keeps serving while pinged. A delay
         // therefore counts at both ends.
         let lately = self
@@ -185,7 +187,7 @@ impl OnlineChecker {
         let late_us: u64 = lately.map(|(by_us, _)| 2 * by_us).sum();
         if !has_timed_out(self.started_us, now_us + grace_us) || span_us > grace_us + late_us {
             let what = format!(
-                "{} is ended, and was heard for {span_us} us within its timeout",
+                "{} expired, but was active for {span_us} us within its timeout",
                 header.session
             );
             self.record_violation("expiry", what);
@@ -198,7 +200,7 @@ impl OnlineChecker {
         // Disk corruption is detected later, when a server loads the file.
         let Ok(SnapshotContent { tree, digest: Some((zxid, digest)), .. }) = loaded else { return };
         if tree.digest() != digest {
-            let what = format!("{} is not what the tree was at {zxid}", written.path.display());
+            let what = format!("{} differs from the tree at {zxid}", written.path.display());
             self.record_violation("snapshot", what);
         }
     }
@@ -210,7 +212,7 @@ impl OnlineChecker {
             let contact_us = self.last_contact_us(session);
             if contact_us + late_us < now_us {
                 let what =
-                    format!("{session} was last heard at {contact_us} us and is still there");
+                    format!("{session} was last active at {contact_us} us but has not expired");
                 return Err(Violation::new("expiry", what));
             }
         }
@@ -246,7 +248,7 @@ pub(crate) fn check_reaped(tree: &Tree, now: Now) -> Result<(), Violation> {
         })
     };
     match tree.reap_candidates(lately_ms, 0).into_iter().find(has_ttl) {
-        Some(path) => Err(Violation::new("reaper", format!("{path} is still there"))),
+        Some(path) => Err(Violation::new("reaper", format!("{path} was not deleted"))),
         None => Ok(()),
     }
 }

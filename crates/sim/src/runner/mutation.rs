@@ -3,8 +3,7 @@
 use base::{Mutant, plant};
 
 use crate::checkers::Violation;
-use crate::plan::Plan;
-use crate::programs::Recipe;
+use crate::plan::{Plan, Recipe};
 use crate::simulation::run;
 
 /// The detection of a mutant.
@@ -53,6 +52,6 @@ pub fn find_seed(mutant: Mutant, mut seeds: impl Iterator<Item = u64>) -> Option
         Some(Detection { seed, violation })
     })?;
     let without = run(&plan_for_mutant(mutant, detection.seed)).violation;
-    assert_eq!(without, None, "seed {} goes wrong without {mutant:?}", detection.seed);
+    assert_eq!(without, None, "seed {} also fails without {mutant:?}", detection.seed);
     Some(detection)
 }

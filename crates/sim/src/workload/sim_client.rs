@@ -3,7 +3,7 @@
 use base::Zxid;
 
 use crate::history::SessionHistory;
-use crate::network::LinkId;
+use crate::model::network::LinkId;
 
 /// A sans-IO client. The simulation passes it events and polls it for actions. Times are in
 /// microseconds.

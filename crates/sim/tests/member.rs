@@ -1,0 +1,57 @@
+//! Directed tests of one follower. The test plays its leaders.
+
+use base::{Epoch, ServerId, Zxid};
+use node::zab::{Input, Notification, Packet, State, Vote};
+use node::{Entry, PeerInput, PeerMessage};
+use sim::{MemberHarness, create_txn};
+
+const LEADER: ServerId = ServerId(3);
+
+fn zxid(epoch: u32, counter: u32) -> Zxid {
+    Zxid(i64::from(epoch) << 32 | i64::from(counter))
+}
+
+fn send(server: &mut MemberHarness, packet: Packet<Entry>) {
+    let message = PeerMessage::Zab(packet.clone());
+    assert!(server.receive(PeerInput::Message(LEADER, message)), "rejected {packet:?}");
+}
+
+fn propose(server: &mut MemberHarness, zxid: Zxid, path: &str) {
+    send(server, Packet::Proposal(zxid, Entry::from(create_txn(zxid, path))));
+}
+
+/// Makes the server follow the leader of `epoch`, which sends `sync`: DIFF, TRUNC or SNAP.
+fn begin_sync(server: &mut MemberHarness, epoch: Epoch, sync: Packet<Entry>) {
+    // Outlasts the backoff after a lost leader.
+    server.wait(2000);
+    let vote = Vote { epoch, zxid: epoch.start_zxid(), leader: LEADER };
+    for (from, state) in [(ServerId(1), State::Following), (LEADER, State::Leading)] {
+        server
+            .receive(PeerInput::Zab(Input::Notified(from, Notification { state, vote, round: 1 })));
+    }
+    send(server, Packet::LeaderInfo(epoch));
+    send(server, sync);
+}
+
+fn join(server: &mut MemberHarness, epoch: Epoch, sync: Packet<Entry>) {
+    begin_sync(server, epoch, sync);
+    send(server, Packet::NewLeader(epoch));
+    send(server, Packet::UpToDate);
+}
+
+/// A follower that has logged the uncommitted creation of `/a` and `/b` in epoch 1.
+fn follower_with_two_proposals() -> MemberHarness {
+    let mut server = MemberHarness::start();
+    join(&mut server, Epoch(1), Packet::Diff(Zxid::ZERO));
+    propose(&mut server, zxid(1, 1), "/a");
+    propose(&mut server, zxid(1, 2), "/b");
+    server
+}
+
+#[test]
+fn fault_04_2845_trunc_removes_a_replayed_proposal_from_the_tree() {
+    let mut server = follower_with_two_proposals().restart();
+    assert!(server.has_znode("/b"), "recovery replays the whole log");
+    join(&mut server, Epoch(2), Packet::Trunc(zxid(1, 1)));
+    assert!(server.has_znode("/a") && !server.has_znode("/b"));
+}

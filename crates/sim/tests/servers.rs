@@ -1,0 +1,69 @@
+//! Simulates servers and ensembles with fault injection. CI derives the first seed from the git
+//! tree, so a commit's result is reproducible.
+
+mod common;
+
+use common::{assert_deterministic, run_count, run_seeds, seeds};
+use sim::{Plan, Summary};
+
+const RUNS: u64 = 20;
+
+/// Seeds that once failed. A change to the simulator changes their runs, so each bug also has a
+/// scripted test (docs/internals/simulator.md).
+const REGRESSION_SEEDS: &[u64] = &[
+    8_837_833_445_885_771_330,
+    1656,
+    14_820_279_215_330_809_266,
+    3_523_926_065_845_652_034,
+    6_628_526_021_383_848_464,
+    4_452_335_644_507_193_254,
+    1_554_045_354,
+    3_596_369_310_060_566,
+];
+
+/// Runs seeds with this lowest bit: 1 for a standalone server, 0 for an ensemble. Asserts that the
+/// runs have enough load and faults.
+fn run_under_load(lowest_bit: u64) {
+    let seeds: Vec<u64> = seeds(run_count(RUNS)).map(|seed| seed << 1 | lowest_bit).collect();
+    let plans: Vec<Plan> = seeds.iter().copied().map(Plan::from_seed).collect();
+    let median = |least: u64, of: fn(&Plan) -> u64| {
+        let mut all: Vec<u64> = plans.iter().map(of).collect();
+        all.sort_unstable();
+        assert!(all[0] >= least, "a plan has too little load or too few faults");
+        all[all.len() / 2]
+    };
+    let seconds = median(60, |plan| plan.seconds);
+    let rate = median(20, |plan| plan.rate * plan.clients as u64);
+    let faults = median(5, |plan| plan.faults.len() as u64);
+    let (run_count, Summary { checked, starts, .. }) =
+        (plans.len(), run_seeds(Plan::from_seed, "", seeds.into_iter()));
+    println!(
+        "{run_count} runs, {checked} replies, {starts} starts; medians: {seconds} s, {rate} requests a second, {faults} faults"
+    );
+    assert!(checked > 2000 * run_count && starts > 2 * run_count, "too few replies or restarts");
+}
+
+#[test]
+fn a_server_passes_all_checks_under_faults() {
+    run_under_load(1);
+}
+
+#[test]
+fn an_ensemble_passes_all_checks_under_faults() {
+    run_under_load(0);
+}
+
+#[test]
+fn serving_members_have_one_history_after_a_majority_is_restored() {
+    run_seeds(Plan::for_restore, " --restore", seeds(run_count(RUNS) / 2));
+}
+
+#[test]
+fn regression_seeds_pass() {
+    run_seeds(Plan::from_seed, "", REGRESSION_SEEDS.iter().copied());
+}
+
+#[test]
+fn equal_plans_give_equal_runs() {
+    assert_deterministic(Plan::from_seed, run_count(RUNS) / 10);
+}
