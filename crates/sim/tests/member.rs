@@ -22,13 +22,13 @@ fn propose(server: &mut MemberHarness, zxid: Zxid, path: &str) {
 
 /// Makes the server follow the leader of `epoch`, which sends `sync`: DIFF, TRUNC or SNAP.
 fn begin_sync(server: &mut MemberHarness, epoch: Epoch, sync: Packet<Entry>) {
-    // Outlasts the backoff after a lost leader.
-    server.wait(2000);
     let vote = Vote { epoch, zxid: epoch.start_zxid(), leader: LEADER };
     for (from, state) in [(ServerId(1), State::Following), (LEADER, State::Leading)] {
         server
             .receive(PeerInput::Zab(Input::Notified(from, Notification { state, vote, round: 1 })));
     }
+    // Outlasts the backoff after a failed attempt to follow.
+    server.wait(1000);
     send(server, Packet::LeaderInfo(epoch));
     send(server, sync);
 }
@@ -37,6 +37,10 @@ fn join(server: &mut MemberHarness, epoch: Epoch, sync: Packet<Entry>) {
     begin_sync(server, epoch, sync);
     send(server, Packet::NewLeader(epoch));
     send(server, Packet::UpToDate);
+}
+
+fn lose_leader(server: &mut MemberHarness) {
+    assert!(!server.receive(PeerInput::Zab(Input::Disconnected(LEADER))), "no election started");
 }
 
 /// A follower that has logged the uncommitted creation of `/a` and `/b` in epoch 1.
@@ -54,4 +58,23 @@ fn fault_04_2845_trunc_removes_a_replayed_proposal_from_the_tree() {
     assert!(server.has_znode("/b"), "recovery replays the whole log");
     join(&mut server, Epoch(2), Packet::Trunc(zxid(1, 1)));
     assert!(server.has_znode("/a") && !server.has_znode("/b"));
+}
+
+/// The first log file of an epoch names the zxid before it. After a reload, that must not be a
+/// transaction of the files that a snapshot has replaced.
+#[test]
+fn log_continues_from_an_installed_snapshot_after_an_aborted_snap() {
+    for snapshot in [zxid(1, 5), zxid(1, 1)] {
+        let mut server = follower_with_two_proposals();
+        lose_leader(&mut server);
+        join(&mut server, Epoch(2), Packet::Snap(snapshot));
+        lose_leader(&mut server);
+        server.delivers_snapshots = false;
+        begin_sync(&mut server, Epoch(3), Packet::Snap(zxid(2, 9)));
+        lose_leader(&mut server);
+        join(&mut server, Epoch(4), Packet::Diff(snapshot));
+        propose(&mut server, zxid(4, 1), "/c");
+        let server = server.restart();
+        assert!(server.has_znode("/c") && !server.has_znode("/b"), "snapshot at {snapshot}");
+    }
 }
