@@ -100,12 +100,6 @@ pub fn split(path: &str) -> Option<(&str, &str)> {
     }
 }
 
-/// The first component of a path, or "" for the root. Quotas and metrics use it as the namespace.
-#[must_use]
-pub fn top_component(path: &str) -> &str {
-    path.strip_prefix('/').unwrap_or(path).split('/').next().unwrap_or_default()
-}
-
 /// The path at the start of most request and transaction bodies. It is not validated, so use it
 /// only for metrics and prefetching.
 #[must_use]
@@ -145,7 +139,5 @@ mod tests {
         assert_eq!(split("/"), None);
         assert_eq!(split("/a"), Some(("/", "a")));
         assert_eq!(split("/a/b"), Some(("/a", "b")));
-        assert_eq!(top_component("/a/b"), "a");
-        assert_eq!(top_component("/"), "");
     }
 }

@@ -86,12 +86,6 @@ impl Report {
         rate(self.operations, self.elapsed)
     }
 
-    /// The latency in microseconds that `percentile` (0 to 100) of the operations did not exceed.
-    #[must_use]
-    pub fn percentile_us(&self, percentile: f64) -> u64 {
-        self.latency_us.value_at_percentile(percentile)
-    }
-
     /// Formats a heading, a total row, a row per operation of a mixed load, and the number of
     /// missed open-loop requests.
     #[must_use]
