@@ -32,6 +32,12 @@ impl Run {
         }
     }
 
+    fn steps_in_flight(&mut self, count: usize) {
+        for _ in 0..count {
+            self.step_in_flight();
+        }
+    }
+
     fn running(&self) -> Vec<ServerId> {
         let servers = self.cluster.servers.iter();
         servers.filter(|(_, server)| server.peer.is_some()).map(|(id, _)| *id).collect()
@@ -248,9 +254,7 @@ fn fault_08_09_13_3911_4643_4646_1653_2307_a_crash_while_an_epoch_begins_loses_n
             run.commit(2);
             let lost = run.crash_leader_with_uncommitted();
             run.pass_time();
-            (0..crash_after).for_each(|_| {
-                run.step_in_flight();
-            });
+            run.steps_in_flight(crash_after);
             run.crash_all();
             run.start(&[1, 2, 3]);
             run.assert_converged();
@@ -345,9 +349,7 @@ fn fault_14_335_975_1081_1264_an_epoch_has_one_leader() {
         for seed in 0..4 {
             let mut run = Run::of_three(seed, TIMING);
             run.start(&[1, 2, 3]);
-            (0..crash_after).for_each(|_| {
-                run.step_in_flight();
-            });
+            run.steps_in_flight(crash_after);
             run.crash(ServerId(3));
             let leader = run.await_leader();
             run.start(&[3]);
@@ -519,9 +521,7 @@ fn a_learner_that_needs_a_snapshot_still_votes_in_the_next_epoch() {
             run.cluster.committed = run.cluster.logged(ServerId(3));
             run.start(&[1, 3]);
             run.pass_time();
-            (0..crash_after).for_each(|_| {
-                run.step_in_flight();
-            });
+            run.steps_in_flight(crash_after);
             run.crash(ServerId(3));
             run.start(&[3]);
             run.assert_converged();
@@ -540,9 +540,7 @@ fn a_restart_during_discovery_causes_no_timeout() {
             let leader = run.await_leader();
             let start_ms = run.cluster.now_ms;
             run.crash(leader);
-            (0..restarts_after).for_each(|_| {
-                run.step_in_flight();
-            });
+            run.steps_in_flight(restarts_after);
             let restarted = ServerId(run.others(leader)[seed % 2]);
             run.crash(restarted);
             run.start(&[restarted.0]);
