@@ -25,4 +25,5 @@ pub use harness::child_process::{self, ChildProcess};
 pub use harness::foreign_client::{self, ForeignClient};
 pub use harness::kind::{self, Kind, Release, class_path, java};
 pub use harness::server::{self, Server, Settings, StartFailure, four_letter_word};
+pub use harness::wait::wait_until;
 pub use harness::{availability_probe, client, dir_checksum, javac, ports, process, workspace};

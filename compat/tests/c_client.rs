@@ -68,38 +68,38 @@ fn the_c_shell_runs_one_command() {
 }
 
 #[test]
-fn c_client_reconnects_to_its_session() {
-    let folder = tempfile::tempdir().unwrap();
+fn c_client_reconnects_to_its_session() -> Result<()> {
+    let folder = tempfile::tempdir()?;
     let mut server = start(&folder);
-    let mut shell = connect(&server.addr().to_string(), &[]).unwrap();
-    shell.request("create +e /mine", "name = /mine").unwrap();
-    shell.request("wexists /later", "Error -101").unwrap();
-    server.kill9().unwrap();
-    shell.wait_for_line("CONNECTING_STATE").unwrap();
-    server.restart().unwrap();
-    shell.wait_for_line("state = CONNECTED_STATE").unwrap();
-    shell
-        .request("create /later", "CREATED_EVENT state = CONNECTED_STATE for path /later")
-        .unwrap();
-    let owner = shell.request("get /mine", "ephemeralOwner").unwrap();
-    assert!(!owner.ends_with("= 0"), "{owner}");
+    check_session_survives(&server.addr().to_string(), |shell| {
+        server.kill9()?;
+        shell.wait_for_line("CONNECTING_STATE")?;
+        server.restart()
+    })
 }
 
 /// The client fails over when its server is killed.
 #[test]
-fn the_c_client_moves_to_another_server() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut ensemble = Ensemble::start(&vec![Kind::under_test(); 3], folder.path()).unwrap();
-    let mut shell = connect(&ensemble.addrs(), &[]).unwrap();
-    shell.request("create +e /mine", "name = /mine").unwrap();
-    shell.request("wexists /later", "Error -101").unwrap();
-    ensemble.restart().unwrap();
-    shell.wait_for_line("state = CONNECTED_STATE").unwrap();
-    shell
-        .request("create /later", "CREATED_EVENT state = CONNECTED_STATE for path /later")
-        .unwrap();
-    let owner = shell.request("get /mine", "ephemeralOwner").unwrap();
+fn the_c_client_moves_to_another_server() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut ensemble = Ensemble::start(&vec![Kind::under_test(); 3], folder.path())?;
+    check_session_survives(&ensemble.addrs(), |_| ensemble.restart())
+}
+
+/// Checks that the client still has its ephemeral and its watch after `restart`.
+fn check_session_survives(
+    servers: &str,
+    restart: impl FnOnce(&mut ChildProcess) -> Result<()>,
+) -> Result<()> {
+    let mut shell = connect(servers, &[])?;
+    shell.request("create +e /mine", "name = /mine")?;
+    shell.request("wexists /later", "Error -101")?;
+    restart(&mut shell)?;
+    shell.wait_for_line("state = CONNECTED_STATE")?;
+    shell.request("create /later", "CREATED_EVENT state = CONNECTED_STATE for path /later")?;
+    let owner = shell.request("get /mine", "ephemeralOwner")?;
     assert!(!owner.ends_with("= 0"), "{owner}");
+    Ok(())
 }
 
 fn start(folder: &tempfile::TempDir) -> Server {

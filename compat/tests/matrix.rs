@@ -10,20 +10,19 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Session, encoded};
+use compat::client::{Session, create_body};
 use compat::ensemble::Ensemble;
 use compat::load::{self, ObservedTree};
 use compat::quorum_proxy::Link;
 use compat::workspace;
-use compat::{Kind, Release, Server, Settings};
+use compat::{Kind, Release, Server, Settings, wait_until};
 use tree::DigestScheme;
 use wire::{
     Acl, CheckVersionRequest, CreateMode, CreateRequest, DeleteRequest, ErrorCode, Id, OpCode,
-    PathRequest, Perms, SetAclRequest, SetDataRequest, WriteRequest,
+    Perms, SetAclRequest, SetDataRequest, WriteRequest,
 };
 
 use crate::parts::Failures;
@@ -222,12 +221,7 @@ impl Fixture {
             ]),
         ];
         for request in requests {
-            let mut body = Vec::new();
-            request.write(&mut body);
-            session
-                .call(request.op(), &body)?
-                .into_body()
-                .with_context(|| format!("{request:?}"))?;
+            session.write(&request)?.into_body().with_context(|| format!("{request:?}"))?;
         }
         session.close()?;
         self.assert_converged()
@@ -249,7 +243,7 @@ impl Fixture {
     fn assert_deleted(&self, path: &str) -> Result<()> {
         for member in 0..self.ensemble.servers.len() {
             let mut session = self.open(member)?;
-            session.call(OpCode::Sync, &encoded(&PathRequest { path: "/".into() }))?.into_body()?;
+            session.sync("/")?;
             ensure!(
                 session.exists(path, false)?.is_none(),
                 "still exists on server {}",
@@ -277,11 +271,7 @@ impl Fixture {
         silent.create(path, b"", CreateMode::Ephemeral)?;
         drop(silent);
         let mut other = self.open(seen)?;
-        let end = Instant::now() + TIMEOUT;
-        while other.exists(path, false)?.is_some() {
-            ensure!(Instant::now() < end, "the session did not expire");
-            thread::sleep(Duration::from_millis(20));
-        }
+        wait_until("the session expires", TIMEOUT, || Ok(other.exists(path, false)?.is_none()))?;
         self.assert_deleted(path)
     }
 
@@ -296,8 +286,7 @@ impl Fixture {
             let stat = writer.set_data(path, b"")?;
             let end = Instant::now() + TIMEOUT;
             loop {
-                let request = encoded(&PathRequest { path: path.into() });
-                reader.call(OpCode::Sync, &request)?.into_body()?;
+                reader.sync(path)?;
                 if reader.exists(path, false)? == Some(stat) {
                     break;
                 }
@@ -314,10 +303,8 @@ impl Fixture {
         let id = Id::new("digest", DigestScheme::default().identity(CREDENTIALS));
         let acl = Some(vec![Acl { perms: Perms::ALL, id }]);
         let request = CreateRequest { acl, ..create(OpCode::Create, path, CreateMode::Persistent) };
-        let mut body = Vec::new();
-        WriteRequest::Create(request).write(&mut body);
-        owner.call(OpCode::Create, &body)?.into_body()?;
-        other.call(OpCode::Sync, &encoded(&PathRequest { path: path.into() }))?.into_body()?;
+        owner.write(&WriteRequest::Create(request))?.into_body()?;
+        other.sync(path)?;
         let refused = other.get_data(path, false).map_err(|error| error.downcast::<ErrorCode>());
         ensure!(matches!(refused, Err(Ok(ErrorCode::NoAuth))), "expected NoAuth: {refused:?}");
         other.auth_digest(CREDENTIALS)?;
@@ -456,8 +443,7 @@ fn apache_truncates_for_a_rookeeper_leader() -> Result<()> {
 fn check_truncation(old: &Kind, new: &Kind, expected_log: &str) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let kinds = [new.clone(), new.clone(), old.clone()];
-    let short_ticks = |folder: &Path| settings(folder).line("tickTime=1000");
-    let ensemble = Ensemble::start_proxied(&kinds, folder.path(), short_ticks, false)?;
+    let ensemble = Ensemble::start_proxied(&kinds, folder.path(), settings, false)?;
     let mut fixture = Fixture { ensemble, ours: 0, theirs: 2 };
     let first = fixture.ensemble.leader()?;
     if first != 2 {
@@ -475,9 +461,8 @@ fn check_truncation(old: &Kind, new: &Kind, expected_log: &str) -> Result<()> {
         fixture.ensemble.proxy.iter().for_each(|wires| wires.hold(links));
     };
     hold(&fixture, &[(leader, 0), (leader, 1)]);
-    let mut body = Vec::new();
-    create(OpCode::Create, "/known-to-one", CreateMode::Persistent).write(&mut body);
-    session.queue(OpCode::Create, &body);
+    session
+        .queue(OpCode::Create, &create_body("/known-to-one", Some(b"1"), CreateMode::Persistent));
     session.connection.flush()?;
     wait_for_txn_log(&fixture.ensemble.servers[leader], b"/known-to-one")?;
     fixture.ensemble.servers[leader].kill9()?;
@@ -532,7 +517,7 @@ fn members_with_different_settings_interoperate() -> Result<()> {
     // Rookeeper cannot accept this proposal. It logs the reason and does not block the ensemble.
     let large = vec![b'x'; 2 << 20];
     fixture.open(leader)?.create("/large", &large, CreateMode::Persistent)?;
-    wait_for_log(&fixture.ensemble.servers[0], "jute.maxbuffer must be the same")?;
+    fixture.ensemble.servers[0].wait_for_log("jute.maxbuffer must be the same")?;
     fixture.open(leader)?.create("/next", b"", CreateMode::Persistent)?;
     ensure!(fixture.ensemble.leader()? == leader, "the leader changed");
     respawn_with(&mut fixture.ensemble.servers[0], |settings| settings.property(LARGER))?;
@@ -603,8 +588,7 @@ fn tls_peer_is_reported() -> Result<()> {
         stores.line("sslQuorum=true").line("ssl.quorum.hostnameVerification=false")
     })?;
     for member in [0, 2] {
-        wait_for_log(&ensemble.servers[member], "it speaks TLS")
-            .with_context(|| ensemble.logs())?;
+        ensemble.servers[member].wait_for_log("it speaks TLS").with_context(|| ensemble.logs())?;
     }
     let leader = ensemble.leader()?;
     Session::open(ensemble.addr(leader), 30_000)?.create("/next", b"", CreateMode::Persistent)?;
@@ -614,15 +598,6 @@ fn tls_peer_is_reported() -> Result<()> {
 fn respawn_with(server: &mut Server, change: impl Fn(Settings) -> Settings) -> Result<()> {
     server.kill9()?;
     *server = Server::spawn(server.kind().clone(), &change(server.settings().clone()))?;
-    Ok(())
-}
-
-fn wait_for_log(server: &Server, words: &str) -> Result<()> {
-    let end = Instant::now() + TIMEOUT;
-    while !server.log().contains(words) {
-        ensure!(Instant::now() < end, "the log lacks {words:?}:\n{}", server.log_tail());
-        thread::sleep(Duration::from_millis(20));
-    }
     Ok(())
 }
 

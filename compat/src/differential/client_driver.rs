@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use base::{SessionId, Zxid};
+use base::SessionId;
 use wire::{
     ConnectRequest, ConnectResponse, ErrorCode, OpCode, PASSWORD_LEN, ReplyHeader, RequestHeader,
     begin_frame, end_frame, session_password,
@@ -12,7 +12,7 @@ use wire::{
 
 use super::step::{Handshake, Request, Step};
 use super::transcript::{Context, Observation, ObservationKind};
-use crate::harness::client::{Connection, Frame, watch_body};
+use crate::harness::client::{Connection, Frame, NEW_SESSION, watch_body};
 
 /// Time limit for one step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -353,14 +353,7 @@ impl ClientDriver {
 }
 
 fn connect_request(session: SessionId, password: &[u8], timeout_ms: i32) -> ConnectRequest<'_> {
-    ConnectRequest {
-        protocol_version: 0,
-        last_zxid_seen: Zxid::ZERO,
-        timeout_ms,
-        session,
-        password: Some(password),
-        read_only: Some(false),
-    }
+    ConnectRequest { session, password: Some(password), timeout_ms, ..NEW_SESSION }
 }
 
 fn other(slot: usize, text: String) -> Observation {

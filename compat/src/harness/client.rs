@@ -13,8 +13,9 @@ use anyhow::{Context, Result, bail, ensure};
 use base::{SessionId, Zxid};
 use wire::{
     Acl, AuthPacket, ConnectRequest, ConnectResponse, CreateMode, CreateRequest, DeleteRequest,
-    ErrorCode, Frames, Limits, OpCode, PASSWORD_LEN, Perms, Reader, Record, ReplyHeader,
-    RequestHeader, SetDataRequest, Stat, Text, WatchRequest, WatcherEvent, begin_frame, end_frame,
+    ErrorCode, Frames, Limits, OpCode, PASSWORD_LEN, PathRequest, Perms, Reader, Record,
+    ReplyHeader, RequestHeader, SetDataRequest, Stat, Text, WatchRequest, WatcherEvent,
+    WriteRequest, begin_frame, end_frame,
 };
 
 /// Default time limit for a connect, a read or a write.
@@ -223,15 +224,22 @@ pub fn encoded<'a>(record: &impl Record<'a>) -> Vec<u8> {
     out
 }
 
+/// Returns a connect request for `session`, with a timeout of 30 seconds.
+#[must_use]
+pub const fn connect_request(session: SessionId, password: &[u8]) -> ConnectRequest<'_> {
+    ConnectRequest {
+        protocol_version: 0,
+        last_zxid_seen: Zxid::ZERO,
+        timeout_ms: 30_000,
+        session,
+        password: Some(password),
+        read_only: Some(false),
+    }
+}
+
 /// The connect request of a client that has no session yet.
-const NEW_SESSION: ConnectRequest<'static> = ConnectRequest {
-    protocol_version: 0,
-    last_zxid_seen: Zxid::ZERO,
-    timeout_ms: 30_000,
-    session: SessionId::NONE,
-    password: Some(&[0; PASSWORD_LEN]),
-    read_only: Some(false),
-};
+pub const NEW_SESSION: ConnectRequest<'static> =
+    connect_request(SessionId::NONE, &[0; PASSWORD_LEN]);
 
 /// A session on one connection, with a request-reply interface.
 ///
@@ -289,9 +297,7 @@ impl Session {
             &ConnectRequest {
                 last_zxid_seen: self.last_zxid,
                 timeout_ms: self.timeout_ms,
-                session: self.id,
-                password: Some(&self.password),
-                ..NEW_SESSION
+                ..connect_request(self.id, &self.password)
             },
         )
     }
@@ -316,11 +322,7 @@ impl Session {
     /// # Errors
     /// Returns an error if the server rejects the session.
     pub fn reconnect_by_id(address: SocketAddr, id: SessionId) -> Result<Session> {
-        let password = wire::session_password(id);
-        Session::connect(
-            address,
-            &ConnectRequest { session: id, password: Some(&password), ..NEW_SESSION },
-        )
+        Session::connect(address, &connect_request(id, &wire::session_password(id)))
     }
 
     fn connect(address: SocketAddr, request: &ConnectRequest<'_>) -> Result<Session> {
@@ -375,6 +377,24 @@ impl Session {
         let frame = self.reply()?;
         ensure!(frame.header.xid == xid, "reply {} to request {xid}", frame.header.xid);
         Ok(frame)
+    }
+
+    /// Sends a write and waits for its reply.
+    ///
+    /// # Errors
+    /// Fails like [`Session::call`].
+    pub fn write(&mut self, request: &WriteRequest<'_>) -> Result<Frame> {
+        let mut body = Vec::new();
+        request.write(&mut body);
+        self.call(request.op(), &body)
+    }
+
+    /// Waits until the server has caught up with its leader.
+    ///
+    /// # Errors
+    /// Returns the reply's [`ErrorCode`].
+    pub fn sync(&mut self, path: &str) -> Result<()> {
+        self.call(OpCode::Sync, &encoded(&PathRequest { path: path.into() }))?.into_body().map(drop)
     }
 
     /// Sends a ping and waits for the reply.

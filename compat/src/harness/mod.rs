@@ -5,6 +5,8 @@
 pub mod process;
 pub mod workspace;
 
+pub mod wait;
+
 // Servers.
 pub mod dir_checksum;
 pub mod kind;

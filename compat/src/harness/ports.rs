@@ -1,7 +1,7 @@
 //! Allocates free loopback ports, and finds which process listens on a port.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
 use std::os::linux::net::SocketAddrExt;
@@ -90,6 +90,12 @@ pub fn listens(pid: u32, port: u16) -> bool {
     let descriptors = Process::new(pid.cast_signed()).and_then(|process| process.fd());
     let mut targets = descriptors.into_iter().flatten().flatten().map(|it| it.target);
     targets.any(|target| matches!(target, FDTarget::Socket(inode) if inodes.contains(&inode)))
+}
+
+/// Returns the TCP ports on which process `pid` itself listens, in ascending order.
+pub fn of_process(pid: u32) -> Vec<u16> {
+    let ports: BTreeSet<u16> = listeners(pid).map(|socket| socket.local_address.port()).collect();
+    ports.into_iter().filter(|port| listens(pid, *port)).collect()
 }
 
 fn listening_ports() -> Vec<u16> {

@@ -14,6 +14,7 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use crate::harness::kind::Kind;
 use crate::harness::ports;
 use crate::harness::usage::Usage;
+use crate::harness::wait::wait_until;
 
 /// Time limit for a server to start serving, including log replay.
 const START_DEADLINE: Duration = Duration::from_secs(60);
@@ -25,6 +26,8 @@ const KNOWN_JAVA_CRASH: &str = "Committed proposal cached out of order";
 const STOP_DEADLINE: Duration = Duration::from_secs(30);
 /// Time limit for the reply to a four-letter word.
 const WORD_DEADLINE: Duration = Duration::from_secs(10);
+/// Time limit for an expected log message.
+const LOG_DEADLINE: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The poll interval for timed starts.
 const SHORT_POLL_INTERVAL: Duration = Duration::from_micros(500);
@@ -198,8 +201,7 @@ impl Server {
 
     /// Restarts the server and kills it after `after`, usually before it serves.
     pub fn restart_and_kill(&mut self, after: Duration) -> Result<()> {
-        self.kill9()?;
-        *self = Self::launch(&self.kind, &self.settings, self.port)?;
+        self.respawn()?;
         thread::sleep(after);
         self.kill9()
     }
@@ -304,6 +306,13 @@ impl Server {
         tail(&self.settings)
     }
 
+    /// Waits until the process's output contains `pattern`.
+    pub fn wait_for_log(&self, pattern: &str) -> Result<()> {
+        let what = format!("the log contains {pattern:?}");
+        wait_until(&what, LOG_DEADLINE, || Ok(self.log().contains(pattern)))
+            .with_context(|| self.log_tail())
+    }
+
     /// Sends a four-letter word and returns the reply.
     pub fn four_letter(&self, word: &str) -> Result<String> {
         four_letter_word(self.addr(), word)
@@ -311,9 +320,7 @@ impl Server {
 
     /// Starts a server that must fail to start, and waits for it to exit.
     pub fn start_expecting_failure(kind: &Kind, settings: &Settings) -> Result<StartFailure> {
-        fs::create_dir_all(&settings.folder)?;
-        let port = settings.port.unwrap_or_else(|| ports::free(1));
-        let mut server = Self::launch(kind, settings, port)?;
+        let mut server = Self::spawn(kind.clone(), settings)?;
         let status = server.wait(STOP_DEADLINE)?;
         Ok(StartFailure { code: status.code(), log: server.log() })
     }

@@ -8,13 +8,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Session, encoded};
+use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::load;
 use compat::workspace;
 use compat::{Kind, Release, four_letter_word, ports};
 use rustix::process::{Pid, Signal, kill_process};
-use wire::{CreateMode, OpCode, PathRequest};
+use wire::CreateMode;
 
 use crate::ours;
 
@@ -95,8 +95,7 @@ fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
             first.create("/kept", b"", CreateMode::Persistent)?;
         }
         let mut last = Session::open(addresses[3], 30_000)?;
-        let sync = encoded(&PathRequest { path: "/".into() });
-        last.call(OpCode::Sync, &sync)?.into_body()?;
+        last.sync("/")?;
         ensure!(last.exists("/kept", false)?.is_some(), "the existing data was not reused");
         let written =
             last.create("/through-the-observer", b"", CreateMode::PersistentSequential)?;

@@ -12,7 +12,7 @@ use compat::load;
 use compat::{Kind, Release, Server, workspace};
 
 use crate::restores::{assert_same_tree, copy_data, create};
-use crate::{names, ours, wait_for_log};
+use crate::{names, ours};
 
 const MISMATCH: &str = "digest mismatch";
 const RESYNC: &str = "resyncing by snapshot";
@@ -57,9 +57,9 @@ fn a_member_resyncs_when_a_quorum_confirms_the_leader() -> Result<()> {
     ensemble.servers[..2].iter_mut().try_for_each(Server::respawn)?;
     ensemble.wait_for_write(0)?;
     ensemble.servers[2].respawn()?;
-    wait_for_log(&ensemble.servers[2], MISMATCH)?;
+    ensemble.servers[2].wait_for_log(MISMATCH)?;
     ensemble.wait_for_write(2)?;
-    wait_for_log(&ensemble.servers[2], RESYNC)?;
+    ensemble.servers[2].wait_for_log(RESYNC)?;
     assert_same_tree(&mut ensemble, 2)?;
     ensure!(ensemble.read(2)?.contains_key("/acknowledged"));
     ensure!(!names(&files(&ensemble.servers[2]), "replaced.log.")?.is_empty());

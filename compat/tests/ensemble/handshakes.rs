@@ -1,11 +1,11 @@
 //! Tests how each role handles and reports zxids when a client connects.
 
 use anyhow::{Result, ensure};
-use base::{SessionId, Zxid};
-use compat::client::Connection;
+use base::Zxid;
+use compat::client::{Connection, NEW_SESSION};
 use compat::ensemble::Ensemble;
 use compat::load;
-use wire::{ConnectRequest, PASSWORD_LEN};
+use wire::ConnectRequest;
 
 use crate::ours;
 
@@ -13,14 +13,8 @@ use crate::ours;
 fn every_role_closes_a_new_client_that_has_seen_a_later_zxid() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ensemble = Ensemble::start_with_observers(&ours(3), folder.path(), load::settings, 1)?;
-    let request = ConnectRequest {
-        protocol_version: 0,
-        last_zxid_seen: Zxid(99 << 32),
-        timeout_ms: 10_000,
-        session: SessionId::NONE,
-        password: Some(&[0; PASSWORD_LEN]),
-        read_only: Some(false),
-    };
+    let request =
+        ConnectRequest { last_zxid_seen: Zxid(99 << 32), timeout_ms: 10_000, ..NEW_SESSION };
     for member in 0..3 {
         let response = Connection::open(ensemble.addr(member))?.handshake(&request)?;
         ensure!(response.is_none(), "server {} accepted the handshake", member + 1);

@@ -5,7 +5,7 @@ use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::load;
 
-use crate::{ours, wait_for_log};
+use crate::ours;
 
 #[test]
 fn state_changes_syncs_and_expiry_are_logged() -> Result<()> {
@@ -19,14 +19,15 @@ fn state_changes_syncs_and_expiry_are_logged() -> Result<()> {
     ensemble.servers[old].kill9()?;
     let new = ensemble.leader()?;
     let (leader, follower) = (&ensemble.servers[new], &ensemble.servers[3 - old - new]);
-    wait_for_log(
-        leader,
-        &format!("LEADING; this server serves clients myid={} from=LOOKING", new + 1),
-    )?;
-    wait_for_log(
-        leader,
-        &format!("syncing learner myid={} server={} mode=", new + 1, 4 - old - new),
-    )?;
+    leader.wait_for_log(&format!(
+        "LEADING; this server serves clients myid={} from=LOOKING",
+        new + 1
+    ))?;
+    leader.wait_for_log(&format!(
+        "syncing learner myid={} server={} mode=",
+        new + 1,
+        4 - old - new
+    ))?;
     let log = follower.log();
     let lost = log.lines().find(|line| line.contains("from=FOLLOWING")).unwrap_or_default();
     for part in
@@ -35,6 +36,6 @@ fn state_changes_syncs_and_expiry_are_logged() -> Result<()> {
         ensure!(lost.contains(part), "no {part} in\n{log}");
     }
     let session = Session::open(leader.addr(), 1000)?;
-    wait_for_log(leader, &format!("session expired session={} timeout_ms=1000", session.id))?;
-    wait_for_log(leader, "session established")
+    leader.wait_for_log(&format!("session expired session={} timeout_ms=1000", session.id))?;
+    leader.wait_for_log("session established")
 }

@@ -17,17 +17,16 @@ use std::fs;
 use std::iter;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use base::{Prng, SessionId, Zxid};
-use compat::client::{Connection, Session, encoded};
+use compat::client::{Connection, Session, connect_request, encoded};
 use compat::ensemble::Ensemble;
 use compat::load::{self, BurstEnd, Load};
 use compat::network::Network;
 use compat::workspace;
-use compat::{Kind, Release, Server};
+use compat::{Kind, Release, Server, wait_until};
 use rustix::process::Signal;
 use wire::{
     ConnectRequest, ConnectResponse, CreateMode, DeleteRequest, ErrorCode, OpCode, PathRequest,
@@ -39,6 +38,9 @@ const KILLS: usize = 12;
 
 /// Fewer kills, because Apache servers take seconds to start.
 const KILLS_BESIDE_JAVA: usize = 6;
+
+/// Time limit for an expected event.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const WORKERS: u64 = 8;
 
@@ -228,31 +230,16 @@ fn reconnect_unknown_session(
     let session = SessionId(0x0200_0000_0000_0001);
     let password = session_password(session);
     Connection::open(address)?.handshake(&ConnectRequest {
-        protocol_version: 0,
         last_zxid_seen,
-        timeout_ms: 30_000,
-        session,
-        password: Some(&password),
         read_only: Some(true),
+        ..connect_request(session, &password)
     })
 }
 
 fn wait_for_four_letter_reply(server: &Server, word: &str, answer: &str) -> Result<()> {
-    let end = Instant::now() + Duration::from_secs(60);
-    while server.four_letter(word)? != answer {
-        ensure!(Instant::now() < end, "{word} did not return {answer}\n{}", server.log_tail());
-        thread::sleep(Duration::from_millis(10));
-    }
-    Ok(())
-}
-
-fn wait_for_log(server: &Server, pattern: &str) -> Result<()> {
-    let end = Instant::now() + Duration::from_secs(60);
-    while !server.log().contains(pattern) {
-        ensure!(Instant::now() < end, "the log lacks: {pattern}\n{}", server.log_tail());
-        thread::sleep(Duration::from_millis(10));
-    }
-    Ok(())
+    let what = format!("{word} returns {answer}");
+    wait_until(&what, TIMEOUT, || Ok(server.four_letter(word)? == answer))
+        .with_context(|| server.log_tail())
 }
 
 /// The new leader continues with its in-memory tree, however large, without writing a snapshot

@@ -1,7 +1,6 @@
 //! Members that are paused, or whose disks are full or slow. The rest of the ensemble must keep
 //! working.
 
-use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
@@ -18,10 +17,11 @@ use compat::slow_disk::with_fsync_delay;
 use compat::small_disk::SmallDisk;
 use compat::workspace;
 use compat::{Kind, Release, Server, Settings};
+use procfs::process::Process;
 use rustix::process::Signal;
 use wire::{CreateMode, LearnerInfo, PacketKind, QuorumPacket};
 
-use crate::{ACKNOWLEDGED, WORKERS, names, ours, wait_for_log};
+use crate::{ACKNOWLEDGED, WORKERS, names, ours};
 
 /// Disables syncing from the log, so a learner that is behind the in-memory history gets a
 /// snapshot.
@@ -76,7 +76,7 @@ fn terminated_leader_hands_over() -> Result<()> {
         &mut ensemble,
         |ensemble, leader| ensemble.servers[leader].terminate().map(drop),
         |ensemble, leader| {
-            wait_for_log(&ensemble.servers[leader], "this server has left the ensemble")?;
+            ensemble.servers[leader].wait_for_log("this server has left the ensemble")?;
             ensemble.servers[leader].respawn()
         },
     )
@@ -305,10 +305,8 @@ fn write_much(session: &mut Session) -> Result<()> {
 /// Returns the number of threads that are receiving a snapshot. Threads may start or exit during
 /// the count.
 fn snapshot_receiver_threads(server: &Server) -> Result<usize> {
-    let threads = fs::read_dir(format!("/proc/{}/task", server.pid()))?;
-    let names =
-        threads.filter_map(|thread| fs::read_to_string(thread.ok()?.path().join("comm")).ok());
-    Ok(names.filter(|name| name.trim() == "take-state").count())
+    let threads = Process::new(server.pid().cast_signed())?.tasks()?.flatten();
+    Ok(threads.filter(|thread| thread.stat().is_ok_and(|stat| stat.comm == "take-state")).count())
 }
 
 /// A fake learner requests a snapshot and never reads it, so its socket fills up.

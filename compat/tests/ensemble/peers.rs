@@ -3,8 +3,7 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use base::{ServerId, Zxid};
@@ -15,10 +14,10 @@ use compat::load::{self, BurstEnd, Load};
 use compat::network::Network;
 use compat::slow_disk::with_fsync_delay;
 use compat::workspace;
-use compat::{Kind, Server, ports};
+use compat::{Kind, Server, ports, wait_until};
 use wire::{CreateMode, ElectionGreeting, LearnerInfo, OpCode, PacketKind, QuorumPacket};
 
-use crate::{ACKNOWLEDGED, WORKERS, ours, wait_for_log};
+use crate::{ACKNOWLEDGED, TIMEOUT, WORKERS, ours};
 
 /// Sends garbage, nothing, and other protocols to the quorum and election ports.
 #[test]
@@ -97,7 +96,7 @@ fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
         (election, Vec::new(), "election port: handshake timed out"),
     ] {
         send_and_wait_for_close(port, &payload).context(reason)?;
-        wait_for_log(&ensemble.servers[leader], reason)?;
+        ensemble.servers[leader].wait_for_log(reason)?;
         session.create("/n", b"", CreateMode::PersistentSequential).context(reason)?;
     }
     Ok(())
@@ -142,7 +141,7 @@ fn a_call_is_given_up_after_cnx_timeout() -> Result<()> {
         })?;
         network.drop_packets(&[(0, 2), (1, 2)])?;
         ensemble.servers[..2].iter_mut().try_for_each(Server::respawn)?;
-        wait_for_log(&ensemble.servers[1], GIVEN_UP)?;
+        ensemble.servers[1].wait_for_log(GIVEN_UP)?;
         ensure!(!ensemble.servers[0].log().contains(GIVEN_UP), "{}", ensemble.logs());
         ensemble.wait_for_write(0)
     })
@@ -154,7 +153,7 @@ fn a_peer_type_that_the_server_line_contradicts_is_warned_of() -> Result<()> {
     let ensemble = Ensemble::start_with(&ours(2), folder.path(), |folder| {
         load::settings(folder).line("peerType=observer")
     })?;
-    wait_for_log(&ensemble.servers[0], "the line server.1 differs and takes precedence")
+    ensemble.servers[0].wait_for_log("the line server.1 differs and takes precedence")
 }
 
 #[test]
@@ -167,11 +166,8 @@ fn loading_member_rejects_peers_and_clients() -> Result<()> {
     // The server blocks in its first fsync.
     let settings = with_fsync_delay(ensemble.servers[0].settings().clone(), 100_000_000);
     let mut loading = Server::spawn(Kind::under_test(), &settings)?;
-    let end = Instant::now() + Duration::from_secs(60);
-    while !files.exists() {
-        ensure!(Instant::now() < end, "{}", loading.log_tail());
-        thread::sleep(Duration::from_millis(10));
-    }
+    wait_until("version-2 exists", TIMEOUT, || Ok(files.exists()))
+        .with_context(|| loading.log_tail())?;
     for address in ensemble.peer_addrs(0) {
         ensure!(TcpStream::connect(address).is_err(), "{address} accepts connections");
     }

@@ -7,9 +7,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Session, encoded};
+use compat::client::Session;
 use compat::ensemble::Ensemble;
-use wire::{CreateMode, OpCode, PathRequest};
+use wire::CreateMode;
 
 use crate::ours;
 
@@ -83,11 +83,10 @@ impl Progress {
 
     /// Reads and checks versions until the connection is lost.
     fn read(&self, session: &mut Session, seen: &mut i32) -> Result<()> {
-        let sync = encoded(&PathRequest { path: PATH.into() });
         while !self.stop.load(Ordering::SeqCst) {
             let acknowledged = self.version.load(Ordering::SeqCst);
-            let synced = session.call(OpCode::Sync, &sync).and_then(|reply| reply.into_body());
-            let Ok(found) = synced.and_then(|_| session.exists(PATH, false)) else { break };
+            let synced = session.sync(PATH);
+            let Ok(found) = synced.and_then(|()| session.exists(PATH, false)) else { break };
             let version = found.context("the znode is missing")?.version;
             ensure!(
                 version >= acknowledged,

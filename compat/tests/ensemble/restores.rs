@@ -4,16 +4,16 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Result, ensure};
-use compat::Server;
+use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::workspace;
+use compat::{Server, wait_until};
 use wire::CreateMode;
 
-use crate::{names, ours, wait_for_log};
+use crate::{TIMEOUT, names, ours};
 
 const QUARANTINED: &str = "quarantined, so this server neither votes nor serves";
 
@@ -81,8 +81,8 @@ fn assert_stays_out(reset: fn(&Path, &Path) -> Result<()>) -> Result<()> {
         |ensemble: &Ensemble| ensemble.servers[leader].log().matches("looking for").count();
     let before = elections(&ensemble);
     ensemble.servers[2].respawn()?;
-    wait_for_log(&ensemble.servers[2], QUARANTINED)?;
-    wait_for_log(&ensemble.servers[leader], "rejected a member that is ahead of the leader")?;
+    ensemble.servers[2].wait_for_log(QUARANTINED)?;
+    ensemble.servers[leader].wait_for_log("rejected a member that is ahead of the leader")?;
     ensure!(elections(&ensemble) == before, "the leader was deposed\n{}", ensemble.logs());
 
     ensemble.servers[leader].kill9()?;
@@ -92,11 +92,10 @@ fn assert_stays_out(reset: fn(&Path, &Path) -> Result<()>) -> Result<()> {
     let is_looking_again = |log: String| {
         log.split(QUARANTINED).nth(2).is_some_and(|rest| rest.contains("looking for a leader"))
     };
-    let end = Instant::now() + Duration::from_secs(60);
-    while !is_looking_again(fs::read_to_string(&log)?) {
-        ensure!(Instant::now() < end, "the quarantine was not restored\n{}", ensemble.logs());
-        thread::sleep(Duration::from_millis(10));
-    }
+    wait_until("the quarantine is restored", TIMEOUT, || {
+        Ok(is_looking_again(fs::read_to_string(&log)?))
+    })
+    .with_context(|| ensemble.logs())?;
     // Long enough for an election, which the member would win if it voted.
     thread::sleep(Duration::from_secs(1));
     ensemble.wait_until_not_serving(&[1 - leader, 2])?;
@@ -137,7 +136,7 @@ fn the_operator_can_keep_the_history_of_a_quarantined_member() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = diverge(folder.path(), copy_data)?;
     ensemble.servers[2].respawn()?;
-    wait_for_log(&ensemble.servers[2], QUARANTINED)?;
+    ensemble.servers[2].wait_for_log(QUARANTINED)?;
     stop_all(&mut ensemble)?;
     ensure!(rookeeper(&["recover", "keep-history"], &ensemble.servers[2])?.status.success());
     let [first, second, wanted] =

@@ -12,7 +12,7 @@ use compat::{Kind, Release, Server};
 use tempfile::TempDir;
 use wire::CreateMode;
 
-use crate::{WORKERS, names, ours, wait_for_log};
+use crate::{WORKERS, names, ours};
 
 /// Models a disk replacement.
 #[test]
@@ -118,7 +118,7 @@ fn server_with_only_epoch_files_does_not_vote_until_synced() -> Result<()> {
     ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
     ensemble.wait_until_serving()?;
     ensure!(ensemble.leader()? == whole, "the wrong member leads\n{}", ensemble.logs());
-    wait_for_log(&ensemble.servers[emptied], "[only-epochs]")?;
+    ensemble.servers[emptied].wait_for_log("[only-epochs]")?;
     // Now every quorum needs the resynced server.
     ensemble.servers[whole].kill9()?;
     for member in [emptied, stale] {
@@ -154,7 +154,7 @@ fn check_former_leader_syncs_from_log(kind: Kind) -> Result<()> {
     session.create("/n", b"", CreateMode::Persistent)?;
     (0..1000).try_for_each(|_| session.set_data("/n", b"more").map(drop))?;
     ensemble.servers[old].restart_as(kind)?;
-    wait_for_log(&ensemble.servers[new], "sent DIFF to learner from the transaction log")?;
+    ensemble.servers[new].wait_for_log("sent DIFF to learner from the transaction log")?;
     let seen = Session::open(ensemble.addr(old), 30_000)?.exists("/n", false)?;
     ensure!(seen == session.exists("/n", false)?, "{seen:?}");
     Ok(())

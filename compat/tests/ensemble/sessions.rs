@@ -7,17 +7,17 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
-use compat::client::{Session, create_body, encoded};
+use compat::client::{Session, create_body};
 use compat::ensemble::Ensemble;
 use compat::{Kind, Release, Settings, load};
-use wire::{Acl, CreateMode, CreateRequest, OpCode, PathRequest, Perms, WriteRequest};
+use wire::{Acl, CreateMode, CreateRequest, OpCode, Perms, WriteRequest};
 
 use crate::ours;
 
 /// Returns the root's children at `member` after a `sync`.
 fn names(ensemble: &Ensemble, member: usize) -> Result<BTreeSet<String>> {
     let mut session = Session::open(ensemble.addr(member), 30_000)?;
-    session.call(OpCode::Sync, &encoded(&PathRequest { path: "/".into() }))?.into_body()?;
+    session.sync("/")?;
     let names = session.children("/", false)?.into_iter().collect();
     session.close()?;
     Ok(names)
@@ -136,7 +136,7 @@ fn the_connection_throttle_is_spent_only_on_sessions_and_by_their_weight() -> Re
     ensemble.servers[1].kill9()?;
     ensemble.servers[0].kill9()?;
     ensemble.servers[0].respawn()?;
-    crate::wait_for_log(&ensemble.servers[0], "looking for a leader")?;
+    ensemble.servers[0].wait_for_log("looking for a leader")?;
     for _ in 0..10 {
         ensure!(
             Session::open(ensemble.addr(0), 30_000).is_err(),
@@ -145,7 +145,7 @@ fn the_connection_throttle_is_spent_only_on_sessions_and_by_their_weight() -> Re
     }
     ensemble.servers[1].respawn()?;
     ensemble.leader()?;
-    crate::wait_for_log(&ensemble.servers[0], "serves clients")?;
+    ensemble.servers[0].wait_for_log("serves clients")?;
     let admitted = (0..10).filter(|_| Session::open(ensemble.addr(0), 30_000).is_ok()).count();
     ensure!(admitted == 6, "{admitted} sessions were admitted");
     Ok(())
@@ -189,7 +189,7 @@ fn check_session_upgrade(kinds: &[Kind]) -> Result<()> {
         );
         session.close()?;
         let mut after = Session::open(here, 30_000)?;
-        after.call(OpCode::Sync, &encoded(&PathRequest { path: "/".into() }))?.into_body()?;
+        after.sync("/")?;
         ensure!(after.exists(&owned, false)?.is_none(), "the ephemeral outlived its session");
         after.close()?;
     }
@@ -237,8 +237,7 @@ fn fault_23_2355_a_session_ends_on_a_server_that_dies_meanwhile() -> Result<()> 
         ensemble.wait_until_serving()?;
         for member in 0..3 {
             let mut session = Session::open(ensemble.addr(member), 30_000)?;
-            let sync = encoded(&PathRequest { path: "/".into() });
-            session.call(OpCode::Sync, &sync)?.into_body()?;
+            session.sync("/")?;
             ensure!(session.exists(&owned, false)?.is_none(), "server {member} has {owned}");
         }
     }

@@ -17,7 +17,7 @@ use base::{Prng, Zxid};
 use compat::client::Session;
 use compat::load::{self, observed};
 use compat::workspace;
-use compat::{Kind, Server};
+use compat::{Kind, Server, wait_until};
 use sim::history::{History, SessionHistory};
 use socket_client::{SocketClient, Workload};
 use storage::{FileName, LogReader, LogStep, RealDisk};
@@ -87,8 +87,8 @@ fn run_clients(
 /// Waits until every client has received a reply, and then for `ANSWERS` more replies.
 fn wait_until_all_served(workload: &Workload) -> Result<()> {
     workload.served.store(0, Ordering::Relaxed);
-    wait_until("every client gets a reply", || {
-        workload.served.load(Ordering::Relaxed) == (1 << CLIENTS) - 1
+    wait_until("every client gets a reply", TIMEOUT, || {
+        Ok(workload.served.load(Ordering::Relaxed) == (1 << CLIENTS) - 1)
     })?;
     wait_for_replies(workload)
 }
@@ -96,16 +96,9 @@ fn wait_until_all_served(workload: &Workload) -> Result<()> {
 /// Waits for `ANSWERS` more replies, to any clients.
 fn wait_for_replies(workload: &Workload) -> Result<()> {
     workload.answered.store(0, Ordering::Relaxed);
-    wait_until("requests are answered", || workload.answered.load(Ordering::Relaxed) >= ANSWERS)
-}
-
-fn wait_until(what: &str, mut seen: impl FnMut() -> bool) -> Result<()> {
-    let end = Instant::now() + TIMEOUT;
-    while !seen() {
-        ensure!(Instant::now() < end, "never: {what}");
-        thread::sleep(Duration::from_millis(2));
-    }
-    Ok(())
+    wait_until("requests are answered", TIMEOUT, || {
+        Ok(workload.answered.load(Ordering::Relaxed) >= ANSWERS)
+    })
 }
 
 fn check_history(history: &History) -> Result<usize> {

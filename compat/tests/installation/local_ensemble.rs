@@ -4,11 +4,10 @@ use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
 use std::process::Command;
-use std::thread;
-use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::{ChildProcess, ports, workspace};
+use compat::{ChildProcess, ports, wait_until, workspace};
+use procfs::process::Process;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::TIMEOUT;
@@ -29,7 +28,8 @@ fn wait_for_pid(ensemble: &mut ChildProcess, id: u8) -> Result<Pid> {
 
 /// A zombie has an empty command line.
 fn is_running(pid: Pid) -> bool {
-    fs::read(format!("/proc/{}/cmdline", pid.as_raw_nonzero())).is_ok_and(|line| !line.is_empty())
+    let line = Process::new(pid.as_raw_nonzero().get()).and_then(|process| process.cmdline());
+    line.is_ok_and(|line| !line.is_empty())
 }
 
 #[test]
@@ -71,10 +71,5 @@ fn members_restart_on_request_and_do_not_outlive_it() -> Result<()> {
     ensemble.wait_for_line("is server 1 of 2")?;
 
     ensemble.signal(Signal::KILL)?;
-    let deadline = Instant::now() + TIMEOUT;
-    while is_running(first) || is_running(second) {
-        ensure!(Instant::now() < deadline, "a server is still running");
-        thread::sleep(Duration::from_millis(10));
-    }
-    Ok(())
+    wait_until("the servers exit", TIMEOUT, || Ok(!is_running(first) && !is_running(second)))
 }

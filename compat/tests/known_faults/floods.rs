@@ -2,13 +2,13 @@
 
 use std::io::Write;
 use std::net::{Shutdown, TcpStream};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use compat::Server;
 use compat::client::{Connection, Session, encoded, watch_body};
 use wire::{CreateMode, OpCode, SetDataRequest};
 
-use crate::{Fixture, TIMEOUT, open};
+use crate::{Fixture, open, wait_until};
 
 const MIB: usize = 1 << 20;
 
@@ -19,14 +19,6 @@ fn resident(server: &Server) -> usize {
 
 fn descriptors(server: &Server) -> usize {
     server.open_files().unwrap()
-}
-
-fn wait_until(what: &str, mut seen: impl FnMut() -> bool) {
-    let end = Instant::now() + TIMEOUT;
-    while !seen() {
-        assert!(Instant::now() < end, "never: {what}");
-        std::thread::sleep(Duration::from_millis(5));
-    }
 }
 
 /// ZOOKEEPER-2146: the server must not allocate memory for a frame's declared length.

@@ -91,11 +91,14 @@ fn open(server: &Server) -> Session {
     Session::open(server.addr(), 30_000).expect("a session")
 }
 
+/// Polls until `condition` is true, and panics after `TIMEOUT`.
+fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
+    compat::wait_until(what, TIMEOUT, || Ok(condition())).unwrap();
+}
+
 /// Sends a write and returns its error code.
 fn write(session: &mut Session, request: &WriteRequest<'_>) -> i32 {
-    let mut body = Vec::new();
-    request.write(&mut body);
-    session.call(request.op(), &body).expect("a reply").header.err
+    session.write(request).expect("a reply").header.err
 }
 
 /// Builds a create request with the given ACL.

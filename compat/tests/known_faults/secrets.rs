@@ -1,7 +1,5 @@
 //! Secrets must not be logged, and unimplemented services must not open ports.
 
-use std::fs;
-
 use compat::client::encoded;
 use compat::ports;
 use wire::{Acl, AuthPacket, ErrorCode, Id, OpCode, Perms, ReplyHeader, RequestHeader};
@@ -75,26 +73,5 @@ fn cve_2024_51504_no_port_is_open_but_the_clients() {
         .line(&format!("metricsProvider.httpPort={}", first + 2))
         .line("metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider");
     let server = fixture.start();
-    assert_eq!(listening(server.pid()), [server.addr().port()]);
-}
-
-/// The TCP ports on which a process listens.
-fn listening(pid: u32) -> Vec<u16> {
-    let mut ports: Vec<u16> = ["tcp", "tcp6"]
-        .iter()
-        .flat_map(|table| {
-            let table = fs::read_to_string(format!("/proc/{pid}/net/{table}")).unwrap_or_default();
-            table.lines().skip(1).filter_map(listening_port).collect::<Vec<u16>>()
-        })
-        .filter(|port| ports::listens(pid, *port))
-        .collect();
-    ports.sort_unstable();
-    ports.dedup();
-    ports
-}
-
-fn listening_port(row: &str) -> Option<u16> {
-    let columns: Vec<&str> = row.split_whitespace().collect();
-    let (_, port) = columns.get(1)?.rsplit_once(':')?;
-    (*columns.get(3)? == "0A").then(|| u16::from_str_radix(port, 16).ok())?
+    assert_eq!(ports::of_process(server.pid()), [server.addr().port()]);
 }

@@ -3,25 +3,14 @@
 use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use base::{SessionId, Zxid};
 use compat::Server;
-use compat::client::{Connection, Session, create_body};
+use compat::client::{Connection, NEW_SESSION, Session, connect_request, create_body};
 use wire::{ConnectRequest, CreateMode, OpCode, PASSWORD_LEN};
 
-use crate::{Fixture, TIMEOUT, open};
-
-fn connect_request(session: SessionId, password: &[u8; PASSWORD_LEN]) -> ConnectRequest<'_> {
-    ConnectRequest {
-        protocol_version: 0,
-        last_zxid_seen: Zxid::ZERO,
-        timeout_ms: 30_000,
-        session,
-        password: Some(password),
-        read_only: Some(false),
-    }
-}
+use crate::{Fixture, open, wait_until};
 
 /// Session ids are visible in every ephemeral's stat, so a client that knows an id but not its
 /// password must not disconnect the owner (C-002).
@@ -62,7 +51,7 @@ fn fault_25b_2738_a_burst_of_connects_does_not_overrun_the_limit() {
     wait_until_no_clients(&server);
     let connect = || {
         let mut connection = Connection::open(address).unwrap();
-        let asked = connect_request(SessionId::NONE, &[0; PASSWORD_LEN]);
+        let asked = NEW_SESSION;
         let response = connection.handshake(&asked).unwrap();
         response.map(|_| connection)
     };
@@ -74,18 +63,14 @@ fn fault_25b_2738_a_burst_of_connects_does_not_overrun_the_limit() {
     assert!(connect().is_none());
     drop(taken);
     // Closed connections no longer count toward the limit.
-    let end = Instant::now() + TIMEOUT;
-    while connect().is_none() {
-        assert!(Instant::now() < end, "no connection slot was released");
-    }
+    wait_until("a connection slot is released", || connect().is_some());
 }
 
 /// Waits until the only connection is that of the `srvr` request.
 fn wait_until_no_clients(server: &Server) {
-    let end = Instant::now() + TIMEOUT;
-    while !server.four_letter("srvr").unwrap().contains("Connections: 1\n") {
-        assert!(Instant::now() < end, "connections are never closed");
-    }
+    wait_until("all connections are closed", || {
+        server.four_letter("srvr").unwrap().contains("Connections: 1\n")
+    });
 }
 
 /// A closing session must not create ephemerals, because they would never be deleted.
@@ -219,10 +204,7 @@ fn fault_3905_a_refused_handshake_leaves_no_session_behind() {
     let server = fixture.start();
     for _ in 0..5 {
         let mut connection = Connection::open(server.addr()).unwrap();
-        let ahead = ConnectRequest {
-            last_zxid_seen: Zxid(i64::MAX),
-            ..connect_request(SessionId::NONE, &[0; PASSWORD_LEN])
-        };
+        let ahead = ConnectRequest { last_zxid_seen: Zxid(i64::MAX), ..NEW_SESSION };
         assert_eq!(connection.handshake(&ahead).unwrap(), None);
         drop(TcpStream::connect(server.addr()).unwrap());
     }

@@ -4,8 +4,8 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use compat::client::{Session, create_body};
-use wire::{CreateMode, ErrorCode, OpCode, Record, RequestHeader, SetDataRequest};
+use compat::client::{Session, create_body, encoded};
+use wire::{CreateMode, ErrorCode, OpCode, RequestHeader, SetDataRequest};
 
 use crate::{TIMEOUT, folder, settings, start};
 
@@ -70,8 +70,7 @@ fn a_frame_at_the_limit_is_taken_and_one_beyond_ends_the_connection() {
     let stat = session.set_data("/n", &data).unwrap();
     assert_eq!(usize::try_from(stat.data_length), Ok(data.len()));
     let longer = vec![1; data.len() + 1];
-    let mut body = Vec::new();
-    SetDataRequest { path: "/n".into(), data: Some(&longer), version: -1 }.write(&mut body);
+    let body = encoded(&SetDataRequest { path: "/n".into(), data: Some(&longer), version: -1 });
     session.queue(OpCode::SetData, &body);
     session.connection.flush().unwrap();
     assert!(session.connection.drain_to_end().unwrap().is_empty());

@@ -3,6 +3,7 @@
 use compat::client::{Session, create_body, encoded};
 use compat::ensemble::Ensemble;
 use compat::{Kind, Server, Settings};
+use procfs::process::Process;
 use wire::{CreateMode, DeleteRequest, OpCode, SetDataRequest};
 
 use crate::{folder, settings, start, wait_until};
@@ -45,9 +46,8 @@ fn create_all(
 fn assert_peak_within_limit(server: &Server) {
     let peak = server.usage().unwrap().peak_bytes;
     // The binary's own pages are resident too, and the kernel can reclaim those.
-    let status = std::fs::read_to_string(format!("/proc/{}/status", server.pid())).unwrap();
-    let file_kib = status.split("RssFile:").nth(1).unwrap().split_whitespace().next().unwrap();
-    let peak = peak - file_kib.parse::<u64>().unwrap() * 1024;
+    let status = Process::new(server.pid().cast_signed()).unwrap().status().unwrap();
+    let peak = peak - status.rssfile.unwrap() * 1024;
     assert!(peak < LIMIT_BYTES, "{} MiB at the peak", peak >> 20);
 }
 

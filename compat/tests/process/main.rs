@@ -15,7 +15,7 @@ mod sessions;
 mod shutdown;
 mod start_failures;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use compat::{Kind, Server, Settings};
 use tempfile::TempDir;
@@ -36,11 +36,7 @@ fn start(settings: &Settings) -> Server {
     Server::start(Kind::under_test(), settings).expect("the server starts")
 }
 
-/// Polls until `condition` is true.
+/// Polls until `condition` is true, and panics after `TIMEOUT`.
 fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
-    let end = Instant::now() + TIMEOUT;
-    while !condition() {
-        assert!(Instant::now() < end, "never: {what}");
-        std::thread::sleep(Duration::from_millis(5));
-    }
+    compat::wait_until(what, TIMEOUT, || Ok(condition())).unwrap();
 }

@@ -1,15 +1,13 @@
 //! Ordering guarantees for a session's replies and watch events.
 
 use base::Zxid;
-use compat::client::{Frame, Session, event, reader, watch_body};
-use wire::{CreateMode, EventType, OpCode, Record, SetDataRequest, Stat};
+use compat::client::{Frame, Session, encoded, event, reader, watch_body};
+use wire::{CreateMode, EventType, OpCode, SetDataRequest, Stat};
 
 use crate::{folder, settings, start};
 
 fn set_body(path: &str, data: &[u8]) -> Vec<u8> {
-    let mut body = Vec::new();
-    SetDataRequest { path: path.into(), data: Some(data), version: -1 }.write(&mut body);
-    body
+    encoded(&SetDataRequest { path: path.into(), data: Some(data), version: -1 })
 }
 
 fn data_and_stat(frame: &Frame) -> (Vec<u8>, Stat) {

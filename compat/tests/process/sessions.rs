@@ -4,7 +4,9 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use base::{SessionId, Zxid};
-use compat::client::{Connection, Session, create_body, encoded, event, watch_body};
+use compat::client::{
+    Connection, NEW_SESSION, Session, connect_request, create_body, encoded, event, watch_body,
+};
 use compat::{Server, Settings};
 use rustix::process::Signal;
 use wire::{
@@ -14,17 +16,6 @@ use wire::{
 
 use crate::{folder, settings, start, wait_until};
 
-fn request(session: SessionId, password: &[u8]) -> ConnectRequest<'_> {
-    ConnectRequest {
-        protocol_version: 0,
-        last_zxid_seen: Zxid::ZERO,
-        timeout_ms: 30_000,
-        session,
-        password: Some(password),
-        read_only: Some(false),
-    }
-}
-
 /// Allows short session timeouts.
 fn quick(settings: Settings) -> Settings {
     settings.line("tickTime=100").line("minSessionTimeout=200").line("maxSessionTimeout=30000")
@@ -32,7 +23,7 @@ fn quick(settings: Settings) -> Settings {
 
 fn reconnect_fails(server: SocketAddr, session: &Session) -> bool {
     let mut connection = Connection::open(server).unwrap();
-    let asked = request(session.id, &session.password);
+    let asked = connect_request(session.id, &session.password);
     let response = connection.handshake(&asked).unwrap().expect("an answer");
     let invalid = response.timeout_ms == 0 && response.session == SessionId::NONE;
     assert!(!invalid || connection.drain_to_end().unwrap().is_empty());
@@ -158,7 +149,7 @@ fn a_closed_session_cannot_be_renewed() {
     let (id, password) = (session.id, session.password);
     session.close().unwrap();
     let mut connection = Connection::open(server.addr()).unwrap();
-    let response = connection.handshake(&request(id, &password)).unwrap().unwrap();
+    let response = connection.handshake(&connect_request(id, &password)).unwrap().unwrap();
     assert_eq!((response.timeout_ms, response.session), (0, SessionId::NONE));
 }
 
@@ -167,10 +158,7 @@ fn a_closed_session_cannot_be_renewed() {
 fn client_with_a_later_zxid_is_rejected() {
     let folder = folder();
     let server = start(&settings(&folder));
-    let ahead = ConnectRequest {
-        last_zxid_seen: Zxid(1_000_000),
-        ..request(SessionId::NONE, &[0; PASSWORD_LEN])
-    };
+    let ahead = ConnectRequest { last_zxid_seen: Zxid(1_000_000), ..NEW_SESSION };
     let mut connection = Connection::open(server.addr()).unwrap();
     assert_eq!(connection.handshake(&ahead).unwrap(), None);
 }
@@ -189,17 +177,18 @@ fn timeouts_are_negotiated_within_the_limits() {
 fn an_old_client_neither_sends_nor_gets_the_read_only_byte() {
     let folder = folder();
     let server = start(&settings(&folder));
-    let old = ConnectRequest { read_only: None, ..request(SessionId::NONE, &[0; PASSWORD_LEN]) };
+    let old = ConnectRequest { read_only: None, ..NEW_SESSION };
     assert_eq!(encoded_len(&old), 44);
     let mut connection = Connection::open(server.addr()).unwrap();
     let response = connection.handshake(&old).unwrap().unwrap();
     assert_eq!((response.timeout_ms, response.read_only), (30_000, None));
     let renewed =
-        ConnectRequest { read_only: None, ..request(response.session, &response.password) };
+        ConnectRequest { read_only: None, ..connect_request(response.session, &response.password) };
     let mut connection = Connection::open(server.addr()).unwrap();
     let again = connection.handshake(&renewed).unwrap().unwrap();
     assert_eq!((again.session, again.read_only), (response.session, None));
-    let wrong = ConnectRequest { read_only: None, ..request(response.session, &[1; PASSWORD_LEN]) };
+    let wrong =
+        ConnectRequest { read_only: None, ..connect_request(response.session, &[1; PASSWORD_LEN]) };
     let mut connection = Connection::open(server.addr()).unwrap();
     let invalid = connection.handshake(&wrong).unwrap().unwrap();
     assert_eq!((invalid.timeout_ms, invalid.read_only), (0, None));
@@ -227,7 +216,7 @@ fn requests_pipelined_after_the_handshake_are_answered_in_order() {
     });
     let mut bytes = Vec::new();
     let start = wire::begin_frame(&mut bytes);
-    request(SessionId::NONE, &[0; PASSWORD_LEN]).write(&mut bytes);
+    NEW_SESSION.write(&mut bytes);
     wire::end_frame(&mut bytes, start);
     for (xid, op, body) in [
         (ReplyHeader::AUTH_XID, OpCode::Auth, auth),

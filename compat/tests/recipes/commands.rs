@@ -4,12 +4,13 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use compat::client::Session;
 use compat::workspace;
 use compat::{ChildProcess, Server};
 use rookeeper_recipes::{LeaderSelector, Queue, ServiceInstance, ServiceType, Services};
 use rustix::process::Signal;
 
-use crate::{block_on, expect, sessions, start, within};
+use crate::{block_on, eventually, expect, sessions, start};
 
 /// Starts `rookeeper` with `arguments` against `server`.
 pub fn spawn(server: &Server, arguments: &[&str]) -> Result<ChildProcess> {
@@ -43,6 +44,26 @@ fn wait_for_output(
 /// Checks that the command prints exactly `expected` and exits with 0.
 pub fn expect_output(server: &Server, arguments: &[&str], expected: &str) -> Result<()> {
     expect(&arguments.join(" "), &run(server, arguments)?, &(expected.to_owned(), Some(0)))
+}
+
+/// Deletes the znode that holds a lock or a claim, which is the only child of `parent`.
+fn delete_holder(server: &Server, parent: &str) -> Result<()> {
+    let mut session = Session::open(server.addr(), 30_000)?;
+    let name = session.children(parent, false)?.remove(0);
+    session.delete(&format!("{parent}/{name}"))
+}
+
+/// Checks that `holder` fails, and that its script did not get as far as printing `still here`.
+fn expect_terminated(holder: ChildProcess) -> Result<()> {
+    let (status, output) = holder.finish()?;
+    ensure!(status.code() == Some(125) && !output.contains("still"), "{status}: {output}");
+    Ok(())
+}
+
+fn config_version(server: &Server, application: &str) -> Result<String> {
+    let (output, _) = run(server, &["config", "get", application, "--with-version"])?;
+    let version = output.lines().next().and_then(|line| line.strip_prefix("# version "));
+    Ok(version.context("no version")?.to_owned())
 }
 
 #[test]
@@ -106,9 +127,7 @@ fn configuration_is_applied_and_versioned() -> Result<()> {
     expect_output(&server, &apply, "-\told\n~\tpool.size\n+\ttext")?;
     expect_output(&server, &["config", "get", "orders"], "pool.size=20\ntext=a\\nb")?;
 
-    let (versioned, _) = run(&server, &["config", "get", "orders", "--with-version"])?;
-    let version = versioned.lines().next().and_then(|line| line.strip_prefix("# version "));
-    let version = version.context("no version")?;
+    let version = &config_version(&server, "orders")?;
     expect_output(&server, &["config", "set", "orders", "--since", version, "a=1"], "")?;
     let late = run(&server, &["config", "set", "orders", "--since", version, "a=2"])?;
     expect("a late change", &late.1, &Some(1))
@@ -288,13 +307,8 @@ fn losing_a_lock_ends_the_command() -> Result<()> {
     let sleep = |script| spawn(&server, &["lock", "/locks/a", "--", "sh", "-c", script]);
     let mut holder = sleep("echo here; sleep 1000; echo still here")?;
     holder.wait_for_line("here")?;
-    block_on(async {
-        let client = sessions(&server).await?.client();
-        let lock = client.children("/locks/a").await?.names.remove(0);
-        Ok(client.delete(&format!("/locks/a/{lock}")).await?)
-    })?;
-    let (status, output) = holder.finish()?;
-    ensure!(status.code() == Some(125) && !output.contains("still"), "{status}: {output}");
+    delete_holder(&server, "/locks/a")?;
+    expect_terminated(holder)?;
 
     let mut holder = sleep("echo here; exec sleep 1000")?;
     holder.wait_for_line("here")?;
@@ -331,11 +345,7 @@ fn child_processes_get_the_grace_period() -> Result<()> {
     );
     let mut holder = spawn(&server, &["lock", "/locks/a", "--", "sh", "-c", &work])?;
     holder.wait_for_line("here")?;
-    block_on(async {
-        let client = sessions(&server).await?.client();
-        let lock = client.children("/locks/a").await?.names.remove(0);
-        Ok(client.delete(&format!("/locks/a/{lock}")).await?)
-    })?;
+    delete_holder(&server, "/locks/a")?;
     holder.finish()?;
     ensure!(saved.exists(), "the child was killed within its grace period");
     Ok(())
@@ -355,14 +365,8 @@ fn losing_a_lock_ends_child_processes_on_a_terminal() -> Result<()> {
     let mut holder =
         ChildProcess::start(terminal.env("ROOKEEPER_SERVER", server.addr().to_string()))?;
     holder.wait_for_line("here")?;
-    block_on(async {
-        let client = sessions(&server).await?.client();
-        let lock = client.children("/locks/a").await?.names.remove(0);
-        Ok(client.delete(&format!("/locks/a/{lock}")).await?)
-    })?;
-    let (status, output) = holder.finish()?;
-    ensure!(status.code() == Some(125) && !output.contains("still"), "{status}: {output}");
-    Ok(())
+    delete_holder(&server, "/locks/a")?;
+    expect_terminated(holder)
 }
 
 /// Another worker may take the item once the claim is lost.
@@ -373,13 +377,8 @@ fn losing_a_queue_item_ends_the_command() -> Result<()> {
     let script = "echo fence $ROOKEEPER_FENCE; sleep 1000; echo still here";
     let mut worker = spawn(&server, &["queue", "take", "/parcels", "--", "sh", "-c", script])?;
     worker.wait_for_line("fence ")?;
-    block_on(async {
-        let client = sessions(&server).await?.client();
-        let claim = client.children("/parcels-claims").await?.names.remove(0);
-        Ok(client.delete(&format!("/parcels-claims/{claim}")).await?)
-    })?;
-    let (status, output) = worker.finish()?;
-    ensure!(status.code() == Some(125) && !output.contains("still"), "{status}: {output}");
+    delete_holder(&server, "/parcels-claims")?;
+    expect_terminated(worker)?;
     expect_output(&server, &["queue", "take", "/parcels"], "a")
 }
 
@@ -408,11 +407,7 @@ fn a_queue_worker_exits_on_sigterm() -> Result<()> {
     worker.wait_for_line("a page")?;
     block_on(async {
         let queue = Queue::new(&sessions(&server).await?, "/work");
-        let done = async {
-            while queue.count().await? > 0 {}
-            Ok::<(), anyhow::Error>(())
-        };
-        within("a processed item", done).await?
+        eventually("a processed item", async || Ok(queue.count().await? == 0)).await
     })?;
     worker.signal(Signal::TERM)?;
     expect("the exit code", &worker.finish()?.0.code(), &Some(128 + 15))
@@ -483,9 +478,7 @@ fn out_of_service_status_survives_session_loss() -> Result<()> {
 fn deleted_settings_count_as_a_change() -> Result<()> {
     let (_folder, server) = start()?;
     expect_output(&server, &["config", "set", "bank", "a=1"], "")?;
-    let (versioned, _) = run(&server, &["config", "get", "bank", "--with-version"])?;
-    let version = versioned.lines().next().and_then(|line| line.strip_prefix("# version "));
-    let version = version.context("no version")?;
+    let version = &config_version(&server, "bank")?;
     expect_output(&server, &["config", "set", "bank", "--remove", "a"], "")?;
     // Long enough for the reaper to delete an empty container.
     std::thread::sleep(Duration::from_millis(1200));
@@ -507,11 +500,8 @@ fn leadership_passes_to_the_next_candidate() -> Result<()> {
     block_on(async {
         let sessions = sessions(&server).await?;
         let selector = LeaderSelector::new(&sessions, "/office", "");
-        let both = async {
-            while selector.candidates().await?.len() < 2 {}
-            Ok::<(), anyhow::Error>(())
-        };
-        within("the second candidate", both).await?
+        eventually("the second candidate", async || Ok(selector.candidates().await?.len() >= 2))
+            .await
     })?;
     expect_output(&server, &["elect", "/office"], "leads\tfirst\nwaits\tsecond")?;
     first.signal(Signal::TERM)?;

@@ -12,7 +12,7 @@ use rookeeper_recipes::{
 };
 
 use crate::sharing::{check_mutual_exclusion, check_read_write_lock, check_two_leases, count};
-use crate::{block_on, expect, sessions, start, within};
+use crate::{block_on, eventually, expect, sessions, start, within};
 
 /// Runs `test` on a new server, together with a Curator program.
 fn run(test: impl AsyncFnOnce(&Sessions, &mut ForeignClient) -> Result<()>) -> Result<()> {
@@ -23,59 +23,24 @@ fn run(test: impl AsyncFnOnce(&Sessions, &mut ForeignClient) -> Result<()>) -> R
 
 #[test]
 fn locks_are_shared() -> Result<()> {
-    run(locks)
-}
-
-#[test]
-fn elections_are_shared() -> Result<()> {
-    run(elections)
-}
-
-#[test]
-fn queues_are_shared() -> Result<()> {
-    run(queues)
-}
-
-#[test]
-fn barriers_are_shared() -> Result<()> {
-    run(barriers)
-}
-
-#[test]
-fn counters_are_shared() -> Result<()> {
-    run(counters)
-}
-
-#[test]
-fn persistent_and_ttl_nodes_are_shared() -> Result<()> {
-    run(persistent_nodes)
-}
-
-#[test]
-fn caches_and_groups_are_shared() -> Result<()> {
-    run(caches_and_groups)
-}
-
-#[test]
-fn services_are_shared() -> Result<()> {
-    run(services)
-}
-
-async fn locks(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
-    let mutex = Mutex::new(sessions, "/locks/mutex");
-    check_mutual_exclusion(sessions, java, "mutex", "/locks/mutex", async || mutex.acquire().await)
+    run(async |sessions, java| {
+        let mutex = Mutex::new(sessions, "/locks/mutex");
+        check_mutual_exclusion(sessions, java, "mutex", "/locks/mutex", async || {
+            mutex.acquire().await
+        })
         .await?;
-    let single = Semaphore::new(sessions, "/locks/single", 1);
-    check_mutual_exclusion(sessions, java, "semaphore", "/locks/single", async || {
-        single.acquire().await
+        let single = Semaphore::new(sessions, "/locks/single", 1);
+        check_mutual_exclusion(sessions, java, "semaphore", "/locks/single", async || {
+            single.acquire().await
+        })
+        .await?;
+        let two = Semaphore::new(sessions, "/locks/two", 2);
+        check_two_leases(java, &two).await?;
+        let both = ReadWriteLock::new(sessions, "/locks/both");
+        check_read_write_lock(sessions, java, &both, "/locks/both").await?;
+        multi_lock(sessions, java).await?;
+        revocation(sessions, java).await
     })
-    .await?;
-    let two = Semaphore::new(sessions, "/locks/two", 2);
-    check_two_leases(java, &two).await?;
-    let both = ReadWriteLock::new(sessions, "/locks/both");
-    check_read_write_lock(sessions, java, &both, "/locks/both").await?;
-    multi_lock(sessions, java).await?;
-    revocation(sessions, java).await
 }
 
 async fn multi_lock(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
@@ -96,8 +61,7 @@ async fn multi_lock(sessions: &Sessions, java: &mut ForeignClient) -> Result<()>
 async fn revocation(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
     let (client, mutex) = (sessions.client(), Mutex::new(sessions, "/locks/wanted"));
     java.send("give-back /locks/wanted")?;
-    let taken = async { while client.get("/locks/wanted-taken").await.is_err() {} };
-    within("its holder", taken).await?;
+    eventually("its holder", async || Ok(client.get("/locks/wanted-taken").await.is_ok())).await?;
     mutex.revoke(&mutex.participants().await?[0]).await?;
     expect("lock", &java.receive()?, &"given back")?;
     let held = mutex.acquire().await?;
@@ -106,197 +70,204 @@ async fn revocation(sessions: &Sessions, java: &mut ForeignClient) -> Result<()>
     Ok(held.release().await?)
 }
 
-async fn elections(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
-    let (client, path) = (sessions.client(), "/offices/selector");
-    client.create("/terms", b"0").await?;
-    java.send(&format!("count-under selector {path} /terms 10"))?;
-    let selector = LeaderSelector::new(sessions, path, "rust");
-    for _ in 0..10 {
-        selector.lead(|_| count(&client, "/terms")).await??;
-    }
-    java.receive()?;
-    java.send("count-under latch /offices/latch /terms 10")?;
-    for _ in 0..10 {
-        let mut latch = LeaderLatch::new(sessions, "/offices/latch", "rust");
-        within("the latch", latch.wait_until_leading()).await?;
-        count(&client, "/terms").await?;
-    }
-    java.receive()?;
-    expect("terms", &client.get("/terms").await?.data, b"40")
-}
-
-async fn queues(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
-    let queue = Queue::new(sessions, "/queues/queue");
-    java.call("put queue /queues/queue a b")?;
-    for expected in ["a", "b"] {
-        let taken = within("an item", queue.take()).await??;
-        expect("taken", &taken.items()[0], &expected.as_bytes())?;
-        taken.done().await?;
-    }
-    queue.put(b"c").await?;
-    queue.put_batch(&[b"d", b"e"]).await?;
-    expect("taken", &java.call("take queue /queues/queue 3")?, &"[c, d, e]")?;
-
-    let simple: Queue<Plain> = Queue::ordered(sessions, "/queues/simple");
-    java.call("put simple /queues/simple a b")?;
-    expect("popped", &within("an item", simple.pop()).await??[0], b"a")?;
-    simple.put(b"c").await?;
-    expect("taken", &java.call("take simple /queues/simple 2")?, &"[b, c]")?;
-
-    let priority: Queue<ByPriority> = Queue::ordered(sessions, "/queues/priority");
-    java.call("put priority /queues/priority 5:low -5:high")?;
-    priority.put(0, b"middle").await?;
-    for expected in ["high", "middle"] {
-        expect("taken", &within("an item", priority.pop()).await??[0], &expected.as_bytes())?;
-    }
-    priority.put(-7, b"urgent").await?;
-    expect("taken", &java.call("take priority /queues/priority 2")?, &"[urgent, low]")?;
-
-    let delay: Queue<Delayed> = Queue::ordered(sessions, "/queues/delay");
-    java.call("put delay /queues/delay 3000:late 1:soon")?;
-    for expected in ["soon", "late"] {
-        expect("taken", &within("an item", delay.pop()).await??[0], &expected.as_bytes())?;
-    }
-    delay.put(Duration::from_secs(3), b"late").await?;
-    delay.put(Duration::ZERO, b"soon").await?;
-    expect("taken", &java.call("take delay /queues/delay 2")?, &"[soon, late]")?;
-
-    let named: Queue<ById> = Queue::ordered(sessions, "/queues/id");
-    java.call("put id /queues/id x:a y:b")?;
-    expect("removed", &named.remove("x").await?, &1)?;
-    named.put("z", b"c").await?;
-    expect("taken", &java.call("take id /queues/id 2")?, &"[b, c]")
-}
-
-async fn barriers(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
-    let barrier = Barrier::new(sessions, "/barriers/one");
-    barrier.set().await?;
-    java.send("wait-on-barrier /barriers/one")?;
-    barrier.remove().await?;
-    expect("barrier", &java.receive()?, &"free")?;
-    java.call("set-barrier /barriers/one")?;
-    java.send("remove-barrier /barriers/one")?;
-    within("the barrier", barrier.wait()).await??;
-    java.receive()?;
-    java.send("meet /barriers/two 2")?;
-    let inside = DoubleBarrier::new(sessions, "/barriers/two", 2).enter("rust").await?;
-    inside.leave().await?;
-    expect("barrier", &java.receive()?, &"met")
-}
-
-async fn counters(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
-    for (kind, counter) in [
-        ("long", Counter::long(sessions, "/counters/long")),
-        ("int", Counter::int(sessions, "/counters/int")),
-        ("shared", Counter::int(sessions, "/counters/shared")),
-    ] {
-        java.send(&format!("add {kind} /counters/{kind} 30"))?;
-        for _ in 0..30 {
-            counter.add(1).await?;
+#[test]
+fn elections_are_shared() -> Result<()> {
+    run(async |sessions, java| {
+        let (client, path) = (sessions.client(), "/offices/selector");
+        client.create("/terms", b"0").await?;
+        java.send(&format!("count-under selector {path} /terms 10"))?;
+        let selector = LeaderSelector::new(sessions, path, "rust");
+        for _ in 0..10 {
+            selector.lead(|_| count(&client, "/terms")).await??;
         }
         java.receive()?;
-        expect(kind, &counter.get().await?, &60)?;
-    }
-    java.send("append /counters/letters 30")?;
-    let letters = SharedValue::new(sessions, "/counters/letters");
-    for _ in 0..30 {
-        letters.update(|now| Some([now.unwrap_or_default(), b"r"].concat())).await?;
-    }
-    java.receive()?;
-    let letters = letters.get().await?.unwrap_or_default();
-    let count = |letter| letters.iter().filter(|it| **it == letter).count();
-    expect("letters", &(count(b'j'), count(b'r')), &(30, 30))?;
+        java.send("count-under latch /offices/latch /terms 10")?;
+        for _ in 0..10 {
+            let mut latch = LeaderLatch::new(sessions, "/offices/latch", "rust");
+            within("the latch", latch.wait_until_leading()).await?;
+            count(&client, "/terms").await?;
+        }
+        java.receive()?;
+        expect("terms", &client.get("/terms").await?.data, b"40")
+    })
+}
 
-    java.send("numbers /counters/numbers 30")?;
-    let numbers = IdAllocator::new(Counter::long(sessions, "/counters/numbers"), 10);
-    let mut all = BTreeSet::new();
-    for _ in 0..30 {
-        all.insert(numbers.next().await?);
-    }
-    let theirs = java.receive()?;
-    all.extend(theirs.split(' ').map(str::parse).collect::<Result<Vec<i64>, _>>()?);
-    expect("different numbers", &all.len(), &60)
+#[test]
+fn queues_are_shared() -> Result<()> {
+    run(async |sessions, java| {
+        let queue = Queue::new(sessions, "/queues/queue");
+        java.call("put queue /queues/queue a b")?;
+        for expected in ["a", "b"] {
+            let taken = within("an item", queue.take()).await??;
+            expect("taken", &taken.items()[0], &expected.as_bytes())?;
+            taken.done().await?;
+        }
+        queue.put(b"c").await?;
+        queue.put_batch(&[b"d", b"e"]).await?;
+        expect("taken", &java.call("take queue /queues/queue 3")?, &"[c, d, e]")?;
+
+        let simple: Queue<Plain> = Queue::ordered(sessions, "/queues/simple");
+        java.call("put simple /queues/simple a b")?;
+        expect("popped", &within("an item", simple.pop()).await??[0], b"a")?;
+        simple.put(b"c").await?;
+        expect("taken", &java.call("take simple /queues/simple 2")?, &"[b, c]")?;
+
+        let priority: Queue<ByPriority> = Queue::ordered(sessions, "/queues/priority");
+        java.call("put priority /queues/priority 5:low -5:high")?;
+        priority.put(0, b"middle").await?;
+        for expected in ["high", "middle"] {
+            expect("taken", &within("an item", priority.pop()).await??[0], &expected.as_bytes())?;
+        }
+        priority.put(-7, b"urgent").await?;
+        expect("taken", &java.call("take priority /queues/priority 2")?, &"[urgent, low]")?;
+
+        let delay: Queue<Delayed> = Queue::ordered(sessions, "/queues/delay");
+        java.call("put delay /queues/delay 3000:late 1:soon")?;
+        for expected in ["soon", "late"] {
+            expect("taken", &within("an item", delay.pop()).await??[0], &expected.as_bytes())?;
+        }
+        delay.put(Duration::from_secs(3), b"late").await?;
+        delay.put(Duration::ZERO, b"soon").await?;
+        expect("taken", &java.call("take delay /queues/delay 2")?, &"[soon, late]")?;
+
+        let named: Queue<ById> = Queue::ordered(sessions, "/queues/id");
+        java.call("put id /queues/id x:a y:b")?;
+        expect("removed", &named.remove("x").await?, &1)?;
+        named.put("z", b"c").await?;
+        expect("taken", &java.call("take id /queues/id 2")?, &"[b, c]")
+    })
+}
+
+#[test]
+fn barriers_are_shared() -> Result<()> {
+    run(async |sessions, java| {
+        let barrier = Barrier::new(sessions, "/barriers/one");
+        barrier.set().await?;
+        java.send("wait-on-barrier /barriers/one")?;
+        barrier.remove().await?;
+        expect("barrier", &java.receive()?, &"free")?;
+        java.call("set-barrier /barriers/one")?;
+        java.send("remove-barrier /barriers/one")?;
+        within("the barrier", barrier.wait()).await??;
+        java.receive()?;
+        java.send("meet /barriers/two 2")?;
+        let inside = DoubleBarrier::new(sessions, "/barriers/two", 2).enter("rust").await?;
+        inside.leave().await?;
+        expect("barrier", &java.receive()?, &"met")
+    })
+}
+
+#[test]
+fn counters_are_shared() -> Result<()> {
+    run(async |sessions, java| {
+        for (kind, counter) in [
+            ("long", Counter::long(sessions, "/counters/long")),
+            ("int", Counter::int(sessions, "/counters/int")),
+            ("shared", Counter::int(sessions, "/counters/shared")),
+        ] {
+            java.send(&format!("add {kind} /counters/{kind} 30"))?;
+            for _ in 0..30 {
+                counter.add(1).await?;
+            }
+            java.receive()?;
+            expect(kind, &counter.get().await?, &60)?;
+        }
+        java.send("append /counters/letters 30")?;
+        let letters = SharedValue::new(sessions, "/counters/letters");
+        for _ in 0..30 {
+            letters.update(|now| Some([now.unwrap_or_default(), b"r"].concat())).await?;
+        }
+        java.receive()?;
+        let letters = letters.get().await?.unwrap_or_default();
+        let count = |letter| letters.iter().filter(|it| **it == letter).count();
+        expect("letters", &(count(b'j'), count(b'r')), &(30, 30))?;
+
+        java.send("numbers /counters/numbers 30")?;
+        let numbers = IdAllocator::new(Counter::long(sessions, "/counters/numbers"), 10);
+        let mut all = BTreeSet::new();
+        for _ in 0..30 {
+            all.insert(numbers.next().await?);
+        }
+        let theirs = java.receive()?;
+        all.extend(theirs.split(' ').map(str::parse).collect::<Result<Vec<i64>, _>>()?);
+        expect("different numbers", &all.len(), &60)
+    })
 }
 
 /// A persistent or TTL node exists as long as at least one side maintains it.
-async fn persistent_nodes(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
-    let client = sessions.client();
-    let wait_for_data = async |path: &str, data: &[u8]| {
-        while !client.get(path).await.is_ok_and(|node| node.data == data) {
-            tokio::task::yield_now().await;
-        }
-    };
-    java.call("keep /kept java")?;
-    client.delete("/kept").await?;
-    within("the persistent node", wait_for_data("/kept", b"java")).await?;
-    java.call("let-go /kept")?;
-    let ours = PersistentNode::new(sessions, "/kept", b"rust");
-    within("the persistent node", wait_for_data("/kept", b"rust")).await?;
-    drop(ours);
+#[test]
+fn persistent_and_ttl_nodes_are_shared() -> Result<()> {
+    run(async |sessions, java| {
+        let client = sessions.client();
+        let wait_for_data = async |path: &str, data: &[u8]| {
+            eventually(path, async || {
+                Ok(client.get(path).await.is_ok_and(|node| node.data == data))
+            })
+            .await
+        };
+        java.call("keep /kept java")?;
+        client.delete("/kept").await?;
+        wait_for_data("/kept", b"java").await?;
+        java.call("let-go /kept")?;
+        let ours = PersistentNode::new(sessions, "/kept", b"rust");
+        wait_for_data("/kept", b"rust").await?;
+        drop(ours);
 
-    java.call("keep-for /touched 1500")?;
-    let ours = TtlNode::new(sessions, "/touched", b"rust", Duration::from_millis(1500));
-    within("the shared node", wait_for_data("/touched", b"rust")).await?;
-    java.call("let-go /touched")?;
-    // The `touch` child may not exist yet.
-    let touches = async || client.get("/touched/touch").await.map_or(0, |node| node.stat.version);
-    // A touch happens every half TTL.
-    let last = touches().await + 4;
-    let touched = async {
-        while touches().await < last {
-            tokio::task::yield_now().await;
-        }
-        Ok::<(), anyhow::Error>(())
-    };
-    within("touches", touched).await??;
-    drop(ours);
-    let gone = async {
-        while client.get("/touched").await.is_ok() {
-            tokio::task::yield_now().await;
-        }
-    };
-    within("the deletion", gone).await
+        java.call("keep-for /touched 1500")?;
+        let ours = TtlNode::new(sessions, "/touched", b"rust", Duration::from_millis(1500));
+        wait_for_data("/touched", b"rust").await?;
+        java.call("let-go /touched")?;
+        // The `touch` child may not exist yet.
+        let touches =
+            async || client.get("/touched/touch").await.map_or(0, |node| node.stat.version);
+        // A touch happens every half TTL.
+        let last = touches().await + 4;
+        eventually("touches", async || Ok(touches().await >= last)).await?;
+        drop(ours);
+        eventually("the deletion", async || Ok(client.get("/touched").await.is_err())).await
+    })
 }
 
-async fn caches_and_groups(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
-    let client = sessions.client();
-    client.create("/seen", b"top").await?;
-    java.call("follow /seen")?;
-    let ours = Cache::tree(sessions, "/seen");
-    client.create("/seen/a", b"1").await?;
-    client.create("/seen/a/b", b"2").await?;
-    client.set("/seen/a", b"3").await?;
-    // Both caches are updated asynchronously.
-    let expected = "{/seen=top, /seen/a=3, /seen/a/b=2}";
-    let both = async {
-        while java.call("seen /seen")? != expected || ours.entries().len() < 3 {
-            tokio::task::yield_now().await;
-        }
-        Ok::<(), anyhow::Error>(())
-    };
-    within("the same view", both).await??;
+#[test]
+fn caches_and_groups_are_shared() -> Result<()> {
+    run(async |sessions, java| {
+        let client = sessions.client();
+        client.create("/seen", b"top").await?;
+        java.call("follow /seen")?;
+        let ours = Cache::tree(sessions, "/seen");
+        client.create("/seen/a", b"1").await?;
+        client.create("/seen/a/b", b"2").await?;
+        client.set("/seen/a", b"3").await?;
+        // Both caches are updated asynchronously.
+        let expected = "{/seen=top, /seen/a=3, /seen/a/b=2}";
+        eventually("the same view", async || {
+            Ok(java.call("seen /seen")? == expected && ours.entries().len() >= 3)
+        })
+        .await?;
 
-    let me = Member::join(sessions, "/group", "rust", b"");
-    java.call("join /group java")?;
-    let all = async {
-        while java.call("members /group")? != "[java, rust]" || me.members().len() < 2 {
-            tokio::task::yield_now().await;
-        }
-        Ok::<(), anyhow::Error>(())
-    };
-    within("the same group", all).await?
+        let me = Member::join(sessions, "/group", "rust", b"");
+        java.call("join /group java")?;
+        eventually("the same group", async || {
+            Ok(java.call("members /group")? == "[java, rust]" && me.members().len() >= 2)
+        })
+        .await
+    })
 }
 
-async fn services(sessions: &Sessions, java: &mut ForeignClient) -> Result<()> {
-    let services = Services::new(sessions, "/services");
-    java.call("register /services orders java-1 80")?;
-    let theirs = services.instances("orders").await?;
-    expect("uri", &theirs[0].uri(), &"http://10.0.0.1:80")?;
-    expect("payload", &theirs[0].payload.as_ref().map(|it| it.get()), &Some("\"text\""))?;
-    let mine = ServiceInstance::new("orders", "rust-1", "10.0.0.2", 81).with_payload(&"mine")?;
-    let registration = services.register(mine).await?;
-    let both = "[java-1@10.0.0.1:80/text, rust-1@10.0.0.2:81/mine]";
-    expect("instances", &java.call("instances /services orders")?, &both)?;
-    registration.unregister().await?;
-    expect("instances", &java.call("instances /services orders")?, &"[java-1@10.0.0.1:80/text]")
+#[test]
+fn services_are_shared() -> Result<()> {
+    run(async |sessions, java| {
+        let services = Services::new(sessions, "/services");
+        java.call("register /services orders java-1 80")?;
+        let theirs = services.instances("orders").await?;
+        expect("uri", &theirs[0].uri(), &"http://10.0.0.1:80")?;
+        expect("payload", &theirs[0].payload.as_ref().map(|it| it.get()), &Some("\"text\""))?;
+        let mine =
+            ServiceInstance::new("orders", "rust-1", "10.0.0.2", 81).with_payload(&"mine")?;
+        let registration = services.register(mine).await?;
+        let both = "[java-1@10.0.0.1:80/text, rust-1@10.0.0.2:81/mine]";
+        expect("instances", &java.call("instances /services orders")?, &both)?;
+        registration.unregister().await?;
+        expect("instances", &java.call("instances /services orders")?, &"[java-1@10.0.0.1:80/text]")
+    })
 }

@@ -13,4 +13,4 @@ mod spring;
 mod support;
 mod usability;
 
-use support::{block_on, expect, sessions, start, within};
+use support::{block_on, eventually, expect, sessions, start, within};

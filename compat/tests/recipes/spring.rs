@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use compat::ForeignClient;
 use rookeeper_recipes::{Configuration, OUT_OF_SERVICE, ServiceInstance, Services, Sessions, UP};
 
-use crate::{block_on, expect, sessions, start, within};
+use crate::{block_on, eventually, expect, sessions, start};
 
 #[test]
 fn interoperates_with_a_spring_boot_application() -> Result<()> {
@@ -35,11 +35,8 @@ async fn check_configuration(
     expect("inherited", &spring.call("property title")?, &"Shop")?;
     expect("the profile's property", &spring.call("property pool.size")?, &"2")?;
     configuration.publish("shop,dev", &[("pool.size", Some("3"))]).await?;
-    let follows = async {
-        while spring.call("property pool.size")? != "3" {}
-        Ok::<(), anyhow::Error>(())
-    };
-    within("the new configuration", follows).await?
+    eventually("the new configuration", async || Ok(spring.call("property pool.size")? == "3"))
+        .await
 }
 
 /// Spring discovers the Rust instance while it is in service.
@@ -51,11 +48,7 @@ async fn check_spring_discovers_us(sessions: &Sessions, spring: &mut ForeignClie
     expect("our instance", &spring.call("instances stock")?, &found)?;
     expect("Spring's choice", &spring.call("choose stock")?, &"http://127.0.0.1:81")?;
     mine.update(|it| it.with_status(OUT_OF_SERVICE)).await?;
-    let follows = async {
-        while spring.call("choose stock")? != "null" {}
-        Ok::<(), anyhow::Error>(())
-    };
-    within("the new status", follows).await??;
+    eventually("the new status", async || Ok(spring.call("choose stock")? == "null")).await?;
     mine.unregister().await?;
     expect("our instance", &spring.call("instances stock")?, &"[]")
 }

@@ -10,6 +10,7 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use compat::workspace;
 use compat::{ChildProcess, Kind, Release, Server, Settings, java};
+use tempfile::TempDir;
 
 /// Input lines, each with text that its output must contain.
 const SESSION: &[(&str, &str)] = &[
@@ -95,16 +96,11 @@ fn one_command_at_a_time() -> Result<()> {
 
 #[test]
 fn one_command_at_a_time_with_ours() -> Result<()> {
-    check_single_commands(|server| {
-        let mut shell = Command::new(workspace::binary());
-        shell.args(["shell", "-server", &server.addr().to_string()]);
-        shell
-    })
+    check_single_commands(our_shell)
 }
 
 fn check_single_commands(shell: impl Fn(&Server) -> Command) -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = start(&folder)?;
+    let (_folder, server) = start()?;
     for (line, answer, code) in [
         ("create /one x", "Created /one", 0),
         ("ls /", "[one, zookeeper]", 0),
@@ -122,8 +118,7 @@ fn check_single_commands(shell: impl Fn(&Server) -> Command) -> Result<()> {
 /// Redirected output contains only the export, without connection messages.
 #[test]
 fn an_export_can_be_imported_again() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = start(&folder)?;
+    let (folder, server) = start()?;
     let run = |arguments: &[&str]| {
         let mut shell = Command::new(workspace::binary());
         shell.arg("shell").args(arguments);
@@ -140,8 +135,7 @@ fn an_export_can_be_imported_again() -> Result<()> {
 }
 
 fn run_session(release: Release, session: &[(&str, &str)]) -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = start(&folder)?;
+    let (_folder, server) = start()?;
     let mut shell = ChildProcess::start(&mut shell(release, &server))?;
     shell.wait_for_line("state:SyncConnected")?;
     for (line, answer) in session {
@@ -155,9 +149,16 @@ fn run_session(release: Release, session: &[(&str, &str)]) -> Result<()> {
     Ok(())
 }
 
-fn start(folder: &tempfile::TempDir) -> Result<Server> {
+fn start() -> Result<(TempDir, Server)> {
+    let folder = tempfile::tempdir()?;
     let settings = Settings::new(folder.path()).line("extendedTypesEnabled=true");
-    Server::start(Kind::under_test(), &settings)
+    Ok((folder, Server::start(Kind::under_test(), &settings)?))
+}
+
+fn our_shell(server: &Server) -> Command {
+    let mut shell = Command::new(workspace::binary());
+    shell.args(["shell", "-server", &server.addr().to_string()]);
+    shell
 }
 
 fn shell(release: Release, server: &Server) -> Command {

@@ -14,9 +14,8 @@ use wire::CreateMode;
 
 /// Runs `lines` in the shell and returns stdout followed by stderr.
 fn run_script(server: &Server, folder: &Path, lines: &str) -> Result<String> {
-    let mut shell = Command::new(workspace::binary());
-    shell.args(["shell", "-server", &server.addr().to_string()]).current_dir(folder);
-    shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut shell = super::our_shell(server);
+    shell.current_dir(folder).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = shell.spawn()?;
     let mut input = child.stdin.take().context("stdin is not piped")?;
     let script = format!("printwatches off\n{lines}\n");
@@ -29,8 +28,7 @@ fn run_script(server: &Server, folder: &Path, lines: &str) -> Result<String> {
 
 #[test]
 fn subtrees_are_shown_copied_and_compared() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = super::start(&folder)?;
+    let (folder, server) = super::start()?;
     let expect = |lines: &str, expected: &[&str]| -> Result<()> {
         let printed = run_script(&server, folder.path(), lines)?;
         let missing = expected.iter().find(|words| !printed.contains(*words));
@@ -91,8 +89,7 @@ fn subtrees_are_shown_copied_and_compared() -> Result<()> {
 /// Errors for input that is not UTF-8, and for quotas under a chroot.
 #[test]
 fn reports_invalid_utf8_and_chroot_limits() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = super::start(&folder)?;
+    let (folder, server) = super::start()?;
     let shell = |chroot: &str, script: &[u8]| -> Result<(String, Option<i32>)> {
         let input = folder.path().join("typed");
         fs::write(&input, script)?;
@@ -116,8 +113,7 @@ fn reports_invalid_utf8_and_chroot_limits() -> Result<()> {
 
 #[test]
 fn scripts_read_json() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = super::start(&folder)?;
+    let (_folder, server) = super::start()?;
     let run_json = |line: &str| -> Result<Value> {
         let mut shell = Command::new(workspace::binary());
         shell.args(["shell", "--json", "-server", &server.addr().to_string()]);
@@ -143,8 +139,7 @@ fn scripts_read_json() -> Result<()> {
 #[test]
 fn handles_large_trees_and_values() -> Result<()> {
     const COUNT: usize = 100_000;
-    let folder = tempfile::tempdir()?;
-    let server = super::start(&folder)?;
+    let (folder, server) = super::start()?;
     let nodes: Vec<String> = std::iter::once(String::new())
         .chain((0..COUNT).map(|n| format!("/{n:06}")))
         .map(|path| format!(r#"{{"path":"{path}","text":"1"}}"#))
@@ -177,8 +172,7 @@ fn handles_large_trees_and_values() -> Result<()> {
 
 #[test]
 fn znodes_created_during_a_move_are_not_lost() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = super::start(&folder)?;
+    let (folder, server) = super::start()?;
     let mut session = Session::open(server.addr(), 30_000)?;
     session.create("/from", b"", CreateMode::Persistent)?;
     for number in 0..5000 {

@@ -6,12 +6,12 @@ use std::os::unix::ffi::OsStrExt;
 use std::process::{Child, Command};
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::Server;
 use compat::client::Session;
 use compat::workspace;
+use compat::{Server, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use wire::CreateMode;
@@ -29,8 +29,11 @@ struct Terminal {
 }
 
 impl Terminal {
+    /// Starts the shell and waits for its first prompt.
     fn open(server: &Server, home: &std::path::Path) -> Result<Terminal> {
-        Terminal::run(&["shell", "-server", &server.addr().to_string()], home)
+        let mut terminal = Terminal::run(&["shell", "-server", &server.addr().to_string()], home)?;
+        terminal.send_and_expect("", "(CONNECTED) 0] ")?;
+        Ok(terminal)
     }
 
     fn run(arguments: &[&str], home: &std::path::Path) -> Result<Terminal> {
@@ -85,10 +88,8 @@ impl Drop for Terminal {
 
 #[test]
 fn completion_and_history_work() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = super::start(&folder)?;
+    let (folder, server) = super::start()?;
     let mut terminal = Terminal::open(&server, folder.path())?;
-    terminal.send_and_expect("", "(CONNECTED) 0] ")?;
     terminal.send_and_expect("printwatches off\r", "1] ")?;
     terminal.send_and_expect("crea\t/first-of-all hello\r", "Created /first-of-all")?;
     terminal.send_and_expect("", "2] ")?;
@@ -105,14 +106,8 @@ fn completion_and_history_work() -> Result<()> {
     // Ctrl-C cancels the line, and Ctrl-D exits the shell.
     terminal.send_and_expect("get \x03", "5] ")?;
     terminal.keyboard.write_all(b"\x04")?;
-    let end = Instant::now() + TIMEOUT;
-    let status = loop {
-        if let Some(status) = terminal.shell.try_wait()? {
-            break status;
-        }
-        ensure!(Instant::now() < end, "the shell did not exit");
-        thread::sleep(Duration::from_millis(10));
-    };
+    wait_until("the shell exits", TIMEOUT, || Ok(terminal.shell.try_wait()?.is_some()))?;
+    let status = terminal.shell.wait()?;
     ensure!(status.code() == Some(127), "{status}: the last command was not found");
     let history = std::fs::read_to_string(folder.path().join(".rookeeper_history"))?;
     ensure!(history.contains("get /first-of-all"), "{history}");
@@ -121,12 +116,10 @@ fn completion_and_history_work() -> Result<()> {
 
 #[test]
 fn watch_event_preserves_the_input_line() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = super::start(&folder)?;
+    let (folder, server) = super::start()?;
     let mut others = Session::open(server.addr(), 30_000)?;
     others.create("/app", b"one", CreateMode::Persistent)?;
     let mut terminal = Terminal::open(&server, folder.path())?;
-    terminal.send_and_expect("", "(CONNECTED) 0] ")?;
     terminal.send_and_expect("get -w /app\r", "1] ")?;
     // Move the cursor before the last letter.
     terminal.send_and_expect("set /app thre\x1b[D", "thre")?;
@@ -143,8 +136,7 @@ fn watch_event_preserves_the_input_line() -> Result<()> {
 
 #[test]
 fn stored_control_characters_are_escaped() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = super::start(&folder)?;
+    let (folder, server) = super::start()?;
     let mut others = Session::open(server.addr(), 30_000)?;
     others.create("/app", b"a\x1b]0;title\x07\nb", CreateMode::Persistent)?;
     let address = server.addr().to_string();
@@ -162,12 +154,10 @@ fn stored_control_characters_are_escaped() -> Result<()> {
 
 #[test]
 fn watch_and_edit_commands_work() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = super::start(&folder)?;
+    let (folder, server) = super::start()?;
     let mut others = Session::open(server.addr(), 30_000)?;
     others.create("/app", b"one", CreateMode::Persistent)?;
     let mut terminal = Terminal::open(&server, folder.path())?;
-    terminal.send_and_expect("", "(CONNECTED) 0] ")?;
     terminal
         .send_and_expect("watch /app\r", "watching all changes under /app; press Ctrl-C to stop")?;
     others.create("/app/db", b"", CreateMode::Persistent)?;

@@ -77,12 +77,12 @@ fn normalize(line: &str) -> String {
 #[test]
 fn output_matches_the_apache_shell() -> Result<()> {
     let lines: Vec<&str> = LINES.lines().filter(|line| !line.is_empty()).collect();
-    let [theirs, ours] = [theirs, ours].map(|shell| -> Result<Outputs> {
-        let folder = tempfile::tempdir()?;
-        let server = super::start(&folder)?;
+    let run = |shell: fn(&Server) -> Result<Command>| {
+        let (_folder, server) = super::start()?;
         run_lines(shell(&server)?, &lines)
-    });
-    let (theirs, ours) = (theirs.context("Apache's")?, ours.context("ours")?);
+    };
+    let theirs = run(theirs).context("Apache's")?;
+    let ours = run(|server| Ok(super::our_shell(server))).context("ours")?;
     let mut differing = Vec::new();
     for (line, (theirs, ours)) in lines.iter().zip(theirs.iter().zip(&ours)) {
         let is_known = DIFFERENT.iter().any(|(known, _)| known == line);
@@ -123,10 +123,9 @@ fn ours_survives_a_relative_watch_path() -> Result<()> {
 /// Apache's shell exits with an exception on `line`. Rookeeper's reports the error and continues
 /// (C-034).
 fn check_survives(line: &str) -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = super::start(&folder)?;
+    let (_folder, server) = super::start()?;
     let lines = ["create /a one", line, "get /a"];
-    let outputs = run_lines(ours(&server)?, &lines).with_context(|| line.to_owned())?;
+    let outputs = run_lines(super::our_shell(&server), &lines).with_context(|| line.to_owned())?;
     ensure!(!outputs[1].1.is_empty(), "{line}: no error was printed");
     ensure!(outputs[2].0 == "one\n", "{line}: {outputs:?}");
     let theirs = run_lines(theirs(&server)?, &lines);
@@ -144,10 +143,4 @@ fn theirs(server: &Server) -> Result<Command> {
     let mut java = java(&class_path, "org.apache.zookeeper.ZooKeeperMain");
     java.args(["-server", &server.addr().to_string()]);
     Ok(java)
-}
-
-fn ours(server: &Server) -> Result<Command> {
-    let mut shell = Command::new(workspace::binary());
-    shell.args(["shell", "-server", &server.addr().to_string()]);
-    Ok(shell)
 }

@@ -12,7 +12,7 @@ use rookeeper_recipes::{
     acquire_all,
 };
 
-use super::support::{block_on, expect, sessions, start, within};
+use super::support::{block_on, eventually, expect, sessions, start, within};
 
 /// Runs `test` with two independent sessions on a new server.
 fn run(test: impl AsyncFnOnce(&Sessions, &Sessions) -> Result<()>) -> Result<()> {
@@ -159,11 +159,10 @@ async fn queues(sessions: &Sessions, other: &Sessions) -> Result<()> {
     }
     // A consumer skips an item that is still claimed, so wait until the claim is released.
     let client = sessions.client();
-    let claim_released = async {
-        while !client.children("/letters-claims").await?.names.is_empty() {}
-        Ok::<(), anyhow::Error>(())
-    };
-    within("the release of the claim", claim_released).await??;
+    eventually("the release of the claim", async || {
+        Ok(client.children("/letters-claims").await?.names.is_empty())
+    })
+    .await?;
     // The failed item now moves to the dead-letter queue, and the next item is returned.
     queue.put(b"good").await?;
     let taken = within("the next item", queue.take()).await??;
@@ -201,11 +200,10 @@ async fn znodes(sessions: &Sessions) -> Result<()> {
     };
     within("the recreated znode", again).await??;
     drop(node);
-    let gone = async {
-        while client.exists("/kept/node").await?.is_some() {}
-        Ok::<(), anyhow::Error>(())
-    };
-    within("the deletion of the znode", gone).await??;
+    eventually("the deletion of the znode", async || {
+        Ok(client.exists("/kept/node").await?.is_none())
+    })
+    .await?;
 
     // Of two owners of one path, the later one holds it until it is dropped.
     let first = PersistentNode::create(sessions, "/kept/name", b"first").await?;
@@ -218,20 +216,19 @@ async fn znodes(sessions: &Sessions) -> Result<()> {
     ensure!(taken.is_err(), "the first owner took the path back early: {taken:?}");
     drop(second);
     within("the name", first.wait_until_created()).await?;
-    let again = async {
-        while client.get("/kept/name").await.map_or(true, |node| node.data != b"first again") {}
-    };
-    within("the first owner's data", again).await?;
+    eventually("the first owner's data", async || {
+        Ok(client.get("/kept/name").await.is_ok_and(|node| node.data == b"first again"))
+    })
+    .await?;
 
     let ttl = TtlNode::new(sessions, "/kept/ttl", b"", Duration::from_millis(600));
     tokio::time::sleep(Duration::from_secs(2)).await;
     ensure!(client.exists("/kept/ttl").await?.is_some(), "the TTL znode expired while maintained");
     drop(ttl);
-    let gone = async {
-        while client.exists("/kept/ttl").await?.is_some() {}
-        Ok::<(), anyhow::Error>(())
-    };
-    within("the deletion of the znode", gone).await?
+    eventually("the deletion of the znode", async || {
+        Ok(client.exists("/kept/ttl").await?.is_none())
+    })
+    .await
 }
 
 async fn names(sessions: &Sessions) -> Result<()> {
@@ -274,12 +271,7 @@ async fn members(sessions: &Sessions, other: Sessions) -> Result<()> {
         expect("change", &within("the change of b", monitor.next()).await?, &Some(expected))?;
     }
     let all = BTreeMap::from([("a".into(), b"1".to_vec()), ("b".into(), b"here".to_vec())]);
-    let seen = async {
-        while heartbeating.members() != all {
-            tokio::task::yield_now().await
-        }
-    };
-    within("the expected members", seen).await?;
+    eventually("the expected members", async || Ok(heartbeating.members() == all)).await?;
     // Closing a session removes its members.
     other.close().await;
     drop((heartbeating, silent));
@@ -445,11 +437,10 @@ async fn configuration(sessions: &Sessions, file: &std::path::Path) -> Result<()
     let late =
         settings.clone().if_version(version).publish("orders", &[("pool.size", Some("8"))]).await;
     ensure!(matches!(late, Err(Error::Changed { .. })), "{late:?}");
-    let back = async {
-        while settings.load().await?.get("pool.size") != Some("5") {}
-        Ok::<(), anyhow::Error>(())
-    };
-    within("the shared setting", back).await??;
+    eventually("the shared setting", async || {
+        Ok(settings.load().await?.get("pool.size") == Some("5"))
+    })
+    .await?;
     // Without servers, the cache file supplies the last known state.
     let offline = Client::connect("127.0.0.1:1").connect_timeout(Duration::from_millis(50));
     let offline = Sessions::start(offline)?;

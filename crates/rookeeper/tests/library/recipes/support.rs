@@ -36,6 +36,20 @@ pub async fn within<T>(what: &str, future: impl Future<Output = T>) -> Result<T>
         .with_context(|| format!("timed out waiting for {what}"))
 }
 
+/// Polls until `condition` is true, with the time limit of [`within`].
+pub async fn eventually(
+    what: &str,
+    mut condition: impl AsyncFnMut() -> Result<bool>,
+) -> Result<()> {
+    let polling = async {
+        while !condition().await? {
+            tokio::task::yield_now().await;
+        }
+        Ok(())
+    };
+    within(what, polling).await?
+}
+
 /// Fails unless `found` equals `expected`.
 pub fn expect<T: PartialEq<U> + std::fmt::Debug, U: std::fmt::Debug>(
     what: &str,
