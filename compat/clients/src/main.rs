@@ -4,7 +4,6 @@
 //! ours|crate HOST:PORT idle COUNT` prints the bytes of memory per idle client.
 
 use std::error::Error;
-use std::fs;
 use std::future::Future;
 use std::time::{Duration, Instant};
 
@@ -86,7 +85,6 @@ where
 }
 
 fn resident_bytes() -> Result<f64> {
-    let status = fs::read_to_string("/proc/self/status")?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).ok_or("no VmRSS")?;
-    Ok(line.trim().trim_end_matches(" kB").parse::<f64>()? * 1024.0)
+    let kib = procfs::process::Process::myself()?.status()?.vmrss.ok_or("no VmRSS")?;
+    Ok(kib as f64 * 1024.0)
 }
