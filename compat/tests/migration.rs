@@ -139,6 +139,32 @@ fn the_doctor_refuses_a_read_only_data_directory() -> Result<()> {
     check_doctor_refuses("", "not writable by this user")
 }
 
+#[test]
+fn the_doctor_knows_that_a_damaged_member_resyncs() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let (data, config) = (folder.path().join("version-2"), folder.path().join("zoo.cfg"));
+    fs::create_dir(&data)?;
+    fs::write(folder.path().join("myid"), "1")?;
+    for (name, text) in [("acceptedEpoch", "1"), ("currentEpoch", "1"), ("snapshot.5", "damaged")] {
+        fs::write(data.join(name), text)?;
+    }
+    let port = || compat::ports::free(1);
+    let member = |id| format!("server.{id}=127.0.0.1:{}:{}\n", port(), port());
+    // Two others form a quorum without it, and one does not.
+    for (members, verdict) in [(3, "would start without a vote"), (2, "would not start")] {
+        let members: String = (1..=members).map(member).collect();
+        let (dir, port) = (folder.path().display(), port());
+        fs::write(
+            &config,
+            format!("dataDir={dir}\nclientPort={port}\ninitLimit=5\nsyncLimit=5\n{members}"),
+        )?;
+        let output = Command::new(workspace::binary()).arg("doctor").arg(&config).output()?;
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        ensure!(!output.status.success() && stdout.contains(verdict), "{stdout}");
+    }
+    Ok(())
+}
+
 /// Runs the doctor on a read-only data directory, with `members` added to the configuration.
 fn check_doctor_refuses(members: &str, refused: &str) -> Result<()> {
     let folder = tempfile::tempdir()?;

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, bail};
 use wire::{Acl, Buffer, OpCode, PathRequest, Stat};
 
 use super::generator::SUPER_CREDENTIALS;
-use super::transcript::{acl as told_acl, data};
+use super::transcript::{acl as format_acl, data};
 use crate::harness::client::{Session, encoded, reader};
 
 /// A znode as a client sees it.
@@ -55,7 +55,7 @@ fn node(session: &mut Session, path: &str) -> Result<ObservedNode> {
         bail!("getACL returned a different stat: {stat:?}, {again:?}");
     }
     let bytes: Buffer<'_> = bytes.as_deref();
-    Ok(ObservedNode { data: data(bytes), acl: told_acl(&acl), stat })
+    Ok(ObservedNode { data: data(bytes), acl: format_acl(&acl), stat })
 }
 
 /// Returns the first few differences between two trees.

@@ -227,7 +227,7 @@ impl Watchers {
     /// Finishes all watchers when the session ends, and reports `Missed` after a reconnect.
     pub(crate) fn handle_state_change(&mut self, state: State, woken: &mut Vec<Waker>) {
         let is_reconnected = matches!(state, State::Connected(_) | State::ReadOnly(_));
-        mutant!(GapUntold, let is_reconnected = false);
+        mutant!(WatchGapNotReported, let is_reconnected = false);
         for (_, watcher) in &mut self.all {
             if state.is_terminal() {
                 watcher.state = WatcherState::Finished;

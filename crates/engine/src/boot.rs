@@ -54,7 +54,7 @@ pub fn recover(
                 // reject.
                 return Err(Error::Refused(finding));
             }
-            tracing::error!("{finding}");
+            tracing::error!("recovery failed; resyncing from the leader: {finding}");
             empty
         }
         recovered => recovered?,

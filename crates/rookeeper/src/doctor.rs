@@ -37,6 +37,13 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     match examine(&config) {
         Ok(report) => {
             print_data_report(&report);
+            if let Some(loss) = &report.loss {
+                outln!("  error: {loss}");
+                outln!(
+                    "\nRookeeper would start without a vote, and resync from the leader. Nothing was changed."
+                );
+                return ExitCode::FAILURE;
+            }
             if !report.problems.is_empty() {
                 report.problems.iter().for_each(|problem| outln!("  error: {problem}"));
                 outln!("\nRookeeper would start, but not serve all clients. Nothing was changed.");

@@ -101,7 +101,7 @@ fn exit_code(end: Result<ExitReason, Failure>) -> ExitCode {
             ExitCode::from(DISK_FAILED)
         }
         Err(Failure { message, exit_code }) => {
-            tracing::error!("{message}");
+            tracing::error!("cannot start: {message}");
             ExitCode::from(exit_code)
         }
     }

@@ -200,7 +200,7 @@ fn learner_sends_the_same_packets_as_java() {
 fn leader_sends_the_same_packets_as_java() {
     let all = recorded();
     let first = all.iter().find(|it| matches!(it.body, MessageBody::FromLearner(_)));
-    let leader = ServerId(first.expect("somebody learns").to);
+    let leader = ServerId(first.expect("the capture has a learner").to);
     let mut member = Member::new(leader, Epochs::default(), Zxid::ZERO);
     let vote = Vote { epoch: Epoch::ZERO, zxid: Zxid::ZERO, leader };
     for voter in (1..=3).map(ServerId).filter(|id| *id != leader) {

@@ -611,7 +611,7 @@ impl Session {
         let credentials = core::mem::take(&mut self.credentials);
         for auth_body in &credentials {
             mutant!(
-                ProofNotRepeated,
+                CredentialsNotResent,
                 if self.zxid > Zxid::ZERO {
                     break;
                 }

@@ -107,14 +107,14 @@ impl Watches {
             while let Some(&Watch { kind, ref path }) = rest.next_if(|_| bytes < SET_BYTES_MAX) {
                 bytes += size_of::<i32>() + path.len();
                 mutant!(
-                    AwaitedNodeForgotten,
+                    ExistsWatchNotRestored,
                     if kind == WatchKind::Exist {
                         continue;
                     }
                 );
-                mutant!(AbsenceToldAsDeletion, let kind =
+                mutant!(ExistsWatchRestoredAsData, let kind =
                     if kind == WatchKind::Exist { WatchKind::Data } else { kind });
-                mutant!(DeepWatchSetAgainFlat, let kind =
+                mutant!(RecursiveWatchRestoredFlat, let kind =
                     if kind == WatchKind::Recursive { WatchKind::Persistent } else { kind });
                 let path = Text::Borrowed(path);
                 match kind {

@@ -293,9 +293,9 @@ impl<P: Clone> History<P> {
             return SyncMode::Diff(last);
         }
         let common = self.last_common(last);
-        mutant!(DifferenceFromAfar, let common = common.or(Some(last)));
+        mutant!(DiffInsteadOfSnap, let common = common.or(Some(last)));
         let Some(common) = common else { return SyncMode::Snap };
-        mutant!(PartByLength, let common = if last < self.last() { last } else { common });
+        mutant!(PrefixAssumedFromZxid, let common = if last < self.last() { last } else { common });
         // Uncommitted transactions are proposed again, so that the learner acknowledges them.
         match common.min(commit_point) {
             same if same == last => SyncMode::Diff(last),

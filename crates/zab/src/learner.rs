@@ -181,12 +181,12 @@ impl Learner {
             }
             (phase, Packet::Commit(zxid)) if phase.accepts_transactions() => {
                 self.record_commit(zxid, history)?;
-                mutant!(UndecidedShown, commit_upto(self.committed, history, ctx)?);
+                mutant!(UncommittedApplied, commit_upto(self.committed, history, ctx)?);
             }
             (phase, Packet::Inform(zxid, txn)) if phase.accepts_transactions() => {
                 log_proposal(zxid, txn, history, ctx)?;
                 self.record_commit(zxid, history)?;
-                mutant!(UndecidedShown, commit_upto(self.committed, history, ctx)?);
+                mutant!(UncommittedApplied, commit_upto(self.committed, history, ctx)?);
             }
             _ => return Err(LeaderLostReason::ProtocolViolation),
         }

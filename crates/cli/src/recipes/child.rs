@@ -302,14 +302,14 @@ fn descendants() -> Vec<Pid> {
 /// Forwards the command's output to stdout, and calls `on_line` for each line.
 async fn forward_output(mut stdout: ChildStdout, mut on_line: LineHandler) {
     let (mut out, mut bytes, mut line) = (tokio::io::stdout(), vec![0; 8192], Vec::new());
-    let mut tell = |line: &mut Vec<u8>| {
+    let mut emit_line = |line: &mut Vec<u8>| {
         on_line(String::from_utf8_lossy(line).into_owned());
         line.clear();
     };
     while let Ok(count @ 1..) = stdout.read(&mut bytes).await {
         for &byte in &bytes[..count] {
             if byte == b'\n' {
-                tell(&mut line);
+                emit_line(&mut line);
             } else if line.len() < LINE_BYTES_MAX {
                 line.push(byte);
             }
@@ -323,7 +323,7 @@ async fn forward_output(mut stdout: ChildStdout, mut on_line: LineHandler) {
         }
     }
     if !line.is_empty() {
-        tell(&mut line);
+        emit_line(&mut line);
     }
 }
 

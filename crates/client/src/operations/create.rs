@@ -183,7 +183,7 @@ impl<'a> Create<'a, &'a Client> {
         let mut may_exist = false;
         // Limit the attempts: the request itself may be why the server closes the connection.
         for attempt in 0..ATTEMPTS_MAX {
-            mutant!(LostCreateMadeAgain, let attempt = 0);
+            mutant!(ProtectedCreateRepeated, let attempt = 0);
             if attempt > 0 {
                 client.shared().runtime.sleep(BACKOFF_STEP * attempt).await;
                 match guard.find().await {

@@ -64,7 +64,7 @@ impl<'a> ReadContext<'a> {
 /// connection's gate is open. False for `sync`: only the core knows whether it needs other servers.
 pub(super) fn is_read(op: OpCode) -> bool {
     mutant!(
-        SyncAsksNobody,
+        SyncSkipsLeader,
         if op == OpCode::Sync {
             return true;
         }
@@ -312,7 +312,7 @@ fn set_watches(
     replica.watches.with(|watches| {
         for path in &set.data {
             mutant!(
-                MissedDeletionUntold,
+                MissedDeletionNotReported,
                 if tree.node(path).is_none() {
                     continue;
                 }
@@ -329,7 +329,7 @@ fn set_watches(
                 None => watches.watch_data(tree, conn, path),
             }
         }
-        mutant!(MissedChildrenUntold, let seen = Zxid(i64::MAX));
+        mutant!(MissedChildrenNotReported, let seen = Zxid(i64::MAX));
         for path in &set.child {
             match tree.node(path) {
                 None => notify(EventType::NodeDeleted, path),

@@ -49,7 +49,7 @@ struct PendingSync {
 #[derive(Default)]
 pub(crate) struct LeaderState {
     /// True on a standalone server, which has no learners to hear from.
-    is_alone: bool,
+    is_standalone: bool,
     /// The start zxid of the leader's epoch.
     epoch_start: Zxid,
     /// The learner that serves each session. Sessions served by the leader have no entry.
@@ -83,7 +83,7 @@ impl LeaderState {
     }
 
     pub(crate) fn standalone() -> LeaderState {
-        LeaderState { is_alone: true, ..LeaderState::default() }
+        LeaderState { is_standalone: true, ..LeaderState::default() }
     }
 
     pub(crate) fn record_proposal_size(&mut self, bytes: usize) {
@@ -109,7 +109,7 @@ impl LeaderState {
     pub(crate) fn check_pause(&mut self, now_ms: i64) -> bool {
         self.closed.retain(|_, closed_ms| now_ms - *closed_ms < CLOSED_RETENTION_MS);
         let ticked_ms = core::mem::replace(&mut self.ticked_ms, now_ms);
-        let is_late = !self.is_alone && now_ms - ticked_ms > PAUSE_MS;
+        let is_late = !self.is_standalone && now_ms - ticked_ms > PAUSE_MS;
         self.pauses = if is_late { self.pauses + 1 } else { 0 };
         // A leader that is late on every tick is overloaded rather than paused, and does receive
         // reports between ticks.
@@ -120,7 +120,11 @@ impl LeaderState {
     }
 
     pub(crate) fn queue_sync(&mut self, waiter: SyncWaiter, after: Zxid) {
-        self.syncs.push_back(PendingSync { waiter, after, ping_seq: self.is_alone.then_some(0) });
+        self.syncs.push_back(PendingSync {
+            waiter,
+            after,
+            ping_seq: self.is_standalone.then_some(0),
+        });
     }
 
     pub(crate) fn pending_syncs(&self) -> usize {
@@ -149,7 +153,7 @@ impl LeaderState {
         let is_due = |sync: &mut PendingSync| {
             // Before the first transaction of an epoch there is nothing to wait for.
             let is_committed = sync.after <= applied || sync.after == self.epoch_start;
-            mutant!(ShownBeforeSynced, let is_committed = true);
+            mutant!(SyncSkipsProposals, let is_committed = true);
             is_committed && sync.ping_seq.is_some_and(|ping_seq| ping_seq <= self.confirmed)
         };
         self.syncs.pop_front_if(is_due).map(|sync| sync.waiter)

@@ -86,7 +86,7 @@ impl ServerCore {
         if let Role::Leading(preparer, leader) = &mut self.role {
             leader.owners.remove(&session);
             let after = preparer.last_zxid();
-            mutant!(RenewalDoesNotWait, let after = Zxid::ZERO);
+            mutant!(ReconnectDoesNotWait, let after = Zxid::ZERO);
             leader.queue_sync(SyncWaiter::Reconnect(conn), after);
         }
         self.complete_syncs(cx);
@@ -155,7 +155,7 @@ impl ServerCore {
             // A local session ends with its connection once the client has asked to close it.
             self.locals.remove(session);
         }
-        mutant!(SilenceSinceConnect, return);
+        mutant!(LastActivityForgotten, return);
         if was_serving {
             let last_seen_ms = connection.state.last_seen_ms(cx.now.mono_ms);
             self.sessions.touch(session, last_seen_ms);

@@ -67,7 +67,7 @@ impl ServerCore {
         let SessionTouch { session, timeout_ms } = touch;
         let Some(leader) = self.role.leader_mut() else { return };
         let is_alive = self.sessions.session(session).is_some_and(|tracked| !tracked.closing);
-        mutant!(EndingSessionMoves, let is_alive = true);
+        mutant!(ClosingSessionMoves, let is_alive = true);
         if is_alive {
             leader.owners.insert(session, from);
             mutant!(MovedSessionUnowned, leader.owners.remove(&session));

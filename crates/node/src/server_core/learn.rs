@@ -117,7 +117,7 @@ impl ServerCore {
     /// Collects the sessions that were active since the last scan, to report them to the leader.
     pub(super) fn collect_touches(&mut self, now: Now) {
         let Some(learner) = self.role.learner_mut() else { return };
-        mutant!(TouchesUntold, return);
+        mutant!(TouchesNotReported, return);
         if now.mono_ms - learner.touched_ms < TOUCH_INTERVAL_MS || learner.is_full() {
             return;
         }

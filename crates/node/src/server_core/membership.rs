@@ -130,7 +130,7 @@ impl ServerCore {
             }
             ApplyStep::Truncate(to) => {
                 let needs_reload = tree.last_zxid() > to.zxid;
-                mutant!(CutTreeStays, let needs_reload = false);
+                mutant!(TruncationKeepsTree, let needs_reload = false);
                 if needs_reload {
                     member.unload_tree(tree);
                     member.reload = Some(ReloadState::InProgress);

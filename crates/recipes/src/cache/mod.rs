@@ -160,14 +160,15 @@ impl Cache {
     }
 
     fn new(sessions: &Sessions, path: &str, depth: Depth) -> Cache {
-        let (told, progress) = watch::channel(Progress::default());
+        let (progress_sender, progress) = watch::channel(Progress::default());
         let changes = broadcast::Sender::new(CHANGES_MAX);
         let shared = Arc::new(Shared {
             root: path.to_owned(),
             entries: Mutex::default(),
             changes: changes.downgrade(),
         });
-        let updater = CacheTask { shared: shared.clone(), depth, changes, progress: told };
+        let updater =
+            CacheTask { shared: shared.clone(), depth, changes, progress: progress_sender };
         let updater = Arc::new(updater);
         let task =
             Task::with_each_session(sessions, move |session| updater.clone().follow(session));
@@ -338,7 +339,7 @@ impl CacheTask {
             Some(new) => entries.by_path.insert(path.to_owned(), new.clone()),
             None => entries.by_path.remove(path),
         };
-        let told = match (old, new) {
+        let changes = match (old, new) {
             (Some(old), Some(new)) if old.stat.czxid != new.stat.czxid => {
                 vec![Change::Removed(old), Change::Added(new)]
             }
@@ -349,7 +350,7 @@ impl CacheTask {
             (Some(old), None) => vec![Change::Removed(old)],
             (None, None) | (Some(_), Some(_)) => vec![],
         };
-        for change in told {
+        for change in changes {
             // Sending fails only if there are no listeners.
             let _ = self.changes.send(change);
         }

@@ -111,7 +111,11 @@ impl DiskThread {
         self.logged.fetch_add(synced.bytes as u64, Ordering::Relaxed);
         let (now_ms, total_ms, took_ms) = (self.now_ms(), whole_ms(total), whole_ms(fsync));
         if fsync > self.fsync_warning {
-            tracing::warn!(took_ms, "slow fsync of the transaction log; check the disk's load");
+            tracing::warn!(
+                took_ms,
+                myid = self.driver.myid(),
+                "slow fsync of the transaction log; check the disk's load"
+            );
         }
         self.driver.metrics.local(|recorder| {
             recorder.sample(Summary::FsyncTime, took_ms);
@@ -187,7 +191,7 @@ fn write_snapshot(
             let took_ms = whole_ms(started.elapsed());
             driver.metrics.sample(Summary::SnapshotTime, took_ms);
             let (path, bytes) = (file.path.display().to_string(), file.bytes);
-            tracing::info!(path, bytes, took_ms, "snapshot written");
+            tracing::info!(path, bytes, took_ms, myid = driver.myid(), "snapshot written");
         }
         Err(_) if driver.log.is_closed() => tracing::info!("snapshot canceled by shutdown"),
         Err(error) => {

@@ -21,12 +21,12 @@ pub(crate) fn spawn_purge(
     let Some(hours) = config.purge.interval_hours else { return Ok(()) };
     let interval = Duration::from_secs(u64::from(hours) * 3600);
     let retain = config.purge.snap_retain_count as usize;
-    let directory = directory.clone();
+    let (directory, myid) = (directory.clone(), config.ensemble.as_ref().map(|it| it.my_id));
     let runtime = single_threaded()?;
     let purging = async move {
         loop {
             if !std::mem::take(&mut skip_first) {
-                purge(&directory, retain);
+                purge(&directory, retain, myid);
             }
             if tokio::time::timeout(interval, closing(&mut stage)).await.is_ok() {
                 return;
@@ -37,11 +37,11 @@ pub(crate) fn spawn_purge(
     thread::Builder::new().name("purge".into()).spawn(purge).map(drop)
 }
 
-fn purge(directory: &DataDirectory, retain: usize) {
+fn purge(directory: &DataDirectory, retain: usize, myid: Option<i64>) {
     match directory.purge(retain) {
         Ok(removed) => removed.iter().for_each(|path| {
-            tracing::info!(path = %path.display(), "purged old file");
+            tracing::info!(path = %path.display(), myid, "purged old file");
         }),
-        Err(error) => tracing::error!(%error, "purge failed; old snapshots and logs remain"),
+        Err(error) => tracing::error!(%error, myid, "purge failed; old snapshots and logs remain"),
     }
 }

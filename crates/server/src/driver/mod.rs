@@ -180,6 +180,11 @@ impl Driver {
         }
     }
 
+    /// The server's id, for the log; `None` if standalone.
+    pub(crate) fn myid(&self) -> Option<i64> {
+        self.links.as_ref().map(|links| links.me.server.0)
+    }
+
     /// The monotonic time at which the core next needs a tick.
     pub(crate) fn next_timeout_ms(&self) -> i64 {
         self.next_timeout_ms.load(Ordering::Relaxed)

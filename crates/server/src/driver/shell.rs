@@ -138,7 +138,7 @@ impl Sink for DriverShell<'_> {
 
     fn on_session_expired(&mut self, session: SessionId, timeout_ms: i32) {
         self.recorder.add(Counter::StaleSessionsExpired, 1);
-        tracing::info!(%session, timeout_ms, "session expired");
+        tracing::info!(%session, timeout_ms, myid = self.driver.myid(), "session expired");
     }
 
     fn on_completed(&mut self, conn: ConnId, answered: Completion) {

@@ -73,6 +73,7 @@ impl StateLog {
     ) {
         let (from, after_ms) = self.enter("LOOKING", now_ms);
         let (myid, zxid) = (me.0, core.last_logged_zxid());
+        let zxid = if zxid == Zxid::NONE { "none".to_owned() } else { zxid.to_string() };
         let (epoch, leader) = (self.epoch.take(), self.leader.take());
         match cause {
             None => tracing::info!(

@@ -12,7 +12,7 @@ use crate::config::ServerConfig;
 use crate::lifecycle::ServerError;
 use crate::lifecycle::auth_gaps;
 use crate::lifecycle::ports::probe_ports;
-use crate::lifecycle::settings::recovery_options;
+use crate::lifecycle::settings::engine_settings;
 
 /// The state that a server would recover from a data directory.
 #[derive(Clone, Debug)]
@@ -31,6 +31,8 @@ pub struct DoctorReport {
     pub epochs: Epochs,
     /// Messages that the server would log at startup, one line each.
     pub notes: Vec<String>,
+    /// The damage because of which a member would start without its data, and resync.
+    pub loss: Option<String>,
     /// Reasons why the server would start, but not serve its clients as they expect.
     pub problems: Vec<String>,
 }
@@ -49,7 +51,14 @@ impl DoctorReport {
         check_writable(&config.dirs.data_log_dir)?;
         let disk = Arc::new(OverlayDisk::default());
         let directory = DataDirectory::open_on(disk, &config.dirs.options())?;
-        let recovered = directory.recover(&recovery_options(config), progress)?;
+        let settings = engine_settings(config);
+        let (recovered, loss) = match directory.recover(&settings.recovery, progress) {
+            // A member may start without its data. Only the engine decides that.
+            Err(Error::Refused(finding)) if config.ensemble.is_some() => {
+                (engine::recover(&directory, &settings, progress)?, Some(finding.to_string()))
+            }
+            recovered => (recovered?, None),
+        };
         let tree = &recovered.tree;
         let in_use = |address: &String| {
             format!("{address} is in use by a running server or another process")
@@ -62,6 +71,7 @@ impl DoctorReport {
                 .map(|reason| quarantine_notice(reason))
                 .chain(auth_gaps::find(config, tree))
                 .collect(),
+            loss,
             zxid: tree.last_zxid(),
             origin: recovered.origin,
             znodes: tree.node_count(),

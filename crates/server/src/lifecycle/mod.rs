@@ -186,7 +186,8 @@ impl Server {
                 ExitReason::HungUp => "SIGHUP",
                 _ => "SIGTERM",
             };
-            tracing::info!(%signal, "shutting down; sending pending replies and closing the log");
+            let myid = self.driver.myid();
+            tracing::info!(%signal, myid, "shutting down; sending pending replies and closing the log");
             self.stop();
             end
         })

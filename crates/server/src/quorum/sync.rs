@@ -42,8 +42,9 @@ impl SyncSource<'_> {
     ) {
         let driver = self.driver;
         let Some((writer, links)) = writer.zip(driver.links.as_ref()) else { return };
+        let server = writer.link().peer.0;
         let mut writer = ProgressWriter { driver, me: links.me, writer, reported: Instant::now() };
-        let missing = since.and_then(|since| self.missing(since, state.view().last_zxid()));
+        let missing = since.and_then(|since| self.missing(server, since, state.view().last_zxid()));
         let sent = match missing {
             Some(missing) => Self::send_diff(state, missing, &mut writer),
             None => Self::send_snap(state, &mut writer),
@@ -53,13 +54,13 @@ impl SyncSource<'_> {
                 driver.metrics.add(counter, 1);
                 writer.writer.finish();
             }
-            Err(error) => tracing::warn!(%error, "learner sync failed"),
+            Err(error) => tracing::warn!(server, %error, "learner sync failed"),
         }
     }
 
     /// Reads the transactions after `since` up to `upto`, if the log has them and they are small
     /// enough.
-    fn missing(&self, since: Zxid, upto: Zxid) -> Option<LogRange> {
+    fn missing(&self, server: i64, since: Zxid, upto: Zxid) -> Option<LogRange> {
         let share = u64::from(self.log_share?);
         self.driver.log.wait_until_written(LOG_WRITE_TIMEOUT);
         let missing = self.driver.shared.directory.snapshot_bytes().and_then(|snapshot| {
@@ -71,7 +72,7 @@ impl SyncSource<'_> {
             )
         });
         missing.unwrap_or_else(|error| {
-            tracing::warn!(%error, "cannot read the transaction log; sending a snapshot to the learner");
+            tracing::warn!(server, %error, "cannot read the transaction log; sending a snapshot to the learner");
             None
         })
     }

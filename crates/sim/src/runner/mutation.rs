@@ -17,10 +17,10 @@ pub struct Detection {
 
 /// Mutants in the client library, each with a recipe that exercises it.
 const CLIENT_MUTANTS: &[(Mutant, Recipe)] = &[
-    (Mutant::LostCreateMadeAgain, Recipe::Protected),
+    (Mutant::ProtectedCreateRepeated, Recipe::Protected),
     (Mutant::DeletionTriedOnce, Recipe::Lock),
     (Mutant::LossOverlooked, Recipe::Lock),
-    (Mutant::GapUntold, Recipe::Cache),
+    (Mutant::WatchGapNotReported, Recipe::Cache),
 ];
 
 /// Runs `work` with the mutant enabled, and then disables it.

@@ -275,14 +275,14 @@ impl Simulation {
         let mut bytes = Vec::new();
         let is_sent = missing.is_none() && send_snapshot(&mut snapshot, &mut bytes).is_ok();
         drop(snapshot);
-        let mut tell = |event| self.send_to_peer(server, to, event);
+        let mut send = |event| self.send_to_peer(server, to, event);
         let message = |packet| PeerEvent::Message(server, link, PeerMessage::Zab(packet));
         if let Some(missing) = missing {
             let missing = missing.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
-            Packet::diff_packets(missing, at).map(message).for_each(tell);
+            Packet::diff_packets(missing, at).map(message).for_each(send);
         } else if is_sent {
-            tell(message(Packet::Snap(at)));
-            tell(PeerEvent::Snapshot(server, link, bytes));
+            send(message(Packet::Snap(at)));
+            send(PeerEvent::Snapshot(server, link, bytes));
             // The transfer occupies the link, which delays later messages.
             *self.peers.last_us.entry((server, to)).or_default() += self.peers.prng.below(20_000);
         }

@@ -63,7 +63,7 @@ fn truncate_file(disk: &dyn Disk, path: &Path, upto: Zxid) -> Result<(), Error> 
         }
     };
     assert!(length >= HEADER_LEN, "truncation to {length} bytes would cut the log's header");
-    mutant!(CutLogStays, return Ok(()));
+    mutant!(TruncationKeepsEntries, return Ok(()));
     let file = disk.open(path, Access::Write).map_err(Error::io("open", path))?;
     file.set_len(length).map_err(Error::io("truncate", path))?;
     file.sync_data().map_err(Error::io("sync", path))

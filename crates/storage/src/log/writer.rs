@@ -221,7 +221,7 @@ impl LogWriter {
         assert!(is_bounded, "{} bytes written without an fsync", log.unsynced);
         (log.last, self.last) = (*zxids.end(), *zxids.end());
         mutant!(
-            MarkRunsAhead,
+            WatermarkBeforeFsync,
             if let Some(watermark) = &mut self.watermark {
                 watermark.advance(log.position, log.last)?;
             }
@@ -262,7 +262,7 @@ impl LogWriter {
     }
 
     fn record_failure(&mut self, result: Result<(), Error>) -> Result<(), Error> {
-        mutant!(LogGoesOnAfterError, return Ok(()));
+        mutant!(LogContinuesAfterError, return Ok(()));
         if result.is_err() {
             let file = self.open.take().map(|log| log.path);
             self.failed = Some(file.unwrap_or_else(|| self.dir.clone()));

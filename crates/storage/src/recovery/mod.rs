@@ -466,7 +466,7 @@ impl Recovery<'_> {
         if replay.has_trailing_data && replay.durable_bytes.is_some() {
             // Truncate the torn write. Once the watermark names another log, it would look like
             // corruption.
-            mutant!(TailCutAtMark, let end = from);
+            mutant!(TruncateAtWatermark, let end = from);
             file.set_len(end).map_err(Error::io("truncate", &path))?;
         }
         file.sync_data().map_err(Error::io("sync", &path))?;

@@ -177,7 +177,7 @@ pub(super) fn epochs(
             let detail = format!("currentEpoch {current}, acceptedEpoch {accepted}");
             let finding =
                 Finding { zxid: Some(last), detail, ..new_finding(Case::EpochOrder, path) };
-            mutant!(OldNumberRefused, return Err(finding.into()));
+            mutant!(OldCurrentEpochRefused, return Err(finding.into()));
             findings.push(finding);
         }
     }

@@ -180,7 +180,7 @@ impl Store {
     /// Returns the node's chunk for changing that node, after saving its pre-image for each view.
     fn chunk_mut(&mut self, id: NodeId) -> &mut Chunk {
         let chunk = &mut self.chunks[id.chunk()];
-        mutant!(SnapshotShowsLater, return chunk);
+        mutant!(SnapshotHasLaterWrites, return chunk);
         self.pre_images.iter_mut().for_each(|pre_images| pre_images.save(id, chunk, id.slot()));
         chunk
     }

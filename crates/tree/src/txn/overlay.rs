@@ -226,7 +226,7 @@ impl Overlay {
     /// The ephemerals that `session` will own, in the order of their deletion.
     pub(crate) fn ephemerals(&self, tree: &Tree, session: SessionId) -> BTreeSet<Path> {
         let created = self.created.get(&session);
-        mutant!(FreshEphemeralsStay, let created = None);
+        mutant!(PendingEphemeralsStay, let created = None);
         // For paths with pending changes only `created` counts, because the path may get another
         // owner.
         let applied_state = tree.ephemerals(session).map(Path::from);

@@ -207,7 +207,7 @@ impl Watches {
             let changed = EventType::NodeChildrenChanged;
             let parent = wire::path::split(path).map_or("/", |(parent, _)| parent);
             let watchers = self.trigger(TableKind::Child, Some(change.parent.watch_target()), None);
-            mutant!(DeepWatchToldOfChildren, let watchers = {
+            mutant!(RecursiveWatchGetsChildEvents, let watchers = {
                 let all = self.table(TableKind::Data).watchers(change.parent.watch_target());
                 let deep = all.iter().filter(|(_, kinds)| kinds.has_any(WatchKinds::RECURSIVE));
                 [watchers, deep.filter_map(|(watcher, _)| self.conn(*watcher)).collect()].concat()

@@ -312,7 +312,7 @@ impl Election {
             _ if !counts || is_late => {}
             State::Looking => self.handle_looking_vote(&mut search, from, notification, ctx),
             State::Following | State::Leading => {
-                mutant!(LeadersUnheard, return self.try_decide(search, ctx));
+                mutant!(LeaderVotesIgnored, return self.try_decide(search, ctx));
                 if self.should_join(&mut search, from, notification, ctx) {
                     return self.decide(&search, notification.vote, notification.round, ctx);
                 }

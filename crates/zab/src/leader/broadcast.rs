@@ -30,7 +30,7 @@ impl Leader {
         assert!(self.is_leading(), "a leader cannot propose in {:?}", self.phase);
         let (last, txns_max) = (self.end(history), ctx.timing.epoch_txns_max);
         mutant!(
-            CounterRunsOver,
+            ZxidCounterOverflows,
             let last = if last.counter() < txns_max { last } else { self.epoch.next().start_zxid() }
         );
         if last.counter() >= txns_max {

@@ -171,7 +171,7 @@ impl LearnerSet {
             history.sync_mode(last, commit_point)
         };
         mutant!(
-            TailNotTakenBack,
+            DiffInsteadOfTrunc,
             let mode = if let SyncMode::Trunc(to) = mode { SyncMode::Diff(to) } else { mode }
         );
         let from = match mode {
@@ -188,11 +188,11 @@ impl LearnerSet {
                 let at = history.applied();
                 let since = history.may_have_logged(last).then_some(last);
                 ctx.effects.push_back(Effect::SendSnapshot { to: server, at, since });
-                mutant!(StateGetsNoRest, let at = history.last());
+                mutant!(SnapOmitsLaterTxns, let at = history.last());
                 at
             }
         };
-        mutant!(HoleInDifference, let from = history.after(from).next().map_or(from, |it| it.0));
+        mutant!(DiffHasGap, let from = history.after(from).next().map_or(from, |it| it.0));
         let votes = ctx.config.is_voter(server);
         for (zxid, txn) in history.after(from) {
             if *zxid <= commit_point {

@@ -251,7 +251,7 @@ impl Leader {
         let since_ms = ctx.now_ms - ctx.timing.sync_ms;
         let responds = self.learners.select(|it| it.is_synced() && it.was_seen_since(since_ms));
         let is_followed = has_quorum(true, &responds, ctx);
-        mutant!(LeaderStaysAlone, let is_followed = true);
+        mutant!(LeaderIgnoresQuorumLoss, let is_followed = true);
         if !is_followed {
             return Err(StepDownReason::QuorumLost);
         }

@@ -38,7 +38,7 @@ impl<P: Clone> Peer<P> {
         if cause == Some(ElectionCause::SteppedDown(StepDownReason::DiskStalled)) {
             self.disk = DiskHealth::Stalled;
         }
-        mutant!(HistoryOutlivesState, self.replaced = None);
+        mutant!(AbortedSnapKeepsHistory, self.replaced = None);
         if let Some(history) = self.replaced.take() {
             self.history = history;
         }
