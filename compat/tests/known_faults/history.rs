@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base::{Prng, SessionId, Zxid};
 use compat::fixtures::{Node, Snapshot, TIME_MS};
-use tree::{Authenticator, DigestScheme, Overlay, Rules, Tree, TxnContext};
+use tree::{Authenticator, Overlay, Rules, Tree, TxnContext};
 use wire::{Acl, Id, Limits, LogEntry, StatPersisted, WriteRequest};
 
 /// A znode's data, stat and ACL.
@@ -80,7 +80,7 @@ impl History {
     }
 
     pub fn write(&mut self, session: SessionId, request: &WriteRequest<'_>) {
-        let schemes = Authenticator { digest: Some(DigestScheme::default()) };
+        let schemes = Authenticator::built_in();
         let rules = Rules { schemes, ..Rules::default() };
         self.add(session, |overlay, tree, origin, out| {
             overlay.prepare(tree, &rules, origin, request, out);

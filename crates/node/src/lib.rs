@@ -33,7 +33,7 @@ mod server_core;
 pub use client::{
     Backpressure, ClientConnection, ClientError, ClientInput, Completion, ConnectionEvent,
     ConnectionHost, ConnectionState, Decision, DirectReads, Handshake, Load, LoadLimits,
-    ReadContext, ReadGate, Sink, WordMatch, WrongProtocol, read,
+    ReadContext, ReadGate, SaslExchange, SaslStep, Sink, WordMatch, WrongProtocol, read,
 };
 pub use primary::AppendBatch;
 pub use replica::{Replica, SharedWatches, WatchLock};
@@ -43,5 +43,5 @@ pub use replication::{
     decode_notification, encode_notification,
 };
 pub use server_core::{Context, Input, ServerCore};
-pub use settings::{RequestThrottle, SessionLimits, Settings};
+pub use settings::{AuthPolicy, RequestThrottle, SessionLimits, Settings};
 pub use zab::{self, LogPosition};

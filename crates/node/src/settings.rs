@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use tree::Rules;
-use wire::Limits;
+use wire::{Id, Limits};
 
 /// The configuration of a server core.
 #[derive(Clone, Debug)]
@@ -29,6 +29,29 @@ pub struct Settings {
     pub throttle: RequestThrottle,
     /// The names that the `ensemble` auth scheme accepts. `None` disables the scheme.
     pub ensemble_names: Option<Vec<String>>,
+    /// What happens to clients that do not authenticate.
+    pub auth_policy: AuthPolicy,
+}
+
+/// What happens to clients that do not authenticate.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AuthPolicy {
+    /// A connection is served only once it has an identity of one of these schemes
+    /// (`enforce.auth.schemes`). If the list is empty, every connection is served.
+    pub required_schemes: Vec<String>,
+    /// `allowSaslFailedClients`: a client whose SASL exchange fails stays connected, unless `sasl`
+    /// is a required scheme.
+    pub allow_sasl_failure: bool,
+}
+
+impl AuthPolicy {
+    pub(crate) fn is_satisfied_by(&self, identities: &[Id<'_>]) -> bool {
+        self.required_schemes.is_empty() || identities.iter().any(|id| self.requires(id.scheme()))
+    }
+
+    pub(crate) fn requires(&self, scheme: &str) -> bool {
+        self.required_schemes.iter().any(|required| required == scheme)
+    }
 }
 
 /// The range of session timeouts.

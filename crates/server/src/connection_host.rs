@@ -72,6 +72,9 @@ impl ConnectionHost for Host<'_> {
                 self.worker.recorder.add(Counter::EnsembleAuthFail, 1);
                 return tracing::warn!(%peer, "closing a client that expects another ensemble");
             }
+            ClientError::SaslFailed(_) | ClientError::AuthRequired => {
+                self.context.driver.auth_failed.fetch_add(1, Ordering::Relaxed);
+            }
             ClientError::TooLarge(_) => self.worker.recorder.add(Counter::LargeRequestsRejected, 1),
             _ => {}
         }
@@ -130,6 +133,17 @@ impl ConnectionHost for Host<'_> {
             }
             ConnectionEvent::Authenticated(scheme) => {
                 tracing::info!(peer = %self.client.peer.ip(), scheme, "authenticated");
+            }
+            ConnectionEvent::SaslAuthenticated(user) => {
+                tracing::info!(peer = %self.client.peer.ip(), scheme = "sasl", user, "authenticated");
+            }
+            ConnectionEvent::SaslFailureAllowed(error) => {
+                self.context.driver.auth_failed.fetch_add(1, Ordering::Relaxed);
+                tracing::warn!(
+                    peer = %self.client.peer,
+                    error,
+                    "SASL authentication failed; the client stays connected (allowSaslFailedClients)"
+                );
             }
             ConnectionEvent::EnsembleNameMatched => recorder.add(Counter::EnsembleAuthSuccess, 1),
             ConnectionEvent::EnsembleNameSkipped => recorder.add(Counter::EnsembleAuthSkip, 1),

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use engine::{DiskQueue, DiskSettings, EngineSettings};
 use node::zab::Input;
-use node::{Load, LoadLimits, PeerInput, SessionLimits, Settings};
+use node::{AuthPolicy, Load, LoadLimits, PeerInput, SessionLimits, Settings};
 use storage::{DataDirectory, LogOptions, Origin, Recovered, SnapshotOptions};
 use tokio::sync::{mpsc, watch};
 use tokio::task::LocalSet;
@@ -324,7 +324,10 @@ pub(crate) fn schemes(config: &ServerConfig) -> Authenticator {
     };
     let super_digest = access.super_digest.as_ref().map(|digest| digest.reveal().to_owned());
     let digest = DigestScheme { algorithm, super_digest };
-    Authenticator { digest: access.digest_provider_enabled.then_some(digest) }
+    Authenticator {
+        digest: access.digest_provider_enabled.then_some(digest),
+        ..Authenticator::default()
+    }
 }
 
 fn settings(config: &ServerConfig) -> Settings {
@@ -357,6 +360,7 @@ fn settings(config: &ServerConfig) -> Settings {
             .map_or(0, |ms| i64::try_from(ms).unwrap_or(i64::MAX)),
         throttle: config.request_throttle,
         ensemble_names: config.access.ensemble_names.clone(),
+        auth_policy: AuthPolicy::default(),
     }
 }
 

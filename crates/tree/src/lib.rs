@@ -25,7 +25,9 @@ mod snapshot;
 
 mod expiry;
 
-pub use acl::auth::{AuthError, Authenticator, DigestAlgorithm, DigestScheme};
+pub use acl::auth::{
+    AuthError, Authenticator, DigestAlgorithm, DigestScheme, SaslScheme, X509Scheme,
+};
 pub use acl::permission::{AclCache, mask_digests, permits};
 pub use acl::table::AclList;
 pub use expiry::{ExpiryQueue, SessionTracker, TrackedSession};

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use base::{Prng, SessionId, Zxid};
 use tree::{
-    Authenticator, DigestScheme, ExtendedTypes, NodeView, Options, Outcome, Overlay, Replayed,
-    Rules, Tree, TxnContext, View,
+    Authenticator, ExtendedTypes, NodeView, Options, Outcome, Overlay, Replayed, Rules, Tree,
+    TxnContext, View,
 };
 use wire::{
     Acl, CheckVersionRequest, CreateRequest, DeleteRequest, ErrorCode, Limits, LogEntry, OpCode,
@@ -26,7 +26,7 @@ impl Server {
     fn new() -> Server {
         let types = ExtendedTypes { enabled: true, emulate_353: false };
         let tree = Tree::new(Options { types, ..Options::default() });
-        let schemes = Authenticator { digest: Some(DigestScheme::default()) };
+        let schemes = Authenticator::built_in();
         Server {
             overlay: Overlay::new(&tree),
             tree,

@@ -9,7 +9,10 @@
 //! - Backpressure is applied by not processing input. The shell then stops reading the socket.
 //! - A connection that has processed all its input holds no buffer.
 //! - Each turn has a cost budget, so that one connection cannot starve the others on its thread.
+//! - Until a connection has an identity of a required scheme, only its auth and SASL packets are
+//!   processed.
 
+use alloc::boxed::Box;
 use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -24,7 +27,9 @@ use wire::{
 };
 
 use super::direct_reads::{DirectReads, cost};
-use super::host::{ClientError, ClientInput, ConnectionEvent, ConnectionHost, WordMatch};
+use super::host::{
+    ClientError, ClientInput, ConnectionEvent, ConnectionHost, SaslExchange, WordMatch,
+};
 use super::read::{ReadContext, is_read};
 use super::session::Handshake;
 use super::state::ConnectionState;
@@ -36,10 +41,10 @@ const IN_FLIGHT_MAX: usize = 4096;
 
 /// Maximum reads of one connection that are queued after its writes. Their reply sizes are unknown,
 /// and all replies are produced at once.
-const QUEUED_READS_MAX: usize = 128;
+const QUEUED_READS_MAX: u16 = 128;
 
 /// The [`cost`] that a connection may spend in one turn.
-const TURN_BUDGET: usize = 512;
+const TURN_BUDGET: u16 = 512;
 
 /// Maximum size of a buffered partial handshake. Clients send 49 bytes.
 const HANDSHAKE_BYTES_MAX: usize = 1 << 10;
@@ -57,6 +62,12 @@ enum Stage {
     Closing,
 }
 
+/// A SASL exchange that has begun. A connection gets one attempt.
+pub(super) enum SaslStage {
+    Exchanging(Box<dyn SaslExchange>),
+    Finished,
+}
+
 /// The protocol state of one client connection.
 ///
 /// In each turn the shell calls [`begin_turn`](Self::begin_turn), and then, while the connection
@@ -67,6 +78,10 @@ pub struct ClientConnection {
     pub(super) state: Arc<ConnectionState>,
     pub(super) peer: IpAddr,
     pub(super) identities: Arc<[Id<'static>]>,
+    /// True if `identities` satisfy the [`AuthPolicy`](crate::AuthPolicy).
+    pub(super) may_request: bool,
+    /// Boxed to keep connections without SASL small.
+    pub(super) sasl: Option<Box<SaslStage>>,
     stage: Stage,
     /// Unprocessed input: a partial frame, or frames deferred by backpressure or the budget.
     input: Vec<u8>,
@@ -75,8 +90,8 @@ pub struct ClientConnection {
     /// True if `input` may contain complete frames.
     has_backlog: bool,
     /// Reads submitted to the core since the connection last had nothing in flight.
-    queued_reads: usize,
-    budget: usize,
+    queued_reads: u16,
+    budget: u16,
 }
 
 impl ClientConnection {
@@ -87,11 +102,14 @@ impl ClientConnection {
         state: Arc<ConnectionState>,
         peer: IpAddr,
     ) -> ClientConnection {
+        let identities = [Id::new("ip", peer.to_string())];
         ClientConnection {
+            may_request: settings.auth_policy.is_satisfied_by(&identities),
+            sasl: None,
             settings,
             state,
             peer,
-            identities: Arc::from([Id::new("ip", peer.to_string())]),
+            identities: identities.into(),
             stage: Stage::AwaitingHandshake,
             input: Vec::new(),
             consumed: 0,
@@ -201,12 +219,12 @@ impl ClientConnection {
         in_flight == 0
             || in_flight < IN_FLIGHT_MAX
                 && self.queued_reads < QUEUED_READS_MAX
-                && host.has_room_for_replies(self.queued_reads)
+                && host.has_room_for_replies(self.queued_reads.into())
                 && !self.state.backpressure.is_over_soft_limit()
     }
 
     fn spend(&mut self, cost: usize) {
-        self.budget = self.budget.saturating_sub(cost);
+        self.budget = self.budget.saturating_sub(cost.try_into().unwrap_or(u16::MAX));
     }
 
     pub(super) fn close(&mut self, error: Option<ClientError<'_>>, host: &mut impl ConnectionHost) {
@@ -312,7 +330,7 @@ impl ClientConnection {
         received_ms: i64,
         host: &mut impl ConnectionHost,
     ) -> bool {
-        if !self.state.gate.is_open() {
+        if !self.may_request || !self.state.gate.is_open() {
             return false;
         }
         let (state, mut spent) = (&self.state, 0);
@@ -337,7 +355,8 @@ impl ClientConnection {
         let RequestHeader { xid, op } = input.read().map_err(ClientError::Malformed)?;
         match OpCode::from_code(op).filter(|op| op.is_client_request()) {
             Some(OpCode::Auth) => self.authenticate(xid, input, host),
-            Some(OpCode::Sasl) => Self::decline_sasl(xid, input, host),
+            Some(OpCode::Sasl) => self.exchange_sasl(xid, input, host),
+            _ if !self.may_request => Err(Self::refuse_unauthenticated(xid, host)),
             Some(op) => {
                 let bytes = input.rest().len();
                 if !self.state.try_charge(bytes) {

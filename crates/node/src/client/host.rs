@@ -1,6 +1,8 @@
 //! What a [`ClientConnection`](super::ClientConnection) needs from the shell, and what it sends to
 //! the core.
 
+use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -50,8 +52,35 @@ pub trait ConnectionHost {
         true
     }
 
+    /// Starts the server's side of a SASL exchange. Returns `None` if the server has no SASL login.
+    fn begin_sasl(&mut self) -> Option<Box<dyn SaslExchange>> {
+        None
+    }
+
     /// Called for logs and metrics.
     fn on_event(&mut self, _event: ConnectionEvent<'_>) {}
+}
+
+/// The server's side of one SASL exchange, in the mechanism that the shell has chosen.
+pub trait SaslExchange: Send {
+    /// Evaluates the client's next token. It is called again only after a
+    /// [challenge](SaslStep::Challenge).
+    fn step(&mut self, token: &[u8]) -> SaslStep;
+}
+
+/// The result of one step of a [`SaslExchange`].
+pub enum SaslStep {
+    /// The client must answer this token.
+    Challenge(Vec<u8>),
+    /// The exchange has succeeded.
+    Authenticated {
+        /// The name that the mechanism has verified, never one that the client only claims.
+        name: String,
+        /// The last token for the client, if the mechanism has one.
+        token: Option<Vec<u8>>,
+    },
+    /// The exchange has failed for this reason, which is logged and not sent.
+    Failed(String),
 }
 
 /// Whether a connection starts with a four-letter word.
@@ -72,6 +101,10 @@ pub enum ConnectionEvent<'a> {
     PacketReceived,
     /// The client has authenticated with this scheme.
     Authenticated(&'a str),
+    /// A SASL exchange has authenticated the client under this name.
+    SaslAuthenticated(&'a str),
+    /// A SASL exchange has failed for this reason, and the client stays connected.
+    SaslFailureAllowed(&'a str),
     /// The client expects this ensemble.
     EnsembleNameMatched,
     /// The client or the server has no ensemble name to compare.
@@ -102,6 +135,12 @@ pub enum ClientError<'a> {
     /// Authentication with this scheme would exceed the limit on identities.
     #[error("too many authenticated identities")]
     TooManyIdentities(&'a str),
+    /// The SASL exchange has failed for this reason.
+    #[error("SASL authentication failed: {0}")]
+    SaslFailed(&'a str),
+    /// The client has sent a request without an identity of a required scheme.
+    #[error("the client has not authenticated with a required scheme")]
+    AuthRequired,
     /// The `ensemble` auth scheme names another ensemble.
     #[error("the client expects another ensemble")]
     WrongEnsemble,

@@ -27,7 +27,9 @@ pub use backpressure::{Backpressure, Load, LoadLimits};
 pub use connection::ClientConnection;
 pub use direct_reads::DirectReads;
 pub use gate::ReadGate;
-pub use host::{ClientError, ClientInput, ConnectionEvent, ConnectionHost, WordMatch};
+pub use host::{
+    ClientError, ClientInput, ConnectionEvent, ConnectionHost, SaslExchange, SaslStep, WordMatch,
+};
 pub(crate) use queue::{ClientRequest, PendingRequest, RequestMeta};
 pub use read::{ReadContext, read};
 pub(crate) use reply::{error_of, write_outcome};

@@ -7,11 +7,11 @@ use std::sync::{Arc, Mutex};
 use base::{Now, Zxid};
 use bytes::Bytes;
 use node::{
-    AppendBatch, Backpressure, ClientInput, ConnectionState, Context, Effect, Handshake, Input,
-    LoadLimits, LogPosition, ReadContext, Replica, RequestThrottle, ServerCore, SessionLimits,
-    Settings, SharedWatches, Sink, WatchLock, read,
+    AppendBatch, AuthPolicy, Backpressure, ClientInput, ConnectionState, Context, Effect,
+    Handshake, Input, LoadLimits, LogPosition, ReadContext, Replica, RequestThrottle, ServerCore,
+    SessionLimits, Settings, SharedWatches, Sink, WatchLock, read,
 };
-use tree::{Authenticator, ConnId, DigestScheme, Options, Rules, Tree, Watches};
+use tree::{Authenticator, ConnId, Options, Rules, Tree, Watches};
 use wire::{Frames, Id, Limits, OpCode};
 
 /// The wall clock at the start. Printed stats show times relative to it.
@@ -25,7 +25,7 @@ pub const THROTTLED_AFTER_MS: u32 = 1_000_000_000;
 
 /// The server's default settings, except for a shorter tick.
 pub fn settings() -> Settings {
-    let schemes = Authenticator { digest: Some(DigestScheme::default()) };
+    let schemes = Authenticator::built_in();
     Settings {
         server_id: 1,
         tick_ms: TICK_MS,
@@ -40,6 +40,7 @@ pub fn settings() -> Settings {
             ..RequestThrottle::default()
         },
         ensemble_names: None,
+        auth_policy: AuthPolicy::default(),
     }
 }
 

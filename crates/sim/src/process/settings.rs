@@ -1,9 +1,9 @@
 //! The configuration of a simulated server.
 
 use engine::{DiskSettings, EngineSettings};
-use node::{Load, LoadLimits, RequestThrottle, SessionLimits, Settings};
+use node::{AuthPolicy, Load, LoadLimits, RequestThrottle, SessionLimits, Settings};
 use storage::{LogOptions, RecoveryOptions};
-use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules};
+use tree::{Authenticator, ExtendedTypes, Rules};
 use wire::Limits;
 
 use super::topology::Topology;
@@ -35,7 +35,7 @@ pub(super) fn settings(
     capacity: Capacity,
     hash_seed: u64,
 ) -> EngineSettings {
-    let schemes = Authenticator { digest: Some(DigestScheme::default()) };
+    let schemes = Authenticator::built_in();
     let types = ExtendedTypes { enabled: true, ..ExtendedTypes::default() };
     let max_requests = if capacity == Capacity::Throttled { 4 } else { 0 };
     let small = LoadLimits {
@@ -55,6 +55,7 @@ pub(super) fn settings(
             never_used_ms: 0,
             throttle: RequestThrottle { max_requests, ..RequestThrottle::default() },
             ensemble_names: None,
+            auth_policy: AuthPolicy::default(),
         },
         quorum: topology.map(Topology::quorum_settings),
         recovery: RecoveryOptions {

@@ -1,4 +1,5 @@
-//! Authentication: the built-in `digest` and `ip` schemes, which turn credentials into identities.
+//! The `ip`, `digest`, `sasl` and `x509` schemes: which identities a client gets, and which ACL
+//! entries they match.
 
 use alloc::borrow::ToOwned;
 use alloc::format;
@@ -11,6 +12,8 @@ use base64::engine::general_purpose::STANDARD;
 use sha1::Digest;
 use subtle::ConstantTimeEq;
 use wire::Id;
+
+use crate::acl::distinguished_name;
 
 /// The hash of the digest scheme (`zookeeper.DigestAuthenticationProvider.digestAlg`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -79,6 +82,20 @@ impl DigestScheme {
     }
 }
 
+/// The `sasl` scheme: the name that a SASL exchange has authenticated.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SaslScheme {
+    /// The ACL id that every SASL user matches (`letAnySaslUserDoX`).
+    pub any_user_id: Option<String>,
+}
+
+/// The `x509` scheme: the subject of a TLS client's certificate.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct X509Scheme {
+    /// The subject of the super user (`X509AuthenticationProvider.superUser`).
+    pub super_user: Option<String>,
+}
+
 /// Authentication failed, and the connection is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid credentials or unsupported authentication scheme")]
@@ -89,9 +106,22 @@ pub struct AuthError;
 pub struct Authenticator {
     /// The digest scheme, unless it is disabled.
     pub digest: Option<DigestScheme>,
+    /// The `sasl` scheme, if its provider is registered.
+    pub sasl: Option<SaslScheme>,
+    /// The `x509` scheme, if its provider is registered.
+    pub x509: Option<X509Scheme>,
+    /// The SASL names that pass every ACL check (`superUser`, `superUser.*`). As in Java, they need
+    /// no provider.
+    pub sasl_super_users: Vec<String>,
 }
 
 impl Authenticator {
+    /// The schemes of a server with the default configuration: `ip` and `digest`.
+    #[must_use]
+    pub fn built_in() -> Authenticator {
+        Authenticator { digest: Some(DigestScheme::default()), ..Authenticator::default() }
+    }
+
     /// Authenticates the credentials and adds the resulting identities to `identities`, without
     /// duplicates. `peer` is the client's address.
     ///
@@ -115,8 +145,34 @@ impl Authenticator {
                 }
                 add(identities, Id::new("digest", id));
             }
+            // The packet only confirms the certificate of the TLS handshake. Its content is ignored.
+            ("x509", _) if identities.iter().any(|id| id.scheme() == "x509") => {}
             _ => return Err(AuthError),
         }
+        Ok(())
+    }
+
+    /// Adds the identities of a client that a SASL exchange has authenticated as `name`.
+    pub fn add_sasl_user(&self, name: &str, identities: &mut Vec<Id<'static>>) {
+        add(identities, Id::new("sasl", name.to_owned()));
+        if !name.is_empty() && self.sasl_super_users.iter().any(|user| user == name) {
+            add(identities, Id::new("super", ""));
+        }
+    }
+
+    /// Adds the identities of a client whose verified certificate has this subject.
+    ///
+    /// # Errors
+    /// Returns [`AuthError`] if the `x509` provider is not registered.
+    pub fn add_certificate(
+        &self,
+        subject: &str,
+        identities: &mut Vec<Id<'static>>,
+    ) -> Result<(), AuthError> {
+        if self.x509.as_ref().ok_or(AuthError)?.super_user.as_deref() == Some(subject) {
+            add(identities, Id::new("super", subject.to_owned()));
+        }
+        add(identities, Id::new("x509", subject.to_owned()));
         Ok(())
     }
 
@@ -127,8 +183,9 @@ impl Authenticator {
     }
 
     /// True if the scheme has an enabled provider.
-    pub(crate) fn supports(&self, scheme: &str) -> bool {
-        scheme == "ip" || (scheme == "digest" && self.digest.is_some())
+    #[must_use]
+    pub fn supports(&self, scheme: &str) -> bool {
+        scheme == "ip" || self.is_authenticated(scheme)
     }
 
     /// True if `id` is well-formed for an ACL entry of `scheme`.
@@ -136,13 +193,20 @@ impl Authenticator {
         match scheme {
             "ip" => IpRange::parse(id).is_some(),
             "digest" => self.digest.is_some() && java_split_len(id) == 2,
+            "sasl" => self.sasl.is_some() && is_kerberos_name(id),
+            "x509" => self.x509.is_some() && distinguished_name::is_valid(id),
             _ => false,
         }
     }
 
     /// True if identities of `scheme` replace an `auth` entry of an ACL.
     pub(crate) fn is_authenticated(&self, scheme: &str) -> bool {
-        scheme == "digest" && self.digest.is_some()
+        match scheme {
+            "digest" => self.digest.is_some(),
+            "sasl" => self.sasl.is_some(),
+            "x509" => self.x509.is_some(),
+            _ => false,
+        }
     }
 
     /// True if the identity `id` matches the ACL entry `pattern` under `scheme`.
@@ -150,6 +214,11 @@ impl Authenticator {
         match scheme {
             "ip" => IpRange::parse(pattern).is_some_and(|range| range.contains(id)),
             "digest" => self.digest.is_some() && constant_time_eq(id, pattern),
+            "sasl" => self.sasl.as_ref().is_some_and(|sasl| {
+                id == pattern || id == "super" || sasl.any_user_id.as_deref() == Some(pattern)
+            }),
+            // The super user needs no rule here, because it also has the `super` identity.
+            "x509" => self.x509.is_some() && id == pattern,
             _ => false,
         }
     }
@@ -159,7 +228,7 @@ impl Authenticator {
     pub fn user_name(&self, id: &Id<'_>) -> String {
         match id.scheme() {
             "digest" => id.name().split(':').next().unwrap_or_default().to_owned(),
-            "ip" => id.name().to_owned(),
+            scheme if self.supports(scheme) => id.name().to_owned(),
             _ => String::new(),
         }
     }
@@ -179,6 +248,12 @@ fn constant_time_eq(a: &str, b: &str) -> bool {
 /// The number of parts from Java's `split(":")`, which drops trailing empty parts.
 fn java_split_len(id: &str) -> usize {
     id.trim_end_matches(':').split(':').count()
+}
+
+/// True for `primary[/instance]@REALM`, and for any text without `@`.
+fn is_kerberos_name(id: &str) -> bool {
+    id.split_once('@')
+        .is_none_or(|(name, realm)| name.matches('/').count() <= 1 && !realm.contains(['/', '@']))
 }
 
 /// `address` or `address/bits`.
@@ -232,8 +307,73 @@ fn octets(text: &str) -> Option<Vec<u8>> {
 mod tests {
     use super::*;
 
-    fn offered() -> Authenticator {
-        Authenticator { digest: Some(DigestScheme::default()) }
+    fn secured() -> Authenticator {
+        Authenticator {
+            digest: None,
+            sasl: Some(SaslScheme { any_user_id: Some("anyone".into()) }),
+            x509: Some(X509Scheme { super_user: Some("CN=root".into()) }),
+            sasl_super_users: ["admin".into(), String::new()].into(),
+        }
+    }
+
+    #[test]
+    fn sasl_and_x509_need_their_providers() {
+        for (server, is_active) in [(secured(), true), (Authenticator::built_in(), false)] {
+            for id in [Id::new("sasl", "bob"), Id::new("x509", "CN=bob")] {
+                let (scheme, name) = (id.scheme(), id.name());
+                assert_eq!(server.is_valid_id(scheme, name), is_active);
+                assert_eq!(server.matches(scheme, name, name), is_active);
+                assert_eq!(server.is_authenticated(scheme), is_active);
+                assert_eq!(server.user_name(&id), if is_active { name } else { "" });
+            }
+            assert_eq!(server.add_certificate("CN=bob", &mut Vec::new()).is_ok(), is_active);
+        }
+    }
+
+    #[test]
+    fn sasl_ids_are_kerberos_names() {
+        for id in ["", "bob", "a/b/c", "bob@R", "zk/host@R", "@"] {
+            assert!(secured().is_valid_id("sasl", id), "{id}");
+        }
+        for id in ["a/b/c@R", "a@R@S", "a@R/b"] {
+            assert!(!secured().is_valid_id("sasl", id), "{id}");
+        }
+    }
+
+    #[test]
+    fn sasl_and_x509_ids_match_as_text() {
+        for (scheme, id, pattern, matches) in [
+            ("sasl", "bob", "bob@R", false),
+            ("sasl", "super", "bob", true),
+            ("sasl", "bob", "super", false),
+            ("sasl", "bob", "anyone", true),
+            ("sasl", "anyone", "bob", false),
+            ("x509", "CN=a,O=b", "CN=a, O=b", false),
+            ("x509", "super", "CN=a", false),
+        ] {
+            assert_eq!(secured().matches(scheme, id, pattern), matches, "{id} as {pattern}");
+        }
+    }
+
+    #[test]
+    fn only_configured_names_become_super_users() {
+        let is_super = |ids: &[Id<'_>]| ids.iter().any(|id| id.scheme() == "super");
+        for name in ["admin", "CN=root", "super", ""] {
+            let (mut sasl, mut x509) = (Vec::new(), Vec::new());
+            secured().add_sasl_user(name, &mut sasl);
+            secured().add_certificate(name, &mut x509).unwrap();
+            assert_eq!((is_super(&sasl), is_super(&x509)), (name == "admin", name == "CN=root"));
+        }
+    }
+
+    #[test]
+    fn an_auth_packet_cannot_claim_a_sasl_or_x509_identity() {
+        let (server, peer, mut ids) = (secured(), IpAddr::from([127, 0, 0, 1]), Vec::new());
+        assert_eq!(server.authenticate("sasl", Some(b"admin"), peer, &mut ids), Err(AuthError));
+        assert_eq!(server.authenticate("x509", Some(b"CN=root"), peer, &mut ids), Err(AuthError));
+        server.add_certificate("CN=bob", &mut ids).unwrap();
+        assert_eq!(server.authenticate("x509", Some(b"CN=root"), peer, &mut ids), Ok(()));
+        assert_eq!(ids, [Id::new("x509", "CN=bob")]);
     }
 
     #[test]
@@ -248,7 +388,7 @@ mod tests {
             super_digest: Some("super:D/InIHSb7yEEbrWz8b9l71RjZJU=".into()),
             ..DigestScheme::default()
         };
-        let server = Authenticator { digest: Some(digest) };
+        let server = Authenticator { digest: Some(digest), ..Authenticator::default() };
         let peer = IpAddr::from([127, 0, 0, 1]);
         let mut ids = Vec::new();
         assert_eq!(server.authenticate("digest", Some(b"super:test"), peer, &mut ids), Ok(()));
@@ -260,7 +400,7 @@ mod tests {
 
     #[test]
     fn ids_are_accepted_as_in_java() {
-        let server = offered();
+        let server = Authenticator::built_in();
         for (scheme, id, accepted) in [
             ("digest", "a:b", true),
             ("digest", ":b", true),
@@ -286,7 +426,7 @@ mod tests {
 
     #[test]
     fn ip_range_matches_by_prefix() {
-        let server = offered();
+        let server = Authenticator::built_in();
         for (id, pattern, matches) in [
             ("10.1.2.3", "10.0.0.0/8", true),
             ("11.1.2.3", "10.0.0.0/8", false),

@@ -134,11 +134,10 @@ mod tests {
     use alloc::vec;
 
     use super::*;
-    use crate::acl::auth::DigestScheme;
 
     #[test]
     fn acl_size_is_limited() {
-        let schemes = Authenticator { digest: Some(DigestScheme::default()) };
+        let schemes = Authenticator::built_in();
         let entries = |scheme: &'static str, name: &'static str, count: i32| -> Vec<Acl<'static>> {
             (0..count).map(|perms| Acl { perms, id: Id::new(scheme, name) }).collect()
         };
