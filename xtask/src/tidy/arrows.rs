@@ -17,6 +17,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("zab", &["base"]),
     ("node", &["tree", "zab", "wire", "base"]),
     ("storage", &["tree", "wire", "base"]),
+    ("tls", &[]),
     ("engine", &["node", "storage", "tree", "wire", "base"]),
     ("server", &["engine", "node", "storage", "tree", "wire", "base"]),
     ("session", &["wire", "base"]),

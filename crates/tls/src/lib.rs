@@ -1,0 +1,30 @@
+//! TLS as Apache ZooKeeper configures it, on rustls.
+//!
+//! [`Settings`] are parsed from Java's properties. A [`Context`] loads the stores that they name,
+//! reloads them, and makes a rustls configuration for each connection. The caller drives the
+//! connection; this crate has no runtime.
+//!
+//! Invariants: no password or key appears in an error or in `Debug` output. Sessions are never
+//! resumed, so every connection is checked against the current trust store. Only
+//! [`Context::load`], [`Context::reload`] and the handshakes of a context that
+//! [may block](Context::may_block) do I/O.
+
+mod certificate;
+mod context;
+mod der;
+mod error;
+pub mod fuzz;
+mod settings;
+mod store;
+#[cfg(test)]
+mod tests;
+mod verify;
+
+pub use certificate::{CertificateInfo, peer_subject};
+pub use context::Context;
+pub use error::{Error, describe};
+pub use rustls;
+pub use settings::{ClientAuth, Password, Purpose, Settings, StoreFile};
+
+/// The first byte of a TLS connection. Port unification treats any other as plaintext.
+pub const HANDSHAKE_RECORD: u8 = 0x16;

@@ -1,0 +1,332 @@
+//! Java's `ssl.*` and `ssl.quorum.*` properties.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use rustls::crypto::aws_lc_rs::cipher_suite as suite;
+use rustls::version::{TLS12, TLS13};
+use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
+
+use crate::Error;
+
+/// The suites by IANA name, each with whether Java enables it by default.
+static SUITES: [(&str, &SupportedCipherSuite, bool); 9] = [
+    ("TLS_AES_128_GCM_SHA256", &suite::TLS13_AES_128_GCM_SHA256, true),
+    ("TLS_AES_256_GCM_SHA384", &suite::TLS13_AES_256_GCM_SHA384, true),
+    ("TLS_CHACHA20_POLY1305_SHA256", &suite::TLS13_CHACHA20_POLY1305_SHA256, true),
+    (
+        "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
+        &suite::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
+        true,
+    ),
+    ("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", &suite::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, true),
+    (
+        "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
+        &suite::TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
+        true,
+    ),
+    ("TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384", &suite::TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384, true),
+    (
+        "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
+        &suite::TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
+        false,
+    ),
+    (
+        "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
+        &suite::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+        false,
+    ),
+];
+
+/// What a set of TLS settings is used for. It selects the prefix and the defaults.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// A client of ZooKeeper.
+    Client,
+    /// A server's port for clients.
+    ClientPort,
+    /// The quorum and election ports, for dialing and accepting.
+    Quorum,
+}
+
+impl Purpose {
+    /// The prefix of the properties, without `zookeeper.`.
+    pub fn prefix(self) -> &'static str {
+        match self {
+            Self::Client | Self::ClientPort => "ssl.",
+            Self::Quorum => "ssl.quorum.",
+        }
+    }
+
+    pub(crate) fn error(self, name: &str, problem: impl Into<String>) -> Error {
+        Error::Setting { key: format!("{}{name}", self.prefix()), problem: problem.into() }
+    }
+}
+
+/// Whether the accepting side asks for a certificate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ClientAuth {
+    /// It does not ask.
+    None,
+    /// A certificate is optional, but must be trusted if it is sent.
+    Want,
+    /// A trusted certificate is required.
+    Need,
+}
+
+/// The password of a store. `Debug` does not show it.
+#[derive(Clone, PartialEq, Eq)]
+pub enum Password {
+    /// The password itself; empty if none is set.
+    Text(String),
+    /// A UTF-8 file with the password. One trailing newline is dropped.
+    File(PathBuf),
+}
+
+impl fmt::Debug for Password {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Text(_) => f.write_str("Text(..)"),
+            Self::File(path) => f.debug_tuple("File").field(path).finish(),
+        }
+    }
+}
+
+/// A key store or trust store: JKS, PKCS12 or PEM, recognized by content.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoreFile {
+    /// The file.
+    pub path: PathBuf,
+    /// The password of the store and of its keys.
+    pub password: Password,
+}
+
+/// The TLS settings for one [`Purpose`].
+#[derive(Debug, Clone, PartialEq)]
+pub struct Settings {
+    /// What the settings are used for.
+    pub purpose: Purpose,
+    /// The local keys and their certificates. Servers need one.
+    pub key_store: Option<StoreFile>,
+    /// The trusted certificates. A client without one uses the system's CA bundle.
+    pub trust_store: Option<StoreFile>,
+    /// Whether the accepting side asks for a certificate.
+    pub client_auth: ClientAuth,
+    /// `hostnameVerification`: whether any name is checked.
+    pub hostname_verification: bool,
+    /// `clientHostnameVerification`: whether the accepting side checks names too.
+    pub client_hostname_verification: bool,
+    /// Whether a name check may fall back on the PTR record of the peer's address.
+    pub allow_reverse_dns: bool,
+    /// `fips-mode`. As in Java, it selects the name rule; it does not select FIPS cryptography.
+    pub fips_mode: bool,
+    /// Whether revocation is checked against the CRLs that certificates name.
+    pub crl: bool,
+    /// Whether revocation is checked by OCSP, with CRLs as the fallback.
+    pub ocsp: bool,
+    /// How long a unified quorum port waits for the first byte before it assumes plaintext.
+    pub detection_timeout: Duration,
+    /// The enabled suites, each of an enabled protocol version.
+    pub suites: Vec<SupportedCipherSuite>,
+    /// Warnings for the log, about settings that have less effect than they suggest.
+    pub notices: Vec<String>,
+}
+
+impl Settings {
+    /// Parses the settings. `property` gets names without `zookeeper.`, such as
+    /// `ssl.keyStore.location` and `fips-mode`. No file is read.
+    pub fn parse(
+        purpose: Purpose,
+        property: &dyn Fn(&str) -> Option<String>,
+    ) -> Result<Self, Error> {
+        let mut parser = Parser { purpose, property, notices: Vec::new() };
+        if parser.get("context.supplier.class").is_some() {
+            let problem = "Java classes cannot be loaded; remove it and set keyStore.location";
+            return Err(purpose.error("context.supplier.class", problem));
+        }
+        let is_quorum = purpose == Purpose::Quorum;
+        let fips_mode = parse_flag("fips-mode", property("fips-mode"), true)?;
+        let name_checks = ["hostnameVerification", "clientHostnameVerification"];
+        for name in name_checks.into_iter().filter(|_| is_quorum && fips_mode) {
+            if parser.flag(name, false)? {
+                parser.notices.push(format!(
+                    "ssl.quorum.{name} has no effect while fips-mode is true, as in Java; \
+                     set fips-mode=false to check the names of servers"
+                ));
+            }
+        }
+        let settings = Self {
+            purpose,
+            key_store: parser.store("keyStore")?,
+            trust_store: parser.store("trustStore")?,
+            client_auth: parser.client_auth()?,
+            hostname_verification: parser.flag("hostnameVerification", true)?,
+            client_hostname_verification: parser.flag("clientHostnameVerification", is_quorum)?,
+            allow_reverse_dns: parser.flag("allowReverseDnsLookup", is_quorum)?,
+            fips_mode,
+            crl: parser.flag("crl", false)?,
+            ocsp: parser.flag("ocsp", false)?,
+            detection_timeout: parser.detection_timeout()?,
+            suites: parser.suites()?,
+            notices: parser.notices,
+        };
+        settings.require_stores()?;
+        Ok(settings)
+    }
+
+    /// Java starts without these stores and then fails every handshake, or trusts every public CA
+    /// to name members (C-060).
+    fn require_stores(&self) -> Result<(), Error> {
+        let purpose = self.purpose;
+        if purpose != Purpose::Client && self.key_store.is_none() {
+            let problem = "not set; name the file with this server's key and certificate";
+            return Err(purpose.error("keyStore.location", problem));
+        }
+        let problem = match purpose {
+            Purpose::Quorum => "not set; name the file with the members' CA or certificates",
+            Purpose::ClientPort if self.client_auth == ClientAuth::Need => {
+                "not set; name the file with the clients' CA, or set ssl.clientAuth=none"
+            }
+            Purpose::ClientPort | Purpose::Client => return Ok(()),
+        };
+        match self.trust_store {
+            Some(_) => Ok(()),
+            None => Err(purpose.error("trustStore.location", problem)),
+        }
+    }
+
+    /// Whether the dialing side checks the server's name.
+    pub fn checks_server_name(&self) -> bool {
+        self.hostname_verification && !(self.purpose == Purpose::Quorum && self.fips_mode)
+    }
+
+    /// Whether the accepting side checks the name in a client's certificate.
+    pub fn checks_client_name(&self) -> bool {
+        self.checks_server_name() && self.client_hostname_verification
+    }
+
+    /// The protocol versions that have an enabled suite.
+    pub(crate) fn versions(&self) -> Vec<&'static SupportedProtocolVersion> {
+        let is_used = |version: &_| self.suites.iter().any(|suite| suite.version() == *version);
+        [&TLS13, &TLS12].into_iter().filter(is_used).collect()
+    }
+}
+
+/// Java reads any other word as false, which would silently turn a check off (C-060).
+fn parse_flag(key: &str, value: Option<String>, default: bool) -> Result<bool, Error> {
+    match value.map(|value| value.trim().to_ascii_lowercase()).as_deref() {
+        None | Some("") => Ok(default),
+        Some("true") => Ok(true),
+        Some("false") => Ok(false),
+        Some(_) => Err(Error::Setting { key: key.into(), problem: "use true or false".into() }),
+    }
+}
+
+struct Parser<'a> {
+    purpose: Purpose,
+    property: &'a dyn Fn(&str) -> Option<String>,
+    notices: Vec<String>,
+}
+
+impl Parser<'_> {
+    fn key(&self, name: &str) -> String {
+        format!("{}{name}", self.purpose.prefix())
+    }
+
+    fn get(&self, name: &str) -> Option<String> {
+        let value = (self.property)(&self.key(name))?;
+        Some(value.trim().to_owned()).filter(|value| !value.is_empty())
+    }
+
+    fn flag(&self, name: &str, default: bool) -> Result<bool, Error> {
+        parse_flag(&self.key(name), self.get(name), default)
+    }
+
+    fn store(&self, store: &str) -> Result<Option<StoreFile>, Error> {
+        let Some(path) = self.get(&format!("{store}.location")) else { return Ok(None) };
+        let type_key = format!("{store}.type");
+        let kind = self.get(&type_key).map(|kind| kind.to_ascii_uppercase());
+        if !matches!(kind.as_deref(), None | Some("JKS" | "PKCS12" | "PEM")) {
+            let problem = "use JKS, PKCS12 or PEM; keytool -importkeystore converts other stores";
+            return Err(self.purpose.error(&type_key, problem));
+        }
+        let text = (self.property)(&self.key(&format!("{store}.password")));
+        let password = match self.get(&format!("{store}.passwordPath")) {
+            Some(path) => Password::File(path.into()),
+            None => Password::Text(text.unwrap_or_default()),
+        };
+        Ok(Some(StoreFile { path: path.into(), password }))
+    }
+
+    fn client_auth(&self) -> Result<ClientAuth, Error> {
+        match self.get("clientAuth").map(|value| value.to_ascii_lowercase()).as_deref() {
+            None | Some("need") => Ok(ClientAuth::Need),
+            Some("want") => Ok(ClientAuth::Want),
+            Some("none") => Ok(ClientAuth::None),
+            Some(_) => Err(self.purpose.error("clientAuth", "use need, want or none")),
+        }
+    }
+
+    fn detection_timeout(&self) -> Result<Duration, Error> {
+        let name = "handshakeDetectionTimeoutMillis";
+        match self.get(name).map_or(Ok(0), |value| value.parse::<i32>()) {
+            Ok(ms @ 1..) => Ok(Duration::from_millis(ms.unsigned_abs().into())),
+            Ok(_) => Ok(Duration::from_secs(5)),
+            Err(_) => Err(self.purpose.error(name, "use a number of milliseconds")),
+        }
+    }
+
+    fn versions(&mut self) -> Result<Vec<&'static SupportedProtocolVersion>, Error> {
+        let protocol = self.get("protocol");
+        let (key, list) = match (self.get("enabledProtocols"), protocol.as_deref(), self.purpose) {
+            (Some(list), _, _) => ("enabledProtocols", list),
+            (None, None, Purpose::ClientPort) => return Ok(vec![&TLS13]),
+            (None, None | Some("TLS"), _) | (None, Some("TLSv1.3"), Purpose::Quorum) => {
+                return Ok(vec![&TLS13, &TLS12]);
+            }
+            (None, Some(protocol), _) => ("protocol", protocol.to_owned()),
+        };
+        let versions = self.select(key, &list, |name| match name {
+            "TLSv1.3" => Some(&TLS13),
+            "TLSv1.2" => Some(&TLS12),
+            _ => None,
+        });
+        if versions.is_empty() {
+            return Err(self.purpose.error(key, "use TLSv1.3 or TLSv1.2"));
+        }
+        Ok(versions)
+    }
+
+    fn suites(&mut self) -> Result<Vec<SupportedCipherSuite>, Error> {
+        let versions = self.versions()?;
+        let mut suites = match self.get("ciphersuites") {
+            Some(list) => self.select("ciphersuites", &list, |name| {
+                SUITES.iter().find(|suite| suite.0 == name).map(|suite| *suite.1)
+            }),
+            None => SUITES.iter().filter(|suite| suite.2).map(|suite| *suite.1).collect(),
+        };
+        suites.retain(|suite| versions.contains(&suite.version()));
+        if suites.is_empty() {
+            let usable = SUITES.iter().filter(|suite| versions.contains(&suite.1.version()));
+            let names: Vec<_> = usable.map(|suite| suite.0).collect();
+            let problem = format!(
+                "no suite is usable with the enabled protocols; add one of {}",
+                names.join(", ")
+            );
+            return Err(self.purpose.error("ciphersuites", problem));
+        }
+        Ok(suites)
+    }
+
+    /// Looks up each name of a list. Unsupported ones are skipped with a notice (C-062).
+    fn select<T>(&mut self, name: &str, list: &str, find: impl Fn(&str) -> Option<T>) -> Vec<T> {
+        let items = || list.split(',').map(str::trim).filter(|item| !item.is_empty());
+        let skipped: Vec<_> = items().filter(|item| find(item).is_none()).collect();
+        if !skipped.is_empty() {
+            let notice = format!("{}: skipped unsupported {}", self.key(name), skipped.join(", "));
+            self.notices.push(notice);
+        }
+        items().filter_map(&find).collect()
+    }
+}

@@ -1,0 +1,277 @@
+//! Handshakes in memory, with generated certificates. `compat/tests/security` has the stores of
+//! keytool and openssl.
+
+use std::fs;
+use std::path::PathBuf;
+
+use rcgen::{
+    BasicConstraints, CertificateParams, CustomExtension, DnType, ExtendedKeyUsagePurpose,
+    GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose, NameConstraints, date_time_ymd,
+};
+use rustls::Connection;
+use tempfile::TempDir;
+use x509_parser::asn1_rs::Tag;
+
+use crate::certificate::name_text;
+use crate::der::encode;
+use crate::{CertificateInfo, Context, Error, Purpose, Settings, describe, fuzz, peer_subject};
+
+struct Party {
+    issuer: Issuer<'static, KeyPair>,
+    der: Vec<u8>,
+    chain: String,
+}
+
+impl Party {
+    fn new(name: &str, by: Option<&Party>, edit: impl FnOnce(&mut CertificateParams)) -> Self {
+        let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
+        params.distinguished_name.push(DnType::CommonName, name);
+        edit(&mut params);
+        let key = KeyPair::generate().unwrap();
+        let (certificate, rest) = match by {
+            Some(by) => (params.signed_by(&key, &by.issuer), by.chain.as_str()),
+            None => (params.self_signed(&key), ""),
+        };
+        let certificate = certificate.unwrap();
+        let chain = certificate.pem() + rest;
+        Self { issuer: Issuer::new(params, key), der: certificate.der().to_vec(), chain }
+    }
+
+    fn key_store(&self) -> String {
+        self.issuer.key().serialize_pem() + &self.chain
+    }
+}
+
+fn as_ca(params: &mut CertificateParams) {
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+}
+
+fn expire(params: &mut CertificateParams) {
+    params.not_after = date_time_ymd(2001, 1, 1);
+}
+
+fn parse(purpose: Purpose, lines: &str) -> Result<Settings, Error> {
+    let pairs = || lines.split_whitespace().filter_map(|line| line.split_once('='));
+    Settings::parse(purpose, &|key| pairs().find(|pair| pair.0 == key).map(|pair| pair.1.into()))
+}
+
+struct Endpoint {
+    dir: TempDir,
+    context: Context,
+}
+
+fn endpoint(purpose: Purpose, own: Option<&Party>, trusted: &str, extra: &str) -> Endpoint {
+    let dir = TempDir::new().unwrap();
+    let (prefix, path) = (purpose.prefix(), dir.path().display());
+    fs::write(dir.path().join("trust"), trusted).unwrap();
+    let mut lines = format!("{extra} {prefix}trustStore.location={path}/trust");
+    if let Some(own) = own {
+        fs::write(dir.path().join("keys"), own.key_store()).unwrap();
+        lines += &format!(" {prefix}keyStore.location={path}/keys");
+    }
+    let context = Context::load(parse(purpose, &lines).unwrap()).unwrap();
+    Endpoint { dir, context }
+}
+
+/// Returns the client's subject as the server sees it, or the first side's cause of failure.
+fn handshake(client: &Endpoint, server: &Endpoint, host: &str) -> Result<Option<String>, String> {
+    let address = [127, 0, 0, 1].into();
+    let mut from = Connection::from(client.context.connect(host, address).unwrap());
+    let mut to = Connection::from(server.context.accept(address).unwrap());
+    for _ in 0..5 {
+        let mut bytes = Vec::new();
+        while from.wants_write() {
+            from.write_tls(&mut bytes).unwrap();
+        }
+        let mut unread = &bytes[..];
+        while !unread.is_empty() {
+            to.read_tls(&mut unread).unwrap();
+            to.process_new_packets().map_err(|error| describe(&error))?;
+        }
+        (from, to) = (to, from);
+    }
+    assert!(!from.is_handshaking() && !to.is_handshaking());
+    Ok(peer_subject(&from))
+}
+
+/// Connects `client` to a client port that trusts `trusted`.
+fn admit(client: Option<&Party>, trusted: &str, extra: &str) -> Result<Option<String>, String> {
+    let own = Party::new("server", None, |_| {});
+    let server = endpoint(Purpose::ClientPort, Some(&own), trusted, extra);
+    handshake(&endpoint(Purpose::Client, client, &own.chain, ""), &server, "localhost")
+}
+
+#[track_caller]
+fn assert_refused<T: std::fmt::Debug>(result: Result<T, impl ToString>, cause: &str) {
+    let error = result.map_err(|error| error.to_string()).unwrap_err();
+    assert!(error.contains(cause), "{error}");
+}
+
+#[test]
+fn chains_and_directly_trusted_certificates_are_accepted() {
+    let root = Party::new("root", None, as_ca);
+    let middle = Party::new("middle", Some(&root), as_ca);
+    let app = Party::new("app", Some(&middle), |_| {});
+    let twin = Party::new("root", None, as_ca);
+    for extra in ["", "ssl.protocol=TLSv1.2"] {
+        let trusted = format!("{}{}", root.chain, twin.chain);
+        assert_eq!(admit(Some(&app), &trusted, extra), Ok(Some("CN=app".into())));
+    }
+    let pinned = Party::new("pinned", None, expire);
+    assert_eq!(admit(Some(&pinned), &pinned.chain, ""), Ok(Some("CN=pinned".into())));
+    assert_eq!(admit(Some(&middle), &root.chain, ""), Ok(Some("CN=middle".into())));
+}
+
+#[test]
+fn each_fault_of_a_chain_is_refused() {
+    let root = Party::new("root", None, as_ca);
+    let check = |by: &Party, edit: fn(&mut CertificateParams), cause| {
+        assert_refused(admit(Some(&Party::new("app", Some(by), edit)), &root.chain, ""), cause);
+    };
+    let middle = |edit: fn(&mut CertificateParams)| {
+        Party::new("middle", Some(&root), |params| {
+            as_ca(params);
+            edit(params);
+        })
+    };
+    check(&root, expire, "it expired");
+    check(&root, |p| p.not_before = date_time_ymd(2999, 1, 1), "not valid before");
+    check(&root, |p| p.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth], "usage");
+    check(&root, |p| p.key_usages = vec![KeyUsagePurpose::KeyEncipherment], "usage");
+    let critical = |params: &mut CertificateParams| {
+        params.custom_extensions.push(CustomExtension::from_oid_content(&[1, 2, 3], vec![5, 0]));
+        params.custom_extensions[0].set_criticality(true);
+    };
+    check(&root, critical, "unsupported extension");
+    check(&Party::new("other", None, as_ca), |_| {}, "does not lead to the trust store");
+    check(&Party::new("root", None, as_ca), |_| {}, "has another key");
+    check(&Party::new("leaf", Some(&root), |_| {}), |_| {}, "is not a CA");
+    check(&middle(expire), |_| {}, "\"CN=middle\" expired");
+    check(&middle(|p| p.key_usages = vec![KeyUsagePurpose::CrlSign]), |_| {}, "may not sign");
+    let last = middle(|p| p.is_ca = IsCa::Ca(BasicConstraints::Constrained(0)));
+    check(&Party::new("below", Some(&last), as_ca), |_| {}, "fewer CAs");
+    let confined = middle(|params| {
+        let permitted_subtrees = vec![GeneralSubtree::DnsName("example.test".into())];
+        params.name_constraints =
+            Some(NameConstraints { permitted_subtrees, excluded_subtrees: Vec::new() });
+    });
+    check(&confined, |_| {}, "name constraints");
+    let pinned = Party::new("pinned", None, |p| p.is_ca = IsCa::ExplicitNoCa);
+    let issued = Party::new("app", Some(&pinned), |_| {});
+    assert_refused(admit(Some(&issued), &pinned.chain, ""), "is not a CA");
+}
+
+#[test]
+fn client_auth_decides_whether_a_certificate_is_needed() {
+    let (root, stranger) = (Party::new("root", None, as_ca), Party::new("x", None, |_| {}));
+    assert_refused(admit(None, &root.chain, ""), "sent no certificate");
+    assert_eq!(admit(None, &root.chain, "ssl.clientAuth=want"), Ok(None));
+    assert_refused(admit(Some(&stranger), &root.chain, "ssl.clientAuth=WANT"), "trust store");
+    assert_eq!(admit(Some(&stranger), &root.chain, "ssl.clientAuth=none"), Ok(None));
+}
+
+#[test]
+fn names_are_checked_as_the_settings_select() {
+    let own = Party::new("zk", None, |_| {});
+    let side = |purpose, extra| endpoint(purpose, Some(&own), &own.chain, extra);
+    let port = side(Purpose::ClientPort, "");
+    assert_refused(handshake(&side(Purpose::Client, ""), &port, "other"), "not for other");
+    assert_refused(handshake(&side(Purpose::Client, ""), &port, "127.0.0.1"), "not for");
+    handshake(&side(Purpose::Client, "ssl.hostnameVerification=false"), &port, "other").unwrap();
+    // C-064
+    let port = side(Purpose::ClientPort, "ssl.clientHostnameVerification=true");
+    assert_refused(handshake(&side(Purpose::Client, ""), &port, "localhost"), "not for 127.0.0.1");
+
+    let (lax, strict) = (side(Purpose::Quorum, ""), side(Purpose::Quorum, "fips-mode=false"));
+    handshake(&lax, &lax, "other").unwrap();
+    handshake(&strict, &lax, "localhost").unwrap();
+    assert_refused(handshake(&strict, &lax, "other"), "not for 127.0.0.1 or other");
+    let no_dns = side(Purpose::Quorum, "fips-mode=false ssl.quorum.allowReverseDnsLookup=false");
+    assert_refused(handshake(&lax, &no_dns, "localhost"), "not for 127.0.0.1");
+    assert!(strict.context.may_block() && !lax.context.may_block());
+}
+
+#[test]
+fn the_common_name_counts_only_without_alternative_names() {
+    let info = |name, entries: &[&str]| {
+        let entries: Vec<_> = entries.iter().map(|&entry| entry.to_owned()).collect();
+        let names = CertificateParams::new(entries).unwrap().subject_alt_names;
+        CertificateInfo::parse(&Party::new(name, None, |p| p.subject_alt_names = names).der)
+            .unwrap()
+    };
+    assert!(info("ZK1", &[]).matches_host("zk1") && info("::1", &[]).matches_host("[::1]"));
+    let named = info("zk1", &["zk-*.a.test", "10.0.0.1"]);
+    assert!(named.matches_host("ZK-2.a.test") && named.matches_host("10.0.0.1"));
+    for host in ["zk1", "zk-2.b.a.test", "zk-2.a.test.evil", "10.0.0.2"] {
+        assert!(!named.matches_host(host), "{host}");
+    }
+}
+
+#[test]
+fn names_are_written_as_java_writes_them() {
+    let text = |parts: &[(u8, Tag, &[u8])]| {
+        let part = |&(kind, tag, value): &(u8, Tag, &[u8])| {
+            let fields = [encode(Tag::Oid, &[0x55, 4, kind]), encode(tag, value)];
+            encode(Tag::Set, &encode(Tag::Sequence, &fields.concat()))
+        };
+        name_text(&encode(Tag::Sequence, &parts.iter().flat_map(part).collect::<Vec<_>>())).unwrap()
+    };
+    let (cn, o, utf8) = (3, 10, Tag::Utf8String);
+    let latin1 = (cn, Tag::TeletexString, &b"J\xfcrgen"[..]);
+    assert_eq!(text(&[(o, utf8, b"Rook, Inc."), latin1]), "CN=Jürgen,O=Rook\\, Inc.");
+    assert_eq!(text(&[(cn, utf8, b" a#b=c \0 ")]), "CN=\\ a\\#b\\=c \\00\\ ");
+    assert_eq!(text(&[(cn, Tag::BmpString, b"\0a\0\xfc")]), "CN=aü");
+    assert_eq!(text(&[(5, Tag::PrintableString, b"42")]), "2.5.4.5=#13023432");
+    assert_eq!(text(&[(cn, Tag::Integer, b"\x01")]), "CN=#020101");
+}
+
+/// C-060, C-062
+#[test]
+fn unusable_settings_are_refused_and_passwords_are_hidden() {
+    let client = |lines| parse(Purpose::Client, lines);
+    let cbc = "ssl.ciphersuites=TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA";
+    assert_refused(client(cbc), "add one of TLS_AES_128_GCM_SHA256");
+    let mixed = parse(Purpose::Client, &format!("{cbc},TLS_AES_256_GCM_SHA384")).unwrap();
+    assert_eq!((mixed.suites.len(), mixed.notices.len()), (1, 1));
+    assert_refused(client("ssl.protocol=TLSv1.1"), "use TLSv1.3 or TLSv1.2");
+    assert_refused(client("ssl.crl=yes"), "ssl.crl: use true or false");
+    assert_refused(client("ssl.context.supplier.class=A"), "Java classes");
+    assert_refused(client("ssl.keyStore.location=a ssl.keyStore.type=BCFKS"), "use JKS");
+    assert_refused(parse(Purpose::ClientPort, ""), "ssl.keyStore.location: not set");
+    assert_refused(parse(Purpose::Quorum, "ssl.quorum.keyStore.location=a"), "trustStore");
+    let secret = client("ssl.keyStore.location=a ssl.keyStore.password=hunter2").unwrap();
+    assert!(!format!("{secret:?}").contains("hunter2"));
+}
+
+/// C-063
+#[test]
+fn a_broken_store_is_reported_once_and_the_old_one_stays() {
+    let (old, new) = (Party::new("old", None, |_| {}), Party::new("new", None, |_| {}));
+    let server = endpoint(Purpose::ClientPort, Some(&old), &old.chain, "");
+    let subject = || server.context.key_chains()[0][0].subject.clone();
+    let path: PathBuf = server.dir.path().join("keys");
+    assert_eq!(server.context.reload(), []);
+    fs::write(&path, old.issuer.key().serialize_pem() + &new.chain).unwrap();
+    assert_refused(server.context.reload().remove(0), "does not match its certificate");
+    assert_eq!((server.context.reload(), subject()), (vec![], "CN=old".into()));
+    fs::write(&path, new.key_store()).unwrap();
+    assert_eq!((server.context.reload(), subject()), (vec![Ok(path)], "CN=new".into()));
+}
+
+#[test]
+fn damaged_certificates_do_not_panic() {
+    let party = Party::new("app", None, as_ca);
+    let longest = [0x30, 0x0a, 0x30, 0x88, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff];
+    for parser in [fuzz::certificate, fuzz::ocsp, fuzz::pem] {
+        parser(&longest);
+    }
+    for at in 0..party.der.len() {
+        for byte in [0, 0x1f, 0x80, 0xff] {
+            let mut der = party.der.clone();
+            der[at] = byte;
+            for parser in [fuzz::certificate, fuzz::jks, fuzz::ocsp, fuzz::pem] {
+                parser(&der);
+            }
+        }
+    }
+}
