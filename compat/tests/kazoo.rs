@@ -2,7 +2,7 @@
 //! `ROOKEEPER_SERVERS=3`.
 //!
 //! `kazoo/expected.txt` lists the tests that must pass: all that pass on a standalone Apache
-//! ZooKeeper 3.9.5, except those that need TLS or SASL. `kazoo/ensemble.txt` lists those that must
+//! ZooKeeper 3.9.5, except those that need SASL. `kazoo/ensemble.txt` lists those that must
 //! also pass with three servers. `kazoo/excluded.txt` lists the rest, with reasons.
 
 use std::collections::BTreeSet;

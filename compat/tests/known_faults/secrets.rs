@@ -63,8 +63,8 @@ fn an_address_cannot_be_claimed() {
 }
 
 /// CVE-2018-8012, 2023-44981, 2024-51504, 2025-58457, 2026-24281: these concern quorum ports, the
-/// admin server and TLS. A standalone server has none of them, so it must listen only on its client
-/// port.
+/// admin server and TLS. A standalone server without a key store has none of them, so it must
+/// listen only on its client port.
 #[test]
 fn cve_2024_51504_no_port_is_open_but_the_clients() {
     let first = ports::free(4);

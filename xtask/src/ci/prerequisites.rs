@@ -58,6 +58,7 @@ pub(super) const FETCH: &[Prerequisite] = &[
 
 pub(super) const SUITES: &[Prerequisite] = &[
     needs("ip", "PATH=$PATH:/usr/sbin:/sbin; ip -Version", "apt-get install iproute2"),
+    needs("OpenSSL 3", "openssl list -providers -provider legacy", "apt-get install openssl"),
     needs(
         "nsenter, script and setpriv",
         "command -v nsenter && command -v script && command -v setpriv",

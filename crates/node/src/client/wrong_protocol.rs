@@ -4,7 +4,7 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WrongProtocol {
     /// A member with `sslQuorum`, or a client that expects a secure port.
-    #[error("it speaks TLS, which is not supported; disable TLS on the other side")]
+    #[error("it speaks TLS, and this port does not; use the same TLS settings on both sides")]
     Tls,
     /// A browser, a health check or a metrics scraper.
     #[error("it speaks HTTP")]

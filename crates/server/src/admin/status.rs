@@ -182,8 +182,15 @@ impl StatusCollector {
                 alive: state.clients.len() as u64,
                 drop_probability: driver.connect_limiter.lock().throttle.drop_probability(),
                 auth_failed_count: driver.auth_failed.load(Ordering::Relaxed),
-                ..ConnectionGauges::default()
+                outstanding_tls_handshake: driver.tls.handshakes.load(Ordering::Relaxed),
+                non_mtls_local_count: driver.tls.plain_local.load(Ordering::Relaxed),
+                non_mtls_remote_count: driver.tls.plain_remote.load(Ordering::Relaxed),
             },
+            client_port_cert_expiry_seconds: driver
+                .tls
+                .client
+                .as_ref()
+                .map(|it| it.expiry_seconds()),
             files,
             quotas: tree.quotas().filter_map(quota_gauge).collect(),
             quorum: quorum_gauges(driver, &state, driver.clock.mono_ms()),

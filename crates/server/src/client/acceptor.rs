@@ -4,7 +4,6 @@
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::future::{Future, poll_fn};
-use std::io;
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::os::fd::AsRawFd;
 use std::rc::Rc;
@@ -21,6 +20,7 @@ use tokio::sync::{mpsc, watch};
 use tree::ConnId;
 
 use crate::client::connection::{Connection, ConnectionContext, WorkerContext};
+use crate::client::secure::SecurePort;
 use crate::client::startup_port::Waiting;
 use crate::config::Listen;
 use crate::metrics::Counter;
@@ -28,6 +28,7 @@ use crate::net::buffer_pool::BufferPool;
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::listener::ACCEPT_RETRY;
 use crate::net::outbox::Outbox;
+use crate::net::socket;
 use crate::net::transport::Transport;
 use crate::runtime::{Stage, closing};
 
@@ -48,6 +49,16 @@ pub(crate) struct Accepted {
     socket: TcpStream,
     peer: SocketAddr,
     permit: ConnectionPermit,
+    secure: Option<Arc<SecurePort>>,
+}
+
+/// A bound port for clients.
+pub(crate) struct ClientPort {
+    pub(crate) listener: TcpListener,
+    /// The connections that arrived during startup.
+    pub(crate) waiting: Vec<Waiting>,
+    /// `None` if the port serves only plaintext.
+    pub(crate) secure: Option<Arc<SecurePort>>,
 }
 
 /// Enforces `maxClientCnxns` (per address) and `maxCnxns` (total). A limit of 0 means unlimited.
@@ -120,8 +131,7 @@ impl LogLimiter {
 
 /// Admits the connections that waited during startup, then accepts new ones until shutdown.
 pub(crate) async fn accept(
-    listener: TcpListener,
-    waiting: Vec<Waiting>,
+    ClientPort { listener, waiting, secure }: ClientPort,
     limiter: Arc<ConnectionLimiter>,
     context: Arc<ConnectionContext>,
     workers: Vec<mpsc::Sender<Accepted>>,
@@ -162,7 +172,7 @@ pub(crate) async fn accept(
             continue;
         };
         let (Ok(socket), Some(worker)) = (socket.into_std(), next.next()) else { continue };
-        if worker.send(Accepted { socket, peer, permit }).await.is_err() {
+        if worker.send(Accepted { socket, peer, permit, secure: secure.clone() }).await.is_err() {
             return;
         }
     }
@@ -188,36 +198,59 @@ pub(crate) async fn serve_clients(
     }));
     // One pool per thread, so that the hot path does not move cache lines between cores.
     let buffers = BufferPool::default();
-    while let Some(accepted_conn) = incoming.recv().await {
+    let handshake_timeout = Duration::from_millis(listen.sessionless_cnxn_timeout_ms.into());
+    let driver = context.driver.clone();
+    let start = Rc::new(move |transport, peer, permit| {
         let conn = ConnId(ids.0.fetch_add(1, Ordering::Relaxed));
-        let Accepted { socket, peer, permit } = accepted_conn;
-        match init_connection(&context, conn, socket, peer, &listen, &buffers) {
-            Ok(connection) => {
-                let handshake_timeout =
-                    Duration::from_millis(listen.sessionless_cnxn_timeout_ms.into());
-                let serve = serve(connection, worker.clone(), handshake_timeout, permit);
-                tokio::task::spawn_local(serve);
+        if let Some(connection) = init_connection(&context, conn, transport, peer, &buffers) {
+            tokio::task::spawn_local(serve(connection, worker.clone(), handshake_timeout, permit));
+        }
+    });
+    while let Some(Accepted { socket, peer, permit, secure }) = incoming.recv().await {
+        match (socket::for_client(socket, listen.tcp_keep_alive), secure) {
+            (Ok(socket), None) => start(Transport::Plain(socket), peer, permit),
+            (Ok(socket), Some(port)) => {
+                // A task of its own, so that the connection's task keeps no space for a handshake.
+                let (start, driver) = (start.clone(), driver.clone());
+                tokio::task::spawn_local(async move {
+                    if let Some(transport) = port.establish(socket, peer, &driver).await {
+                        start(transport, peer, permit);
+                    }
+                });
             }
-            Err(error) => tracing::debug!(%peer, %error, "client already disconnected"),
+            (Err(error), _) => tracing::debug!(%peer, %error, "client already disconnected"),
         }
     }
 }
 
+/// Returns `None` if the client's certificate yields no identity.
 fn init_connection(
     context: &Arc<ConnectionContext>,
     conn: ConnId,
-    socket: TcpStream,
+    transport: Transport,
     peer: SocketAddr,
-    listen: &Listen,
     buffers: &BufferPool,
-) -> io::Result<Connection> {
-    let transport = Arc::new(Transport::for_client(socket, listen.tcp_keep_alive)?);
-    let driver = &context.driver;
+) -> Option<Connection> {
+    let (transport, driver) = (Arc::new(transport), &context.driver);
+    if driver.tls.client.is_some() && transport.tls().is_none() {
+        let is_local = peer.ip().is_loopback();
+        let count = if is_local { &driver.tls.plain_local } else { &driver.tls.plain_remote };
+        count.fetch_add(1, Ordering::Relaxed);
+    }
+    let subject = transport.tls().and_then(|stream| stream.peer_subject());
     let outbox = Outbox::new(transport.clone(), &driver.memory.output, buffers);
     let now = driver.clock.now();
     let state = ConnectionState::new(conn, driver.shared.backpressure.clone(), now.mono_ms);
     let client = ConnectionHandle::new(state, peer, outbox, now.wall_ms);
-    Ok(Connection::new(context.clone(), Arc::new(client), transport))
+    let mut connection = Connection::new(context.clone(), Arc::new(client), transport);
+    if let Some(subject) = subject
+        && let Err(error) = connection.protocol.authenticate_certificate(&subject)
+    {
+        driver.auth_failed.fetch_add(1, Ordering::Relaxed);
+        tracing::warn!(%peer, scheme = "x509", %error, "closing the connection");
+        return None;
+    }
+    Some(connection)
 }
 
 async fn serve(

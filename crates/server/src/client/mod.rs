@@ -4,4 +4,5 @@
 pub(crate) mod acceptor;
 pub(crate) mod connection;
 mod host;
+pub(crate) mod secure;
 pub(crate) mod startup_port;

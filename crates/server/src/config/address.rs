@@ -8,7 +8,7 @@ use super::host_env::{HostEnv, read_file};
 use super::members::{Member, Mode, members, mode, multi_address};
 use super::myid::read_myid;
 use super::notice::Notice;
-use super::server_config::{Dirs, Listen};
+use super::server_config::{Dirs, Listen, SecureAddress};
 use super::settings::{Setting, Settings};
 use super::system::SystemProperties;
 
@@ -25,9 +25,14 @@ pub fn listen(
     notices: &mut Vec<Notice>,
 ) -> Result<(Listen, Option<Ensemble>), ConfigError> {
     let by_keys = address_by_keys(settings, "clientPort", "clientPortAddress", env)?;
-    address_by_keys(settings, "secureClientPort", "secureClientPortAddress", env)?;
+    let secure = address_by_keys(settings, "secureClientPort", "secureClientPortAddress", env)?;
+    let secure = secure.map(|(ip, port)| {
+        let (ip, scope_id) = ip.unzip();
+        SecureAddress { ip, scope_id: scope_id.unwrap_or(0), port }
+    });
     let ServerLines { address: by_line, ensemble } =
         read_server_lines(settings, dirs, env, notices)?;
+    let has_plain_port = by_keys.is_some() || by_line.is_some();
     let (ip, port) = match (by_keys, by_line) {
         (Some(keys), Some((line, setting))) if !addresses_match(keys, line) => {
             return Err(
@@ -36,12 +41,16 @@ pub fn listen(
         }
         (Some(keys), None) => keys,
         (_, Some((line, _))) => line,
+        (None, None) if secure.is_some() => (None, 0),
         (None, None) => return Err(missing_port_error(settings)),
     };
     let backlog = settings.number_in_file("clientPortListenBacklog");
     let backlog = backlog.and_then(|(backlog, _)| u32::try_from(backlog).ok());
     let (ip, scope_id) = ip.map_or((None, 0), |(ip, scope_id)| (Some(ip), scope_id));
-    Ok((Listen { ip, scope_id, port, backlog, ..Listen::default() }, ensemble))
+    Ok((
+        Listen { ip, scope_id, port, has_plain_port, secure, backlog, ..Listen::default() },
+        ensemble,
+    ))
 }
 
 /// An IP address and, for a link-local one, the index of its interface.
@@ -55,12 +64,11 @@ fn addresses_match(keys: Address, line: Address) -> bool {
 }
 
 fn missing_port_error(settings: &Settings) -> ConfigError {
-    let remedy = match settings.in_file("secureClientPort") {
-        Some(_) => "only a TLS port is set, and this version has no TLS; add clientPort=2181",
-        None if settings.file_entries().any(|setting| setting.value.contains(';')) => {
+    let remedy = match settings.file_entries().any(|setting| setting.value.contains(';')) {
+        true => {
             "write clientPort=2181, or put the number of a server line with a client part into myid"
         }
-        None => "write clientPort=2181",
+        false => "write clientPort=2181",
     };
     settings.missing("clientPort", remedy)
 }

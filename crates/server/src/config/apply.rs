@@ -28,6 +28,7 @@ impl ServerConfig {
         self.txn_log.apply(settings);
         self.snapshots.apply(settings);
         self.access.apply(settings)?;
+        self.apply_tls(settings)?;
         self.features.apply(settings);
         self.reaper.apply(settings);
         if let Some(ensemble) = &mut self.ensemble {
@@ -311,7 +312,7 @@ impl Access {
                     self.ensemble_names.get_or_insert_default();
                 }
                 Some("DigestAuthenticationProvider") => self.digest_provider_enabled = true,
-                Some("IPAuthenticationProvider") => {}
+                Some("IPAuthenticationProvider" | "X509AuthenticationProvider") => {}
                 _ => self.unsupported_providers.push(class.to_owned()),
             }
         }

@@ -25,10 +25,12 @@ mod server_config;
 mod settings;
 mod system;
 pub mod table;
+mod tls;
 mod upgrade;
 mod whitelist;
 mod word;
 
+pub use self::tls::{ClientTls, Tls};
 pub use command_line::CommandLine;
 pub use ensemble::{Ensemble, GroupWeight, Peer};
 pub use error::{ConfigError, USAGE};
@@ -39,7 +41,7 @@ pub use origin::Origin;
 pub use properties::{Entry, MalformedEscape, Properties};
 pub use server_config::{
     Access, ConnectionThrottle, ConnectionWeights, Dirs, Features, Limits, Listen, Purge, Reaper,
-    RequestThrottle, Secret, ServerConfig, Sessions, Snapshots, TxnLog,
+    RequestThrottle, Secret, SecureAddress, ServerConfig, Sessions, Snapshots, TxnLog,
 };
 pub use system::{Property, SystemProperties};
 pub use whitelist::Whitelist;

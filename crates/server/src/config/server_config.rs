@@ -15,6 +15,7 @@ pub use node::RequestThrottle;
 
 use super::ensemble::Ensemble;
 use super::notice::Notice;
+use super::tls::Tls;
 use super::whitelist::Whitelist;
 
 /// The complete configuration of a server.
@@ -45,6 +46,8 @@ pub struct ServerConfig {
     pub purge: Purge,
     /// ACL and authentication settings.
     pub access: Access,
+    /// TLS for clients and between servers.
+    pub tls: Tls,
     /// Feature flags for the tree and its transactions.
     pub features: Features,
     /// The reaper of containers and TTL nodes.
@@ -76,6 +79,7 @@ impl ServerConfig {
             snapshots: Snapshots::default(),
             purge: Purge::default(),
             access: Access::default(),
+            tls: Tls::default(),
             features: Features::default(),
             reaper: Reaper::default(),
             whitelist: Whitelist::parse(None, false),
@@ -94,6 +98,10 @@ pub struct Listen {
     pub scope_id: u32,
     /// `clientPort`; 0 (only by `0 <dataDir>` on the command line) lets the system choose.
     pub port: u16,
+    /// False if only `secureClientPort` is set. The three fields above then have no meaning.
+    pub has_plain_port: bool,
+    /// `secureClientPort` and `secureClientPortAddress`.
+    pub secure: Option<SecureAddress>,
     /// `clientPortListenBacklog`. With `None` (`-1`), the server uses 4,096; Java's default is 50.
     pub backlog: Option<u32>,
     /// `clientTcpKeepAlive`: SO_KEEPALIVE on client sockets.
@@ -104,12 +112,25 @@ pub struct Listen {
     pub io_threads: Option<u32>,
 }
 
+/// The address of the port that serves only TLS.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SecureAddress {
+    /// `None` binds all IPv6 and IPv4 addresses.
+    pub ip: Option<IpAddr>,
+    /// The interface of a link-local IPv6 address; 0 if none is named.
+    pub scope_id: u32,
+    /// The port.
+    pub port: u16,
+}
+
 impl Default for Listen {
     fn default() -> Self {
         Self {
             ip: None,
             scope_id: 0,
             port: 2181,
+            has_plain_port: true,
+            secure: None,
             backlog: None,
             tcp_keep_alive: false,
             sessionless_cnxn_timeout_ms: 10_000,

@@ -122,7 +122,7 @@ const fn member(unit: &'static str, default: &'static str, meaning: &'static str
 }
 
 const NOT_FOR_ENSEMBLES: Support = Unsupported("this ensemble feature is not implemented");
-const TLS: Support = Unsupported("TLS is not implemented, so no TLS port is opened");
+const TLS: Support = Unsupported("this version has no TLS between servers");
 const SASL: Support = Unsupported("this version has no SASL");
 const ADMIN: Support = Unsupported("there is no admin server, so no HTTP port is opened");
 const METRICS: Support = Unsupported("there is no metrics endpoint; mntr reports all metrics");
@@ -146,7 +146,7 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("db.autocreate", any("boolean", "`true`", "Treat an empty data directory as a new database. If false, that needs a file named `initialize` in `dataDir`.")),
     ]),
     ("Client connections", &[
-        file("clientPort", Int, any("port", "required", "Port for clients. It can be omitted if this server's `server.N` line has one.")),
+        file("clientPort", Int, any("port", "required", "Port for clients. It can be omitted if this server's `server.N` line has one, or if `secureClientPort` is set.")),
         file("clientPortAddress", Text, any("host", "all addresses (`0.0.0.0`)", "Address to bind. The default includes IPv6.")),
         file("clientPortListenBacklog", Int, any("connections", "4096 (`-1`)", "Listen backlog of the client port. The kernel caps it at `net.core.somaxconn`.")),
         file("maxClientCnxns", Int, any("connections", "`60`", "Limit per client IP address; 0 is unlimited. With `rookeeper server PORT DATADIR`, the default is 0.")),
@@ -225,6 +225,15 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("authProvider.*", any("class name", "none", "Enable Apache's digest, IP or ensemble provider. Other classes are not loaded, and are reported at startup.")),
         property("ensembleAuthName", any("list", "none", "Names of this ensemble, separated by commas. A client that sends another name with the `ensemble` scheme is disconnected.")),
     ]),
+    ("TLS", &[
+        file("secureClientPort", Int, any("port", "none", "Port for clients that serves only [TLS](../operations/tls.md).")),
+        file("secureClientPortAddress", Text, any("host", "all addresses", "Address to bind for `secureClientPort`.")),
+        property("client.portUnification", any("boolean", "`false`", "Serve both TLS and plaintext on `clientPort`.")),
+        property("ssl.*", any("various", "none", "Stores, protocols and checks: `ssl.NAME` for clients, `ssl.quorum.NAME` between servers. [TLS](../operations/tls.md#settings) lists the names.")),
+        property("fips-mode", any("boolean", "`true`", "If true, names in certificates are not checked between servers, as in Java. It does not select FIPS cryptography.")),
+        property("X509AuthenticationProvider.superUser", any("subject", "none", "Certificate subject of the superuser, who passes every ACL check.")),
+        property("netty.server.outstandingHandshake.limit", any("handshakes", "`1000`", "Limit on TLS handshakes with clients in progress. Further connections are closed.")),
+    ]),
     ("Ensemble membership", &[
         file("server.*", Text, any("address", "none", "One line per member: `server.N=host:quorumPort:electionPort[:observer][;[clientHost:]clientPort]`.")),
         file("dynamicConfigFile", Text, any("path", "none", "File that has the `server`, `group` and `weight` lines in place of `zoo.cfg`.")),
@@ -261,8 +270,6 @@ const INACTIVE: &[Key] = &[
     file("multiAddress.reachabilityCheckEnabled", Bool, NOT_FOR_ENSEMBLES),
     file("multiAddress.reachabilityCheckTimeoutMs", Int, NOT_FOR_ENSEMBLES),
     file("oraclePath", Text, NOT_FOR_ENSEMBLES),
-    file("secureClientPort", Int, TLS),
-    file("secureClientPortAddress", Text, TLS),
     file("sslQuorum", Bool, Refused("this version has no TLS between servers")),
     file("portUnification", Bool, TLS),
     file("sslQuorumReloadCertFiles", Bool, TLS),
@@ -315,10 +322,8 @@ const INACTIVE: &[Key] = &[
     property("nio.shutdownTimeout", JAVA_INTERNAL),
     property("tcpKeepAlive", Ignored("links between members always use TCP keepalive")),
     property("netty.advancedFlowControl.enabled", JAVA_INTERNAL),
-    property("netty.server.outstandingHandshake.limit", TLS),
-    property("netty.server.earlyDropSecureConnectionHandshakes", TLS),
-    property("client.portUnification", TLS),
-    property("client.certReload", TLS),
+    property("netty.server.earlyDropSecureConnectionHandshakes", JAVA_INTERNAL),
+    property("client.certReload", Ignored("the stores of the client ports are always reloaded")),
     define("leader.nodelay", NOT_FOR_ENSEMBLES),
     define("follower.nodelay", NOT_FOR_ENSEMBLES),
     // Pipeline and storage.
@@ -360,7 +365,6 @@ const INACTIVE: &[Key] = &[
     define("zookeeper.clientPortAddress", TESTS),
     property("configuration", TESTS),
     // Authentication and TLS.
-    property("X509AuthenticationProvider.superUser", TLS),
     property("IPAuthenticationProvider.usexforwardedfor", ADMIN),
     property("SASLAuthenticationProvider.superPassword", SASL),
     property("superUser", SASL),
@@ -383,8 +387,6 @@ const INACTIVE: &[Key] = &[
     property("requireKerberosConfig", SASL),
     property("security.auth_to_local", SASL),
     property("kinit", SASL),
-    property("ssl.*", TLS),
-    property("fips-mode", TLS),
     define("java.security.auth.login.config", SASL),
     define("sun.security.jgss.native", SASL),
     // Operations.

@@ -25,6 +25,16 @@ fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Optio
         "ensembleAuthName" => "clients that name another ensemble are disconnected",
         _ if is_provider("EnsembleAuthenticationProvider") => "it enables the ensemble scheme",
         _ if is_provider("DigestAuthenticationProvider") => "it enables the digest scheme",
+        "client.portUnification" if config.tls.client.as_ref().is_some_and(|it| it.is_unified) => {
+            "clientPort also serves TLS"
+        }
+        "ssl.keyStore.location" if config.tls.client.is_some() => {
+            "clients can connect with TLS, and an unusable store stops the start"
+        }
+        "X509AuthenticationProvider.superUser" if config.tls.client.is_some() => {
+            "a client with this certificate passes every ACL check"
+        }
+        _ if is_provider("X509AuthenticationProvider") => "it enables the x509 scheme",
         "rookeeper.memoryLimit" => "the server keeps within this much memory",
         "rookeeper.strictMembership" if is_member => "if true, unlisted servers are refused",
         "tcpKeepAlive" if is_member => "links between members use keepalive, whatever the value",

@@ -19,6 +19,7 @@ use self::commit_delay::CommitDelay;
 use crate::driver::Driver;
 use crate::driver::log_queue::LogQueue;
 use crate::metrics::{Counter, Summary};
+use crate::net::tls::stream::DeferEncryption;
 
 /// Idle time after which the durability watermark is fsynced.
 const WATERMARK_IDLE_DELAY: Duration = Duration::from_millis(100);
@@ -60,6 +61,7 @@ impl DiskThread {
     /// Returns the first failed write or fsync. Only durable transactions have been acknowledged,
     /// and none may be acknowledged afterward.
     pub(crate) fn run(mut self, mut worker: DiskWorker) -> Result<(), Error> {
+        let _deferred = DeferEncryption::on_this_thread();
         let mut commit_delay = CommitDelay::default();
         while let Some(work) = self.next_work(&mut worker)? {
             let started = Instant::now();

@@ -43,6 +43,8 @@ use crate::memory::Memory;
 use crate::metrics::{Counter, Metrics, Recorder, Summary};
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::link::Link;
+use crate::net::tls::ServerTls;
+use crate::net::tls::stream::DeferEncryption;
 
 /// With at least this many requests in flight, the disk thread leaves the replies to an I/O thread.
 /// Otherwise the first client's next write would wait until the last reply is sent.
@@ -129,6 +131,7 @@ pub(crate) struct Driver {
     pub(crate) connect_limiter: Mutex<ConnectRateLimiter>,
     pub(crate) memory: Memory,
     pub(crate) auth_failed: AtomicU64,
+    pub(crate) tls: ServerTls,
     next_timeout_ms: AtomicI64,
     /// Notified when the core's next timeout moves earlier.
     pub(crate) timer_changed: Notify,
@@ -173,6 +176,7 @@ impl Driver {
             memory: Memory::of_process(shared.backpressure.clone()),
             shared,
             auth_failed: AtomicU64::new(0),
+            tls: ServerTls::default(),
             next_timeout_ms: AtomicI64::new(0),
             timer_changed: Notify::new(),
             is_looking: AtomicBool::new(links.is_some()),
@@ -264,6 +268,7 @@ impl Driver {
         while has_time() {
             {
                 let Some(mut state) = self.state.try_lock() else { return };
+                let _deferred = DeferEncryption::on_this_thread();
                 self.run_turn(&mut state, &mut dirty);
             }
             if let Some(links) = &self.links {

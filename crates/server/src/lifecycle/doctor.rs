@@ -13,6 +13,7 @@ use crate::lifecycle::ServerError;
 use crate::lifecycle::auth_gaps;
 use crate::lifecycle::ports::probe_ports;
 use crate::lifecycle::settings::recovery_options;
+use crate::net::tls::ServerTls;
 
 /// The state that a server would recover from a data directory.
 #[derive(Clone, Debug)]
@@ -44,6 +45,7 @@ impl DoctorReport {
         config: &ServerConfig,
         progress: &mut dyn FnMut(Progress),
     ) -> Result<DoctorReport, ServerError> {
+        ServerTls::load(&config.tls)?;
         let ports_in_use = probe_ports(config)?;
         check_writable(&config.dirs.data_dir)?;
         check_writable(&config.dirs.data_log_dir)?;

@@ -7,9 +7,10 @@ use std::thread::{self, JoinHandle};
 use tokio::sync::{mpsc, watch};
 use tokio::task::LocalSet;
 
-use crate::client::acceptor::{Accepted, ConnIds, ConnectionLimiter, accept, serve_clients};
+use crate::client::acceptor::{
+    Accepted, ClientPort, ConnIds, ConnectionLimiter, accept, serve_clients,
+};
 use crate::client::connection::ConnectionContext;
-use crate::client::startup_port::Waiting;
 use crate::config::ServerConfig;
 use crate::driver::timer::tick;
 use crate::quorum::QuorumTasks;
@@ -29,8 +30,7 @@ fn io_thread_count(configured: Option<u32>) -> usize {
 /// The runtime and listeners that the first I/O thread takes over from startup.
 pub(super) struct Listeners {
     pub(super) runtime: tokio::runtime::Runtime,
-    pub(super) listener: tokio::net::TcpListener,
-    pub(super) waiting: Vec<Waiting>,
+    pub(super) ports: Vec<ClientPort>,
     pub(super) members: Option<QuorumTasks>,
 }
 
@@ -50,8 +50,8 @@ pub(super) fn io_threads(
         receivers.push(receiver);
     }
     let limiter = ConnectionLimiter::new(config.limits.max_client_cnxns, config.limits.max_cnxns);
-    let Listeners { runtime, listener, waiting, members } = listeners;
-    let mut first = Some((listener, waiting, members, workers));
+    let Listeners { runtime, ports, members } = listeners;
+    let mut first = Some((ports, members, workers));
     // Create all runtimes first, so that a failure occurs before any client is served.
     let others = (1..receivers.len()).map(|_| single_threaded());
     let runtimes = std::iter::once(Ok(runtime)).chain(others).collect::<Result<Vec<_>, _>>()?;
@@ -66,21 +66,26 @@ pub(super) fn io_threads(
             let driver = connection_context.driver.clone();
             local.spawn_local(async move { driver.run().await });
             let serving = serve_clients(connection_context.clone(), ids, listen, receiver);
-            if let Some((listener, waiting, members, workers)) = listeners {
+            if let Some((ports, members, workers)) = listeners {
                 let driver = connection_context.driver.clone();
                 if let Some(tasks) = members {
                     let limits = connection_context.settings.limits;
                     local.spawn_local(tasks.spawn(driver.clone(), limits, stage.clone()));
                 }
+                if let Some(endpoint) = &driver.tls.client {
+                    local.spawn_local(endpoint.clone().reload_forever());
+                }
                 local.spawn_local(tick(driver, stage.clone()));
-                local.spawn_local(accept(
-                    listener,
-                    waiting,
-                    limiter,
-                    connection_context,
-                    workers,
-                    stage.clone(),
-                ));
+                for port in ports {
+                    let (limiter, context) = (limiter.clone(), connection_context.clone());
+                    local.spawn_local(accept(
+                        port,
+                        limiter,
+                        context,
+                        workers.clone(),
+                        stage.clone(),
+                    ));
+                }
             }
             // Dropping the `LocalSet` closes the remaining connections.
             let _ended = runtime.block_on(local.run_until(async {

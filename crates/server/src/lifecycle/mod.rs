@@ -21,18 +21,18 @@ use storage::{DataDirectory, Origin, Recovered};
 use tokio::sync::{mpsc, watch};
 
 use self::io_threads::{Listeners, io_threads};
-use self::ports::{bind_client_port, bind_peer_ports};
+use self::ports::{bind_client_ports_during, bind_peer_ports};
 use self::recovery::recover;
 use self::settings::{connection_context, engine_settings};
 use self::signals::Signals;
 use crate::admin::status::log_status;
-use crate::client::startup_port::StartupPort;
 use crate::config::ServerConfig;
 use crate::disk::DiskThread;
 use crate::disk::purge::spawn_purge;
 use crate::driver::Driver;
 use crate::driver::clock::Clock;
 use crate::metrics::Metrics;
+use crate::net::tls::ServerTls;
 use crate::quorum::{Ports, QuorumTasks};
 use crate::runtime::{Stage, random_seed, single_threaded};
 
@@ -63,6 +63,9 @@ pub enum ServerError {
         /// The suggested remedy.
         hint: String,
     },
+    /// A key store or trust store is unusable (C-060).
+    #[error(transparent)]
+    Tls(#[from] tls::Error),
     /// A thread or runtime cannot be created.
     #[error("cannot start a thread: {0}")]
     Thread(#[from] std::io::Error),
@@ -77,6 +80,7 @@ impl ServerError {
             ServerError::Storage(_)
             | ServerError::Unformatted(_)
             | ServerError::Listen { .. }
+            | ServerError::Tls(_)
             | ServerError::Thread(_) => 1,
         }
     }
@@ -128,23 +132,23 @@ impl Server {
         config.memory_limit_bytes.into_iter().for_each(crate::memory::configure);
         let clock = Clock::start();
         let metrics = Metrics::new();
-        // Bind first, so that a port in use is reported before any file is touched.
+        let tls = ServerTls::load(&config.tls)?;
+        // Bind first, so that a port in use is reported before any data file is touched.
         let runtime = single_threaded()?;
-        let listener = runtime.block_on(bind_client_port(config))?;
-        let address = listener.local_addr()?;
-        let port =
-            StartupPort { whitelist: config.whitelist, is_member: config.ensemble.is_some() };
         let settings = engine_settings(config);
-        let (loaded, waiting) =
-            runtime.block_on(port.serve_during(&listener, load(config, &settings, &metrics)));
-        let (directory, recovered, ports) = loaded?;
+        let loading = bind_client_ports_during(config, &tls, load(config, &settings, &metrics));
+        let ((directory, recovered, ports), client_ports) = runtime.block_on(loading)?;
+        let no_port = || std::io::Error::other("no client port is configured");
+        let address = client_ports.first().ok_or_else(no_port)?.listener.local_addr()?;
         let is_lost = recovered.origin == Origin::Unformatted;
         let (engine, worker) =
             engine::boot(directory.clone(), &settings, recovered, clock.now(), random_seed())?;
         let tasks = config.ensemble.as_ref().zip(ports);
         let (links, tasks) =
             tasks.map(|(ensemble, ports)| QuorumTasks::new(ensemble, ports)).unzip();
-        let driver = Arc::new(Driver::new(engine, clock, metrics, config, links));
+        let mut driver = Driver::new(engine, clock, metrics, config, links);
+        driver.tls = tls;
+        let driver = Arc::new(driver);
 
         let (fail, failed) = mpsc::channel(1);
         let fsync_warning = Duration::from_millis(config.txn_log.fsync_warning_threshold_ms);
@@ -159,12 +163,12 @@ impl Server {
         spawn_purge(config, &directory, stage.clone(), is_lost)?;
         let connection_context =
             Arc::new(connection_context(config, &driver, settings.core, address));
-        let listeners = Listeners { runtime, listener, waiting, members: tasks };
+        let listeners = Listeners { runtime, ports: client_ports, members: tasks };
         let threads = io_threads(config, &connection_context, listeners, &stage)?;
         Ok(Server { address, driver, stages, failed, disk, threads })
     }
 
-    /// Returns the address of the client port.
+    /// Returns the address of the plain client port, or of the secure one if there is no other.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address

@@ -1,15 +1,20 @@
-//! Binds the client port, and a member's election and quorum ports.
+//! Binds the client ports, and a member's election and quorum ports.
 
 use std::io::{Error, ErrorKind};
 use std::net::{IpAddr, SocketAddr, SocketAddrV6};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
 use tokio::time::sleep;
 
-use crate::config::ServerConfig;
+use crate::client::acceptor::ClientPort;
+use crate::client::secure::SecurePort;
+use crate::client::startup_port::StartupPort;
+use crate::config::{SecureAddress, ServerConfig};
 use crate::lifecycle::ServerError;
 use crate::net::listener::{bind_to, listen_everywhere};
+use crate::net::tls::ServerTls;
 use crate::quorum::{Ports, open_ports};
 use crate::runtime::single_threaded;
 
@@ -17,32 +22,82 @@ use crate::runtime::single_threaded;
 /// which costs each of them a second or more (C-009).
 const BACKLOG: u32 = 4096;
 
-/// Binds the client port, on all IPv4 and IPv6 addresses unless one is configured.
-pub(crate) async fn bind_client_port(config: &ServerConfig) -> Result<TcpListener, ServerError> {
-    let (listen, backlog) = (&config.listen, config.listen.backlog.unwrap_or(BACKLOG));
-    let bound = match listen.ip {
-        Some(IpAddr::V6(ip)) => {
-            bind_to(SocketAddrV6::new(ip, listen.port, 0, listen.scope_id).into(), backlog)
-        }
-        Some(ip) => bind_to(SocketAddr::new(ip, listen.port), backlog),
-        None => listen_everywhere(listen.port, backlog),
+/// Binds the client ports, and answers probes on the plain one until `load` completes. The plain
+/// port is first in the result.
+pub(super) async fn bind_client_ports_during<T>(
+    config: &ServerConfig,
+    tls: &ServerTls,
+    load: impl Future<Output = Result<T, ServerError>>,
+) -> Result<(T, Vec<ClientPort>), ServerError> {
+    let is_member = config.ensemble.is_some();
+    let plain = bind_plain_port(config)?;
+    // A member's secure port stays closed while it loads, because its clients have other servers.
+    let secure = bind_secure_port(config)?.filter(|_| !is_member);
+    let startup = StartupPort { whitelist: config.whitelist, is_member };
+    let (loaded, waiting) = match &plain {
+        Some(listener) => startup.serve_during(listener, load).await,
+        None => (load.await, Vec::new()),
+    };
+    let loaded = loaded?;
+    let secure = if is_member { bind_secure_port(config)? } else { secure };
+    let settings = |is_unified: bool| {
+        let (client, endpoint) = config.tls.client.as_ref().zip(tls.client.clone())?;
+        let timeout = Duration::from_millis(config.listen.sessionless_cnxn_timeout_ms.into());
+        let handshakes_max = client.handshakes_max.into();
+        let port = SecurePort { endpoint, is_unified, handshakes_max, timeout };
+        (client.is_unified || !is_unified).then(|| Arc::new(port))
+    };
+    let plain = plain.map(|listener| ClientPort { listener, waiting, secure: settings(true) });
+    // The secure port is never opened without TLS.
+    let secure = secure.zip(settings(false)).map(|(listener, secure)| ClientPort {
+        listener,
+        waiting: Vec::new(),
+        secure: Some(secure),
+    });
+    Ok((loaded, plain.into_iter().chain(secure).collect()))
+}
+
+fn bind_plain_port(config: &ServerConfig) -> Result<Option<TcpListener>, ServerError> {
+    let listen = &config.listen;
+    let bind = || bind_client_port(config, "clientPort", (listen.ip, listen.scope_id), listen.port);
+    listen.has_plain_port.then(bind).transpose()
+}
+
+fn bind_secure_port(config: &ServerConfig) -> Result<Option<TcpListener>, ServerError> {
+    let bind = |SecureAddress { ip, scope_id, port }| {
+        bind_client_port(config, "secureClientPort", (ip, scope_id), port)
+    };
+    config.listen.secure.map(bind).transpose()
+}
+
+/// Binds the port of `key`, on all IPv4 and IPv6 addresses unless one is configured.
+fn bind_client_port(
+    config: &ServerConfig,
+    key: &str,
+    (ip, scope_id): (Option<IpAddr>, u32),
+    port: u16,
+) -> Result<TcpListener, ServerError> {
+    let backlog = config.listen.backlog.unwrap_or(BACKLOG);
+    let bound = match ip {
+        Some(IpAddr::V6(ip)) => bind_to(SocketAddrV6::new(ip, port, 0, scope_id).into(), backlog),
+        Some(ip) => bind_to(SocketAddr::new(ip, port), backlog),
+        None => listen_everywhere(port, backlog),
     };
     bound.map_err(|source| {
-        let ip = listen.ip.map_or_else(|| "*".to_owned(), |ip| ip.to_string());
-        let address = format!("{ip}:{}", listen.port);
+        let ip = ip.map_or_else(|| "*".to_owned(), |ip| ip.to_string());
         let hint = match source.kind() {
             ErrorKind::AddrInUse => {
-                "; another process listens there: stop it, or choose another clientPort"
+                format!("; another process listens there: stop it, or choose another {key}")
             }
             ErrorKind::AddrNotAvailable => {
-                "; no network interface has that address: see clientPortAddress"
+                format!("; no network interface has that address: see {key}Address")
             }
             ErrorKind::PermissionDenied => {
-                "; ports below 1024 need privileges: choose another clientPort"
+                format!("; ports below 1024 need privileges: choose another {key}")
             }
-            _ => "",
+            _ => String::new(),
         };
-        ServerError::Listen { address, source, hint: hint.to_owned() }
+        ServerError::Listen { address: format!("{ip}:{port}"), source, hint }
     })
 }
 
@@ -89,7 +144,11 @@ async fn try_bind_peer_ports(config: &ServerConfig) -> Result<Option<Ports>, Ser
 /// instance of this server.
 pub(crate) fn probe_ports(config: &ServerConfig) -> Result<Vec<String>, ServerError> {
     let attempts = single_threaded()?.block_on(async {
-        [bind_client_port(config).await.map(drop), try_bind_peer_ports(config).await.map(drop)]
+        [
+            bind_plain_port(config).map(drop),
+            bind_secure_port(config).map(drop),
+            try_bind_peer_ports(config).await.map(drop),
+        ]
     });
     let is_taken = |source: &Error| source.kind() == ErrorKind::AddrInUse;
     let mut taken = Vec::new();

@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicI64;
 use engine::{DiskSettings, EngineSettings};
 use node::{AuthPolicy, Load, LoadLimits, SessionLimits, Settings};
 use storage::{LogOptions, RecoveryOptions, SnapshotOptions};
-use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules};
+use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules, X509Scheme};
 
 use crate::admin::four_letter::{self, Environment};
 use crate::admin::status::{StatusCollector, quorum_conf};
@@ -28,6 +28,10 @@ pub(super) fn schemes(config: &ServerConfig) -> Authenticator {
     let digest = DigestScheme { algorithm: access.digest_alg, super_digest };
     Authenticator {
         digest: access.digest_provider_enabled.then_some(digest),
+        x509: config
+            .tls
+            .has_x509_scheme
+            .then(|| X509Scheme { super_user: config.tls.x509_super_user.clone() }),
         ..Authenticator::default()
     }
 }
@@ -132,8 +136,8 @@ pub(super) fn connection_context(
 ) -> ConnectionContext {
     let version_2 = |dir: &std::path::Path| dir.join("version-2");
     let conf = four_letter::ConfView {
-        client_port: address.port().into(),
-        secure_client_port: -1,
+        client_port: if config.listen.has_plain_port { address.port().into() } else { -1 },
+        secure_client_port: config.listen.secure.map_or(-1, |secure| secure.port.into()),
         data_dir: version_2(&config.dirs.data_dir),
         data_log_dir: version_2(&config.dirs.data_log_dir),
         sizes: four_letter::DirsView { data_dir_bytes: 0, log_dir_bytes: 0 },

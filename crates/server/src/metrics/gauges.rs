@@ -45,9 +45,10 @@ pub const GAUGES: &[(&str, &str)] = &[
     ("last_proposal_size", "Leader only: size of the last proposal; -1 before the first."),
     ("min_proposal_size", "Leader only: size of the smallest proposal; -1 before the first."),
     ("max_proposal_size", "Leader only: size of the largest proposal; -1 before the first."),
-    ("outstanding_tls_handshake", "Always zero, because there is no TLS."),
-    ("non_mtls_local_conn_count", "Always zero, because there is no TLS."),
-    ("non_mtls_remote_conn_count", "Always zero, because there is no TLS."),
+    ("outstanding_tls_handshake", "TLS handshakes with clients in progress."),
+    ("non_mtls_local_conn_count", "Plaintext connections so far from this machine; zero unless a client port has TLS."),
+    ("non_mtls_remote_conn_count", "Plaintext connections so far from other machines; zero unless a client port has TLS."),
+    ("rookeeper_client_port_cert_expiry_seconds", "With TLS for clients: seconds until this server's certificate or one in its chain expires."),
 ];
 
 /// The current values of all gauges.
@@ -69,6 +70,8 @@ pub struct GaugeValues {
     pub quotas: Vec<NamespaceQuota>,
     /// Quorum gauges; `None` if standalone.
     pub quorum: Option<QuorumGauges>,
+    /// Seconds until the certificate of the client ports expires; `None` without TLS.
+    pub client_port_cert_expiry_seconds: Option<i64>,
 }
 
 /// The gauges of an ensemble member.
@@ -156,9 +159,9 @@ pub struct ConnectionGauges {
     pub outstanding_tls_handshake: u64,
     /// Failed authentications; `srst` does not reset them.
     pub auth_failed_count: u64,
-    /// Remote connections without a client certificate.
+    /// Plaintext connections so far from other machines.
     pub non_mtls_remote_count: u64,
-    /// Local connections without a client certificate.
+    /// Plaintext connections so far from this machine.
     pub non_mtls_local_count: u64,
 }
 
@@ -233,7 +236,12 @@ impl GaugeValues {
         ];
         let named = named.into_iter().map(|(name, value)| Entry::new(name, value));
         let quorum = self.quorum.iter().flat_map(QuorumGauges::entries);
-        named.chain(quorum).chain(self.quotas.iter().flat_map(NamespaceQuota::entries)).collect()
+        let quotas = self.quotas.iter().flat_map(NamespaceQuota::entries);
+        let expiries =
+            [("rookeeper_client_port_cert_expiry_seconds", self.client_port_cert_expiry_seconds)];
+        let expiries =
+            expiries.into_iter().filter_map(|(name, left)| Some(Entry::new(name, left?)));
+        named.chain(quorum).chain(quotas).chain(expiries).collect()
     }
 }
 
@@ -282,6 +290,7 @@ mod tests {
         let gauges = GaugeValues {
             quotas: vec![NamespaceQuota { namespace: "KEY".into(), ..NamespaceQuota::default() }],
             quorum: Some(QuorumGauges { size: 3, leader: Some(LeaderGauges::default()) }),
+            client_port_cert_expiry_seconds: Some(1),
             ..GaugeValues::default()
         };
         let (entries, leader) = (gauges.entries(&ServerStats::default()), Some(base::ServerId(1)));

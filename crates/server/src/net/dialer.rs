@@ -115,7 +115,7 @@ impl Host {
         }
         let (socket, address) = connect_to_any(addresses, port, self.connect_timeout).await?;
         self.addresses.borrow_mut().sort_by_key(|known| *known != address);
-        Transport::for_peer(socket)
+        super::socket::for_peer(socket).map(Transport::Plain)
     }
 }
 

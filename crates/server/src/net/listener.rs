@@ -62,7 +62,7 @@ pub(crate) async fn accept_peers<F: Future<Output = io::Result<()>> + 'static>(
             sleep(ACCEPT_RETRY).await;
             continue;
         };
-        let handshake = Transport::for_peer(socket).map(&handshake);
+        let handshake = super::socket::for_peer(socket).map(Transport::Plain).map(&handshake);
         let task = spawn_local(async move {
             let result = timeout(HANDSHAKE_TIMEOUT, async { handshake?.await }).await;
             let result = result.unwrap_or_else(|_| Err(io::Error::other("handshake timed out")));

@@ -10,6 +10,8 @@ pub(crate) mod link;
 pub(crate) mod listener;
 pub(crate) mod outbox;
 mod send_buffer;
+pub(crate) mod socket;
+pub(crate) mod tls;
 pub(crate) mod traffic;
 pub(crate) mod transport;
 

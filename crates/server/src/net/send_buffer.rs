@@ -6,7 +6,7 @@ use rustix::net::Shutdown;
 
 /// The sending side of a connection: a `Transport`, or a fake in tests.
 pub(crate) trait Socket {
-    /// Writes without blocking.
+    /// Writes without blocking. After `WouldBlock`, the next write must start with the same bytes.
     fn try_write(&self, bytes: &[u8]) -> io::Result<usize>;
 
     /// Ends the stream after the bytes written so far.

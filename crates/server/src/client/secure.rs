@@ -1,0 +1,74 @@
+//! The start of a client connection on a port with TLS: detection, limits, and the handshake.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout_at};
+
+use crate::driver::Driver;
+use crate::metrics::Counter;
+use crate::net::tls::{self, TlsEndpoint};
+use crate::net::transport::Transport;
+
+/// The TLS settings of one client port.
+#[derive(Debug)]
+pub(crate) struct SecurePort {
+    pub(crate) endpoint: Arc<TlsEndpoint>,
+    /// True if the port also serves plaintext.
+    pub(crate) is_unified: bool,
+    /// The limit on handshakes in progress, on all client ports together (C-065).
+    pub(crate) handshakes_max: u64,
+    /// The limit on the time from the accept to the end of the handshake.
+    pub(crate) timeout: Duration,
+}
+
+/// Counts a handshake as in progress until it is dropped.
+struct InProgress<'c>(&'c AtomicU64);
+
+impl Drop for InProgress<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl SecurePort {
+    /// Returns the established connection. A failure is counted and logged here.
+    pub(crate) async fn establish(
+        &self,
+        socket: TcpStream,
+        peer: SocketAddr,
+        driver: &Driver,
+    ) -> Option<Transport> {
+        let deadline = Instant::now() + self.timeout;
+        let Ok(is_tls) = timeout_at(deadline, tls::is_tls_next(&socket)).await else {
+            driver.metrics.add(Counter::SessionlessConnectionsExpired, 1);
+            return None;
+        };
+        // Health probes connect and disconnect without a byte, so that is no failed handshake.
+        let result = match is_tls.ok()? {
+            false if self.is_unified => return Some(Transport::Plain(socket)),
+            false => Err(io::Error::other("the client does not speak TLS")),
+            true => {
+                let pending = driver.tls.handshakes.fetch_add(1, Ordering::Relaxed);
+                let _in_progress = InProgress(&driver.tls.handshakes);
+                if pending >= self.handshakes_max {
+                    driver.metrics.add(Counter::TlsHandshakeExceeded, 1);
+                    tracing::warn!(%peer, "closing the connection: too many TLS handshakes at once");
+                    return None;
+                }
+                let accepted = timeout_at(deadline, self.endpoint.accept(socket)).await;
+                accepted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+            }
+        };
+        let failed = |error: &io::Error| {
+            driver.metrics.add(Counter::UnsuccessfulHandshake, 1);
+            driver.auth_failed.fetch_add(tls::is_auth_failure(error).into(), Ordering::Relaxed);
+            tracing::warn!(%peer, cause = %tls::describe_failure(error), "TLS handshake failed");
+        };
+        result.inspect_err(failed).ok().map(Transport::Tls)
+    }
+}

@@ -1,0 +1,138 @@
+//! TLS for clients and between servers. The stores are read at startup, not here.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+
+use tls::Purpose;
+
+use super::error::ConfigError;
+use super::notice::Notice;
+use super::server_config::ServerConfig;
+use super::settings::Settings;
+
+const X509_PROVIDER: &str = "org.apache.zookeeper.server.auth.X509AuthenticationProvider";
+
+/// Java has no limit unless one is set (C-065).
+const HANDSHAKES_MAX: u32 = 1000;
+
+/// The TLS configuration.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Tls {
+    /// TLS for clients; `None` if no port offers it.
+    pub client: Option<ClientTls>,
+    /// True if ACLs may use the `x509` scheme.
+    pub has_x509_scheme: bool,
+    /// `X509AuthenticationProvider.superUser`: the subject that passes every ACL check.
+    pub x509_super_user: Option<String>,
+}
+
+/// TLS on `secureClientPort` and on a unified `clientPort`.
+#[derive(Debug, Clone, PartialEq)]
+pub struct ClientTls {
+    /// The `ssl.*` properties.
+    pub settings: tls::Settings,
+    /// `client.portUnification`: `clientPort` serves both plaintext and TLS.
+    pub is_unified: bool,
+    /// `netty.server.outstandingHandshake.limit`.
+    pub handshakes_max: u32,
+}
+
+/// Reads the `ssl.*` properties, and remembers which of them have an effect.
+struct Reader<'s> {
+    settings: &'s mut Settings,
+    used: RefCell<BTreeSet<String>>,
+}
+
+impl ServerConfig {
+    /// Applies the TLS keys.
+    ///
+    /// # Errors
+    /// Returns an error if a port that uses TLS has an invalid or incomplete setting.
+    pub(super) fn apply_tls(&mut self, settings: &mut Settings) -> Result<(), ConfigError> {
+        let mut reader = Reader { settings, used: RefCell::default() };
+        self.tls.client = self.client_tls(&mut reader)?;
+        reader.report_unused(&self.tls);
+        let is_registered = settings.properties().iter().any(|(name, property)| {
+            name.starts_with("zookeeper.authProvider.") && property.value.trim() == X509_PROVIDER
+        });
+        self.tls.has_x509_scheme = is_registered || self.tls.client.is_some();
+        let super_user = settings.property("zookeeper.X509AuthenticationProvider.superUser");
+        self.tls.x509_super_user = super_user.map(|setting| setting.value);
+        Ok(())
+    }
+
+    fn client_tls(&mut self, reader: &mut Reader<'_>) -> Result<Option<ClientTls>, ConfigError> {
+        let is_unified = reader.settings.flag("zookeeper.client.portUnification", false);
+        if !is_unified && self.listen.secure.is_none() {
+            return Ok(None);
+        }
+        // Such a file started earlier releases. Java starts too, and serves no TLS client (C-060).
+        if self.listen.has_plain_port && reader.get("ssl.keyStore.location").is_none() {
+            let key =
+                self.listen.secure.take().map_or("client.portUnification", |_| "secureClientPort");
+            reader.settings.add_notice(Notice::warning(format!(
+                "not supported, and ignored: {key} (without ssl.keyStore.location, no port serves TLS)"
+            )));
+            return Ok(None);
+        }
+        if reader.get("ssl.authProvider").is_some_and(|scheme| scheme.trim() != "x509") {
+            let problem = "Java classes cannot be loaded, so only x509 is supported";
+            return Err(reader.error("ssl.authProvider", problem));
+        }
+        let limit =
+            reader.settings.above_zero("zookeeper.netty.server.outstandingHandshake.limit", None);
+        let settings = reader.parse(Purpose::ClientPort)?;
+        Ok(Some(ClientTls {
+            settings,
+            is_unified,
+            handshakes_max: limit.unwrap_or(HANDSHAKES_MAX),
+        }))
+    }
+}
+
+impl Reader<'_> {
+    fn get(&self, key: &str) -> Option<String> {
+        self.used.borrow_mut().insert(key.to_owned());
+        self.settings.property(&format!("zookeeper.{key}")).map(|setting| setting.value)
+    }
+
+    fn error(&self, key: &str, problem: &str) -> ConfigError {
+        match self.settings.property(&format!("zookeeper.{key}")) {
+            Some(setting) => setting.invalid(problem),
+            None => self.settings.missing(key, problem.trim_start_matches("not set; ")),
+        }
+    }
+
+    fn parse(&mut self, purpose: Purpose) -> Result<tls::Settings, ConfigError> {
+        let parsed = tls::Settings::parse(purpose, &|key| self.get(key)).map_err(|error| {
+            let (tls::Error::Setting { key, problem } | tls::Error::File { key, problem, .. }) =
+                error;
+            self.error(&key, &problem)
+        })?;
+        for notice in &parsed.notices {
+            self.settings.add_notice(Notice::warning(notice));
+        }
+        Ok(parsed)
+    }
+
+    /// Names the `ssl.*` keys without an effect. Where TLS is on, one of them is likely a typo.
+    fn report_unused(self, tls: &Tls) {
+        let mut used = self.used.into_inner();
+        used.insert("ssl.sslProvider".to_owned());
+        let keys = self.settings.properties().iter().map(|(name, _)| name);
+        let keys = keys.filter_map(|name| name.strip_prefix("zookeeper."));
+        let unused = keys.filter(|key| key.starts_with("ssl.") && !used.contains(*key));
+        let is_on = |key: &&str| !key.starts_with("ssl.quorum.") && tls.client.is_some();
+        let (unknown, off): (Vec<_>, Vec<_>) = unused.partition(is_on);
+        let list = |keys: Vec<&str>| (!keys.is_empty()).then(|| keys.join(", "));
+        let (unknown, off) = (list(unknown), list(off));
+        if let Some(keys) = unknown {
+            let text = format!("no effect: {keys}; check the spelling, and the store's location");
+            self.settings.add_notice(Notice::warning(text));
+        }
+        if let Some(keys) = off {
+            let text = format!("ignored: {keys} (TLS is off on the ports that they are for)");
+            self.settings.add_notice(Notice::note(text));
+        }
+    }
+}

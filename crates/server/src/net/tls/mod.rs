@@ -1,0 +1,178 @@
+//! TLS on the server's ports: loaded stores, their reload, and handshakes.
+//!
+//! # Invariants
+//! - A handshake's socket I/O runs on an I/O thread, and everything else on a blocking thread. So
+//!   public-key work and lookups delay no ping and no vote.
+//! - Clients and members have separate budgets, so a storm of clients delays no election.
+
+pub(crate) mod stream;
+
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::thread;
+use std::time::Duration;
+
+use tls::rustls::{self, Connection};
+use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+
+use self::stream::TlsStream;
+use crate::config::Tls;
+
+/// How often the stores are compared with their files.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Concurrent handshake steps if they may wait for the network. Otherwise they only compute, and
+/// get half of the cores.
+const BLOCKING_STEPS_MAX: usize = 32;
+
+/// The server's TLS state.
+#[derive(Debug, Default)]
+pub(crate) struct ServerTls {
+    pub(crate) client: Option<Arc<TlsEndpoint>>,
+    /// Handshakes with clients that are in progress.
+    pub(crate) handshakes: AtomicU64,
+    /// Plaintext clients so far, from this machine and from others. Counted only if `client` is set.
+    pub(crate) plain_local: AtomicU64,
+    pub(crate) plain_remote: AtomicU64,
+}
+
+impl ServerTls {
+    /// Reads the stores.
+    pub(crate) fn load(config: &Tls) -> Result<ServerTls, tls::Error> {
+        let client =
+            config.client.as_ref().map(|it| TlsEndpoint::load(&it.settings)).transpose()?;
+        Ok(ServerTls { client, ..ServerTls::default() })
+    }
+}
+
+/// The TLS state of the client ports, or of the quorum and election ports.
+#[derive(Debug)]
+pub(crate) struct TlsEndpoint {
+    pub(crate) context: tls::Context,
+    /// A permit for each handshake step that may run at once.
+    steps: Arc<Semaphore>,
+}
+
+impl TlsEndpoint {
+    /// Reads the stores, and warns of a certificate that peers will refuse.
+    fn load(settings: &tls::Settings) -> Result<Arc<TlsEndpoint>, tls::Error> {
+        let context = tls::Context::load(settings.clone())?;
+        let half_the_cores = thread::available_parallelism().map_or(1, |it| it.get().div_ceil(2));
+        let steps = if context.may_block() { BLOCKING_STEPS_MAX } else { half_the_cores };
+        let endpoint = TlsEndpoint { context, steps: Arc::new(Semaphore::new(steps)) };
+        endpoint.warn_if_expired();
+        Ok(Arc::new(endpoint))
+    }
+
+    /// Seconds until the first chain in use expires; negative once all have expired.
+    pub(crate) fn expiry_seconds(&self) -> i64 {
+        let (chains, now) = (self.context.key_chains(), jiff::Timestamp::now().as_second());
+        let left =
+            chains.iter().filter_map(|chain| chain.iter().map(|it| it.not_after - now).min());
+        left.clone().filter(|left| *left >= 0).min().or_else(|| left.max()).unwrap_or(0)
+    }
+
+    fn warn_if_expired(&self) {
+        if let Some(store) = &self.context.settings().key_store
+            && self.expiry_seconds() < 0
+        {
+            tracing::warn!(path = %store.path.display(), "TLS certificate has expired; renew it");
+        }
+    }
+
+    /// Reloads changed stores until the runtime ends. Open connections are not affected.
+    pub(crate) async fn reload_forever(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(RELOAD_INTERVAL).await;
+            let endpoint = self.clone();
+            // The task fails only at shutdown.
+            let _ = spawn_blocking(move || endpoint.reload()).await;
+        }
+    }
+
+    fn reload(&self) {
+        for outcome in self.context.reload() {
+            match outcome {
+                Ok(path) => {
+                    tracing::info!(path = %path.display(), "reloaded TLS store");
+                    self.warn_if_expired();
+                }
+                Err(error) => {
+                    tracing::warn!(%error, "TLS store not reloaded; the previous one stays in use");
+                }
+            }
+        }
+    }
+
+    /// Runs the server's side of a handshake. The caller limits the time.
+    pub(crate) async fn accept(&self, socket: TcpStream) -> io::Result<Box<TlsStream>> {
+        let peer = socket.peer_addr()?.ip();
+        let connection = self.context.accept(peer).map_err(io::Error::other)?;
+        self.handshake(socket, connection.into()).await
+    }
+
+    async fn handshake(
+        &self,
+        socket: TcpStream,
+        connection: Connection,
+    ) -> io::Result<Box<TlsStream>> {
+        let mut connection = Box::new(connection);
+        loop {
+            while !stream::write_records(&mut connection, &socket)? {
+                socket.writable().await?;
+            }
+            if !connection.is_handshaking() {
+                return Ok(Box::new(TlsStream::new(socket, *connection)?));
+            }
+            socket.readable().await?;
+            match connection.read_tls(&mut stream::NonBlocking(&socket)) {
+                Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => continue,
+                read => read?,
+            };
+            // The permit goes with the step, which continues if this task is dropped.
+            let permit = self.steps.clone().acquire_owned().await.map_err(io::Error::other)?;
+            let step = spawn_blocking(move || {
+                let _permit = permit;
+                (connection.process_new_packets().map(drop), connection)
+            });
+            let processed;
+            (processed, connection) = step.await?;
+            if let Err(error) = processed {
+                // The alert tells the peer the cause, if the socket takes it.
+                let _ = stream::write_records(&mut connection, &socket);
+                return Err(io::Error::other(error));
+            }
+        }
+    }
+}
+
+/// Waits for the first byte without consuming it. Returns true if it starts a TLS handshake.
+pub(crate) async fn is_tls_next(socket: &TcpStream) -> io::Result<bool> {
+    let mut first = [0];
+    match socket.peek(&mut first).await? {
+        0 => Err(ErrorKind::UnexpectedEof.into()),
+        _ => Ok(first == [tls::HANDSHAKE_RECORD]),
+    }
+}
+
+fn protocol_error(error: &io::Error) -> Option<&rustls::Error> {
+    error.get_ref()?.downcast_ref()
+}
+
+/// The cause of a failed handshake, for the log.
+pub(crate) fn describe_failure(error: &io::Error) -> String {
+    match error.kind() {
+        ErrorKind::UnexpectedEof => "the peer closed the connection".to_owned(),
+        _ => protocol_error(error).map_or_else(|| error.to_string(), tls::describe),
+    }
+}
+
+/// True if a handshake failed because the peer's certificate was missing or refused.
+pub(crate) fn is_auth_failure(error: &io::Error) -> bool {
+    use rustls::Error::{InvalidCertificate, NoCertificatesPresented};
+    matches!(protocol_error(error), Some(InvalidCertificate(_) | NoCertificatesPresented))
+}
