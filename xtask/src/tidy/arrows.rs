@@ -15,6 +15,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("wire", &["base"]),
     ("tree", &["wire", "base"]),
     ("zab", &["base"]),
+    ("sasl", &[]),
     ("node", &["tree", "zab", "wire", "base"]),
     ("storage", &["tree", "wire", "base"]),
     ("engine", &["node", "storage", "tree", "wire", "base"]),

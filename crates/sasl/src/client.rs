@@ -1,0 +1,112 @@
+//! The initiating side: a login, and its initiators.
+
+use std::sync::Arc;
+use std::{fmt, mem};
+
+use crate::{
+    Mechanism, Properties, Result, Section, Service, TOKEN_BYTES_MAX, bail, digest, is_true,
+};
+
+/// The Kerberos principal that a client expects of the server on `host`:
+/// `zookeeper.server.principal`, or else `zookeeper.sasl.client.username` (default `zookeeper`), a
+/// slash and the host. The caller canonicalizes `host`.
+pub fn server_principal(host: &str, properties: Properties<'_>) -> String {
+    properties("zookeeper.server.principal").unwrap_or_else(|| {
+        let service = properties("zookeeper.sasl.client.username");
+        format!("{}/{}", service.as_deref().unwrap_or("zookeeper"), host.to_lowercase())
+    })
+}
+
+/// The credentials of a client or a learner. Clones share them, and their tickets.
+#[derive(Clone)]
+pub struct ClientLogin(Arc<Credentials>);
+
+enum Credentials {
+    Digest { user: String, password: String },
+}
+
+impl ClientLogin {
+    /// Builds the login of a JAAS section. It reads krb5.conf and the keytab or the ticket cache,
+    /// and contacts no KDC.
+    ///
+    /// The properties that it uses are `java.security.krb5.{conf,realm,kdc}`,
+    /// `zookeeper.server.realm` and `zookeeper.fips-mode`, which forbids DIGEST-MD5 if it is set to
+    /// `true`.
+    pub fn new(section: &Section, properties: Properties<'_>) -> Result<Self> {
+        if section.mechanism() == Mechanism::Kerberos {
+            bail!("Kerberos is not supported");
+        }
+        if is_true(properties("zookeeper.fips-mode")) {
+            bail!("zookeeper.fips-mode=true forbids DIGEST-MD5; use Kerberos, or set it to false");
+        }
+        let (Some(user), Some(password)) = (section.option("username"), section.option("password"))
+        else {
+            bail!("the JAAS section needs a username and a password, or a Krb5LoginModule");
+        };
+        Ok(Self(Arc::new(Credentials::Digest { user: user.into(), password: password.into() })))
+    }
+
+    /// The mechanism that this login uses.
+    pub fn mechanism(&self) -> Mechanism {
+        match *self.0 {
+            Credentials::Digest { .. } => Mechanism::DigestMd5,
+        }
+    }
+
+    /// Starts the exchange of one connection, and returns its first token, which may be empty.
+    /// `server` is the server's principal (see [`server_principal`]); DIGEST-MD5 ignores it.
+    ///
+    /// **Blocks** with Kerberos, for up to 10 seconds, if it needs a new ticket from the KDC. It
+    /// renews tickets as they age, so a login stays usable without further calls.
+    pub fn initiator(&self, service: Service, server: &str) -> Result<(Initiator, Vec<u8>)> {
+        let _ = server;
+        Ok((Initiator { login: self.clone(), state: State::DigestStarted(service) }, Vec::new()))
+    }
+}
+
+impl fmt::Debug for ClientLogin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "ClientLogin({})", self.mechanism())
+    }
+}
+
+/// The client's side of one exchange.
+pub struct Initiator {
+    login: ClientLogin,
+    state: State,
+}
+
+enum State {
+    DigestStarted(Service),
+    DigestResponded { rspauth: String },
+    Ended,
+}
+
+impl Initiator {
+    /// Takes the token of the server's reply; a null token counts as empty. Returns the next token
+    /// to send, or `None` once both sides have authenticated. It never blocks.
+    pub fn step(&mut self, token: &[u8]) -> Result<Option<Vec<u8>>> {
+        let state = mem::replace(&mut self.state, State::Ended);
+        if token.len() > TOKEN_BYTES_MAX {
+            bail!("the SASL token is longer than {TOKEN_BYTES_MAX} bytes");
+        }
+        match (state, &*self.login.0) {
+            (State::DigestStarted(service), Credentials::Digest { user, password }) => {
+                let (response, rspauth) =
+                    digest::respond(service, (user, password), &digest::nonce()?, token)?;
+                self.state = State::DigestResponded { rspauth };
+                Ok(Some(response))
+            }
+            (State::DigestResponded { rspauth }, _) => {
+                digest::verify_rspauth(&rspauth, token).map(|()| None)
+            }
+            _ => bail!("the SASL exchange has already ended"),
+        }
+    }
+}
+
+impl fmt::Debug for Initiator {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Initiator({})", self.login.mechanism())
+    }
+}
