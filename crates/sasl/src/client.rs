@@ -1,8 +1,12 @@
 //! The initiating side: a login, and its initiators.
 
 use std::sync::Arc;
+use std::time::Duration;
 use std::{fmt, mem};
 
+use crate::kerberos::basics::{Credential, now};
+use crate::kerberos::initiator::Exchange;
+use crate::kerberos::tickets::Tickets;
 use crate::{
     Mechanism, Properties, Result, Section, Service, TOKEN_BYTES_MAX, bail, digest, is_true,
 };
@@ -23,6 +27,7 @@ pub struct ClientLogin(Arc<Credentials>);
 
 enum Credentials {
     Digest { user: String, password: String },
+    Kerberos(Box<Tickets>),
 }
 
 impl ClientLogin {
@@ -33,8 +38,9 @@ impl ClientLogin {
     /// `zookeeper.server.realm` and `zookeeper.fips-mode`, which forbids DIGEST-MD5 if it is set to
     /// `true`.
     pub fn new(section: &Section, properties: Properties<'_>) -> Result<Self> {
-        if section.mechanism() == Mechanism::Kerberos {
-            bail!("Kerberos is not supported");
+        if let Some(module) = section.kerberos_module() {
+            let tickets = Box::new(Tickets::new(module, properties)?);
+            return Ok(Self(Arc::new(Credentials::Kerberos(tickets))));
         }
         if is_true(properties("zookeeper.fips-mode")) {
             bail!("zookeeper.fips-mode=true forbids DIGEST-MD5; use Kerberos, or set it to false");
@@ -50,6 +56,7 @@ impl ClientLogin {
     pub fn mechanism(&self) -> Mechanism {
         match *self.0 {
             Credentials::Digest { .. } => Mechanism::DigestMd5,
+            Credentials::Kerberos(_) => Mechanism::Kerberos,
         }
     }
 
@@ -59,8 +66,50 @@ impl ClientLogin {
     /// **Blocks** with Kerberos, for up to 10 seconds, if it needs a new ticket from the KDC. It
     /// renews tickets as they age, so a login stays usable without further calls.
     pub fn initiator(&self, service: Service, server: &str) -> Result<(Initiator, Vec<u8>)> {
-        let _ = server;
-        Ok((Initiator { login: self.clone(), state: State::DigestStarted(service) }, Vec::new()))
+        let Credentials::Kerberos(tickets) = &*self.0 else {
+            return Ok(self.start_digest(service));
+        };
+        let ticket = tickets.fresh(server).or_else(|error| tickets.stored(server).ok_or(error))?;
+        self.start_kerberos(&ticket)
+    }
+
+    /// A form of [`Self::initiator`] that never blocks. Returns `None` if the login holds no valid
+    /// ticket for `server`.
+    pub fn try_initiator(
+        &self,
+        service: Service,
+        server: &str,
+    ) -> Option<Result<(Initiator, Vec<u8>)>> {
+        match &*self.0 {
+            Credentials::Digest { .. } => Some(Ok(self.start_digest(service))),
+            Credentials::Kerberos(tickets) => Some(self.start_kerberos(&tickets.stored(server)?)),
+        }
+    }
+
+    /// Obtains or renews the ticket-granting ticket, and the ticket for `server` if one is given.
+    /// Returns the time until the next renewal is due, or `None` for DIGEST-MD5.
+    ///
+    /// **Blocks** for up to 10 seconds.
+    pub fn renew(&self, server: Option<&str>) -> Result<Option<Duration>> {
+        let Credentials::Kerberos(tickets) = &*self.0 else { return Ok(None) };
+        let ticket = server.map_or_else(|| tickets.log_in(), |server| tickets.fresh(server))?;
+        Ok(Some(Duration::from_secs(ticket.refresh_time()).saturating_sub(now())))
+    }
+
+    /// Drops the ticket for `server` after the server has rejected it, since its key may be new.
+    pub fn forget_ticket(&self, server: &str) {
+        if let Credentials::Kerberos(tickets) = &*self.0 {
+            tickets.forget(server);
+        }
+    }
+
+    fn start_digest(&self, service: Service) -> (Initiator, Vec<u8>) {
+        (Initiator { login: self.clone(), state: State::DigestStarted(service) }, Vec::new())
+    }
+
+    fn start_kerberos(&self, ticket: &Credential) -> Result<(Initiator, Vec<u8>)> {
+        let (exchange, token) = Exchange::start(ticket)?;
+        Ok((Initiator { login: self.clone(), state: State::KerberosStarted(exchange) }, token))
     }
 }
 
@@ -79,6 +128,8 @@ pub struct Initiator {
 enum State {
     DigestStarted(Service),
     DigestResponded { rspauth: String },
+    KerberosStarted(Exchange),
+    KerberosResponded,
     Ended,
 }
 
@@ -100,6 +151,12 @@ impl Initiator {
             (State::DigestResponded { rspauth }, _) => {
                 digest::verify_rspauth(&rspauth, token).map(|()| None)
             }
+            (State::KerberosStarted(exchange), _) => {
+                let response = exchange.finish(token)?;
+                self.state = State::KerberosResponded;
+                Ok(Some(response))
+            }
+            (State::KerberosResponded, _) => Ok(None),
             _ => bail!("the SASL exchange has already ended"),
         }
     }

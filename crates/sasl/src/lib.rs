@@ -11,6 +11,7 @@ mod client;
 mod digest;
 pub mod fuzz;
 mod jaas;
+mod kerberos;
 mod names;
 mod server;
 

@@ -75,7 +75,10 @@ impl NameMapping {
 pub(crate) fn split(name: &str) -> Option<(&str, Option<&str>, &str)> {
     let (name, realm) = name.split_once('@')?;
     let (first, host) = name.split_once('/').map_or((name, None), |(a, b)| (a, Some(b)));
-    let is_simple = !realm.contains(['/', '@']) && !host.is_some_and(|host| host.contains('/'));
+    // A backslash escapes a separator that is part of a component.
+    let is_simple = !name.contains('\\')
+        && !realm.contains(['/', '@'])
+        && !host.is_some_and(|host| host.contains('/'));
     is_simple.then_some((first, host, realm))
 }
 

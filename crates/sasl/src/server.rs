@@ -4,8 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::{fmt, mem};
 
+use crate::kerberos::acceptor::{Exchange, Verifier};
+use crate::kerberos::config::Config;
 use crate::names::{self, NameMapping};
-use crate::{Mechanism, Properties, Result, Section, Service, TOKEN_BYTES_MAX, bail, digest};
+use crate::{
+    Mechanism, Properties, Result, Section, Service, TOKEN_BYTES_MAX, bail, digest, is_true,
+};
 
 /// A server's credentials. Clones share them.
 #[derive(Clone)]
@@ -20,6 +24,7 @@ struct Shared {
 enum Credentials {
     /// Passwords by user name.
     Digest(BTreeMap<String, String>),
+    Kerberos(Verifier),
 }
 
 impl ServerLogin {
@@ -30,11 +35,25 @@ impl ServerLogin {
     /// `kerberos.removeHostFromPrincipal`, `kerberos.removeRealmFromPrincipal` and
     /// `requireKerberosConfig`.
     pub fn new(section: &Section, service: Service, properties: Properties<'_>) -> Result<Self> {
-        if section.mechanism() == Mechanism::Kerberos {
-            bail!("Kerberos is not supported");
+        let requires_config = is_true(properties("zookeeper.requireKerberosConfig"));
+        let (credentials, config) = match section.kerberos_module() {
+            Some(module) => {
+                let config = Config::load(properties)?;
+                (Credentials::Kerberos(Verifier::new(module, &config)?), config)
+            }
+            None => {
+                // DIGEST-MD5 needs only the default realm, and only for names with an `@`.
+                let config = match Config::load(properties) {
+                    Err(_) if !requires_config => Config::default(),
+                    config => config?,
+                };
+                (Credentials::Digest(users(section, service, properties)), config)
+            }
+        };
+        if requires_config && config.default_realm().is_none() {
+            bail!("requireKerberosConfig is set, and krb5.conf has no default_realm");
         }
-        let credentials = Credentials::Digest(users(section, service, properties));
-        let names = NameMapping::new(properties, None)?;
+        let names = NameMapping::new(properties, config.default_realm())?;
         Ok(Self(Arc::new(Shared { service, names, credentials })))
     }
 
@@ -42,6 +61,7 @@ impl ServerLogin {
     pub fn mechanism(&self) -> Mechanism {
         match self.0.credentials {
             Credentials::Digest(_) => Mechanism::DigestMd5,
+            Credentials::Kerberos(_) => Mechanism::Kerberos,
         }
     }
 
@@ -121,6 +141,7 @@ pub struct Acceptor {
 enum State {
     Start,
     DigestChallenged { nonce: String },
+    Kerberos(Box<Exchange>),
     Ended,
 }
 
@@ -150,6 +171,18 @@ impl Acceptor {
                 let verified = digest::verify(*service, &nonce, users, token)?;
                 Ok(done(Some(verified.rspauth), verified.user, verified.authzid))
             }
+            (State::Start, Credentials::Kerberos(verifier)) => {
+                let (exchange, answer) = verifier.accept(token)?;
+                self.state = State::Kerberos(Box::new(exchange));
+                Ok(Step::Challenge(answer))
+            }
+            (State::Kerberos(mut exchange), _) => match exchange.take_offer() {
+                Some(offer) => {
+                    self.state = State::Kerberos(exchange);
+                    Ok(Step::Challenge(offer))
+                }
+                None => exchange.finish(token).map(|(name, authzid)| done(None, name, authzid)),
+            },
             _ => bail!("the SASL exchange has already ended"),
         }
     }

@@ -1,0 +1,213 @@
+//! The server's side of GSSAPI. It needs the keytab and no KDC.
+//!
+//! Java sends an AP-REQ, receives a wrap token and answers with one. MIT's library asks for mutual
+//! authentication, so it first receives an AP-REP and sends an empty token.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+use kerbcore::acceptor::{
+    ApReq, Authenticator, EncTicketPart, KU_TICKET, build_ap_rep, parse_ap_req,
+    parse_authenticator, parse_enc_ticket_part,
+};
+use kerbcore::client::{AP_OPTS_MUTUAL_REQUIRED, KU_AP_REQ_AUTH};
+use kerbcore::gss::{self, TOK_ID_AP_REP, TOK_ID_AP_REQ};
+use kerbcore::messages::Ticket;
+
+use super::basics::{Principal, lock, malformed, now, parse_time, random_number, session_key};
+use super::config::Config;
+use super::keytab::Keytab;
+use super::wrap::{Channel, NO_SECURITY_LAYER, Sender};
+use crate::jaas::Module;
+use crate::{Error, Result, bail};
+
+/// The type of the authenticator's checksum field that carries the GSS-API flags.
+pub(crate) const GSS_CHECKSUM: i32 = 0x8003;
+
+/// The flag of a postdated ticket that the KDC has not validated.
+const TICKET_INVALID: u32 = 0x0100_0000;
+
+/// The most keys that are tried on one ticket.
+const KEYS_TRIED_MAX: usize = 4;
+
+/// One cache for the process, because the client port and the peer ports may share a principal.
+static REPLAYS: Mutex<ReplayCache> = Mutex::new(ReplayCache::new(1 << 17));
+
+/// A service's keys and policy.
+pub(crate) struct Verifier {
+    keytab: Keytab,
+    permitted: Vec<i32>,
+    skew_seconds: u64,
+}
+
+/// An exchange whose ticket and authenticator are valid.
+pub(crate) struct Exchange {
+    client: Principal,
+    /// The wrap token that is sent once the client has taken the AP-REP.
+    offer: Option<Vec<u8>>,
+    from_client: Channel,
+}
+
+impl Verifier {
+    pub(crate) fn new(module: &Module, config: &Config) -> Result<Self> {
+        let Some(keytab) = Keytab::of_module(module, config)? else {
+            bail!("a server's Krb5LoginModule needs useKeyTab=true");
+        };
+        let permitted = config.enctypes("permitted_enctypes")?;
+        Ok(Self { keytab, permitted, skew_seconds: config.clock_skew_seconds()? })
+    }
+
+    /// Verifies the client's first token, and returns the answer.
+    pub(crate) fn accept(&self, token: &[u8]) -> Result<(Exchange, Vec<u8>)> {
+        let request = parse_request(token)?;
+        let ticket = self.decrypt_ticket(&request.ticket)?;
+        let client = Principal::new(&ticket.cname, &ticket.crealm);
+        self.verify(&request, &ticket, client.clone()).map_err(|error| error.context(client))
+    }
+
+    fn decrypt_ticket(&self, ticket: &Ticket) -> Result<EncTicketPart> {
+        let (server, own) = (Principal::new(&ticket.sname, &ticket.realm), &self.keytab.principal);
+        if !server.matches(own) {
+            bail!("the ticket is for {server}, not for {own}");
+        }
+        let (enctype, version) = (ticket.enc_part.etype, ticket.enc_part.kvno.unwrap_or(0));
+        if !self.permitted.contains(&enctype) {
+            bail!("the ticket has encryption type {enctype}; permitted are {:?}", self.permitted);
+        }
+        let entries = self.keytab.entries();
+        let mut keys: Vec<_> =
+            entries.iter().filter(|it| it.key.enctype().to_i32() == enctype).collect();
+        // Other versions are tried too, because `ktutil` and `ktpass` often record a wrong one.
+        keys.sort_by_key(|entry| entry.version != version);
+        let mut keys = keys.iter().take(KEYS_TRIED_MAX);
+        let Some(plain) =
+            keys.find_map(|it| it.key.decrypt(KU_TICKET, &ticket.enc_part.cipher).ok())
+        else {
+            let path = self.keytab.path.display();
+            bail!("no key in {path} decrypts the ticket (version {version}, type {enctype})");
+        };
+        parse_enc_ticket_part(&plain).map_err(malformed("ticket"))
+    }
+
+    fn verify(
+        &self,
+        request: &ApReq,
+        ticket: &EncTicketPart,
+        client: Principal,
+    ) -> Result<(Exchange, Vec<u8>)> {
+        let ticket_key = session_key(&ticket.key, &self.permitted)?;
+        let plain = ticket_key
+            .decrypt(KU_AP_REQ_AUTH, &request.enc_auth.cipher)
+            .map_err(|_| Error::new("the authenticator does not match the ticket"))?;
+        let authenticator = parse_authenticator(&plain).map_err(malformed("authenticator"))?;
+        if Principal::new(&authenticator.cname, &authenticator.crealm) != client {
+            bail!("the authenticator names another client than the ticket");
+        }
+        // Names that are not UTF-8 would all decode to the same text.
+        if client.parts().any(|part| part.contains(char::REPLACEMENT_CHARACTER)) {
+            bail!("the name is not UTF-8");
+        }
+        if authenticator.cksum.as_ref().is_none_or(|it| it.cksumtype != GSS_CHECKSUM) {
+            bail!("the authenticator was not made for GSS-API");
+        }
+        self.check_times(request, ticket, &authenticator)?;
+
+        let subkey = authenticator.subkey.as_ref().map(|key| session_key(key, &self.permitted));
+        let key = subkey.transpose()?.unwrap_or_else(|| ticket_key.clone());
+        let sequence = authenticator.seq_number.unwrap_or(0);
+        let from_client = Channel { key, sender: Sender::Initiator, sequence };
+        let offer = |sequence| {
+            let channel = Channel { sender: Sender::Acceptor, sequence, ..from_client.clone() };
+            channel.wrap(&[NO_SECURITY_LAYER, 1, 0, 0])
+        };
+        let (answer, offer) = if request.ap_options & AP_OPTS_MUTUAL_REQUIRED == 0 {
+            (offer(sequence), None)
+        } else {
+            let own_sequence = random_number()?;
+            let reply = build_ap_rep(&ticket_key, &authenticator, None, Some(own_sequence));
+            (gss::initial_context_token(TOK_ID_AP_REP, &reply), Some(offer(own_sequence)))
+        };
+        Ok((Exchange { client, offer, from_client }, answer))
+    }
+
+    fn check_times(
+        &self,
+        request: &ApReq,
+        ticket: &EncTicketPart,
+        authenticator: &Authenticator,
+    ) -> Result<()> {
+        let (now, skew) = (now().as_secs(), self.skew_seconds);
+        let sent = parse_time(&authenticator.ctime)?;
+        if sent.abs_diff(now) > skew {
+            bail!("the clocks differ by {} s; clockskew is {skew} s", sent.abs_diff(now));
+        }
+        let start = parse_time(ticket.starttime.as_ref().unwrap_or(&ticket.authtime))?;
+        if start > now + skew || ticket.flags & TICKET_INVALID != 0 {
+            bail!("the ticket is not yet valid");
+        }
+        if parse_time(&ticket.endtime)? + skew < now {
+            bail!("the ticket expired at {}", ticket.endtime);
+        }
+        // The end of the ciphertext is its verified MAC, which identifies the authenticator.
+        let mac = request.enc_auth.cipher.last_chunk().copied().unwrap_or_default();
+        lock(&REPLAYS).insert(sent + skew, mac, now)
+    }
+}
+
+pub(crate) fn parse_request(token: &[u8]) -> Result<ApReq> {
+    match gss::parse_initial_context_token(token) {
+        Ok((TOK_ID_AP_REQ, request)) => parse_ap_req(&request).map_err(malformed("AP-REQ")),
+        _ if token.is_empty() => bail!("the peer uses DIGEST-MD5, and this server Kerberos"),
+        _ => bail!("the first token is not a Kerberos AP-REQ"),
+    }
+}
+
+impl Exchange {
+    /// Returns the answer to the token that acknowledges an AP-REP, if that token is due.
+    pub(crate) fn take_offer(&mut self) -> Option<Vec<u8>> {
+        self.offer.take()
+    }
+
+    /// Verifies the client's last token. Returns its principal and its authorization id.
+    pub(crate) fn finish(self, token: &[u8]) -> Result<(String, Option<String>)> {
+        let data = self.from_client.verify(token).map_err(|error| error.context(&self.client))?;
+        let [NO_SECURITY_LAYER, _, _, _, authzid @ ..] = &data[..] else {
+            bail!("{} asks for a security layer; only qop=auth is supported", self.client);
+        };
+        let authzid = (!authzid.is_empty()).then(|| String::from_utf8_lossy(authzid).into_owned());
+        Ok((self.client.to_string(), authzid))
+    }
+}
+
+/// The authenticators that were accepted and are still within the clock skew.
+///
+/// A full cache forgets the entry that expires first, and from then on rejects every authenticator
+/// that expires no later. So memory is bounded and no replay is accepted.
+pub(crate) struct ReplayCache {
+    /// Expiry in Unix seconds, and MAC.
+    seen: BTreeSet<(u64, [u8; 12])>,
+    capacity: usize,
+    forgotten_until: u64,
+}
+
+impl ReplayCache {
+    pub(crate) const fn new(capacity: usize) -> Self {
+        Self { seen: BTreeSet::new(), capacity, forgotten_until: 0 }
+    }
+
+    pub(crate) fn insert(&mut self, expiry: u64, mac: [u8; 12], now: u64) -> Result<()> {
+        while self.seen.first().is_some_and(|&(expiry, _)| expiry < now) {
+            self.seen.pop_first();
+        }
+        if expiry <= self.forgotten_until {
+            bail!("the replay cache is full, and the authenticator is older than all its entries");
+        }
+        if !self.seen.insert((expiry, mac)) {
+            bail!("the authenticator is a replay");
+        }
+        if self.seen.len() > self.capacity {
+            self.forgotten_until = self.seen.pop_first().map_or(0, |(expiry, _)| expiry);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,125 @@
+//! MIT keytab files (version 2), which may change while they are in use.
+
+use std::cmp::Reverse;
+use std::fs::Metadata;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+
+use kerbcore::KerberosKey;
+
+use super::basics::{ENCTYPES, Principal, Reader, key, lock};
+use super::config::{Config, file_path};
+use crate::jaas::Module;
+use crate::{Error, Result, bail, is_true, read_file};
+
+/// A long-term key.
+pub(crate) struct Entry {
+    pub(crate) version: u32,
+    pub(crate) key: KerberosKey,
+}
+
+/// The keys of one principal in a keytab file.
+pub(crate) struct Keytab {
+    pub(crate) principal: Principal,
+    pub(crate) path: PathBuf,
+    loaded: Mutex<Loaded>,
+}
+
+struct Loaded {
+    stamp: Option<Stamp>,
+    entries: Arc<[Entry]>,
+}
+
+/// The metadata that changes when a file is written or replaced.
+#[derive(PartialEq, Eq)]
+struct Stamp {
+    length: u64,
+    modified: Option<std::time::SystemTime>,
+    /// The inode, and the time of its last change.
+    #[cfg(unix)]
+    inode: (u64, i64, i64),
+}
+
+impl Stamp {
+    fn new(metadata: Metadata) -> Self {
+        #[cfg(unix)]
+        use std::os::unix::fs::MetadataExt;
+        Self {
+            length: metadata.len(),
+            modified: metadata.modified().ok(),
+            #[cfg(unix)]
+            inode: (metadata.ino(), metadata.ctime(), metadata.ctime_nsec()),
+        }
+    }
+}
+
+impl Keytab {
+    /// Opens the keytab of a `Krb5LoginModule`, or returns `None` without `useKeyTab=true`.
+    pub(crate) fn of_module(module: &Module, config: &Config) -> Result<Option<Self>> {
+        if !is_true(module.option("useKeyTab")) {
+            return Ok(None);
+        }
+        let name = module.option("keyTab").or_else(|| config.default_value("default_keytab_name"));
+        let (Some(name), Some(principal)) = (name, module.option("principal")) else {
+            bail!("useKeyTab=true needs the options keyTab and principal");
+        };
+        let principal = Principal::parse(principal, config.default_realm())?;
+        let loaded = Mutex::new(Loaded { stamp: None, entries: Arc::new([]) });
+        let keytab = Self { principal, path: file_path(name), loaded };
+        let stamp = keytab.stamp();
+        *lock(&keytab.loaded) = Loaded { stamp, entries: keytab.read()? };
+        Ok(Some(keytab))
+    }
+
+    /// The current keys, newest first. If the file has become unusable, the last good keys stay.
+    pub(crate) fn entries(&self) -> Arc<[Entry]> {
+        let stamp = self.stamp();
+        let mut loaded = lock(&self.loaded);
+        if loaded.stamp != stamp
+            && let Ok(entries) = self.read()
+        {
+            *loaded = Loaded { stamp, entries };
+        }
+        Arc::clone(&loaded.entries)
+    }
+
+    fn stamp(&self) -> Option<Stamp> {
+        self.path.metadata().ok().map(Stamp::new)
+    }
+
+    fn read(&self) -> Result<Arc<[Entry]>> {
+        let path = self.path.display();
+        let entries = parse(&read_file(&self.path)?, &self.principal)
+            .ok_or_else(|| Error::new(format!("{path} is not a keytab, or is truncated")))?;
+        if entries.is_empty() {
+            bail!("keytab {path} has no AES key for {}", self.principal);
+        }
+        Ok(entries.into())
+    }
+}
+
+/// Returns the supported keys of `principal`, newest first.
+pub(crate) fn parse(bytes: &[u8], principal: &Principal) -> Option<Vec<Entry>> {
+    let mut file = Reader(bytes.strip_prefix(&[5, 2])?);
+    let mut entries = Vec::new();
+    while !file.0.is_empty() {
+        let size = file.number(4)?.cast_signed();
+        let mut record = Reader(file.take(size.unsigned_abs() as usize)?);
+        match size {
+            0 => break,
+            // A deleted entry.
+            ..0 => continue,
+            1.. => {}
+        }
+        let owner = record.principal(2)?;
+        let _name_type_and_time = record.take(8)?;
+        let (short_version, enctype) = (record.number(1)?, record.number(2)?.cast_signed());
+        let bytes = record.counted(2)?;
+        let version = record.number(4).filter(|&version| version != 0).unwrap_or(short_version);
+        if owner.matches(principal) {
+            entries.extend(key(enctype, bytes, &ENCTYPES).map(|key| Entry { version, key }));
+        }
+    }
+    entries.sort_by_key(|entry| Reverse(entry.version));
+    Some(entries)
+}

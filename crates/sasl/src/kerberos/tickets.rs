@@ -1,0 +1,151 @@
+//! A client's tickets, and their renewal.
+//!
+//! A ticket is replaced after 80% of its lifetime. If that fails, it stays in use until it expires,
+//! so a short outage of the KDC goes unnoticed. No lock is held during a request to a KDC.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use super::basics::{Credential, Principal, lock};
+use super::config::{Config, default_ticket_cache, file_path};
+use super::kdc::Kdc;
+use super::keytab::Keytab;
+use super::ticket_cache;
+use crate::jaas::Module;
+use crate::{Error, Properties, Result, bail, is_true};
+
+/// Time limit for all requests that one ticket takes.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The credentials of a `Krb5LoginModule`, and the tickets that they have earned.
+pub(crate) struct Tickets {
+    config: Config,
+    /// At least one of the cache and the keytab is there. The cache is tried first.
+    cache: Option<PathBuf>,
+    keytab: Option<Keytab>,
+    /// The `principal` option, which the cache must match.
+    client: Option<Principal>,
+    server_realm: Option<String>,
+    tgt: Mutex<Option<Credential>>,
+    /// Service tickets, by the name that the caller gave.
+    services: Mutex<BTreeMap<String, Credential>>,
+}
+
+impl Tickets {
+    pub(crate) fn new(module: &Module, properties: Properties<'_>) -> Result<Self> {
+        let config = Config::load(properties)?;
+        let cache = is_true(module.option("useTicketCache"))
+            .then(|| module.option("ticketCache").map_or_else(default_ticket_cache, String::from));
+        let client =
+            module.option("principal").map(|it| Principal::parse(it, config.default_realm()));
+        let tickets = Self {
+            cache: cache.as_deref().map(file_path),
+            keytab: Keytab::of_module(module, &config)?,
+            client: client.transpose()?,
+            server_realm: properties("zookeeper.server.realm"),
+            tgt: Mutex::default(),
+            services: Mutex::default(),
+            config,
+        };
+        let realm = match (&tickets.keytab, cache) {
+            (Some(keytab), _) => keytab.principal.realm.clone(),
+            (None, Some(name))
+                if ["KEYRING:", "KCM:", "DIR:", "API:"].iter().any(|it| name.starts_with(it)) =>
+            {
+                bail!("ticket cache {name} is not a file; run kinit -c FILE:path");
+            }
+            (None, _) => tickets.read_cache()?.client.realm,
+        };
+        tickets.config.kdcs(&realm)?;
+        Ok(tickets)
+    }
+
+    /// The stored ticket for `server`, unless it has expired.
+    pub(crate) fn stored(&self, server: &str) -> Option<Credential> {
+        lock(&self.services).get(server).filter(|ticket| ticket.is_valid()).cloned()
+    }
+
+    pub(crate) fn forget(&self, server: &str) {
+        lock(&self.services).remove(server);
+    }
+
+    /// Returns a ticket for `server` that is not due for renewal. Blocks if it needs the KDC.
+    pub(crate) fn fresh(&self, server: &str) -> Result<Credential> {
+        if let Some(ticket) = self.stored(server).filter(Credential::is_fresh) {
+            return Ok(ticket);
+        }
+        let kdc = self.kdc();
+        let tgt = self.tgt(&kdc)?;
+        let principal = self.server_principal(server, &tgt.client)?;
+        let ticket = kdc.service_ticket(&tgt, &principal).map_err(|error| {
+            // The KDC may no longer accept the ticket-granting ticket, and a keytab gets a new one.
+            if !error.is_transient() && self.keytab.is_some() {
+                *lock(&self.tgt) = None;
+            }
+            error.context(format_args!("no ticket for {principal}"))
+        })?;
+        let mut services = lock(&self.services);
+        services.retain(|_, ticket| ticket.is_valid());
+        services.insert(server.into(), ticket.clone());
+        Ok(ticket)
+    }
+
+    /// Returns a valid ticket-granting ticket. Blocks if it needs the KDC.
+    pub(crate) fn log_in(&self) -> Result<Credential> {
+        self.tgt(&self.kdc())
+    }
+
+    fn kdc(&self) -> Kdc<'_> {
+        Kdc { config: &self.config, deadline: Instant::now() + TIMEOUT }
+    }
+
+    fn tgt(&self, kdc: &Kdc<'_>) -> Result<Credential> {
+        let stored = lock(&self.tgt).clone().filter(Credential::is_valid);
+        if let Some(tgt) = stored.clone().filter(Credential::is_fresh) {
+            return Ok(tgt);
+        }
+        let cached = self.read_cache();
+        let best = stored.into_iter().chain(cached.clone()).max_by_key(|tgt| tgt.end);
+        let tgt = match (best, &self.keytab) {
+            (Some(tgt), _) if tgt.is_fresh() => tgt,
+            (best, Some(keytab)) => match (kdc.log_in(keytab), best) {
+                (Ok(tgt), _) => tgt,
+                (Err(error), Some(old)) if !error.is_transient() => old,
+                (Err(error), _) => {
+                    return Err(error.context(format_args!("login as {} failed", keytab.principal)));
+                }
+            },
+            (Some(tgt), None) if tgt.renew_until > tgt.end => kdc.renew(&tgt).unwrap_or(tgt),
+            (Some(tgt), None) => tgt,
+            (None, None) => cached?,
+        };
+        *lock(&self.tgt) = Some(tgt.clone());
+        Ok(tgt)
+    }
+
+    /// Reads the cache again, because `kinit` may have replaced it.
+    fn read_cache(&self) -> Result<Credential> {
+        let path = self.cache.as_ref().ok_or_else(|| {
+            Error::new("a Krb5LoginModule needs useKeyTab=true or useTicketCache=true")
+        })?;
+        let tgt = ticket_cache::read(path)?;
+        if let Some(client) = self.client.as_ref().filter(|client| !client.matches(&tgt.client)) {
+            bail!("{} has tickets of {}, not of {client}", path.display(), tgt.client);
+        }
+        if !tgt.is_valid() {
+            bail!("the tickets in {} have expired; run kinit", path.display());
+        }
+        Ok(tgt)
+    }
+
+    /// Completes `service/host` with a realm.
+    fn server_principal(&self, server: &str, client: &Principal) -> Result<Principal> {
+        let host = server.split_once('/').map(|(_, host)| host);
+        let realm = (self.server_realm.as_deref())
+            .or_else(|| self.config.realm_of_host(host?))
+            .or_else(|| self.config.default_realm());
+        Principal::parse(server, realm.or(Some(&client.realm)))
+    }
+}
