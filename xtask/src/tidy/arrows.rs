@@ -18,6 +18,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("sasl", &[]),
     ("node", &["tree", "zab", "wire", "base"]),
     ("storage", &["tree", "wire", "base"]),
+    ("tls", &[]),
     ("engine", &["node", "storage", "tree", "wire", "base"]),
     ("server", &["engine", "node", "storage", "tree", "wire", "base"]),
     ("session", &["wire", "base"]),

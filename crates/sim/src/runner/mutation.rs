@@ -1,0 +1,57 @@
+//! Mutation testing: enables a deliberate bug and searches for a seed that detects it.
+
+use base::{Mutant, plant};
+
+use crate::checkers::Violation;
+use crate::plan::{Plan, Recipe};
+use crate::simulation::run;
+
+/// The detection of a mutant.
+#[derive(Clone, Debug)]
+pub struct Detection {
+    /// The seed whose run detects the mutant.
+    pub seed: u64,
+    /// The violation that the mutant causes.
+    pub violation: Violation,
+}
+
+/// Mutants in the client library, each with a recipe that exercises it.
+const CLIENT_MUTANTS: &[(Mutant, Recipe)] = &[
+    (Mutant::LostCreateMadeAgain, Recipe::Protected),
+    (Mutant::DeletionTriedOnce, Recipe::Lock),
+    (Mutant::LossOverlooked, Recipe::Lock),
+    (Mutant::GapUntold, Recipe::Cache),
+];
+
+/// Runs `work` with the mutant enabled, and then disables it.
+pub fn with_mutant<R>(mutant: Mutant, work: impl FnOnce() -> R) -> R {
+    plant(Some(mutant));
+    let done = work();
+    plant(None);
+    done
+}
+
+/// Returns the plan for `seed`, of a kind that can expose the mutant.
+#[must_use]
+pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
+    match CLIENT_MUTANTS.iter().find(|(candidate, _)| *candidate == mutant) {
+        Some((_, recipe)) => Plan::for_recipe(seed, *recipe),
+        None if mutant == Mutant::AheadMemberDeposes => Plan::for_restore(seed),
+        None => Plan::from_seed(seed),
+    }
+}
+
+/// Returns the first of these seeds whose run detects the mutant.
+///
+/// # Panics
+/// Panics if that run also fails without the mutant, which indicates a real bug.
+#[must_use]
+pub fn find_seed(mutant: Mutant, mut seeds: impl Iterator<Item = u64>) -> Option<Detection> {
+    let detection = seeds.find_map(|seed| {
+        let violation = with_mutant(mutant, || run(&plan_for_mutant(mutant, seed)).violation)?;
+        Some(Detection { seed, violation })
+    })?;
+    let without = run(&plan_for_mutant(mutant, detection.seed)).violation;
+    assert_eq!(without, None, "seed {} also fails without {mutant:?}", detection.seed);
+    Some(detection)
+}

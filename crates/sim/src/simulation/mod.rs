@@ -1,0 +1,605 @@
+//! The discrete-event loop: schedules server steps, network deliveries and faults, and runs the
+//! final checks.
+//!
+//! # Invariants
+//! - All randomness derives from the plan's seed, and time advances only through the event queue.
+//! - A server step runs only in the process generation that scheduled it.
+
+mod faults;
+mod host;
+mod links;
+mod operator;
+mod peers;
+
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use base::{Now, Prng, Zxid, mutant};
+use node::ServerMode;
+use storage::Error;
+
+use crate::checkers::online::{self, LIVENESS_TIMEOUT_US, OnlineChecker};
+use crate::checkers::{self, Violation};
+use crate::history::trace::Trace;
+use crate::history::{History, SessionHistory};
+use crate::model::event_queue::EventQueue;
+use crate::model::network::{End, LinkId, Network};
+use crate::plan::Plan;
+use crate::plan::fault::{Fault, TriggeredFault};
+use crate::process::{Capacity, Process};
+use crate::workload::client::Client;
+use crate::workload::programs::{Oracle, Program};
+use crate::workload::sim_client::{ClientEvent, SimClient};
+use host::Host;
+use peers::{PeerEvent, Peers};
+
+/// No client may lose its connection within this time before the end, in microseconds.
+const QUIET_US: u64 = 5_000_000;
+
+/// Within this many microseconds before the end, a new epoch triggers no power cut. A zxid rollover
+/// can start an epoch even after faults have stopped.
+const STOP_FAULTS_US: u64 = 15_000_000;
+
+/// The time allowed for service to resume after a zxid rollover, in microseconds.
+const NEW_EPOCH_US: u64 = 3_000_000;
+
+/// Interval between fsyncs of the durability watermark, in microseconds.
+const WATERMARK_INTERVAL_US: u64 = 300_000;
+
+/// The result of a run.
+#[derive(Debug)]
+pub struct Report {
+    /// The first violation, if any.
+    pub violation: Option<Violation>,
+    /// The number of replies checked.
+    pub checked: usize,
+    /// The number of server starts.
+    pub starts: usize,
+    /// The trace of the run.
+    pub trace: Trace,
+}
+
+enum Event {
+    /// A client issues a request.
+    Request(usize),
+    /// A client's timer fires.
+    Timer(usize),
+    /// A client connection is established.
+    Open {
+        client: usize,
+        link: LinkId,
+    },
+    /// Bytes arrive at one end of a connection.
+    Arrive {
+        link: LinkId,
+        client: usize,
+        to: End,
+        bytes: Vec<u8>,
+    },
+    /// One end is notified that its connection is closed.
+    Broken {
+        link: LinkId,
+        client: usize,
+        to: End,
+    },
+    /// A server thread takes a step. The fields are the server, its process generation and the
+    /// step.
+    Server(usize, u64, Step),
+    Start(usize),
+    /// A server receives an event from a peer.
+    Peer(usize, Box<PeerEvent>),
+    /// A fault is injected. The server index is ignored for client faults.
+    Fault(usize, Fault),
+    /// A client's pause ends.
+    ResumeClient(usize),
+    /// A server's pause ends.
+    ResumeServer(usize),
+    /// Disarms the power cuts that wait for a new epoch.
+    StopFaults,
+    End,
+}
+
+/// The steps of a server's threads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    Core,
+    Apply,
+    Write,
+    Fsync,
+    SyncWatermark,
+    Snapshot,
+    /// The process exits after it has left the ensemble.
+    Exit,
+    Tick,
+}
+
+impl Step {
+    const COUNT: usize = Step::Tick as usize + 1;
+}
+
+/// A client and its scheduling state.
+struct ClientSlot {
+    user: Box<dyn SimClient>,
+    /// The time of the next scheduled timer event, in microseconds.
+    next_timer_us: Option<u64>,
+    /// The end of the client's pause, in microseconds. Events until then go to `deferred`.
+    paused_until_us: u64,
+    deferred: VecDeque<Event>,
+}
+
+struct Simulation {
+    now_us: u64,
+    queue: EventQueue<Event>,
+    prng: Prng,
+    network: Network,
+    clients: Vec<ClientSlot>,
+    /// Present if the clients run a recipe.
+    oracle: Option<Arc<Oracle>>,
+    rate: u64,
+    capacity: Capacity,
+    hosts: Vec<Host>,
+    /// The network between the servers.
+    peers: Peers,
+    /// The armed triggers, each with its expiry time.
+    triggered_faults: Vec<(TriggeredFault, u64)>,
+    /// The time of the last zxid rollover.
+    rollover_us: u64,
+    checker: OnlineChecker,
+    trace: Trace,
+}
+
+/// Runs a plan and checks the result. A panic counts as a violation.
+#[must_use]
+pub fn run(plan: &Plan) -> Report {
+    let mut simulation = Simulation::new(plan);
+    if let Err(panic) = catch_unwind(AssertUnwindSafe(|| simulation.run_to_end())) {
+        let text = panic.downcast_ref::<String>().map(String::as_str);
+        let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or_default();
+        simulation.checker.record_violation("panic", text.to_owned());
+    }
+    simulation.finish()
+}
+
+/// Runs a plan and returns its unchecked history.
+#[cfg(test)]
+pub(crate) fn history(plan: &Plan) -> History {
+    let mut simulation = Simulation::new(plan);
+    simulation.run_to_end();
+    let sessions = simulation.take_histories();
+    simulation.history(sessions)
+}
+
+impl ClientSlot {
+    fn new(user: Box<dyn SimClient>) -> ClientSlot {
+        ClientSlot { user, next_timer_us: None, paused_until_us: 0, deferred: VecDeque::new() }
+    }
+}
+
+impl Simulation {
+    fn run_to_end(&mut self) {
+        while self.checker.violation.is_none() && self.step() {}
+    }
+
+    fn new(plan: &Plan) -> Simulation {
+        let mut prng = Prng::new(plan.seed);
+        let mut queue = EventQueue::new();
+        let servers = plan.servers();
+        (0..servers).for_each(|server| queue.schedule(0, Event::Start(server)));
+        queue.schedule(plan.seconds * 1_000_000, Event::End);
+        queue
+            .schedule((plan.seconds * 1_000_000).saturating_sub(STOP_FAULTS_US), Event::StopFaults);
+        for (at_us, fault) in &plan.faults {
+            // The target has its own generator, so it does not depend on the other faults.
+            let server = plan.fault_target(*at_us);
+            queue.schedule(*at_us, Event::Fault(server, *fault));
+        }
+        let oracle = plan.recipe.map(|recipe| Oracle::new(recipe, plan));
+        let user = |number| -> Box<dyn SimClient> {
+            match &oracle {
+                Some(oracle) => {
+                    Box::new(Program::new(number, servers, prng.bits(), oracle.clone()))
+                }
+                None => Box::new(Client::new(number, servers, prng.bits(), 0)),
+            }
+        };
+        let clients = (0..plan.clients).map(user).map(ClientSlot::new).collect();
+        for number in 0..plan.clients {
+            queue.schedule(prng.below(100_000), Event::Request(number));
+            queue.schedule(prng.below(1000), Event::Timer(number));
+        }
+        Simulation {
+            now_us: 0,
+            queue,
+            prng,
+            network: Network::default(),
+            clients,
+            oracle,
+            rate: plan.rate,
+            capacity: plan.capacity(),
+            hosts: (0..servers).map(|it| Host::new(plan.topology(it), plan.drift(it))).collect(),
+            peers: Peers::new(plan.seed, servers),
+            triggered_faults: Vec::new(),
+            rollover_us: 0,
+            checker: OnlineChecker::new(servers),
+            trace: Trace::new(plan.is_traced),
+        }
+    }
+
+    fn now(&self, server: usize) -> Now {
+        let host = &self.hosts[server];
+        let mono_ms = host.mono_ms(self.now_us);
+        let wall_ms = host.wall_offset_ms + mono_ms;
+        mutant!(WallClock, let mono_ms = wall_ms - crate::model::WALL_START_MS);
+        Now { mono_ms, wall_ms }
+    }
+
+    /// Processes the next event. Returns false at the end of the run.
+    fn step(&mut self) -> bool {
+        let Some((at_us, event)) = self.queue.pop() else { return false };
+        self.now_us = at_us;
+        self.trace.mix(&at_us.to_be_bytes());
+        if let Some(client) = self.paused_client(&event) {
+            self.clients[client].deferred.push_back(event);
+        } else if let Some(server) = self.paused_server(&event) {
+            self.hosts[server].deferred.push(event);
+        } else {
+            return self.dispatch(event);
+        }
+        true
+    }
+
+    /// The event's server, if that server is paused.
+    fn paused_server(&self, event: &Event) -> Option<usize> {
+        let server = match event {
+            Event::Server(server, ..) | Event::Peer(server, _) => *server,
+            Event::Open { link, .. }
+            | Event::Arrive { link, to: End::Server, .. }
+            | Event::Broken { link, to: End::Server, .. } => self.network.former_server(*link)?,
+            _ => return None,
+        };
+        (self.hosts[server].paused_until_us > self.now_us).then_some(server)
+    }
+
+    /// Resumes a paused server. It reads its client and peer sockets first, in either order, and
+    /// then runs its timers and disk steps.
+    fn resume_server(&mut self, server: usize) {
+        if self.hosts[server].paused_until_us > self.now_us {
+            return;
+        }
+        let mut deferred_events = std::mem::take(&mut self.hosts[server].deferred);
+        let clients_first = self.prng.one_in(2);
+        deferred_events.sort_by_key(|event| match event {
+            Event::Server(..) => 2,
+            Event::Peer(..) => u8::from(clients_first),
+            _ => u8::from(!clients_first),
+        });
+        // The leader cannot have known of input that is read this late, so it does not count as
+        // contact.
+        let contacts = self.checker.contacts.clone();
+        for event in deferred_events {
+            self.dispatch(event);
+        }
+        self.checker.contacts = contacts;
+    }
+
+    /// Executes an event. Returns false at the end of the run.
+    fn dispatch(&mut self, event: Event) -> bool {
+        let at_us = self.now_us;
+        match event {
+            Event::Request(number) => self.issue_request(number),
+            Event::Timer(number) => {
+                let client = &mut self.clients[number];
+                client.next_timer_us = client.next_timer_us.filter(|next_us| *next_us > at_us);
+                client.user.handle(at_us, ClientEvent::TimePassed);
+                self.drive_client(number);
+            }
+            Event::Open { client, link } => self.open(client, link),
+            Event::Arrive { link, client, to, bytes } => self.arrive(link, client, to, &bytes),
+            Event::Broken { link, client, to } => self.on_disconnect(link, client, to),
+            Event::Server(server, generation, step) => {
+                if generation == self.hosts[server].generation {
+                    self.server_step(server, step);
+                }
+            }
+            Event::Start(server) => self.start(server),
+            Event::Peer(server, peer_event) => self.deliver(server, *peer_event),
+            Event::Fault(server, fault) => self.inject(server, fault),
+            Event::ResumeClient(client) => self.resume_client(client),
+            Event::ResumeServer(server) => self.resume_server(server),
+            Event::StopFaults => {
+                self.hosts.iter_mut().for_each(|host| host.power_cut_before_epoch = false)
+            }
+            // Without a leader the committed history is unknown, so wait for the new epoch.
+            Event::End if self.primary().is_none() && at_us < self.rollover_us + NEW_EPOCH_US => {
+                self.queue.schedule(self.rollover_us + NEW_EPOCH_US, Event::End);
+            }
+            Event::End => {
+                // Learners may have applied transactions that the leader has only committed.
+                for server in 0..self.hosts.len() {
+                    let now = self.now(server);
+                    self.hosts[server].process.iter_mut().for_each(|process| process.apply(now));
+                }
+                return false;
+            }
+        }
+        true
+    }
+
+    /// The event's client, if that client is paused.
+    fn paused_client(&self, event: &Event) -> Option<usize> {
+        let client = match event {
+            Event::Request(client)
+            | Event::Timer(client)
+            | Event::Open { client, .. }
+            | Event::Arrive { client, to: End::Client, .. }
+            | Event::Broken { client, to: End::Client, .. } => *client,
+            _ => return None,
+        };
+        let slot = &self.clients[client];
+        // At the instant of resuming, the deferred events come first.
+        (slot.paused_until_us > self.now_us || !slot.deferred.is_empty()).then_some(client)
+    }
+
+    /// Resumes a paused client, and delivers its deferred events in order.
+    fn resume_client(&mut self, client: usize) {
+        if self.clients[client].paused_until_us > self.now_us {
+            return;
+        }
+        while let Some(event) = self.clients[client].deferred.pop_front() {
+            self.dispatch(event);
+        }
+    }
+
+    // --- servers
+
+    fn start(&mut self, server: usize) {
+        let now = self.now(server);
+        let host = &mut self.hosts[server];
+        if host.process.is_some() || host.is_held_down {
+            return;
+        }
+        match Process::start(&host.disk, now, &mut self.prng, host.topology.as_ref(), self.capacity)
+        {
+            Ok(process) => {
+                host.generation += 1;
+                host.scheduled = [false; Step::COUNT];
+                let last = process.last_zxid();
+                host.durable = last;
+                host.process = Some(process);
+                self.trace.line(self.now_us, || format!("server {server} starts at {last}"));
+                let seen = self.newest_seen_zxid();
+                self.checker.on_start(last, seen, self.now_us);
+                self.schedule_step(server, Step::Tick, 1000);
+                self.schedule_step(server, Step::SyncWatermark, WATERMARK_INTERVAL_US);
+                self.resend_votes(server);
+                self.flush_server(server);
+            }
+            Err(error) => self.on_start_failed(server, &error),
+        }
+    }
+
+    /// The newest zxid that any client has seen.
+    fn newest_seen_zxid(&self) -> Zxid {
+        let seen = self.clients.iter().map(|client| client.user.zxid());
+        seen.max().unwrap_or(Zxid::ZERO)
+    }
+
+    fn on_start_failed(&mut self, server: usize, error: &Error) {
+        self.trace.line(self.now_us, || format!("server {server} failed to start: {error}"));
+        let disk = &self.hosts[server].disk;
+        match error {
+            // The disk failed during startup, so retry.
+            Error::Io { .. } => {
+                disk.kill();
+                self.queue.schedule(self.now_us + 500_000, Event::Start(server));
+            }
+            // Simulate an operator who repairs the damaged files from a copy.
+            Error::Refused(_) if disk.is_damaged() => {
+                disk.repair();
+                self.queue.schedule(self.now_us + 500_000, Event::Start(server));
+            }
+            refused => self.checker.record_violation("start", refused.to_string()),
+        }
+    }
+
+    /// Removes the process, breaks its connections, and schedules a restart.
+    fn stop(&mut self, server: usize) {
+        let host = &mut self.hosts[server];
+        host.process = None;
+        host.generation += 1;
+        host.paused_until_us = 0;
+        host.deferred.clear();
+        for (link, client) in self.network.cut_all(server) {
+            let at_us = self.now_us + 30 + self.prng.below(2000);
+            self.queue.schedule(at_us, Event::Broken { link, client, to: End::Client });
+        }
+        self.leave_peers(server);
+        let at_us = self.now_us + 100_000 + self.prng.below(5_000_000);
+        self.queue.schedule(at_us, Event::Start(server));
+    }
+
+    fn schedule_step(&mut self, server: usize, step: Step, in_us: u64) {
+        let host = &mut self.hosts[server];
+        if !std::mem::replace(&mut host.scheduled[step as usize], true) {
+            self.queue.schedule(self.now_us + in_us, Event::Server(server, host.generation, step));
+        }
+    }
+
+    fn server_step(&mut self, server: usize, step: Step) {
+        let now = self.now(server);
+        let host = &mut self.hosts[server];
+        host.scheduled[step as usize] = false;
+        let Some(process) = &mut host.process else { return };
+        let mut done = Ok(());
+        match step {
+            Step::Core => process.step_core(now),
+            Step::Apply => process.apply(now),
+            Step::Exit => return self.shut_down(server),
+            Step::Tick => process.tick(now),
+            Step::Write if host.power_cut_before_epoch && process.is_saving_epoch_next() => {
+                host.power_cut_before_epoch = false;
+                return self.cut_power(server);
+            }
+            Step::Write => {
+                let awaited_replacement = process.worker.awaits_replacement();
+                done = process.write();
+                if awaited_replacement && !process.worker.awaits_replacement() {
+                    // The damaged files were replaced, so the disk counts as intact again.
+                    host.disk.repair();
+                }
+            }
+            Step::Fsync => done = process.fsync(now),
+            Step::SyncWatermark => done = process.worker.sync_watermark(),
+            Step::Snapshot => match process.write_snapshot() {
+                Ok(written) => {
+                    written.iter().for_each(|file| self.checker.on_snapshot(&host.disk, file));
+                }
+                Err(error) => self.trace.line(self.now_us, || format!("snapshot failed: {error}")),
+            },
+        }
+        if step == Step::Write && done.is_ok() && std::mem::take(&mut host.power_cut_before_fsync) {
+            return self.cut_power(server);
+        }
+        if step == Step::Write {
+            let extra_us = if self.now_us < host.slow_disk.1 { host.slow_disk.0 } else { 0 };
+            let stall_us = host.disk_stalled_until_us.saturating_sub(self.now_us);
+            let sync_us = 80 + self.prng.below(400) + extra_us + stall_us;
+            self.schedule_step(server, Step::Fsync, sync_us);
+        }
+        if step == Step::Tick {
+            self.schedule_step(server, Step::Tick, 50_000);
+        }
+        if step == Step::SyncWatermark {
+            self.schedule_step(server, Step::SyncWatermark, WATERMARK_INTERVAL_US);
+        }
+        if let Err(error) = done {
+            self.trace.line(self.now_us, || format!("server {server} exits: {error}"));
+            self.hosts[server].disk.kill();
+            return self.stop(server);
+        }
+        self.record_durable(server);
+        if step == Step::Apply {
+            self.check_committed(server);
+        }
+        self.flush_server(server);
+    }
+
+    /// Executes the server's effects, sends its output, closes finished connections, and schedules
+    /// its next steps.
+    fn flush_server(&mut self, server: usize) {
+        self.run_effects(server);
+        let now = self.now(server);
+        let Some(process) = &mut self.hosts[server].process else { return };
+        let mut sends = Vec::new();
+        let mut ended = Vec::new();
+        process.serve_clients(now);
+        for (conn, connection) in &mut process.shell.connections {
+            if !connection.outbox.bytes.is_empty() {
+                sends.push((LinkId(conn.0), std::mem::take(&mut connection.outbox.bytes)));
+            }
+            if connection.outbox.is_closing {
+                ended.push((*conn, LinkId(conn.0)));
+            }
+        }
+        ended.iter().for_each(|(conn, _)| process.close(*conn));
+        let (needs_step, writes) = (process.has_input(), process.can_write());
+        let snapshots = process.has_snapshot();
+        for (link, bytes) in sends {
+            if let Some(client) = self.owner(link) {
+                self.send(link, client, End::Client, bytes);
+            }
+        }
+        for (_, link) in ended {
+            if let Some(client) = self.owner(link) {
+                self.close_gracefully(link, client, End::Client);
+            }
+        }
+        if needs_step {
+            let in_us = self.prng.below(100);
+            self.schedule_step(server, Step::Core, in_us);
+            let in_us = self.prng.below(100);
+            self.schedule_step(server, Step::Apply, in_us);
+        }
+        if writes {
+            let stall_us = self.hosts[server].disk_stalled_until_us.saturating_sub(self.now_us);
+            let in_us = self.prng.below(50) + stall_us;
+            self.schedule_step(server, Step::Write, in_us);
+        }
+        if snapshots {
+            let in_us = self.prng.below(2_000_000);
+            self.schedule_step(server, Step::Snapshot, in_us);
+        }
+    }
+
+    // --- final checks
+
+    fn take_histories(&mut self) -> Vec<SessionHistory> {
+        self.clients.iter_mut().flat_map(|client| client.user.take_histories()).collect()
+    }
+
+    fn finish(mut self) -> Report {
+        // Each start and each stop increments the generation.
+        let starts: u64 = self.hosts.iter().map(|host| host.generation.div_ceil(2)).sum();
+        let starts = usize::try_from(starts).unwrap_or(0);
+        let found = self.checker.violation.take().map_or_else(|| self.check_final_state(), Err);
+        let sessions = self.take_histories();
+        self.trace.add_client_events(&sessions);
+        let result = found.and_then(|()| match self.oracle {
+            // These checkers replay the log from its start, and a restore has cut that off.
+            None if self.checker.is_restored => Ok(0),
+            None => checkers::check(&self.history(sessions)),
+            // The checkers rely on unique values, which recipe programs do not write.
+            Some(_) => Ok(0),
+        });
+        let checked = *result.as_ref().unwrap_or(&0);
+        let violation = result.err();
+        if let Some(violation) = &violation {
+            self.trace.line(self.now_us, || format!("VIOLATION {violation}"));
+        }
+        Report { violation, checked, starts, trace: self.trace }
+    }
+
+    /// Checks the state after the fault-free period: liveness, agreement, session expiry and
+    /// reaping.
+    fn check_final_state(&self) -> Result<(), Violation> {
+        // Allow time for the election after a zxid rollover.
+        let quiet_us = self.now_us.saturating_sub(QUIET_US).max(self.rollover_us + NEW_EPOCH_US);
+        if quiet_us > self.now_us {
+            return Ok(());
+        }
+        let issued_before_us = self.now_us.saturating_sub(LIVENESS_TIMEOUT_US);
+        let violations = self.clients.iter();
+        let mut violations =
+            violations.filter_map(|client| client.user.final_violation(quiet_us, issued_before_us));
+        if let Some((rule, what)) = violations.next() {
+            return Err(Violation::new(rule, what));
+        }
+        self.check_agreement()?;
+        let Some((server, process)) = self.primary() else { return Ok(()) };
+        self.checker.check_sessions_expired(&process.replica().tree, self.now_us)?;
+        if let Some(oracle) = &self.oracle {
+            oracle.check(&process.tree())?;
+        }
+        online::check_reaped(&process.replica().tree, self.now(server))
+    }
+
+    /// The leader or the standalone server.
+    fn primary(&self) -> Option<(usize, &Process)> {
+        let processes = self.hosts.iter().enumerate();
+        let mut processes =
+            processes.filter_map(|(server, host)| Some((server, host.process.as_ref()?)));
+        processes.find(|(_, process)| {
+            matches!(process.mode(), ServerMode::Standalone | ServerMode::Leading)
+        })
+    }
+
+    fn history(&mut self, sessions: Vec<SessionHistory>) -> History {
+        let decider = self.primary().map(|(_, process)| process);
+        let applied = decider.map_or(Zxid::ZERO, Process::last_zxid);
+        let tree = decider.map(Process::tree).unwrap_or_default();
+        let log = self.checker.log_until(applied);
+        let is_alone = self.hosts.len() == 1;
+        History { sessions, log, tree, is_standalone: is_alone }
+    }
+}
