@@ -77,7 +77,7 @@ mod tests {
     fn fast_disk_never_delays_even_after_one_slow_fsync() {
         let mut commit_delay = CommitDelay::default();
         for (syncs, took) in [(9, MS / 2), (1, 50 * MS), (9, MS / 2)] {
-            assert_eq!(waits(&mut commit_delay, syncs, took, 10), []);
+            assert!(waits(&mut commit_delay, syncs, took, 10).is_empty());
         }
     }
 
