@@ -1,11 +1,14 @@
 //! Turns an authenticated name into the id of the `sasl` scheme: `auth_to_local`, then the host and
 //! the realm, unless they are removed.
 
-use regex_lite::Regex;
+use regex_lite::{Regex, RegexBuilder};
 
 use crate::{Error, Properties, Result};
 
 const RULES: &str = "zookeeper.security.auth_to_local";
+
+/// The largest compiled pattern.
+const REGEX_BYTES_MAX: usize = 128 << 10;
 
 /// The settings that map names to ids.
 pub(crate) struct NameMapping {
@@ -94,14 +97,14 @@ impl Rule {
         if let Some(after) = rest.strip_prefix('(') {
             let pattern;
             (pattern, rest) = after.split_once(')')?;
-            filter = Some(Regex::new(&format!("^(?:{pattern})$")).ok()?);
+            filter = Some(regex(&format!("^(?:{pattern})$"))?);
         }
         if let Some(after) = rest.strip_prefix("s/") {
             let (from, after) = after.split_once('/')?;
             let (to, after) = after.split_once('/')?;
             let limit = usize::from(!after.starts_with('g'));
             rest = after.strip_prefix('g').unwrap_or(after);
-            edit = Some(Edit { from: Regex::new(from).ok()?, to: replacement(to)?, limit });
+            edit = Some(Edit { from: regex(from)?, to: replacement(to)?, limit });
         }
         let components = components.parse().ok()?;
         // An invalid reference would otherwise disable the rule silently.
@@ -125,6 +128,10 @@ impl Rule {
             None => text,
         })
     }
+}
+
+fn regex(pattern: &str) -> Option<Regex> {
+    RegexBuilder::new(pattern).size_limit(REGEX_BYTES_MAX).build().ok()
 }
 
 /// Replaces each `$n` in `format` by `parts[n]`.

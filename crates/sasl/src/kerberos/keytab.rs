@@ -4,13 +4,14 @@ use std::cmp::Reverse;
 use std::fs::Metadata;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
+use std::time::{Duration, SystemTime};
 
 use kerbcore::KerberosKey;
 
 use super::basics::{ENCTYPES, Principal, Reader, key, lock};
 use super::config::{Config, file_path};
 use crate::jaas::Module;
-use crate::{Error, Result, bail, is_true, read_file};
+use crate::{Result, bail, is_true, read_file};
 
 /// A long-term key.
 pub(crate) struct Entry {
@@ -34,13 +35,19 @@ struct Loaded {
 #[derive(PartialEq, Eq)]
 struct Stamp {
     length: u64,
-    modified: Option<std::time::SystemTime>,
+    modified: Option<SystemTime>,
     /// The inode, and the time of its last change.
     #[cfg(unix)]
     inode: (u64, i64, i64),
 }
 
 impl Stamp {
+    /// Timestamps are coarse, so a file that was just written may change again under the same stamp.
+    fn is_settled(&self) -> bool {
+        let age = self.modified.and_then(|time| time.elapsed().ok());
+        age.is_none_or(|age| age > Duration::from_secs(2))
+    }
+
     fn new(metadata: Metadata) -> Self {
         #[cfg(unix)]
         use std::os::unix::fs::MetadataExt;
@@ -66,16 +73,19 @@ impl Keytab {
         let principal = Principal::parse(principal, config.default_realm())?;
         let loaded = Mutex::new(Loaded { stamp: None, entries: Arc::new([]) });
         let keytab = Self { principal, path: file_path(name), loaded };
-        let stamp = keytab.stamp();
-        *lock(&keytab.loaded) = Loaded { stamp, entries: keytab.read()? };
+        let entries = keytab.read()?;
+        if entries.is_empty() {
+            bail!("keytab {} has no AES key for {}", keytab.path.display(), keytab.principal);
+        }
+        lock(&keytab.loaded).entries = entries;
         Ok(Some(keytab))
     }
 
-    /// The current keys, newest first. If the file has become unusable, the last good keys stay.
+    /// The current keys, newest first. If the file is missing or damaged, the last keys stay.
     pub(crate) fn entries(&self) -> Arc<[Entry]> {
-        let stamp = self.stamp();
+        let stamp = self.path.metadata().ok().map(Stamp::new).filter(Stamp::is_settled);
         let mut loaded = lock(&self.loaded);
-        if loaded.stamp != stamp
+        if (stamp.is_none() || loaded.stamp != stamp)
             && let Ok(entries) = self.read()
         {
             *loaded = Loaded { stamp, entries };
@@ -83,18 +93,11 @@ impl Keytab {
         Arc::clone(&loaded.entries)
     }
 
-    fn stamp(&self) -> Option<Stamp> {
-        self.path.metadata().ok().map(Stamp::new)
-    }
-
     fn read(&self) -> Result<Arc<[Entry]>> {
-        let path = self.path.display();
-        let entries = parse(&read_file(&self.path)?, &self.principal)
-            .ok_or_else(|| Error::new(format!("{path} is not a keytab, or is truncated")))?;
-        if entries.is_empty() {
-            bail!("keytab {path} has no AES key for {}", self.principal);
+        match parse(&read_file(&self.path)?, &self.principal) {
+            Some(entries) => Ok(entries.into()),
+            None => bail!("{} is not a keytab, or is truncated", self.path.display()),
         }
-        Ok(entries.into())
     }
 }
 

@@ -146,6 +146,8 @@ fn keytab_changes_take_effect_and_a_broken_file_does_not() {
     assert!(!works(&old) && works(&new));
     fs::write(directory.path().join("keytab"), [5, 2, 0]).unwrap();
     assert!(works(&new));
+    write_keytab(directory.path(), &[]);
+    assert!(!works(&new));
 }
 
 #[test]
