@@ -23,6 +23,7 @@ pub use faults::{
 };
 pub use harness::child_process::{self, ChildProcess};
 pub use harness::foreign_client::{self, ForeignClient};
+pub use harness::kdc::{self, Kdc};
 pub use harness::kind::{self, Kind, Release, class_path, java};
 pub use harness::server::{self, Server, Settings, StartFailure, four_letter_word};
 pub use harness::{availability_probe, client, dir_checksum, javac, ports, process, workspace};

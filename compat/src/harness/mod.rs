@@ -7,6 +7,7 @@ pub mod workspace;
 
 // Servers.
 pub mod dir_checksum;
+pub mod kdc;
 pub mod kind;
 pub mod ports;
 pub mod server;

@@ -5,25 +5,29 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use super::pins::DEBIAN;
+use super::pins::{DEBIAN, DEBIAN_KERBEROS};
 use super::{Item, client, text};
 use crate::workspace::cache;
 
 pub(super) fn items() -> Vec<Item> {
-    vec![Item {
-        name: "C client (Debian)".into(),
-        folder: cache().join("deb"),
-        recipe: DEBIAN.join(" "),
-        make: Box::new(make),
-    }]
+    vec![item("C client (Debian)", "deb", DEBIAN), item("KDC (Debian)", "krb5", DEBIAN_KERBEROS)]
 }
 
-fn make(folder: &Path) -> Result<()> {
-    if download(folder).is_err() {
+fn item(name: &str, folder: &str, packages: &'static [&str]) -> Item {
+    Item {
+        name: name.into(),
+        folder: cache().join(folder),
+        recipe: packages.join(" "),
+        make: Box::new(move |folder| make(folder, packages)),
+    }
+}
+
+fn make(folder: &Path, packages: &[&str]) -> Result<()> {
+    if download(folder, packages).is_err() {
         // The package lists may be missing or outdated.
         client("apt-get", folder, &["update", "--quiet"])
             .context("apt-get download found nothing, apt-get update failed")?;
-        download(folder)?;
+        download(folder, packages)?;
     }
     for package in std::fs::read_dir(folder)?.flatten() {
         let package = package.path();
@@ -34,6 +38,6 @@ fn make(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-fn download(folder: &Path) -> Result<()> {
-    client("apt-get", folder, &[&["download", "--quiet"], DEBIAN].concat())
+fn download(folder: &Path, packages: &[&str]) -> Result<()> {
+    client("apt-get", folder, &[&["download", "--quiet"], packages].concat())
 }

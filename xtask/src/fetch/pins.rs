@@ -118,6 +118,27 @@ pub const DEBIAN: &[&str] = &[
     "zookeeper-bin",
 ];
 
+/// Debian packages: MIT's KDC, `kadmin.local` and `kinit`, with the libraries that they need.
+pub const DEBIAN_KERBEROS: &[&str] = &[
+    "krb5-admin-server",
+    "krb5-kdc",
+    "krb5-user",
+    "libcom-err2",
+    "libev4",
+    "libgssapi-krb5-2",
+    "libgssrpc4",
+    "libk5crypto3",
+    "libkadm5clnt-mit12",
+    "libkadm5srv-mit12",
+    "libkdb5-10",
+    "libkeyutils1",
+    "libkrb5-3",
+    "libkrb5support0",
+    "libss2",
+    "libverto-libev1",
+    "libverto1",
+];
+
 /// npm packages.
 pub const NODE: &[&str] = &["node-zookeeper-client@1.1.3"];
 
