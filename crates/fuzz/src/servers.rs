@@ -1,5 +1,5 @@
-//! Fuzz targets for the election and quorum ports. Peers are not authenticated, so any host that
-//! can connect can impersonate a member.
+//! Fuzz targets for the election and quorum ports. By default peers are not authenticated, so any
+//! host that can connect can impersonate a member.
 
 use base::{Epoch, ServerId, SessionId, Zxid};
 use bytes::Bytes;

@@ -21,6 +21,7 @@ mod op;
 mod password;
 pub mod path;
 mod quorum;
+mod quorum_auth;
 mod request;
 mod response;
 mod stat;
@@ -37,6 +38,7 @@ pub use multi::{MultiHeader, MultiResult, read_results};
 pub use op::OpCode;
 pub use password::{password_matches, session_password};
 pub use quorum::{EXTENSIONS, LearnerInfo, PacketKind, Packets, QuorumPacket, SessionTouch};
+pub use quorum_auth::{QuorumAuthPacket, QuorumAuthStatus};
 pub use request::{
     AddWatchMode, AddWatchRequest, AuthPacket, CheckVersionRequest, CheckWatchesRequest,
     CreateMode, CreateRequest, DeleteRequest, MultiReadPart, PathRequest, ReadRequest,

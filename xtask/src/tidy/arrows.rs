@@ -20,7 +20,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("storage", &["tree", "wire", "base"]),
     ("tls", &[]),
     ("engine", &["node", "storage", "tree", "wire", "base"]),
-    ("server", &["engine", "node", "storage", "tree", "wire", "base"]),
+    ("server", &["engine", "node", "sasl", "storage", "tree", "wire", "base"]),
     ("session", &["wire", "base"]),
     ("client", &["session", "wire", "base"]),
     ("recipes", &["client"]),

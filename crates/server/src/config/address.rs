@@ -8,6 +8,7 @@ use super::host_env::{HostEnv, read_file};
 use super::members::{Member, Mode, members, mode, multi_address};
 use super::myid::read_myid;
 use super::notice::Notice;
+use super::quorum_sasl::QuorumSasl;
 use super::server_config::{Dirs, Listen};
 use super::settings::{Setting, Settings};
 use super::system::SystemProperties;
@@ -124,6 +125,7 @@ fn read_server_lines(
     env: &impl HostEnv,
     notices: &mut Vec<Notice>,
 ) -> Result<ServerLines, ConfigError> {
+    QuorumSasl::check_switches(settings)?;
     let entries = membership_entries(settings, env)?;
     let members = members(&entries, multi_address(settings))?;
     let several = members.iter().filter(|member| member.setting.value.contains('|'));

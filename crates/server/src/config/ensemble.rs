@@ -11,6 +11,7 @@ use node::zab::{MemberAddress, Quorum, QuorumConfig, WeightedVoter};
 use super::error::ConfigError;
 use super::members::{ClientPart, Member, PeerAddress};
 use super::number::is_true;
+use super::quorum_sasl::QuorumSasl;
 use super::settings::{Setting, Settings};
 
 /// Default `commitLogCount`. Java keeps 500 and then reads its log; this default must cover a
@@ -54,6 +55,8 @@ pub struct Ensemble {
     pub epoch_txns_max: u32,
     /// `leaderServes`: whether clients may connect to this server while it leads.
     pub leader_serves: bool,
+    /// `quorum.auth.*`. `None` unless `enableSasl` is set.
+    pub sasl: Option<QuorumSasl>,
     /// `localSessionsEnabled` and `localSessionsUpgradingEnabled`: whether new sessions are local.
     pub local_sessions: LocalSessions,
     /// `quorumListenOnAllIPs`: bind the quorum and election ports on all addresses.
@@ -138,6 +141,7 @@ impl Ensemble {
             diff_limit_permille: Some(DIFF_LIMIT_PERMILLE),
             epoch_txns_max: u32::MAX,
             leader_serves: true,
+            sasl: QuorumSasl::read(settings)?,
             strict_membership: false,
             local_sessions: local_sessions(settings),
             listen_on_all_ips: settings.flag_in_file("quorumListenOnAllIPs", false),

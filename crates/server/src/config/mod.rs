@@ -20,6 +20,7 @@ mod number;
 mod origin;
 mod pitfalls;
 mod properties;
+mod quorum_sasl;
 mod read;
 mod server_config;
 mod settings;
@@ -37,6 +38,7 @@ pub use members::PeerAddress;
 pub use notice::{Notice, Severity};
 pub use origin::Origin;
 pub use properties::{Entry, MalformedEscape, Properties};
+pub use quorum_sasl::QuorumSasl;
 pub use server_config::{
     Access, ConnectionThrottle, ConnectionWeights, Dirs, Features, Limits, Listen, Purge, Reaper,
     RequestThrottle, Secret, ServerConfig, Sessions, Snapshots, TxnLog,

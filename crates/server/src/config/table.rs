@@ -248,6 +248,14 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("snapshotSizeFactor", member("fraction", "`1`", "A learner that lags further gets a DIFF from the log if that is at most this share of a snapshot's size; at most 1. A negative value never reads the log.")),
         property("testingonly.initialZxid", member("transactions", "`0`", "End each epoch this many transactions early, to test zxid rollover.")),
     ]),
+    ("SASL between servers", &[
+        file("quorum.auth.enableSasl", Bool, member("boolean", "`false`", "Answer members that [authenticate](../operations/security.md#sasl-between-servers). The JAAS file needs both sections below.")),
+        file("quorum.auth.learnerRequireSasl", Bool, member("boolean", "`false`", "Authenticate each connection to another member. It needs `enableSasl`.")),
+        file("quorum.auth.serverRequireSasl", Bool, member("boolean", "`false`", "Refuse members that do not authenticate. It needs `learnerRequireSasl`.")),
+        file("quorum.auth.server.saslLoginContext", Text, member("name", "`QuorumServer`", "JAAS section for connections from other members.")),
+        file("quorum.auth.learner.saslLoginContext", Text, member("name", "`QuorumLearner`", "JAAS section for connections to other members.")),
+        file("quorum.auth.kerberos.servicePrincipal", Text, member("principal", "`zkquorum/localhost`", "Principal of the other members. `_HOST` stands for the host in a member's `server.N` line.")),
+    ]),
 ];
 
 /// The keys that are ignored or refused.
@@ -266,20 +274,6 @@ const INACTIVE: &[Key] = &[
     file("sslQuorum", Bool, Refused("this version has no TLS between servers")),
     file("portUnification", Bool, TLS),
     file("sslQuorumReloadCertFiles", Bool, TLS),
-    file("quorum.auth.enableSasl", Bool, Refused("this version has no SASL between servers")),
-    file(
-        "quorum.auth.serverRequireSasl",
-        Bool,
-        Refused("this version has no SASL between servers"),
-    ),
-    file(
-        "quorum.auth.learnerRequireSasl",
-        Bool,
-        Refused("this version has no SASL between servers"),
-    ),
-    file("quorum.auth.learner.saslLoginContext", Text, SASL),
-    file("quorum.auth.server.saslLoginContext", Text, SASL),
-    file("quorum.auth.kerberos.servicePrincipal", Text, SASL),
     file("jvm.pause.monitor", Bool, JVM),
     file("jvm.pause.sleep.time.ms", Long, JVM),
     file("jvm.pause.info-threshold.ms", Long, JVM),
@@ -354,7 +348,10 @@ const INACTIVE: &[Key] = &[
     property("multiAddress.enabled", NOT_FOR_ENSEMBLES),
     property("multiAddress.reachabilityCheckEnabled", NOT_FOR_ENSEMBLES),
     property("multiAddress.reachabilityCheckTimeoutMs", NOT_FOR_ENSEMBLES),
-    property("kerberos.canonicalizeHostNames", SASL),
+    property(
+        "kerberos.canonicalizeHostNames",
+        Unsupported("hosts are compared as the server.N lines write them"),
+    ),
     property("test.allowDiscontinuousProposals", TESTS),
     property("controllerPort", TESTS),
     define("zookeeper.clientPortAddress", TESTS),

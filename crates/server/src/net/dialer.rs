@@ -53,6 +53,10 @@ impl Host {
         })
     }
 
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
     /// `host:port`, for the log and for the election handshake.
     pub(crate) fn with_port(&self, port: u16) -> String {
         format!("{}:{port}", self.name)

@@ -23,6 +23,7 @@ use wire::{
     end_frame,
 };
 
+use super::auth::{PeerAuth, reject_unexpected_sasl};
 use super::setup::{Endpoint, UNLISTED_MAX};
 use crate::driver::Driver;
 use crate::net::dialer::Host;
@@ -71,6 +72,7 @@ pub(super) enum Inbound {
 
 /// The state that the tasks of the election port share.
 pub(super) struct ElectionPort {
+    pub(super) auth: Rc<PeerAuth>,
     pub(super) driver: Arc<Driver>,
     pub(super) me: ServerId,
     pub(super) own_address: String,
@@ -140,7 +142,8 @@ impl ElectionPort {
     /// Reads the greeting of an inbound connection, and passes the connection to the task of the
     /// peer that opened it.
     async fn admit(self: Rc<Self>, transport: Transport) -> io::Result<()> {
-        let (greeting, rest) = read_greeting(&transport).await?;
+        let (greeting, mut rest) = read_greeting(&transport).await?;
+        self.auth.accept(&transport, &mut rest).await?;
         let initiator = greeting.server;
         if initiator == self.me {
             let reason = format!("its myid is {}, like this server's", initiator.0);
@@ -247,11 +250,11 @@ impl ElectionLink {
     /// the peer connects back.
     async fn connect(&mut self) -> Option<Connection> {
         match self.try_connect().await {
-            Ok(transport) => {
+            Ok(connection) => {
                 if self.unreachable.take().is_some() {
                     tracing::info!(server = self.peer.0, "peer reachable again");
                 }
-                (self.port.me > self.peer).then(|| (transport, BytesMut::new()))
+                (self.port.me > self.peer).then_some(connection)
             }
             Err(error) => {
                 let why = error.to_string();
@@ -266,13 +269,14 @@ impl ElectionLink {
         }
     }
 
-    async fn try_connect(&self) -> io::Result<Transport> {
+    async fn try_connect(&self) -> io::Result<Connection> {
         let transport = self.host.connect(self.election_port).await?;
         let addresses = vec![self.port.own_address.clone()];
         let mut greeting = Vec::new();
         ElectionGreeting { server: self.port.me, addresses }.write(&mut greeting);
         transport.write_all(greeting).await?;
-        Ok(transport)
+        let received = self.port.auth.initiate(&transport, self.host.name()).await?;
+        Ok((transport, received))
     }
 
     fn submit(&self, input: Input<node::Entry>) {
@@ -362,6 +366,7 @@ impl ElectionLink {
 
     /// Decodes the complete notifications in `received` and submits them to the core.
     fn receive_votes(&self, received: &mut BytesMut) -> io::Result<()> {
+        reject_unexpected_sasl(received)?;
         let mut frames = Frames::new(received, Limits::new(NOTIFICATION_BYTES_MAX, 0));
         let unreadable = |error| {
             WrongProtocol::detect(received)

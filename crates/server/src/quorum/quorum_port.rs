@@ -18,6 +18,7 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use wire::{DecodeError, LearnerInfo, Limits, PacketKind, Packets, QuorumPacket};
 
+use super::auth::{PeerAuth, reject_unexpected_sasl};
 use super::setup::{Endpoint, UNLISTED_MAX};
 use super::snapshot::{REPORT_INTERVAL, SnapshotReceiver};
 use super::sync::SyncSource;
@@ -58,6 +59,7 @@ pub(crate) struct QuorumContext {
     /// True if servers that no `server.N` line names are refused.
     pub(super) is_strict: bool,
     pub(super) endpoints: BTreeMap<ServerId, Endpoint>,
+    pub(super) auth: Rc<PeerAuth>,
     pub(crate) limits: Limits,
     /// See [`SyncSource`].
     pub(crate) log_share: Option<u32>,
@@ -114,7 +116,9 @@ async fn read_handshake(
     transport: Transport,
 ) -> io::Result<(Arc<Link>, PeerMessage, BytesMut)> {
     let mut received = BytesMut::new();
+    quorum.auth.accept(&transport, &mut received).await?;
     loop {
+        reject_unexpected_sasl(&received)?;
         if let Some(wrong_protocol) = WrongProtocol::detect(&received) {
             return Err(io::Error::other(wrong_protocol));
         }
@@ -281,12 +285,12 @@ async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
         if !links.is_current_attempt(attempt) {
             return;
         }
-        match endpoint.host.connect(endpoint.quorum_port).await {
-            Ok(transport) => {
+        match connect(&quorum, endpoint).await {
+            Ok((transport, received)) => {
                 let link = Link::new(leader, transport);
                 if links.on_connected(&link, attempt, &driver.inbox) {
                     driver.drive();
-                    serve(&quorum, link, PeerRole::Leader, BytesMut::new()).await;
+                    serve(&quorum, link, PeerRole::Leader, received).await;
                 }
                 return;
             }
@@ -302,4 +306,11 @@ async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
     }
     links.on_connect_failed(leader, attempt, &driver.inbox);
     driver.drive();
+}
+
+/// Opens a connection to a quorum port. Returns it with the bytes received after authentication.
+async fn connect(quorum: &QuorumContext, to: &Endpoint) -> io::Result<(Transport, BytesMut)> {
+    let transport = to.host.connect(to.quorum_port).await?;
+    let received = quorum.auth.initiate(&transport, to.host.name()).await?;
+    Ok((transport, received))
 }

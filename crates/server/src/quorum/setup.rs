@@ -14,6 +14,7 @@ use tokio::net::{TcpListener, lookup_host};
 use tokio::sync::{mpsc, watch};
 use wire::Limits;
 
+use super::auth::PeerAuth;
 use super::election_port::ElectionPort;
 use super::quorum_port::{QuorumContext, admit_learner, run_jobs};
 use crate::config::{Ensemble, PeerAddress, ServerConfig};
@@ -154,7 +155,9 @@ impl QuorumTasks {
     ) {
         let (me, endpoints) = (ServerId(self.ensemble.my_id), endpoints(&self.ensemble));
         let own = endpoints.get(&me).map(|own| own.host.with_port(own.election_port));
+        let auth = Rc::new(PeerAuth::new(&self.ensemble));
         let election = ElectionPort {
+            auth: auth.clone(),
             driver: driver.clone(),
             me,
             own_address: own.unwrap_or_default(),
@@ -171,6 +174,7 @@ impl QuorumTasks {
             ensemble: self.ensemble.quorum_config(),
             is_strict: self.ensemble.strict_membership,
             endpoints,
+            auth,
             limits,
             log_share: self.ensemble.diff_limit_permille,
         });

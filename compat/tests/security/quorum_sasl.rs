@@ -1,0 +1,246 @@
+//! SASL between servers, beside Apache ZooKeeper.
+
+use std::fs;
+use std::io::{ErrorKind, Read, Write};
+use std::net::TcpStream;
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use compat::ensemble::Ensemble;
+use compat::kdc::{Kdc, jaas_section};
+use compat::load::{self, BurstEnd, Load};
+use compat::{Kind, Release, Server, Settings, workspace};
+use wire::{QuorumAuthPacket, QuorumAuthStatus};
+
+const JAVA: Kind = Kind::Java(Release::V3_9);
+
+/// The switches, in the order of the rolling upgrade.
+const SWITCHES: [&str; 3] = ["enableSasl", "learnerRequireSasl", "serverRequireSasl"];
+
+/// The principal of every member. The `server.N` lines name this host.
+const MEMBER: &str = "zkquorum/127.0.0.1";
+
+const DEADLINE: Duration = Duration::from_secs(60);
+
+/// Writes that are acknowledged while a server is replaced.
+const ACKNOWLEDGED: usize = 200;
+
+fn digest_jaas(learner_password: &str) -> String {
+    let module = "org.apache.zookeeper.server.auth.DigestLoginModule required";
+    format!(
+        "QuorumServer {{ {module} user_member=\"right-secret\"; }};\n\
+         QuorumLearner {{ {module} username=\"member\" password=\"{learner_password}\"; }};\n"
+    )
+}
+
+fn kerberos_jaas(keytab: &Path) -> String {
+    jaas_section("QuorumServer", MEMBER, keytab) + &jaas_section("QuorumLearner", MEMBER, keytab)
+}
+
+/// Starts an ensemble with the first `steps` switches on. Each member has its own JAAS file.
+fn start(
+    kinds: &[Kind],
+    folder: &Path,
+    steps: usize,
+    jaas: &str,
+    kdc: Option<&Kdc>,
+) -> Result<Ensemble> {
+    for id in 1..=kinds.len() {
+        fs::create_dir(folder.join(id.to_string()))?;
+        fs::write(folder.join(format!("{id}/jaas.conf")), jaas)?;
+    }
+    Ensemble::start_with(kinds, folder, |folder| {
+        let mut settings = load::settings(folder)
+            .line("quorum.auth.kerberos.servicePrincipal=zkquorum/_HOST")
+            .property(format!(
+                "java.security.auth.login.config={}",
+                folder.join("jaas.conf").display()
+            ));
+        settings.properties.extend(
+            kdc.map(|kdc| format!("java.security.krb5.conf={}", kdc.krb5_conf().display())),
+        );
+        // Only Java needs `fips-mode=false` for DIGEST-MD5 (C-071). Its servers can lose znodes when
+        // they load a snapshot that was written under load (known fault 24).
+        settings.jvm.extend(
+            ["-Dzookeeper.fips-mode=false", "-Dzookeeper.snapCount=1000000"].map(String::from),
+        );
+        with_switches(settings, steps)
+    })
+}
+
+fn with_switches(mut settings: Settings, steps: usize) -> Settings {
+    settings.lines.retain(|line| !SWITCHES.iter().any(|key| line.contains(key)));
+    settings.lines.extend(SWITCHES[..steps].iter().map(|key| format!("quorum.auth.{key}=true")));
+    settings
+}
+
+/// Restarts a member with the first `steps` switches on, without waiting for it.
+fn respawn_with_switches(server: &mut Server, steps: usize) -> Result<()> {
+    server.kill9()?;
+    *server =
+        Server::spawn(server.kind().clone(), &with_switches(server.settings().clone(), steps))?;
+    Ok(())
+}
+
+fn wait_for(server: &Server, text: &str) -> Result<()> {
+    wait_until(|| server.log().contains(text))
+        .with_context(|| format!("no {text:?} in the log:\n{}", server.log_tail()))
+}
+
+fn wait_until(condition: impl Fn() -> bool) -> Result<()> {
+    let end = Instant::now() + DEADLINE;
+    while !condition() {
+        ensure!(Instant::now() < end, "timed out");
+        thread::sleep(Duration::from_millis(20));
+    }
+    Ok(())
+}
+
+/// Restarts the last member with other settings, and checks that the first one refuses it.
+fn assert_refused(ensemble: &mut Ensemble, steps: usize, jaas: &str, cause: &str) -> Result<()> {
+    fs::write(ensemble.servers[2].settings().folder.join("jaas.conf"), jaas)?;
+    respawn_with_switches(&mut ensemble.servers[2], steps)?;
+    wait_for(&ensemble.servers[0], &format!("refused on the election port: {cause}"))?;
+    ensemble.wait_for_write(0)?;
+    ensemble.wait_until_not_serving(&[2])
+}
+
+#[test]
+fn a_java_ensemble_with_digest_md5_migrates_and_rolls_back_under_load() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let kinds = [JAVA; 3];
+    let mut ensemble = start(&kinds, folder.path(), 3, &digest_jaas("right-secret"), None)?;
+    let mut load = Load::new(ensemble.addr(0), 2, workspace::seed()?)?.led_by(&kinds);
+    for kind in [Kind::under_test(), JAVA] {
+        for member in ensemble.leader_first()?.into_iter().rev() {
+            let leader = ensemble.leader()?;
+            let (address, end) = match member == leader {
+                true => (ensemble.addr((member + 1) % 3), BurstEnd::Interrupted),
+                false => (ensemble.addr(leader), BurstEnd::Drained),
+            };
+            load.resume(address)?;
+            let server = &mut ensemble.servers[member];
+            load.burst(address, ACKNOWLEDGED, end, || server.terminate().map(drop))?;
+            server.restart_as(kind.clone())?;
+            ensemble.assert_converged(&mut load)?;
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn java_and_rookeeper_lead_each_other_with_kerberos() -> Result<()> {
+    let (folder, kdc) = (tempfile::tempdir()?, Kdc::start()?);
+    let jaas = kerberos_jaas(&kdc.add_principal(MEMBER)?);
+    // With two voters, each needs the other. Of equal histories, the greater id leads.
+    let mut ensemble = start(&[JAVA, Kind::under_test()], folder.path(), 3, &jaas, Some(&kdc))?;
+    ensure!(ensemble.leader()? == 1, "{}", ensemble.logs());
+    ensemble.wait_for_write(0)?;
+    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
+    for (server, kind) in ensemble.servers.iter_mut().zip([Kind::under_test(), JAVA]) {
+        *server = Server::spawn(kind, server.settings())?;
+    }
+    ensemble.wait_until_serving()?;
+    ensure!(ensemble.leader()? == 1, "{}", ensemble.logs());
+    ensemble.wait_for_write(0)
+}
+
+#[test]
+fn the_switches_are_turned_on_one_member_at_a_time() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let kinds = vec![Kind::under_test(); 3];
+    let mut ensemble = start(&kinds, folder.path(), 0, &digest_jaas("right-secret"), None)?;
+    for steps in 1..=3 {
+        for member in 0..3 {
+            respawn_with_switches(&mut ensemble.servers[member], steps)?;
+            ensemble.wait_until_serving()?;
+            ensemble.wait_for_write(member)?;
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn a_member_without_sasl_or_with_a_wrong_password_is_refused() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let (kinds, jaas) = (vec![Kind::under_test(); 3], digest_jaas("right-secret"));
+    let mut ensemble = start(&kinds, folder.path(), 3, &jaas, None)?;
+    assert_refused(&mut ensemble, 0, &jaas, "it did not authenticate")?;
+    let cause = "SASL authentication failed: wrong password for user member";
+    assert_refused(&mut ensemble, 3, &digest_jaas("wrong-secret"), cause)?;
+    wait_for(&ensemble.servers[2], "the peer refused the credentials")?;
+    ensure!(ensemble.servers.iter().all(|server| !server.log().contains("-secret")));
+
+    // The quorum port: FOLLOWERINFO of server 3, then an exchange with an empty response.
+    let leader = ensemble.leader()?;
+    let info = [
+        &11_i32.to_be_bytes()[..],
+        &[0; 8],
+        &[0, 0, 0, 20],
+        &3_i64.to_be_bytes(),
+        &[0, 1, 0, 0],
+        &[0; 8],
+        &[0xff; 4],
+    ];
+    let mut empty = Vec::new();
+    QuorumAuthPacket { status: QuorumAuthStatus::InProgress, token: Some(&[]) }.write(&mut empty);
+    for (sent, cause) in [
+        (info.concat(), "it did not authenticate"),
+        (empty.repeat(2), "SASL authentication failed"),
+    ] {
+        let mut socket = TcpStream::connect(ensemble.peer_addrs(leader)[0])?;
+        socket.set_read_timeout(Some(DEADLINE))?;
+        socket.write_all(&sent)?;
+        let closed = socket.read_to_end(&mut Vec::new()).err().map(|error| error.kind());
+        ensure!(matches!(closed, None | Some(ErrorKind::ConnectionReset)), "{closed:?}");
+        wait_for(&ensemble.servers[leader], &format!("refused on the quorum port: {cause}"))?;
+    }
+    Ok(())
+}
+
+#[test]
+fn a_principal_of_another_host_or_of_none_is_refused() -> Result<()> {
+    let (folder, kdc) = (tempfile::tempdir()?, Kdc::start()?);
+    let keytab = kdc.add_principal(MEMBER)?;
+    let kinds = vec![Kind::under_test(); 3];
+    let mut ensemble = start(&kinds, folder.path(), 3, &kerberos_jaas(&keytab), Some(&kdc))?;
+    for name in ["zkquorum/elsewhere", "zkquorum"] {
+        let jaas = jaas_section("QuorumServer", MEMBER, &keytab)
+            + &jaas_section("QuorumLearner", name, &kdc.add_principal(name)?);
+        let cause = format!(
+            "SASL authentication failed: \"{name}@{}\" is not a principal of a host",
+            compat::kdc::REALM
+        );
+        assert_refused(&mut ensemble, 3, &jaas, &cause)?;
+    }
+    Ok(())
+}
+
+/// C-070
+#[test]
+fn tickets_are_renewed_and_an_outage_of_the_kdc_is_survived() -> Result<()> {
+    let (folder, mut kdc) = (tempfile::tempdir()?, Kdc::start()?);
+    // Tickets last 3 seconds, and servers accept them for 2 more.
+    fs::write(kdc.krb5_conf(), fs::read_to_string(kdc.krb5_conf())? + "clockskew = 2\n")?;
+    let jaas = kerberos_jaas(&kdc.add_principal_with(MEMBER, &["-maxlife", "3s"])?);
+    let kinds = vec![Kind::under_test(); 3];
+    let mut ensemble = start(&kinds, folder.path(), 3, &jaas, Some(&kdc))?;
+
+    // Without any new connection, each member renews until its first tickets are long expired.
+    let issued = |kdc: &Kdc| {
+        kdc.log().lines().filter(|it| it.contains("TGS_REQ") && it.contains("ISSUE")).count()
+    };
+    let before = issued(&kdc);
+    wait_until(|| issued(&kdc) >= before + 3 * 3).with_context(|| kdc.log())?;
+    let order = ensemble.leader_first()?;
+    ensemble.servers[order[0]].kill9()?;
+    ensemble.wait_for_write(order[1])?;
+
+    kdc.stop();
+    ensemble.servers[order[0]].respawn()?;
+    wait_for(&ensemble.servers[order[0]], "cannot get Kerberos tickets")?;
+    kdc.resume()?;
+    ensemble.wait_for_write(order[0])
+}
