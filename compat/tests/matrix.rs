@@ -576,7 +576,7 @@ fn zxid_rollover_works_with_an_apache_follower() -> Result<()> {
     fixture.assert_converged().with_context(|| fixture.ensemble.logs())
 }
 
-/// An Apache member uses quorum TLS, which Rookeeper does not support. It cannot join, and the
+/// An Apache member uses quorum TLS, and the Rookeeper members do not. It cannot join, and the
 /// Rookeeper members log why.
 #[test]
 fn tls_peer_is_reported() -> Result<()> {

@@ -3,5 +3,6 @@
 mod kerberos;
 mod quorum_sasl;
 mod tls;
+mod tls_quorum;
 mod tls_stores;
 mod tls_support;

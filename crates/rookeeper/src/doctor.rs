@@ -59,7 +59,12 @@ fn print_configuration(config: &ServerConfig) {
         Some(ensemble) => outln!("  server {} of {}", ensemble.my_id, ensemble.servers.len()),
         None => outln!("  standalone"),
     }
-    outln!("  client port {}", config.listen.port);
+    if config.listen.has_plain_port {
+        outln!("  client port {}", config.listen.port);
+    }
+    if let Some(secure) = config.listen.secure {
+        outln!("  secure client port {}", secure.port);
+    }
     for note in &config.upgrade_notes {
         outln!("  ! {note}");
     }

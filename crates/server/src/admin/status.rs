@@ -186,6 +186,12 @@ impl StatusCollector {
                 non_mtls_local_count: driver.tls.plain_local.load(Ordering::Relaxed),
                 non_mtls_remote_count: driver.tls.plain_remote.load(Ordering::Relaxed),
             },
+            quorum_cert_expiry_seconds: driver
+                .tls
+                .peers
+                .endpoint
+                .as_ref()
+                .map(|it| it.expiry_seconds()),
             client_port_cert_expiry_seconds: driver
                 .tls
                 .client

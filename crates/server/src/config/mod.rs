@@ -31,7 +31,7 @@ mod upgrade;
 mod whitelist;
 mod word;
 
-pub use self::tls::{ClientTls, Tls};
+pub use self::tls::{ClientTls, QuorumTls, Tls};
 pub use command_line::CommandLine;
 pub use ensemble::{Ensemble, GroupWeight, Peer};
 pub use error::{ConfigError, USAGE};

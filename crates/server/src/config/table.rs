@@ -122,7 +122,6 @@ const fn member(unit: &'static str, default: &'static str, meaning: &'static str
 }
 
 const NOT_FOR_ENSEMBLES: Support = Unsupported("this ensemble feature is not implemented");
-const TLS: Support = Unsupported("this version has no TLS between servers");
 const SASL: Support = Unsupported("this version has no SASL");
 const ADMIN: Support = Unsupported("there is no admin server, so no HTTP port is opened");
 const METRICS: Support = Unsupported("there is no metrics endpoint; mntr reports all metrics");
@@ -229,6 +228,9 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         file("secureClientPort", Int, any("port", "none", "Port for clients that serves only [TLS](../operations/tls.md).")),
         file("secureClientPortAddress", Text, any("host", "all addresses", "Address to bind for `secureClientPort`.")),
         property("client.portUnification", any("boolean", "`false`", "Serve both TLS and plaintext on `clientPort`.")),
+        file("sslQuorum", Bool, member("boolean", "`false`", "Use TLS on the quorum and election ports.")),
+        file("portUnification", Bool, member("boolean", "`false`", "Accept both TLS and plaintext on those ports, for a [rolling switch](../operations/tls.md#between-servers).")),
+        file("sslQuorumReloadCertFiles", Bool, member("boolean", "`true`", "Reload the stores of those ports when they change.")),
         property("ssl.*", any("various", "none", "Stores, protocols and checks: `ssl.NAME` for clients, `ssl.quorum.NAME` between servers. [TLS](../operations/tls.md#settings) lists the names.")),
         property("fips-mode", any("boolean", "`true`", "If true, names in certificates are not checked between servers, as in Java. It does not select FIPS cryptography.")),
         property("X509AuthenticationProvider.superUser", any("subject", "none", "Certificate subject of the superuser, who passes every ACL check.")),
@@ -278,9 +280,6 @@ const INACTIVE: &[Key] = &[
     file("multiAddress.reachabilityCheckEnabled", Bool, NOT_FOR_ENSEMBLES),
     file("multiAddress.reachabilityCheckTimeoutMs", Int, NOT_FOR_ENSEMBLES),
     file("oraclePath", Text, NOT_FOR_ENSEMBLES),
-    file("sslQuorum", Bool, Refused("this version has no TLS between servers")),
-    file("portUnification", Bool, TLS),
-    file("sslQuorumReloadCertFiles", Bool, TLS),
     file("jvm.pause.monitor", Bool, JVM),
     file("jvm.pause.sleep.time.ms", Long, JVM),
     file("jvm.pause.info-threshold.ms", Long, JVM),

@@ -20,6 +20,8 @@ const HANDSHAKES_MAX: u32 = 1000;
 pub struct Tls {
     /// TLS for clients; `None` if no port offers it.
     pub client: Option<ClientTls>,
+    /// TLS between servers; `None` if it is off, or the server is standalone.
+    pub quorum: Option<QuorumTls>,
     /// True if ACLs may use the `x509` scheme.
     pub has_x509_scheme: bool,
     /// `X509AuthenticationProvider.superUser`: the subject that passes every ACL check.
@@ -37,6 +39,19 @@ pub struct ClientTls {
     pub handshakes_max: u32,
 }
 
+/// TLS on the quorum and election ports.
+#[derive(Debug, Clone, PartialEq)]
+pub struct QuorumTls {
+    /// The `ssl.quorum.*` properties.
+    pub settings: tls::Settings,
+    /// `sslQuorum`: connections to other members use TLS.
+    pub dials_tls: bool,
+    /// `portUnification`: both ports also accept plaintext.
+    pub is_unified: bool,
+    /// `sslQuorumReloadCertFiles`, which unlike in Java is on by default (C-063).
+    pub reloads: bool,
+}
+
 /// Reads the `ssl.*` properties, and remembers which of them have an effect.
 struct Reader<'s> {
     settings: &'s mut Settings,
@@ -51,6 +66,7 @@ impl ServerConfig {
     pub(super) fn apply_tls(&mut self, settings: &mut Settings) -> Result<(), ConfigError> {
         let mut reader = Reader { settings, used: RefCell::default() };
         self.tls.client = self.client_tls(&mut reader)?;
+        self.tls.quorum = if self.ensemble.is_some() { reader.quorum_tls()? } else { None };
         reader.report_unused(&self.tls);
         let is_registered = settings.properties().iter().any(|(name, property)| {
             name.starts_with("zookeeper.authProvider.") && property.value.trim() == X509_PROVIDER
@@ -91,6 +107,21 @@ impl ServerConfig {
 }
 
 impl Reader<'_> {
+    fn quorum_tls(&mut self) -> Result<Option<QuorumTls>, ConfigError> {
+        let dials_tls = self.settings.flag_in_file("sslQuorum", false);
+        let is_unified = self.settings.flag_in_file("portUnification", false);
+        if !dials_tls && !is_unified {
+            return Ok(None);
+        }
+        let reloads = self.settings.flag_in_file("sslQuorumReloadCertFiles", true);
+        Ok(Some(QuorumTls {
+            settings: self.parse(Purpose::Quorum)?,
+            dials_tls,
+            is_unified,
+            reloads,
+        }))
+    }
+
     fn get(&self, key: &str) -> Option<String> {
         self.used.borrow_mut().insert(key.to_owned());
         self.settings.property(&format!("zookeeper.{key}")).map(|setting| setting.value)
@@ -122,7 +153,10 @@ impl Reader<'_> {
         let keys = self.settings.properties().iter().map(|(name, _)| name);
         let keys = keys.filter_map(|name| name.strip_prefix("zookeeper."));
         let unused = keys.filter(|key| key.starts_with("ssl.") && !used.contains(*key));
-        let is_on = |key: &&str| !key.starts_with("ssl.quorum.") && tls.client.is_some();
+        let is_on = |key: &&str| match key.starts_with("ssl.quorum.") {
+            true => tls.quorum.is_some(),
+            false => tls.client.is_some(),
+        };
         let (unknown, off): (Vec<_>, Vec<_>) = unused.partition(is_on);
         let list = |keys: Vec<&str>| (!keys.is_empty()).then(|| keys.join(", "));
         let (unknown, off) = (list(unknown), list(off));

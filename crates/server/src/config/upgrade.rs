@@ -31,6 +31,9 @@ fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Optio
         "ssl.keyStore.location" if config.tls.client.is_some() => {
             "clients can connect with TLS, and an unusable store stops the start"
         }
+        "ssl.quorum.keyStore.location" if config.tls.quorum.is_some() => {
+            "members can connect with TLS, and an unusable store stops the start"
+        }
         "X509AuthenticationProvider.superUser" if config.tls.client.is_some() => {
             "a client with this certificate passes every ACL check"
         }

@@ -72,7 +72,7 @@ pub(super) fn io_threads(
                     let limits = connection_context.settings.limits;
                     local.spawn_local(tasks.spawn(driver.clone(), limits, stage.clone()));
                 }
-                if let Some(endpoint) = &driver.tls.client {
+                for endpoint in driver.tls.reloaded() {
                     local.spawn_local(endpoint.clone().reload_forever());
                 }
                 local.spawn_local(tick(driver, stage.clone()));

@@ -49,6 +49,7 @@ pub const GAUGES: &[(&str, &str)] = &[
     ("non_mtls_local_conn_count", "Plaintext connections so far from this machine; zero unless a client port has TLS."),
     ("non_mtls_remote_conn_count", "Plaintext connections so far from other machines; zero unless a client port has TLS."),
     ("rookeeper_client_port_cert_expiry_seconds", "With TLS for clients: seconds until this server's certificate or one in its chain expires."),
+    ("rookeeper_quorum_cert_expiry_seconds", "With TLS between servers: seconds until this member's certificate or one in its chain expires."),
 ];
 
 /// The current values of all gauges.
@@ -72,6 +73,8 @@ pub struct GaugeValues {
     pub quorum: Option<QuorumGauges>,
     /// Seconds until the certificate of the client ports expires; `None` without TLS.
     pub client_port_cert_expiry_seconds: Option<i64>,
+    /// Seconds until the certificate of the peer ports expires; `None` without TLS.
+    pub quorum_cert_expiry_seconds: Option<i64>,
 }
 
 /// The gauges of an ensemble member.
@@ -237,8 +240,10 @@ impl GaugeValues {
         let named = named.into_iter().map(|(name, value)| Entry::new(name, value));
         let quorum = self.quorum.iter().flat_map(QuorumGauges::entries);
         let quotas = self.quotas.iter().flat_map(NamespaceQuota::entries);
-        let expiries =
-            [("rookeeper_client_port_cert_expiry_seconds", self.client_port_cert_expiry_seconds)];
+        let expiries = [
+            ("rookeeper_client_port_cert_expiry_seconds", self.client_port_cert_expiry_seconds),
+            ("rookeeper_quorum_cert_expiry_seconds", self.quorum_cert_expiry_seconds),
+        ];
         let expiries =
             expiries.into_iter().filter_map(|(name, left)| Some(Entry::new(name, left?)));
         named.chain(quorum).chain(quotas).chain(expiries).collect()
@@ -291,6 +296,7 @@ mod tests {
             quotas: vec![NamespaceQuota { namespace: "KEY".into(), ..NamespaceQuota::default() }],
             quorum: Some(QuorumGauges { size: 3, leader: Some(LeaderGauges::default()) }),
             client_port_cert_expiry_seconds: Some(1),
+            quorum_cert_expiry_seconds: Some(1),
             ..GaugeValues::default()
         };
         let (entries, leader) = (gauges.entries(&ServerStats::default()), Some(base::ServerId(1)));

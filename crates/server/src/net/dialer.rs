@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use super::tls::peers::PeerTls;
 use super::transport::Transport;
 
 /// How long a connection attempt waits for a lookup if addresses are already known.
@@ -101,7 +102,11 @@ impl Host {
     }
 
     /// Connects to a port of this host.
-    pub(crate) async fn connect(self: &Rc<Host>, port: u16) -> io::Result<Transport> {
+    pub(crate) async fn connect(
+        self: &Rc<Host>,
+        port: u16,
+        tls: &PeerTls,
+    ) -> io::Result<Transport> {
         let lookup_ended = self.lookup_ended.notified();
         let is_new_lookup = self.refresh();
         let is_unknown = self.addresses.borrow().is_empty();
@@ -119,7 +124,7 @@ impl Host {
         }
         let (socket, address) = connect_to_any(addresses, port, self.connect_timeout).await?;
         self.addresses.borrow_mut().sort_by_key(|known| *known != address);
-        super::socket::for_peer(socket).map(Transport::Plain)
+        tls.connect(super::socket::for_peer(socket)?, unbracketed(&self.name)).await
     }
 }
 
@@ -194,10 +199,13 @@ mod tests {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         let (host, port) = (Host::new("127.0.0.1", LONG), listener.local_addr().unwrap().port());
         let test = async {
-            assert!(host.connect(port).await.unwrap().has_keepalive());
+            assert!(host.connect(port, &PeerTls::default()).await.unwrap().has_keepalive());
             host.record_lookup(Err(io::ErrorKind::NotFound.into()));
             host.is_looking_up.set(true);
-            timeout(Duration::from_secs(30), host.connect(port)).await.unwrap().unwrap();
+            timeout(Duration::from_secs(30), host.connect(port, &PeerTls::default()))
+                .await
+                .unwrap()
+                .unwrap();
         };
         LocalSet::new().run_until(test).await;
     }

@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 
 use crate::memory::MemoryBudget;
 use crate::net::send_buffer::{SendBuffer, Socket};
+use crate::net::tls::stream::DeferEncryption;
 use crate::net::transport::Transport;
 
 /// Buffered bytes above which a sync transfer blocks.
@@ -42,6 +43,8 @@ pub(crate) struct Link {
     outbox: Mutex<Outbox>,
     /// Notified when the socket is full and data remains, or the link closes.
     blocked: Notify,
+    /// Notified when a thread that may not encrypt wants the link closed.
+    close_requested: Notify,
     /// Notified when data was sent or the link closes.
     drained: Condvar,
     /// The log position that the core has assigned to the incoming snapshot.
@@ -111,6 +114,7 @@ impl Link {
             is_to_follower: AtomicBool::new(false),
             outbox: Mutex::default(),
             blocked: Notify::new(),
+            close_requested: Notify::new(),
             drained: Condvar::new(),
             snapshot_request: Mutex::default(),
             snapshot_requested: Notify::new(),
@@ -188,6 +192,13 @@ impl Link {
 
     /// Flushes whenever the full socket becomes writable again, until the link closes.
     pub(crate) async fn run_writer(&self) {
+        tokio::select! {
+            () = self.flush_when_writable() => {}
+            () = self.close_requested.notified() => self.close(),
+        }
+    }
+
+    async fn flush_when_writable(&self) {
         loop {
             self.blocked.notified().await;
             if self.is_closed() || self.transport.writable().await.is_err() {
@@ -202,8 +213,11 @@ impl Link {
     }
 
     /// Writes what the socket still accepts, then closes the link. The last packets of a leader
-    /// that hands over are commits.
+    /// that hands over are commits. If this thread may not encrypt them, the link's task does both.
     pub(crate) fn close(&self) {
+        if self.transport.tls().is_some() && DeferEncryption::is_active() {
+            return self.close_requested.notify_one();
+        }
         let mut outbox = self.outbox.lock();
         self.send(&mut outbox);
         self.abort(&mut outbox);

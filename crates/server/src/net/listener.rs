@@ -3,13 +3,15 @@
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
+use std::rc::Rc;
 use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
-use tokio::task::spawn_local;
+use tokio::task::{AbortHandle, spawn_local};
 use tokio::time::{sleep, timeout};
 
+use super::tls::peers::PeerTls;
 use super::transport::Transport;
 use crate::runtime::{Stage, closing};
 
@@ -50,9 +52,10 @@ pub(crate) async fn accept_peers<F: Future<Output = io::Result<()>> + 'static>(
     listener: TcpListener,
     port: &'static str,
     mut stage: watch::Receiver<Stage>,
-    handshake: impl Fn(Transport) -> F,
+    tls: PeerTls,
+    handshake: impl Fn(Transport) -> F + 'static,
 ) {
-    let mut pending = VecDeque::new();
+    let (handshake, mut pending) = (Rc::new(handshake), VecDeque::<AbortHandle>::new());
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -62,10 +65,14 @@ pub(crate) async fn accept_peers<F: Future<Output = io::Result<()>> + 'static>(
             sleep(ACCEPT_RETRY).await;
             continue;
         };
-        let handshake = super::socket::for_peer(socket).map(Transport::Plain).map(&handshake);
+        let (tls, handshake) = (tls.clone(), handshake.clone());
+        let admit = async move {
+            let transport = tls.accept(super::socket::for_peer(socket)?).await?;
+            let result = timeout(HANDSHAKE_TIMEOUT, handshake(transport)).await;
+            result.unwrap_or_else(|_| Err(io::Error::other("handshake timed out")))
+        };
         let task = spawn_local(async move {
-            let result = timeout(HANDSHAKE_TIMEOUT, async { handshake?.await }).await;
-            let result = result.unwrap_or_else(|_| Err(io::Error::other("handshake timed out")));
+            let result = admit.await;
             // Health probes connect and disconnect constantly, so that is not logged.
             if let Err(error) = result
                 && !matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset)
@@ -73,11 +80,11 @@ pub(crate) async fn accept_peers<F: Future<Output = io::Result<()>> + 'static>(
                 tracing::warn!(%from, "refused on the {port} port: {error}");
             }
         });
+        pending.retain(|task| !task.is_finished());
         pending.push_back(task.abort_handle());
         if pending.len() > PENDING_MAX
             && let Some(oldest) = pending.pop_front()
         {
-            // This does nothing if the handshake has completed.
             oldest.abort();
         }
     }

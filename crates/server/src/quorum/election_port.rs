@@ -100,9 +100,9 @@ impl ElectionPort {
                 port.start_peer(peer, (endpoint.host.clone(), endpoint.election_port), votes, true);
             }
         }
-        let stage = port.stage.clone();
+        let (stage, tls) = (port.stage.clone(), port.driver.tls.peers.clone());
         let admit = move |transport| port.clone().admit(transport);
-        tokio::task::spawn_local(accept_peers(listener, "election", stage, admit));
+        tokio::task::spawn_local(accept_peers(listener, "election", stage, tls, admit));
     }
 
     fn start_peer(
@@ -182,6 +182,13 @@ impl ElectionPort {
     }
 }
 
+/// Keeps a callback request open until the peer closes it. A Java peer still writes after the TLS
+/// handshake, and would fail on a closed socket before it reads the greeting.
+async fn linger(transport: Transport) {
+    // Any outcome ends the wait.
+    let _ = timeout(WRITE_TIMEOUT, transport.read_more(&mut BytesMut::new())).await;
+}
+
 async fn read_greeting(transport: &Transport) -> io::Result<(ElectionGreeting, BytesMut)> {
     let mut received = BytesMut::new();
     loop {
@@ -254,7 +261,13 @@ impl ElectionLink {
                 if self.unreachable.take().is_some() {
                     tracing::info!(server = self.peer.0, "peer reachable again");
                 }
-                (self.port.me > self.peer).then_some(connection)
+                if self.port.me > self.peer {
+                    return Some(connection);
+                }
+                if connection.0.tls().is_some() {
+                    tokio::task::spawn_local(linger(connection.0));
+                }
+                None
             }
             Err(error) => {
                 let why = error.to_string();
@@ -270,7 +283,7 @@ impl ElectionLink {
     }
 
     async fn try_connect(&self) -> io::Result<Connection> {
-        let transport = self.host.connect(self.election_port).await?;
+        let transport = self.host.connect(self.election_port, &self.port.driver.tls.peers).await?;
         let addresses = vec![self.port.own_address.clone()];
         let mut greeting = Vec::new();
         ElectionGreeting { server: self.port.me, addresses }.write(&mut greeting);

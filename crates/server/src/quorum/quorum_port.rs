@@ -310,7 +310,7 @@ async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
 
 /// Opens a connection to a quorum port. Returns it with the bytes received after authentication.
 async fn connect(quorum: &QuorumContext, to: &Endpoint) -> io::Result<(Transport, BytesMut)> {
-    let transport = to.host.connect(to.quorum_port).await?;
+    let transport = to.host.connect(to.quorum_port, &quorum.driver.tls.peers).await?;
     let received = quorum.auth.initiate(&transport, to.host.name()).await?;
     Ok((transport, received))
 }

@@ -180,6 +180,7 @@ impl QuorumTasks {
         });
         tokio::task::spawn_local(run_jobs(quorum.clone(), self.jobs));
         let admit = move |transport| admit_learner(quorum.clone(), transport);
-        tokio::task::spawn_local(accept_peers(self.ports.quorum, "quorum", stage, admit));
+        let tls = driver.tls.peers.clone();
+        tokio::task::spawn_local(accept_peers(self.ports.quorum, "quorum", stage, tls, admit));
     }
 }

@@ -5,6 +5,7 @@
 //!   public-key work and lookups delay no ping and no vote.
 //! - Clients and members have separate budgets, so a storm of clients delays no election.
 
+pub(crate) mod peers;
 pub(crate) mod stream;
 
 use std::io::{self, ErrorKind};
@@ -18,6 +19,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
+use self::peers::PeerTls;
 use self::stream::TlsStream;
 use crate::config::Tls;
 
@@ -32,6 +34,7 @@ const BLOCKING_STEPS_MAX: usize = 32;
 #[derive(Debug, Default)]
 pub(crate) struct ServerTls {
     pub(crate) client: Option<Arc<TlsEndpoint>>,
+    pub(crate) peers: PeerTls,
     /// Handshakes with clients that are in progress.
     pub(crate) handshakes: AtomicU64,
     /// Plaintext clients so far, from this machine and from others. Counted only if `client` is set.
@@ -44,7 +47,13 @@ impl ServerTls {
     pub(crate) fn load(config: &Tls) -> Result<ServerTls, tls::Error> {
         let client =
             config.client.as_ref().map(|it| TlsEndpoint::load(&it.settings)).transpose()?;
-        Ok(ServerTls { client, ..ServerTls::default() })
+        let peers = config.quorum.as_ref().map(PeerTls::load).transpose()?.unwrap_or_default();
+        Ok(ServerTls { client, peers, ..ServerTls::default() })
+    }
+
+    /// The endpoints whose stores are reloaded.
+    pub(crate) fn reloaded(&self) -> impl Iterator<Item = &Arc<TlsEndpoint>> {
+        self.client.iter().chain(self.peers.endpoint.iter().filter(|_| self.peers.reloads))
     }
 }
 

@@ -1,0 +1,121 @@
+//! TLS on the quorum and election ports.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use compat::client::Session;
+use compat::ensemble::Ensemble;
+use compat::load::{self, BurstEnd, Load};
+use compat::{Kind, Release, Server, Settings, workspace};
+use wire::CreateMode;
+
+use crate::tls_support::{LOCALHOST, Pki, metric, wait_for_log};
+
+/// Writes that are acknowledged before each server is replaced.
+const ACKNOWLEDGED: usize = 100;
+
+fn settings(pki: &Pki, folder: &Path, lines: &str) -> Settings {
+    let mut settings = load::settings(folder)
+        .line(format!("ssl.quorum.keyStore.location={}", pki.path("member.pem").display()))
+        .line(format!("ssl.quorum.trustStore.location={}", pki.path("ca.crt").display()))
+        .line("ssl.quorum.trustStore.type=PEM");
+    settings.lines.extend(lines.split_whitespace().map(String::from));
+    // Apache's servers can lose znodes when they load a snapshot that was written under load.
+    settings.jvm.push("-Dzookeeper.snapCount=1000000".into());
+    settings
+}
+
+/// Restarts a member with further lines, without waiting for it.
+fn respawn(server: &mut Server, lines: &str) -> Result<()> {
+    server.terminate()?;
+    let mut settings = server.settings().clone();
+    settings.lines.extend(lines.split_whitespace().map(String::from));
+    *server = Server::spawn(server.kind().clone(), &settings)?;
+    Ok(())
+}
+
+#[test]
+fn tls_quorum_of_java_is_migrated_and_back_under_load() -> Result<()> {
+    let pki = Pki::new()?;
+    // By default no name is checked between servers, and ensembles rely on that.
+    pki.issue("member", "ca", "")?;
+    let kinds = vec![Kind::Java(Release::V3_9); 3];
+    let mut ensemble = Ensemble::start_with(&kinds, pki.folder(), |folder| {
+        settings(&pki, folder, "sslQuorum=true")
+    })?;
+    let mut load = Load::new(ensemble.addr(0), 2, workspace::seed()?)?.led_by(&kinds);
+    for kind in [Kind::rookeeper(), Kind::Java(Release::V3_9)] {
+        for member in ensemble.leader_first()?.into_iter().rev() {
+            let leader = ensemble.leader()?;
+            let (address, end) = match member == leader {
+                true => (ensemble.addr((member + 1) % 3), BurstEnd::Interrupted),
+                false => (ensemble.addr(leader), BurstEnd::Drained),
+            };
+            let server = &mut ensemble.servers[member];
+            load.resume(address)?;
+            load.burst(address, ACKNOWLEDGED, end, || server.terminate().map(drop))?;
+            server.restart_as(kind.clone()).with_context(|| ensemble.logs())?;
+            ensemble.assert_converged(&mut load)?;
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn tls_quorum_is_turned_on_in_three_rolling_restarts() -> Result<()> {
+    let pki = Pki::new()?;
+    pki.issue("member", "ca", LOCALHOST)?;
+    let kinds = vec![Kind::rookeeper(); 3];
+    let mut ensemble = Ensemble::start_with(&kinds, pki.folder(), |folder| {
+        settings(&pki, folder, "fips-mode=false")
+    })?;
+    for step in ["portUnification=true", "sslQuorum=true", "portUnification=false"] {
+        for member in 0..3 {
+            respawn(&mut ensemble.servers[member], step)?;
+            (0..3).try_for_each(|member| ensemble.wait_for_write(member)).context(step)?;
+        }
+    }
+    ensure!(metric(&ensemble.servers[0], "rookeeper_quorum_cert_expiry_seconds")? > 86_400);
+
+    // A snapshot that is larger than the socket's buffers.
+    let (leader, empty) = (ensemble.leader()?, ensemble.leader_first()?[1]);
+    let mut session = Session::open(ensemble.addr(leader), 30_000)?;
+    for n in 0..20 {
+        session.create(&format!("/large{n}"), &vec![n; 500_000], CreateMode::Persistent)?;
+    }
+    ensemble.servers[empty].terminate()?;
+    std::fs::remove_dir_all(ensemble.servers[empty].data_dir().join("version-2"))?;
+    ensemble.servers[empty].restart()?;
+    ensure!(metric(&ensemble.servers[empty], "approximate_data_size")? > 10_000_000);
+    Ok(())
+}
+
+#[test]
+fn tls_quorum_refuses_members_without_the_right_certificate() -> Result<()> {
+    let pki = Pki::new()?;
+    pki.issue("member", "ca", LOCALHOST)?;
+    pki.issue("misnamed", "ca", "subjectAltName=DNS:elsewhere.test")?;
+    pki.issue("one-way", "ca", &format!("{LOCALHOST}\nextendedKeyUsage=serverAuth"))?;
+    pki.self_sign("stranger", "/CN=localhost")?;
+    let lines = "sslQuorum=true fips-mode=false ssl.quorum.allowReverseDnsLookup=false";
+    let kinds = vec![Kind::rookeeper(); 3];
+    let mut ensemble =
+        Ensemble::start_with(&kinds, pki.folder(), |folder| settings(&pki, folder, lines))?;
+    let store = |name: &str| format!("ssl.quorum.keyStore.location={}", pki.path(name).display());
+    for (lines, cause) in [
+        (store("misnamed.pem"), "not for 127.0.0.1"),
+        (store("one-way.pem"), "its usage excludes clients"),
+        (store("stranger.pem"), "does not lead to the trust store"),
+        ("sslQuorum=false".to_owned(), "it does not speak TLS"),
+    ] {
+        respawn(&mut ensemble.servers[2], &lines)?;
+        wait_for_log(&ensemble.servers[0], cause)?;
+        ensemble.wait_for_write(0)?;
+        let mode = ensemble.servers[2].four_letter("srvr").unwrap_or_default();
+        ensure!(!mode.contains("Mode: "), "it has joined although {cause}");
+    }
+    // The quorum port checks by itself.
+    let [quorum_port, _] = ensemble.peer_addrs(0);
+    ensure!(crate::tls_support::word(&pki.client("misnamed")?, quorum_port, "ruok").is_err());
+    wait_for_log(&ensemble.servers[0], "refused on the quorum port: TLS handshake failed").map(drop)
+}

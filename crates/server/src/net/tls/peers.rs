@@ -1,0 +1,68 @@
+//! TLS on the quorum and election ports.
+
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::stream::TlsStream;
+use super::{TlsEndpoint, describe_failure, is_tls_next};
+use crate::config::QuorumTls;
+use crate::net::transport::Transport;
+
+/// The limit on a handshake. It leaves time for revocation and DNS lookups.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How this member secures its connections with others. The default is plaintext only.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PeerTls {
+    pub(crate) endpoint: Option<Arc<TlsEndpoint>>,
+    dials_tls: bool,
+    accepts_plaintext: bool,
+    pub(crate) reloads: bool,
+}
+
+impl PeerTls {
+    pub(super) fn load(config: &QuorumTls) -> Result<PeerTls, tls::Error> {
+        Ok(PeerTls {
+            endpoint: Some(TlsEndpoint::load(&config.settings)?),
+            dials_tls: config.dials_tls,
+            accepts_plaintext: config.is_unified,
+            reloads: config.reloads,
+        })
+    }
+
+    /// Runs the handshake, if any, on an inbound connection.
+    pub(crate) async fn accept(&self, socket: TcpStream) -> io::Result<Transport> {
+        let Some(endpoint) = &self.endpoint else { return Ok(Transport::Plain(socket)) };
+        let detected = timeout(endpoint.context.settings().detection_timeout, is_tls_next(&socket));
+        match detected.await.ok().transpose()? {
+            Some(true) => finish(endpoint.accept(socket)).await,
+            _ if self.accepts_plaintext => Ok(Transport::Plain(socket)),
+            Some(false) => Err(io::Error::other(
+                "it does not speak TLS; set sslQuorum=true there, or portUnification=true here",
+            )),
+            None => Err(io::Error::other("TLS handshake failed: timed out")),
+        }
+    }
+
+    /// Runs the handshake, if any, on a connection to `host`.
+    pub(crate) async fn connect(&self, socket: TcpStream, host: &str) -> io::Result<Transport> {
+        let Some(endpoint) = self.endpoint.as_ref().filter(|_| self.dials_tls) else {
+            return Ok(Transport::Plain(socket));
+        };
+        let connection = endpoint.context.connect(host, socket.peer_addr()?.ip());
+        finish(endpoint.handshake(socket, connection.map_err(io::Error::other)?.into())).await
+    }
+}
+
+async fn finish(
+    handshake: impl Future<Output = io::Result<Box<TlsStream>>>,
+) -> io::Result<Transport> {
+    let result = timeout(HANDSHAKE_TIMEOUT, handshake).await;
+    let result = result.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()));
+    let failed = |error| format!("TLS handshake failed: {}", describe_failure(&error));
+    result.map(Transport::Tls).map_err(|error| io::Error::other(failed(error)))
+}
