@@ -11,6 +11,7 @@ mod files;
 mod libfuzzer;
 mod mutate;
 mod requests;
+mod sasl_input;
 #[cfg(not(feature = "campaign"))]
 mod seeded;
 mod servers;
@@ -57,6 +58,30 @@ pub const TARGETS: &[Target] = &[
     Target { name: "request", run: requests::request, examples: requests::requests },
     Target { name: "election", run: servers::election, examples: servers::elections },
     Target { name: "quorum", run: servers::quorum, examples: servers::quorums },
+    Target { name: "jaas", run: sasl_input::jaas, examples: sasl_input::jaas_examples },
+    Target { name: "digest", run: sasl_input::digest, examples: sasl_input::digest_examples },
+    Target {
+        name: "auth-to-local",
+        run: sasl_input::auth_to_local,
+        examples: sasl_input::auth_to_local_examples,
+    },
+    Target {
+        name: "krb5-conf",
+        run: sasl_input::krb5_conf,
+        examples: sasl_input::krb5_conf_examples,
+    },
+    Target { name: "keytab", run: sasl_input::keytab, examples: sasl_input::keytab_examples },
+    Target {
+        name: "ticket-cache",
+        run: sasl_input::ticket_cache,
+        examples: sasl_input::ticket_cache_examples,
+    },
+    Target { name: "kerberos", run: sasl_input::kerberos, examples: sasl_input::kerberos_examples },
+    Target {
+        name: "quorum-auth",
+        run: sasl_input::quorum_auth,
+        examples: sasl_input::quorum_auth_examples,
+    },
     Target { name: "log", run: files::log, examples: files::logs },
     Target { name: "snapshot", run: files::snapshot, examples: files::snapshots },
     Target { name: "config", run: text::config, examples: text::configs },
