@@ -167,6 +167,11 @@ fn a_member_without_sasl_or_with_a_wrong_password_is_refused() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let (kinds, jaas) = (vec![Kind::under_test(); 3], digest_jaas("right-secret"));
     let mut ensemble = start(&kinds, folder.path(), 3, &jaas, None)?;
+    // The member with the smallest id only asks for callbacks.
+    respawn_with_switches(&mut ensemble.servers[0], 0)?;
+    wait_for(&ensemble.servers[1], "it disconnected without authenticating")?;
+    respawn_with_switches(&mut ensemble.servers[0], 3)?;
+    ensemble.wait_until_serving()?;
     assert_refused(&mut ensemble, 0, &jaas, "it did not authenticate")?;
     let cause = "SASL authentication failed: wrong password for user member";
     assert_refused(&mut ensemble, 3, &digest_jaas("wrong-secret"), cause)?;

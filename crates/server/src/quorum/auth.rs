@@ -76,6 +76,22 @@ impl PeerAuth {
         }
     }
 
+    /// [`Self::accept`] for the election port. A peer that has sent a greeting is no health probe, so
+    /// its disconnecting is a failure to log. A callback request without SASL ends that way.
+    pub(super) async fn accept_after_greeting(
+        &self,
+        transport: &Transport,
+        received: &mut BytesMut,
+    ) -> io::Result<()> {
+        self.accept(transport, received).await.map_err(|error| match is_disconnect(&error) {
+            true => io::Error::other(
+                "it disconnected without authenticating; check quorum.auth.learnerRequireSasl and \
+                 the log on that server",
+            ),
+            false => error,
+        })
+    }
+
     async fn run_acceptor(
         &self,
         login: &ServerLogin,
@@ -108,15 +124,20 @@ impl PeerAuth {
         let result =
             timeout(EXCHANGE_TIMEOUT, run_initiator(initiators, &principal, transport)).await;
         result.unwrap_or_else(|_| Err(io::Error::other("timed out"))).map_err(|error| {
-            let cause = match error.kind() {
-                ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe => {
-                    "the peer closed the connection; it may lack quorum.auth.enableSasl".into()
-                }
-                _ => error.to_string(),
+            let cause = match is_disconnect(&error) {
+                true => "the peer closed the connection; it may lack quorum.auth.enableSasl".into(),
+                false => error.to_string(),
             };
             io::Error::other(format!("SASL authentication failed: {cause}"))
         })
     }
+}
+
+fn is_disconnect(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
+    )
 }
 
 /// Fails if the peer begins an exchange where its first message is expected.

@@ -143,7 +143,7 @@ impl ElectionPort {
     /// peer that opened it.
     async fn admit(self: Rc<Self>, transport: Transport) -> io::Result<()> {
         let (greeting, mut rest) = read_greeting(&transport).await?;
-        self.auth.accept(&transport, &mut rest).await?;
+        self.auth.accept_after_greeting(&transport, &mut rest).await?;
         let initiator = greeting.server;
         if initiator == self.me {
             let reason = format!("its myid is {}, like this server's", initiator.0);
