@@ -2,3 +2,6 @@
 
 mod kerberos;
 mod quorum_sasl;
+mod tls;
+mod tls_stores;
+mod tls_support;
