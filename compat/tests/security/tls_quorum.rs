@@ -119,3 +119,26 @@ fn tls_quorum_refuses_members_without_the_right_certificate() -> Result<()> {
     ensure!(crate::tls_support::word(&pki.client("misnamed")?, quorum_port, "ruok").is_err());
     wait_for_log(&ensemble.servers[0], "refused on the quorum port: TLS handshake failed").map(drop)
 }
+
+#[test]
+fn tls_quorum_carries_sasl_and_reloads_its_stores() -> Result<()> {
+    let pki = Pki::new()?;
+    pki.issue("member", "ca", "")?;
+    pki.self_sign("renewed", "/CN=stranger")?;
+    let module = "org.apache.zookeeper.server.auth.DigestLoginModule required";
+    let jaas = format!(
+        "QuorumServer {{ {module} user_a=b; }}; QuorumLearner {{ {module} username=a password=b; }};"
+    );
+    std::fs::write(pki.path("jaas.conf"), jaas)?;
+    let lines = "sslQuorum=true quorum.auth.enableSasl=true quorum.auth.learnerRequireSasl=true \
+                 quorum.auth.serverRequireSasl=true";
+    let login = format!("java.security.auth.login.config={}", pki.path("jaas.conf").display());
+    let mut ensemble = Ensemble::start_with(&vec![Kind::rookeeper(); 3], pki.folder(), |folder| {
+        settings(&pki, folder, lines).property(&login)
+    })?;
+    let store = format!("ssl.quorum.keyStore.location={}", pki.path("renewed.pem").display());
+    respawn(&mut ensemble.servers[2], &store)?;
+    wait_for_log(&ensemble.servers[0], "does not lead to the trust store")?;
+    pki.run("cp member.pem next; mv next renewed.pem")?;
+    ensemble.wait_for_write(2).with_context(|| ensemble.logs())
+}

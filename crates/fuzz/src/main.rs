@@ -16,6 +16,7 @@ mod sasl_input;
 mod seeded;
 mod servers;
 mod text;
+mod tls_input;
 
 pub use corpus::{load_corpus, pack, unpack};
 pub use mutate::mutate;
@@ -86,6 +87,10 @@ pub const TARGETS: &[Target] = &[
     Target { name: "snapshot", run: files::snapshot, examples: files::snapshots },
     Target { name: "config", run: text::config, examples: text::configs },
     Target { name: "word", run: text::word, examples: text::words },
+    Target { name: "certificate", run: tls::fuzz::certificate, examples: tls_input::certificates },
+    Target { name: "jks", run: tls::fuzz::jks, examples: tls_input::jks_files },
+    Target { name: "pem", run: tls::fuzz::pem, examples: tls_input::pem_files },
+    Target { name: "ocsp", run: tls::fuzz::ocsp, examples: tls_input::ocsp_responses },
 ];
 
 #[cfg(not(feature = "campaign"))]

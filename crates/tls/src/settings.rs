@@ -282,6 +282,7 @@ impl Parser<'_> {
         let (key, list) = match (self.get("enabledProtocols"), protocol.as_deref(), self.purpose) {
             (Some(list), _, _) => ("enabledProtocols", list),
             (None, None, Purpose::ClientPort) => return Ok(vec![&TLS13]),
+            // A client offers both, so that it also reaches servers with only 1.2 (C-066).
             (None, None | Some("TLS"), _) | (None, Some("TLSv1.3"), Purpose::Quorum) => {
                 return Ok(vec![&TLS13, &TLS12]);
             }
