@@ -266,6 +266,8 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         file("quorum.auth.server.saslLoginContext", Text, member("name", "`QuorumServer`", "JAAS section for connections from other members.")),
         file("quorum.auth.learner.saslLoginContext", Text, member("name", "`QuorumLearner`", "JAAS section for connections to other members.")),
         file("quorum.auth.kerberos.servicePrincipal", Text, member("principal", "`zkquorum/localhost`", "Principal of the other members. `_HOST` stands for the host in a member's `server.N` line.")),
+        define("java.security.krb5.realm", any("realm", "none", "Default realm, instead of that of krb5.conf. It needs `java.security.krb5.kdc`.")),
+        define("java.security.krb5.kdc", any("hosts", "none", "KDCs of that realm, separated by colons. They are tried before those of krb5.conf.")),
     ]),
 ];
 
