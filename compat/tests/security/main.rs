@@ -1,6 +1,7 @@
 //! TLS, SASL and Kerberos, beside Apache ZooKeeper.
 
 mod kerberos;
+mod our_client;
 mod quorum_sasl;
 mod tls;
 mod tls_quorum;

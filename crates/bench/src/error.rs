@@ -28,6 +28,9 @@ pub enum BenchError {
     /// The server rejected the credentials.
     #[error("server rejected the credentials")]
     AuthFailed,
+    /// TLS or SASL failed, for this cause.
+    #[error("{0}")]
+    Security(String),
     /// No reply arrived on any connection within the target's timeout.
     #[error("no reply for {0:?} with requests outstanding")]
     Timeout(Duration),

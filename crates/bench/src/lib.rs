@@ -33,6 +33,7 @@ mod workloads;
 pub use error::BenchError;
 pub use mix::{Mix, Operation};
 pub use null::{NullServer, NullSettings, NullStopper};
+pub use protocol::security::ServerSecurity;
 pub use protocol::target::{Target, parse_servers};
 pub use report::recorder::{ProgressFn, ProgressUpdate};
 pub use report::{Latency, Report, SecondStats};

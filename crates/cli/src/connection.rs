@@ -9,6 +9,8 @@ use rookeeper_client::{Client, ClientBuilder, Server};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use crate::security::{ClientSettings, SecurityOptions};
+
 /// Delay before the servers are probed. A healthy server grants a session sooner, so it is never
 /// probed.
 const PROBE_DELAY: Duration = Duration::from_millis(200);
@@ -37,9 +39,13 @@ pub struct ConnectionOptions {
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) timeout: Option<u32>,
 
-    /// The size limit of a reply (`jute.maxbuffer`), if it is not the library's default.
+    // Declares the options. The binary loads them into `ClientSettings`.
+    #[command(flatten)]
+    _security: SecurityOptions,
+
+    /// TLS, SASL and the size limit of a reply.
     #[arg(skip)]
-    pub reply_bytes_max: Option<u32>,
+    pub settings: ClientSettings,
 }
 
 impl ConnectionOptions {
@@ -47,16 +53,13 @@ impl ConnectionOptions {
         self.timeout.map_or(default, |seconds| Duration::from_secs(seconds.into()))
     }
 
-    /// Prepares a session with `servers`, using these credentials and this size limit.
+    /// Prepares a session with `servers`, using these credentials and settings.
     pub(crate) fn connect_to(&self, servers: &str) -> ClientBuilder {
-        let mut connect = Client::connect(servers);
+        let mut connect = self.settings.connect_to(servers);
         if let Some(Credentials { scheme, id }) = &self.auth {
             connect = connect.credentials(scheme, id.as_bytes());
         }
-        match self.reply_bytes_max {
-            Some(bytes) => connect.response_bytes_max(bytes),
-            None => connect,
-        }
+        connect
     }
 }
 
@@ -87,7 +90,7 @@ impl fmt::Debug for Credentials {
 
 /// Why a client has no session yet.
 pub(crate) enum ConnectProblem {
-    /// No server accepts a connection.
+    /// No server accepts a connection, or TLS fails with the only one.
     Unreachable(String),
     /// A server does not respond, or accepts connections but grants no session, as during an
     /// election.
@@ -105,11 +108,17 @@ pub(crate) async fn diagnose_connection(
         if let Some(errors) = errors.into_iter().collect::<Option<Vec<_>>>() {
             return ConnectProblem::Unreachable(format!("cannot connect to {}", errors.join("; ")));
         }
-        if client.last_connect_error().is_none() {
-            tokio::time::sleep(RESPONSE_TIMEOUT).await;
+        for _ in 0..RESPONSE_TIMEOUT.as_millis() / PROBE_DELAY.as_millis() {
+            if client.last_connect_error().is_none() {
+                tokio::time::sleep(PROBE_DELAY).await;
+            }
         }
         let names = servers.iter().map(Server::to_string).collect::<Vec<_>>().join(",");
         ConnectProblem::NoSession(match client.last_connect_error() {
+            Some(cause) if servers.len() == 1 && cause.contains("TLS failed") => {
+                return ConnectProblem::Unreachable(cause);
+            }
+            Some(cause) if ["TLS", "SASL", "KDC"].iter().any(|it| cause.contains(it)) => cause,
             Some(_) => format!("no session from {names}, which may have no quorum"),
             None => format!("no response from {names}"),
         })

@@ -3,11 +3,11 @@
 //! An unknown option is an error (C-053).
 
 use std::ffi::OsString;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::commands;
 use crate::connection::ConnectionOptions;
+use crate::security::SecurityOptions;
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -19,8 +19,7 @@ const APACHE_OPTIONS: [(&str, &str); 4] = [
     ("-client-configuration", "--client-configuration"),
 ];
 
-const OPTIONS_WITH_VALUE: [&str; 5] =
-    ["--server", "--auth", "--timeout", "--timeout-ms", "--client-configuration"];
+const OPTIONS_WITH_VALUE: [&str; 5] = ["--server", "--auth", "--timeout", "--timeout-ms", "-D"];
 
 const AFTER_HELP: &str = "\
 The spellings of zkCli.sh work too: -server SERVERS, -timeout MILLISECONDS, -waitforconnection and \
@@ -50,10 +49,6 @@ pub struct Invocation {
     /// Wait up to the session timeout for a server before the first command.
     #[arg(long = "wait-for-connection")]
     pub(crate) waits_for_connection: bool,
-
-    /// A properties file of ZooKeeper's Java client. Its jute.maxbuffer limits the size of a reply.
-    #[arg(long, value_name = "FILE")]
-    pub client_configuration: Option<PathBuf>,
 
     #[arg(long, hide = true, value_name = "MILLISECONDS", overrides_with = "timeout")]
     timeout_ms: Option<u64>,
@@ -88,6 +83,7 @@ impl Invocation {
 pub fn translate_shell_arguments(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     let mut rest = arguments.into_iter();
     let mut translated = Vec::new();
+    let security_options = SecurityOptions::with_value();
     while let Some(argument) = rest.next() {
         let Some(text) = argument.to_str().filter(|text| text.starts_with('-')) else {
             translated.extend(["--".into(), argument]);
@@ -97,12 +93,18 @@ pub fn translate_shell_arguments(arguments: impl IntoIterator<Item = OsString>) 
         let apache = APACHE_OPTIONS.iter().find(|(apache, _)| *apache == name);
         let name = apache.map_or(name, |(_, ours)| ours);
         // clap would read a misspelled `-sever` as five short options, and report only `-s`.
-        let dash = if name.len() > 3 && !name.starts_with("--") { "-" } else { "" };
+        let dash = if name.len() > 3 && !name.starts_with("--") && !name.starts_with("-D") {
+            "-"
+        } else {
+            ""
+        };
         translated.push(format!("{dash}{name}{value}").into());
         if name == "--" {
             break;
         }
-        if value.is_empty() && OPTIONS_WITH_VALUE.contains(&name) {
+        let takes_value =
+            OPTIONS_WITH_VALUE.contains(&name) || security_options.iter().any(|it| it == name);
+        if value.is_empty() && takes_value {
             translated.extend(rest.next());
         }
     }

@@ -21,6 +21,7 @@ mod output;
 mod quota;
 pub mod recipes;
 mod script;
+mod security;
 mod shell;
 mod walk;
 mod words;
@@ -28,6 +29,7 @@ mod words;
 pub use commands::{Command as ShellCommand, all as shell_commands};
 pub use connection::{ConnectionOptions, Credentials};
 pub use invocation::{Invocation, translate_shell_arguments};
+pub use security::{ClientSettings, SecurityOptions};
 use shell::Shell;
 
 /// Runs the shell and returns its exit code.

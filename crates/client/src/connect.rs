@@ -14,6 +14,7 @@ use crate::client::Client;
 use crate::driver::Driver;
 use crate::error::{RequestError, SessionEnd};
 use crate::runtime::{BoxFuture, Runtime, Tokio};
+use crate::security::Security;
 use crate::shared::Shared;
 
 /// The default size limit of a reply. It fits the names of about ten million children. The input
@@ -36,6 +37,13 @@ pub enum ConnectError {
         patience: Duration,
         /// The server that failed last, and the reason.
         trouble: Option<String>,
+    },
+    /// The server or the KDC refused the SASL credentials.
+    #[error("{cause}")]
+    #[non_exhaustive]
+    Sasl {
+        /// The server, and why authentication failed.
+        cause: String,
     },
     /// The session ended before its first request completed.
     #[error(transparent)]
@@ -68,6 +76,7 @@ pub struct ClientBuilder {
     allow_read_only: bool,
     response_bytes_max: u32,
     credentials: Vec<(String, Vec<u8>)>,
+    security: Security,
     runtime: Arc<dyn Runtime>,
 }
 
@@ -81,6 +90,7 @@ impl ClientBuilder {
             allow_read_only: false,
             response_bytes_max: RESPONSE_BYTES_MAX,
             credentials: Vec::new(),
+            security: Security::default(),
             runtime: Arc::new(Tokio::default()),
         }
     }
@@ -129,6 +139,28 @@ impl ClientBuilder {
         self
     }
 
+    /// Encrypts every connection with TLS.
+    ///
+    /// A failed handshake counts as a failed connection, so the client tries the other servers.
+    #[cfg(feature = "tls")]
+    pub fn tls(mut self, tls: crate::Tls) -> ClientBuilder {
+        self.security.tls = Some(tls);
+        self
+    }
+
+    /// Authenticates every connection with SASL.
+    #[cfg(feature = "sasl")]
+    pub fn sasl(mut self, sasl: crate::Sasl) -> ClientBuilder {
+        self.security.sasl = Some(sasl);
+        self
+    }
+
+    /// Replaces the TLS and SASL settings with those from the Java client's properties.
+    pub fn security(mut self, security: Security) -> ClientBuilder {
+        self.security = security;
+        self
+    }
+
     /// Replaces Tokio as the source of connections, time, tasks and randomness.
     pub fn runtime(mut self, runtime: Arc<dyn Runtime>) -> ClientBuilder {
         self.runtime = runtime;
@@ -165,7 +197,11 @@ impl ClientBuilder {
         for (scheme, credentials) in &self.credentials {
             session.authenticate(now_ms, scheme, credentials);
         }
-        let shared = Shared::new(runtime, (servers, chroot), session, self.requests_max);
+        if self.security.has_sasl() {
+            session.require_sasl();
+        }
+        let shared =
+            Shared::new(runtime, (servers, chroot), session, self.requests_max, self.security);
         let shared = Arc::new(shared);
         shared.runtime.spawn(Box::pin(Driver::new(shared.clone())));
         Ok(Client::new(shared))
@@ -176,7 +212,12 @@ impl ClientBuilder {
         let client = self.start()?;
         match client.wait_until_connected(patience).await {
             Ok(()) => Ok(client),
-            Err(RequestError::SessionOver(end)) => Err(end.into()),
+            Err(RequestError::SessionOver(end)) => {
+                Err(match client.shared().core().last_connect_error.clone() {
+                    Some(cause) if end == SessionEnd::AuthFailed => ConnectError::Sasl { cause },
+                    _ => end.into(),
+                })
+            }
             Err(_) => {
                 let trouble = client.last_connect_error();
                 Err(ConnectError::Unreachable { servers, patience, trouble })

@@ -15,6 +15,7 @@ use session::Input;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 
 use crate::runtime::{BoxFuture, Transport};
+use crate::security::{Exchange, OpenError, Opened};
 use crate::shared::{Command, Shared};
 
 /// Bounds of the read buffer. It grows under load and shrinks when idle, to keep idle clients
@@ -27,7 +28,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 enum Link {
     None,
-    Opening(BoxFuture<'static, io::Result<Box<dyn Transport>>>),
+    Opening(BoxFuture<'static, Result<Opened, OpenError>>),
     Open(Box<dyn Transport>),
 }
 
@@ -37,6 +38,8 @@ const CLOSED_BY_SERVER: &str = "connection closed by the server";
 pub(crate) struct Driver {
     shared: Arc<Shared>,
     link: Link,
+    /// The SASL exchange of `link`, until it ends.
+    exchange: Option<Exchange>,
     /// Index of the server that `link` connects to.
     server: usize,
     /// Bytes to send, of which the first `sent` are already written.
@@ -54,6 +57,7 @@ impl Driver {
         Driver {
             shared,
             link: Link::None,
+            exchange: None,
             server: 0,
             output,
             sent: 0,
@@ -68,17 +72,73 @@ impl Driver {
             Command::Connect(server) => {
                 self.disconnect();
                 self.server = server;
-                let server = &self.shared.servers[server];
-                self.link = Link::Opening(self.shared.runtime.connect(server));
+                self.link = Link::Opening(self.open(server));
             }
-            Command::Disconnect => self.disconnect(),
+            Command::Disconnect => {
+                self.record_handshake_timeout();
+                self.disconnect();
+            }
             Command::Probe(server) => {
                 self.shared.runtime.spawn(Box::pin(probe(self.shared.clone(), server)))
             }
         }
     }
 
+    fn open(&self, server: usize) -> BoxFuture<'static, Result<Opened, OpenError>> {
+        let shared = self.shared.clone();
+        if shared.security.has_tls() || shared.security.has_sasl() {
+            return Box::pin(async move {
+                shared.security.open(&*shared.runtime, &shared.servers[server]).await
+            });
+        }
+        let connecting = shared.runtime.connect(&shared.servers[server]);
+        Box::pin(async move { Ok(Opened { transport: connecting.await?, exchange: None }) })
+    }
+
+    /// Names the step at which the session gave up on a secured connection.
+    fn record_handshake_timeout(&self) {
+        let security = &self.shared.security;
+        let step = match (&self.link, security.has_tls(), security.has_sasl()) {
+            _ if self.shared.status.borrow().state.is_terminal() => return,
+            (Link::Opening(_), true, true) => "the connection, its TLS handshake or the KDC",
+            (Link::Opening(_), true, false) => "the connection or its TLS handshake",
+            (Link::Opening(_), false, true) => "the connection or the KDC",
+            (Link::Open(_), ..) if self.exchange.is_some() => "a valid session or SASL reply",
+            _ => return,
+        };
+        self.record_error(&format_args!("gave up waiting for {step}"));
+    }
+
+    fn record_error(&self, reason: &dyn fmt::Display) {
+        let server = &self.shared.servers[self.server];
+        self.shared.core().last_connect_error = Some(format!("{server}: {reason}"));
+    }
+
+    /// Answers the server's SASL message, if one has arrived.
+    fn continue_sasl(&mut self) {
+        let Some(exchange) = &mut self.exchange else { return };
+        let Some(event) = self.shared.core().session.poll_sasl() else { return };
+        match exchange(event) {
+            Ok(token) => {
+                let now_ms = self.shared.now_ms();
+                self.shared.core().session.answer_sasl(now_ms, token.as_deref());
+                if token.is_none() {
+                    self.exchange = None;
+                }
+            }
+            Err(cause) => self.fail_sasl(&cause),
+        }
+    }
+
+    /// Ends the session. Java's client may go on without an identity (C-085).
+    fn fail_sasl(&mut self, cause: &str) {
+        self.disconnect();
+        self.record_error(&cause);
+        self.shared.core().session.fail_sasl();
+    }
+
     fn disconnect(&mut self) {
+        self.exchange = None;
         self.link = Link::None;
         self.output.clear();
         self.sent = 0;
@@ -90,14 +150,24 @@ impl Driver {
             Link::None => false,
             Link::Opening(opening) => match opening.as_mut().poll(cx) {
                 Poll::Pending => false,
-                Poll::Ready(Ok(transport)) => {
-                    self.link = Link::Open(transport);
+                Poll::Ready(Ok(Opened { transport, exchange })) => {
+                    (self.link, self.exchange) = (Link::Open(transport), exchange);
                     self.shared.handle_input(Input::Connected);
                     true
                 }
-                Poll::Ready(Err(error)) => self.handle_connection_loss(&error),
+                // An existing session outlives a refusal by the KDC, as its keytab or ticket cache
+                // may be about to be renewed.
+                Poll::Ready(Err(error))
+                    if error.is_refusal && self.shared.status.borrow().connections == 0 =>
+                {
+                    self.fail_sasl(&error.cause);
+                    true
+                }
+                Poll::Ready(Err(error)) => self.handle_connection_loss(&error.cause),
             },
             Link::Open(_) => match self.send(cx) {
+                // The reason may have arrived as a TLS alert.
+                Poll::Ready(Err(_)) if self.shared.security.has_tls() && self.receive(cx) => true,
                 Poll::Ready(Err(error)) => self.handle_connection_loss(&error),
                 Poll::Ready(Ok(())) | Poll::Pending => self.receive(cx),
             },
@@ -106,8 +176,7 @@ impl Driver {
 
     fn handle_connection_loss(&mut self, reason: &dyn fmt::Display) -> bool {
         self.disconnect();
-        let server = &self.shared.servers[self.server];
-        self.shared.core().last_connect_error = Some(format!("{server}: {reason}"));
+        self.record_error(reason);
         self.shared.handle_input(Input::Disconnected);
         true
     }
@@ -139,6 +208,7 @@ impl Driver {
             Poll::Ready(Ok(())) if !buffer.filled().is_empty() => {
                 let (received, was_full) = (buffer.filled().len(), buffer.remaining() == 0);
                 self.shared.handle_input(Input::Received(&self.input[..received]));
+                self.continue_sasl();
                 if was_full && self.input.len() < READ_BYTES_MAX {
                     self.input = vec![0; 4 * self.input.len()];
                 }
@@ -207,9 +277,10 @@ async fn probe(shared: Arc<Shared>, server: usize) {
 }
 
 async fn query_isro(shared: &Shared, server: usize) {
-    let Ok(mut transport) = shared.runtime.connect(&shared.servers[server]).await else { return };
+    let opening = shared.security.open_without_sasl(&*shared.runtime, &shared.servers[server]);
+    let Ok(mut transport) = opening.await else { return };
     let mut response = [0; 2];
-    let written = transport.write_all(b"isro").await;
+    let written = transport.write_all(b"isro").await.and(transport.flush().await);
     if written.is_ok() && transport.read_exact(&mut response).await.is_ok() && response == *b"rw" {
         shared.handle_and_wake(Input::Writable(server));
     }

@@ -33,9 +33,13 @@
 //! Dropping a future withdraws its request if it has not been sent. A request that was sent still
 //! runs, and its reply is discarded. Dropping a watch removes it from the server.
 //!
+//! # TLS and SASL
+//! The cargo features `tls` and `sasl` add the types `Tls` and `Sasl`, and the methods of
+//! [`ClientBuilder`] that take them. [`Security`] reads both from the Java client's properties.
+//!
 //! # Runtime
 //! The client runs on Tokio by default. Implement [`Runtime`] to supply your own connections,
-//! clock, tasks and randomness, for example for TLS or simulation.
+//! clock, tasks and randomness, for example for a proxy or simulation.
 
 mod address;
 mod client;
@@ -46,6 +50,7 @@ mod error;
 mod operations;
 mod retry;
 mod runtime;
+mod security;
 mod shared;
 mod status;
 mod watch;
@@ -63,6 +68,11 @@ pub use operations::{
 };
 pub use retry::{Retry, Transient};
 pub use runtime::{BoxFuture, Runtime, Tokio, Transport};
+#[cfg(feature = "sasl")]
+pub use security::{Sasl, SaslBuilder};
+pub use security::{Security, SecurityError};
+#[cfg(feature = "tls")]
+pub use security::{Tls, TlsBuilder};
 pub use session::OversizedReply;
 pub use status::{State, Status, StatusWatch};
 pub use watch::{Event, EventKind, Watch};

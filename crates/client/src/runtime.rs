@@ -4,7 +4,7 @@
 use std::future::Future;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
@@ -24,10 +24,21 @@ pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 
+/// A connection, and the address of its peer if that is known.
+type PeerConnection = (Box<dyn Transport>, Option<IpAddr>);
+
 /// The source of a client's connections, time, tasks and randomness.
 pub trait Runtime: Send + Sync + 'static {
     /// Opens a connection to `server`.
     fn connect(&self, server: &Server) -> BoxFuture<'static, io::Result<Box<dyn Transport>>>;
+
+    /// Opens a connection like [`connect`](Self::connect), and also returns the address that was
+    /// reached, if it is known. Kerberos uses it to find the server's canonical name, and TLS to
+    /// check certificates with `zookeeper.fips-mode=false`.
+    fn connect_with_peer(&self, server: &Server) -> BoxFuture<'static, io::Result<PeerConnection>> {
+        let connecting = self.connect(server);
+        Box::pin(async move { Ok((connecting.await?, None)) })
+    }
 
     /// Returns the monotonic time since an arbitrary, fixed instant.
     fn now(&self) -> Duration;
@@ -58,6 +69,11 @@ pub struct Tokio {
 
 impl Runtime for Tokio {
     fn connect(&self, server: &Server) -> BoxFuture<'static, io::Result<Box<dyn Transport>>> {
+        let connecting = self.connect_with_peer(server);
+        Box::pin(async move { Ok(connecting.await?.0) })
+    }
+
+    fn connect_with_peer(&self, server: &Server) -> BoxFuture<'static, io::Result<PeerConnection>> {
         let Server { host, port } = server.clone();
         let first = usize::try_from(self.random() >> 32).unwrap_or(0);
         Box::pin(async move {
@@ -67,7 +83,8 @@ impl Runtime for Tokio {
             addresses.rotate_left(first);
             let socket = connect_to_any(addresses).await?;
             socket.set_nodelay(true)?;
-            Ok(Box::new(socket) as Box<dyn Transport>)
+            let peer = socket.peer_addr()?.ip();
+            Ok((Box::new(socket) as Box<dyn Transport>, Some(peer)))
         })
     }
 

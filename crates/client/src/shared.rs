@@ -21,6 +21,7 @@ use wire::{AddWatchMode, AddWatchRequest, CheckWatchesRequest, ErrorCode, OpCode
 use crate::address::Server;
 use crate::error::{RequestError, SessionEnd};
 use crate::runtime::Runtime;
+use crate::security::Security;
 use crate::status::Status;
 use crate::watch::{Unwatched, Watchers};
 
@@ -70,6 +71,7 @@ pub(crate) struct Shared {
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) servers: Vec<Server>,
     pub(crate) chroot: Chroot,
+    pub(crate) security: Security,
     pub(crate) status: watch::Sender<Status>,
     /// Limits the number of requests in flight.
     permits: Semaphore,
@@ -82,6 +84,7 @@ impl Shared {
         (servers, chroot): (Vec<Server>, Chroot),
         session: Session,
         requests_max: usize,
+        security: Security,
     ) -> Shared {
         let core = Core {
             session,
@@ -94,6 +97,7 @@ impl Shared {
             runtime,
             servers,
             chroot,
+            security,
             status: watch::Sender::new(Status::NEW),
             permits: Semaphore::new(requests_max.min(Semaphore::MAX_PERMITS)),
             core: Mutex::new(core),

@@ -9,8 +9,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use bench::{BenchError, NullServer, NullSettings, Target, parse_servers};
-use cli::Credentials;
+use bench::{BenchError, NullServer, NullSettings, ServerSecurity, Target, parse_servers};
+use cli::{Credentials, SecurityOptions};
+use rookeeper_client::Client;
 use tools::{eprint_line, outln};
 
 use self::output::Progress;
@@ -61,13 +62,27 @@ pub(crate) struct Servers {
     /// Seconds to wait for a response before the run fails.
     #[arg(long, alias = "patience", value_name = "SECONDS", default_value = "10", value_parser = seconds)]
     timeout: Duration,
+
+    #[command(flatten)]
+    security: SecurityOptions,
 }
 
 impl Servers {
     pub(crate) fn target(&self) -> Result<Target, Failure> {
         let servers = parse_servers(&self.server).map_err(Failure::Usage)?;
         let credentials = self.auth.clone().map(|Credentials { scheme, id }| (scheme, id));
-        Ok(Target { servers, timeout: self.timeout, credentials })
+        let settings = crate::client_properties::load(&self.security).map_err(Failure::Usage)?;
+        if settings.reply_bytes_max.is_some() {
+            eprint_line("warning: jute.maxbuffer has no effect on bench");
+        }
+        let names = Client::connect(&self.server).servers();
+        let names = names.map_err(|error| Failure::Usage(error.to_string()))?;
+        let security = names.iter().zip(&servers).map(|(name, address)| ServerSecurity {
+            tls: settings.security.tls().map(|tls| (tls.context(), name.host.clone())),
+            sasl: settings.security.sasl().map(|it| it.login_for(&name.host, Some(address.ip()))),
+        });
+        let security = security.collect();
+        Ok(Target { servers, timeout: self.timeout, credentials, security })
     }
 }
 

@@ -1,60 +1,173 @@
-//! The properties of ZooKeeper's Java client, from the places where `zkCli.sh` reads them.
+//! The settings of client commands: their TLS and SASL options, and the properties of ZooKeeper's
+//! Java client from the places where `zkCli.sh` reads them.
 
 use std::collections::BTreeMap;
+use std::io::Read;
 use std::path::Path;
 use std::{env, fs};
 
+use cli::{ClientSettings, SecurityOptions};
+use rookeeper_client::{Sasl, SaslBuilder, Security};
 use server::config::Properties;
-use tools::{decode_text, eprint_line};
+use tools::{decode_text, eprint_line, escape_field};
 
 const MAX_BUFFER: &str = "jute.maxbuffer";
 const SECURE: &str = "zookeeper.client.secure";
+const JVM_VARIABLES: [&str; 2] = ["CLIENT_JVMFLAGS", "JVMFLAGS"];
+
+/// The size limit of a properties file or password file.
+const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Each property's value, and where it was set.
-type Sources = BTreeMap<String, (String, String)>;
+#[derive(Default)]
+struct Sources(BTreeMap<String, (String, String)>);
 
-/// Returns `jute.maxbuffer` from `CLIENT_JVMFLAGS`, `JVMFLAGS` and the `-client-configuration`
-/// file. A later source wins, as in Apache's shell.
+impl Sources {
+    fn set(&mut self, key: &str, value: &str, source: &str) {
+        self.0.insert(key.to_owned(), (value.to_owned(), source.to_owned()));
+    }
+}
+
+/// Loads the settings. A later source wins: `CLIENT_JVMFLAGS`, `JVMFLAGS` and the
+/// `--client-configuration` file as in Apache's shell, then `-D`, then the other options.
 ///
 /// # Errors
-/// If the file cannot be read, the value is invalid, or a source asks for TLS.
-pub(crate) fn reply_bytes_max(file: Option<&Path>) -> Result<Option<u32>, String> {
-    let mut properties = Sources::new();
-    for variable in ["CLIENT_JVMFLAGS", "JVMFLAGS"] {
+/// If a file is unusable or a value is invalid.
+pub(crate) fn load(options: &SecurityOptions) -> Result<ClientSettings, String> {
+    let mut properties = read_properties(options)?;
+    apply_tls_options(options, &mut properties)?;
+    if let Some(file) = &options.jaas {
+        properties.set("java.security.auth.login.config", &file.to_string_lossy(), "--jaas");
+        properties.set("zookeeper.sasl.client", "true", "--jaas");
+    }
+    let pairs = properties.0.iter().map(|(key, (value, _))| (key.as_str(), value.as_str()));
+    let security = match credentials(options)? {
+        Some(credentials) => Security::from_properties_with(pairs, credentials),
+        None => Security::from_properties(pairs),
+    };
+    let security = security.map_err(|error| error.to_string())?;
+    if let (Some(file), None) = (&options.jaas, security.sasl()) {
+        return Err(format!("{}: the JAAS file has no section Client", file.display()));
+    }
+    warn(&security, &properties);
+    let reply_bytes_max = properties.0.get(MAX_BUFFER).map(|(value, source)| {
+        let invalid =
+            || format!("{source}: {MAX_BUFFER}={value} is not a positive number of bytes");
+        parse_size(value).ok_or_else(invalid)
+    });
+    Ok(ClientSettings { security, reply_bytes_max: reply_bytes_max.transpose()? })
+}
+
+fn read_properties(options: &SecurityOptions) -> Result<Sources, String> {
+    let mut properties = Sources::default();
+    for variable in JVM_VARIABLES {
         let flags = env::var_os(variable).unwrap_or_default();
         for flag in flags.to_string_lossy().split_whitespace() {
             if let Some((key, value)) = flag.strip_prefix("-D").and_then(|it| it.split_once('=')) {
-                properties.insert(key.to_owned(), (value.to_owned(), variable.to_owned()));
+                properties.set(key, value, variable);
             }
         }
     }
-    if let Some(file) = file {
-        read_file(file, &mut properties).map_err(|error| format!("{}: {error}", file.display()))?;
+    if let Some(file) = &options.client_configuration {
+        let bytes = read_file(file)?;
+        // A file that is not Unicode is in ISO-8859-1, which the parser reads.
+        let bytes = decode_text(&bytes).map_or(bytes, escape_non_ascii);
+        let source = |line| format!("{}, line {line}", file.display());
+        let parsed = Properties::parse(&bytes);
+        let parsed =
+            parsed.map_err(|error| format!("{}: invalid \\u escape", source(error.line)))?;
+        for entry in parsed.entries() {
+            properties.set(&entry.key, &entry.value, &source(entry.line));
+        }
     }
-    if let Some((value, source)) = properties.get(SECURE)
-        && value.eq_ignore_ascii_case("true")
-    {
-        return Err(format!("{source} sets {SECURE}, but this client does not support TLS"));
+    for property in &options.java_properties {
+        let (key, value) = property.split_once('=').ok_or("-D takes NAME=VALUE")?;
+        properties.set(key, value, "-D");
     }
-    let Some((value, source)) = properties.get(MAX_BUFFER) else { return Ok(None) };
-    let invalid = || format!("{source}: {MAX_BUFFER}={value} is not a positive number of bytes");
-    parse_size(value).map(Some).ok_or_else(invalid)
+    Ok(properties)
 }
 
-fn read_file(file: &Path, properties: &mut Sources) -> Result<(), String> {
-    let bytes = fs::read(file).map_err(|error| error.to_string())?;
-    // A file that is not Unicode is in ISO-8859-1, which the parser reads.
-    let bytes = decode_text(&bytes).map_or(bytes, String::into_bytes);
-    let parsed = Properties::parse(&bytes);
-    let parsed = parsed.map_err(|error| format!("invalid \\u escape in line {}", error.line))?;
-    for entry in parsed.entries() {
-        let source = format!("{}, line {}", file.display(), entry.line);
-        if ![MAX_BUFFER, SECURE].contains(&entry.key.as_str()) {
-            eprint_line(&format!("warning: {source}: {} has no effect", entry.key));
+/// Escapes text for the parser, so that paths and passwords keep their characters.
+fn escape_non_ascii(text: String) -> Vec<u8> {
+    let escape = |unit: u16| match u8::try_from(unit) {
+        Ok(byte @ ..0x80) => vec![byte],
+        _ => format!("\\u{unit:04x}").into_bytes(),
+    };
+    text.encode_utf16().flat_map(escape).collect()
+}
+
+fn apply_tls_options(options: &SecurityOptions, properties: &mut Sources) -> Result<(), String> {
+    if options.tls {
+        properties.set(SECURE, "true", "--tls");
+    }
+    for (kind, store, password_file) in [
+        ("trust", &options.trust_store, &options.trust_store_password_file),
+        ("key", &options.key_store, &options.key_store_password_file),
+    ] {
+        let key = |name: &str| format!("zookeeper.ssl.{kind}Store.{name}");
+        let option = format!("--{kind}-store");
+        if let Some(store) = store {
+            properties.set(SECURE, "true", &option);
+            properties.set(&key("location"), &store.to_string_lossy(), &option);
         }
-        properties.insert(entry.key.clone(), (entry.value.clone(), source));
+        let has_store = properties.0.contains_key(&key("location"));
+        let variable = format!("ROOKEEPER_{}_STORE_PASSWORD", kind.to_uppercase());
+        if let Some(file) = password_file {
+            if !has_store {
+                return Err(format!("{option}-password-file needs {option}"));
+            }
+            properties.set(&key("passwordPath"), &file.to_string_lossy(), &option);
+        } else if let Ok(password) = env::var(&variable) {
+            properties.0.remove(&key("passwordPath"));
+            properties.set(&key("password"), &password, &variable);
+        }
     }
     Ok(())
+}
+
+/// Returns the SASL credentials that options give in place of a JAAS file.
+fn credentials(options: &SecurityOptions) -> Result<Option<SaslBuilder>, String> {
+    if let (Some(keytab), Some(principal)) = (&options.keytab, &options.principal) {
+        return Ok(Some(Sasl::keytab(principal, keytab)));
+    }
+    let password = match (&options.sasl_user, &options.sasl_password_file) {
+        (None, None) => return Ok(options.kerberos.then(|| Sasl::ticket_cache(None))),
+        (_, Some(file)) => {
+            let text = String::from_utf8_lossy(&read_file(file)?).into_owned();
+            text.strip_suffix('\n').unwrap_or(&text).to_owned()
+        }
+        (_, None) => env::var("ROOKEEPER_SASL_PASSWORD")
+            .map_err(|_| "--sasl-user needs --sasl-password-file or ROOKEEPER_SASL_PASSWORD")?,
+    };
+    let user = options.sasl_user.as_ref().ok_or("--sasl-password-file needs --sasl-user")?;
+    Ok(Some(Sasl::password(user, &password)))
+}
+
+/// Names each property without an effect. The JVM's variables also carry settings for logging and
+/// for servers, so of theirs only the client's security settings are named.
+fn warn(security: &Security, properties: &Sources) {
+    let prefixes = ["ssl.keyStore", "ssl.trustStore", "sasl.client", "server.principal"];
+    for key in security.unused_properties().iter().filter(|key| *key != MAX_BUFFER) {
+        let Some((_, source)) = properties.0.get(key) else { continue };
+        let name = key.strip_prefix("zookeeper.").unwrap_or_default();
+        if !JVM_VARIABLES.contains(&source.as_str())
+            || prefixes.iter().any(|it| name.starts_with(it))
+        {
+            eprint_line(&format!("warning: {source}: {} has no effect", escape_field(key)));
+        }
+    }
+    for warning in security.warnings() {
+        eprint_line(&format!("warning: {warning}"));
+    }
+}
+
+fn read_file(file: &Path) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    match fs::File::open(file).and_then(|it| it.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)) {
+        Ok(length) if length as u64 <= FILE_BYTES_MAX => Ok(bytes),
+        Ok(_) => Err(format!("{}: larger than {FILE_BYTES_MAX} bytes", file.display())),
+        Err(error) => Err(format!("{}: {error}", file.display())),
+    }
 }
 
 /// Parses a positive number as Java's `Integer.decode` does: decimal, hexadecimal or octal.

@@ -1,11 +1,14 @@
 //! `rookeeper doctor`.
 
+mod security;
+
 use std::process::ExitCode;
 
 use server::config::{ServerConfig, Severity};
 use server::{DoctorReport, Origin, Progress, ServerError};
 use tools::{escape_field, escape_lines, outln};
 
+use self::security::SecurityReport;
 use crate::serve::configure;
 
 #[derive(clap::Args)]
@@ -33,11 +36,16 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         }
     };
     print_configuration(&config);
+    let security = SecurityReport::collect(&config);
+    if !security.lines.is_empty() {
+        outln!("\nsecurity");
+        security.lines.iter().for_each(|line| outln!("  {}", escape_field(line)));
+    }
     outln!("\ndata in {}", escape_field(&config.dirs.data_dir.to_string_lossy()));
     match examine(&config) {
         Ok(report) => {
             print_data_report(&report);
-            if !report.problems.is_empty() {
+            if security.has_errors || !report.problems.is_empty() {
                 report.problems.iter().for_each(|problem| outln!("  error: {problem}"));
                 outln!("\nRookeeper would start, but not serve all clients. Nothing was changed.");
                 return ExitCode::FAILURE;

@@ -2,6 +2,7 @@
 
 mod allocator;
 mod bench;
+mod certs;
 mod client_properties;
 mod doctor;
 mod ensemble;
@@ -49,6 +50,12 @@ enum Command {
     /// Reads the configuration and data as a server does at startup, and changes nothing. It is
     /// safe to use while a server is running.
     Doctor(doctor::Arguments),
+
+    /// Create certificates for TLS, and print the zoo.cfg lines that use them.
+    ///
+    /// The first run creates one CA for members and one for clients, and later runs add
+    /// certificates from them. No file is overwritten. Apache ZooKeeper reads the files too.
+    Certs(certs::Arguments),
 
     /// Repair the data directory of a stopped server.
     #[command(subcommand)]
@@ -175,26 +182,14 @@ fn prints_json(matches: &ArgMatches) -> bool {
         || matches.subcommand().is_some_and(|(_, matches)| prints_json(matches))
 }
 
-fn run_shell(mut invocation: cli::Invocation) -> Result<u8, String> {
-    let file = invocation.client_configuration.as_deref();
-    invocation.connection.reply_bytes_max = client_properties::reply_bytes_max(file)?;
-    Ok(u8::try_from(cli::run(invocation, server::version::full_version())).unwrap_or(1))
-}
-
-fn run_direct(command: cli::direct::Command) -> Result<u8, String> {
-    Ok(cli::direct::run(command, client_properties::reply_bytes_max(None)?))
-}
-
-fn run_recipe(command: &cli::recipes::Command) -> Result<u8, String> {
-    let options = cli::recipes::RunOptions {
-        handles_sighup: server::is_not_ignored(Signal::HUP.as_raw()),
-        reply_bytes_max: client_properties::reply_bytes_max(None)?,
-    };
-    Ok(cli::recipes::run(command, options))
-}
-
-fn or_usage_error(result: Result<u8, String>) -> ExitCode {
-    ExitCode::from(result.unwrap_or_else(|error| {
+/// Loads the settings of a client command, and runs it. Every such command has the same
+/// `SecurityOptions`, at whatever depth of subcommands.
+fn run_client(matches: &ArgMatches, run: impl FnOnce(cli::ClientSettings) -> u8) -> ExitCode {
+    if let Some((_, matches)) = matches.subcommand() {
+        return run_client(matches, run);
+    }
+    let options = cli::SecurityOptions::from_arg_matches(matches).unwrap_or_else(|it| it.exit());
+    ExitCode::from(client_properties::load(&options).map(run).unwrap_or_else(|error| {
         tools::eprint_line(&format!("error: {error}"));
         USAGE
     }))
@@ -212,6 +207,7 @@ fn main() -> ExitCode {
         Command::Server(arguments) => serve::run(&arguments),
         Command::Ensemble(arguments) => ensemble::run(&arguments),
         Command::Doctor(arguments) => doctor::run(&arguments),
+        Command::Certs(arguments) => certs::run(&arguments),
         Command::Recover(command) => recover::run(&command),
         Command::QuorumDump(arguments) => quorum_dump::run(&arguments),
         Command::Txnlog(tool_arguments) => run_tool(tools::txnlog, &tool_arguments),
@@ -219,9 +215,17 @@ fn main() -> ExitCode {
         Command::SnapshotDiff(tool_arguments) => run_tool(tools::compare, &tool_arguments),
         Command::SnapshotSum(tool_arguments) => run_tool(tools::summarize, &tool_arguments),
         Command::Purge(tool_arguments) => run_tool(tools::purge, &tool_arguments),
-        Command::Shell(invocation) => or_usage_error(run_shell(invocation)),
-        Command::Direct(command) => or_usage_error(run_direct(command)),
-        Command::Recipe(command) => or_usage_error(run_recipe(&command)),
+        Command::Shell(mut invocation) => run_client(&matches, |settings| {
+            invocation.connection.settings = settings;
+            u8::try_from(cli::run(invocation, server::version::full_version())).unwrap_or(1)
+        }),
+        Command::Direct(command) => {
+            run_client(&matches, |settings| cli::direct::run(command, settings))
+        }
+        Command::Recipe(command) => run_client(&matches, |settings| {
+            let handles_sighup = server::is_not_ignored(Signal::HUP.as_raw());
+            cli::recipes::run(&command, cli::recipes::RunOptions { handles_sighup, settings })
+        }),
         Command::Guarded(command) => ExitCode::from(command.run()),
         Command::Bench(command) => bench::run(command),
         Command::Completions(arguments) => reference::completions(&arguments, Arguments::command()),

@@ -1,6 +1,7 @@
 //! The outputs of a session: states, watch events and effects.
 
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use base::{SessionId, Zxid};
 use wire::EventType;
@@ -64,4 +65,15 @@ pub enum Effect {
     Fired(WatchEvent),
     /// The session's state changed.
     Changed(State),
+}
+
+/// A step of the SASL exchange, which the shell must answer before the session can be used.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SaslEvent {
+    /// The server granted the session, and awaits the first token.
+    Started,
+    /// The server replied with this token. A null token counts as empty.
+    Token(Vec<u8>),
+    /// The server replied with an error.
+    Rejected,
 }

@@ -25,7 +25,7 @@ mod tests;
 mod watches;
 
 pub use chroot::Chroot;
-pub use effect::{Effect, State, WatchEvent};
+pub use effect::{Effect, SaslEvent, State, WatchEvent};
 pub use request::{Outcome, OversizedReply, Reply, Request, RequestId, Watching};
 pub use session::{Full, Input, Session, Settings};
 pub use watches::{Watch, WatchKind};

@@ -7,6 +7,8 @@
 //! - Every accepted request gets exactly one outcome, unless it is withdrawn.
 //! - After a reconnect, credentials and then watches are sent before any other request. Missed
 //!   events therefore pass the ACL check, and arrive before any reply that reflects them.
+//! - If SASL is required, its exchange precedes all of these, and the session counts as connected
+//!   only after it.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -18,7 +20,7 @@ use wire::{
     begin_frame, end_frame,
 };
 
-use crate::effect::{Effect, State, WatchEvent};
+use crate::effect::{Effect, SaslEvent, State, WatchEvent};
 use crate::request::{Outcome, OversizedReply, Reply, Request, RequestId, Watching};
 use crate::servers::Servers;
 use crate::watches::{Watch, WatchKind, Watches};
@@ -83,6 +85,9 @@ enum Link {
     Opening { until_ms: i64 },
     /// The connect request was sent, and its response has a deadline.
     Handshaking { until_ms: i64 },
+    /// The session is granted, and the SASL exchange has a deadline. `xid` is that of the
+    /// unanswered token, if there is one.
+    Authenticating { until_ms: i64, xid: Option<i32>, is_read_only: bool },
     /// Established.
     Up,
     /// The session has ended and will not reconnect.
@@ -123,6 +128,8 @@ pub struct Session {
     watches: Watches,
     /// Encoded auth packets, sent again on each connection.
     credentials: Vec<Vec<u8>>,
+    requires_sasl: bool,
+    sasl_event: Option<SaslEvent>,
     /// Received bytes of an incomplete frame.
     input: Vec<u8>,
     output: Vec<u8>,
@@ -163,6 +170,8 @@ impl Session {
             sent: VecDeque::new(),
             watches: Watches::default(),
             credentials: Vec::new(),
+            requires_sasl: false,
+            sasl_event: None,
             input: Vec::new(),
             output: Vec::new(),
             effects: VecDeque::new(),
@@ -251,6 +260,38 @@ impl Session {
         self.credentials.push(auth_body);
     }
 
+    /// Makes every later connection begin with a SASL exchange. The shell then calls
+    /// [`poll_sasl`](Self::poll_sasl) after each [`Input::Received`].
+    pub fn require_sasl(&mut self) {
+        self.requires_sasl = true;
+    }
+
+    /// Takes the pending step of the SASL exchange. Answer it with
+    /// [`answer_sasl`](Self::answer_sasl) or [`fail_sasl`](Self::fail_sasl).
+    #[must_use]
+    pub fn poll_sasl(&mut self) -> Option<SaslEvent> {
+        self.sasl_event.take()
+    }
+
+    /// Sends the next SASL token, or with `None` completes the exchange.
+    pub fn answer_sasl(&mut self, now_ms: i64, token: Option<&[u8]>) {
+        let Link::Authenticating { until_ms, is_read_only, .. } = self.link else { return };
+        if token.is_none() {
+            return self.establish(now_ms, is_read_only);
+        }
+        let (xid, mut body) = (self.next_xid(), Vec::new());
+        token.write(&mut body);
+        self.send(now_ms, xid, OpCode::Sasl, &body);
+        self.link = Link::Authenticating { until_ms, xid: Some(xid), is_read_only };
+    }
+
+    /// Ends the session because its SASL credentials were refused.
+    pub fn fail_sasl(&mut self) {
+        if self.link != Link::Finished {
+            self.finish(State::Refused);
+        }
+    }
+
     /// Processes an input.
     pub fn handle(&mut self, now_ms: i64, input: Input<'_>) {
         match input {
@@ -292,7 +333,9 @@ impl Session {
     pub fn poll_timeout(&self) -> Option<i64> {
         let link_ms = match self.link {
             Link::Down { retry_ms } => retry_ms,
-            Link::Opening { until_ms } | Link::Handshaking { until_ms } => until_ms,
+            Link::Opening { until_ms }
+            | Link::Handshaking { until_ms }
+            | Link::Authenticating { until_ms, .. } => until_ms,
             Link::Up if self.is_read_only() => {
                 self.read_deadline_ms().min(self.ping_due_ms()).min(self.probe.0)
             }
@@ -341,7 +384,11 @@ impl Session {
         }
         match self.link {
             Link::Down { retry_ms } if now_ms >= retry_ms => self.connect(now_ms),
-            Link::Opening { until_ms } | Link::Handshaking { until_ms } if now_ms >= until_ms => {
+            Link::Opening { until_ms }
+            | Link::Handshaking { until_ms }
+            | Link::Authenticating { until_ms, .. }
+                if now_ms >= until_ms =>
+            {
                 self.disconnect(now_ms);
             }
             Link::Up if now_ms >= self.read_deadline_ms() => self.disconnect(now_ms),
@@ -351,6 +398,7 @@ impl Session {
             Link::Down { .. }
             | Link::Opening { .. }
             | Link::Handshaking { .. }
+            | Link::Authenticating { .. }
             | Link::Up
             | Link::Finished => {}
         }
@@ -392,14 +440,16 @@ impl Session {
         self.settings.connect_timeout_ms / i64::try_from(self.servers.count()).unwrap_or(1)
     }
 
+    fn handshake_timeout_ms(&self) -> i64 {
+        let limit_ms = self.connect_timeout_per_server_ms().max(HANDSHAKE_MS_MIN);
+        self.session_timeout_per_server_ms().min(limit_ms)
+    }
+
     fn send_connect_request(&mut self, now_ms: i64) {
         if !matches!(self.link, Link::Opening { .. }) {
             return;
         }
-        let limit_ms = self.connect_timeout_per_server_ms().max(HANDSHAKE_MS_MIN);
-        self.link = Link::Handshaking {
-            until_ms: now_ms + self.session_timeout_per_server_ms().min(limit_ms),
-        };
+        self.link = Link::Handshaking { until_ms: now_ms + self.handshake_timeout_ms() };
         if !self.is_global {
             // Only a read-only or unresponsive server knew the session, so request a new one.
             (self.id, self.password) = (SessionId::NONE, [0; PASSWORD_LEN]);
@@ -428,6 +478,7 @@ impl Session {
     fn discard_in_flight(&mut self) {
         self.output.clear();
         self.unnumbered_ms.clear();
+        self.sasl_event = None;
         for sent in core::mem::take(&mut self.sent) {
             self.forget_removed(&sent.watching);
             if let Some(request_id) = sent.request_id {
@@ -485,7 +536,10 @@ impl Session {
             }
             Link::Finished => {}
             // The session will expire on the server.
-            Link::Down { .. } | Link::Opening { .. } | Link::Handshaking { .. } => {
+            Link::Down { .. }
+            | Link::Opening { .. }
+            | Link::Handshaking { .. }
+            | Link::Authenticating { .. } => {
                 self.finish(State::Closed);
             }
         }
@@ -546,7 +600,8 @@ impl Session {
                 self.protocol_errors += 1;
                 return self.disconnect(now_ms);
             }
-            if !self.is_receiving() {
+            // A server may follow its rejection with a close frame, which must not hide it.
+            if !self.is_receiving() || self.sasl_event == Some(SaslEvent::Rejected) {
                 return;
             }
         }
@@ -575,13 +630,14 @@ impl Session {
     }
 
     fn is_receiving(&self) -> bool {
-        matches!(self.link, Link::Up | Link::Handshaking { .. })
+        matches!(self.link, Link::Up | Link::Handshaking { .. } | Link::Authenticating { .. })
     }
 
     /// Returns `None` on a protocol violation.
     fn handle_frame(&mut self, now_ms: i64, payload: &[u8]) -> Option<()> {
         match self.link {
             Link::Handshaking { .. } => self.handle_connect_response(now_ms, payload),
+            Link::Authenticating { .. } => self.handle_sasl_reply(now_ms, payload),
             Link::Up => self.handle_message(now_ms, payload),
             Link::Down { .. } | Link::Opening { .. } | Link::Finished => None,
         }
@@ -600,12 +656,41 @@ impl Session {
         (self.id, self.password) = (response.session, response.password);
         self.timeout_ms = response.timeout_ms.into();
         (self.confirmed_ms, self.last_reply_ms) = (self.last_sent_ms, now_ms);
+        let is_read_only = response.read_only == Some(true);
+        self.is_global |= !is_read_only;
+        if self.requires_sasl {
+            let until_ms = now_ms + self.handshake_timeout_ms();
+            self.link = Link::Authenticating { until_ms, xid: None, is_read_only };
+            self.sasl_event = Some(SaslEvent::Started);
+        } else {
+            self.establish(now_ms, is_read_only);
+        }
+        Some(())
+    }
+
+    fn handle_sasl_reply(&mut self, now_ms: i64, payload: &[u8]) -> Option<()> {
+        let mut input = Reader::new(payload, self.settings.limits);
+        let header: ReplyHeader = input.read().ok()?;
+        let Link::Authenticating { xid, .. } = &mut self.link else { return None };
+        if xid.take()? != header.xid {
+            return None;
+        }
+        // A SASL request does not renew the session, so `confirmed_ms` stays.
+        self.last_reply_ms = now_ms;
+        self.sasl_event = Some(match header.err {
+            0 => SaslEvent::Token(input.read::<Option<&[u8]>>().ok()?.unwrap_or_default().to_vec()),
+            _ => SaslEvent::Rejected,
+        });
+        Some(())
+    }
+
+    /// Reports the connection, and sends credentials, watches and waiting requests.
+    fn establish(&mut self, now_ms: i64, is_read_only: bool) {
         self.link = Link::Up;
-        if response.read_only == Some(true) {
+        if is_read_only {
             self.probe = (now_ms + PROBE_MS_MIN, 2 * PROBE_MS_MIN);
             self.set_state(State::ReadOnly(self.id));
         } else {
-            self.is_global = true;
             self.set_state(State::Connected(self.id));
         }
         let credentials = core::mem::take(&mut self.credentials);
@@ -623,7 +708,6 @@ impl Session {
             self.send(now_ms, ReplyHeader::SET_WATCHES_XID, op, &body);
         }
         self.send_waiting(now_ms);
-        Some(())
     }
 
     fn handle_message(&mut self, now_ms: i64, payload: &[u8]) -> Option<()> {

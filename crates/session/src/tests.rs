@@ -425,3 +425,35 @@ fn connect_timeout_is_divided_among_servers() {
     fixture.handle(Input::Connected);
     assert_eq!(fixture.session.poll_timeout(), Some(fixture.now_ms + 5000));
 }
+
+#[test]
+fn sasl_precedes_everything_on_each_connection() {
+    let mut fixture = Fixture::new(1);
+    fixture.session.require_sasl();
+    fixture.session.authenticate(0, "digest", b"a:b");
+    fixture.submit(1, OpCode::GetData, data_watch("/a")).unwrap();
+    for (xid, last) in [(1, OpCode::GetData), (3, OpCode::SetWatches)] {
+        fixture.connect();
+        assert_eq!(fixture.session.poll_sasl(), Some(SaslEvent::Started));
+        fixture.session.answer_sasl(fixture.now_ms, Some(b"first"));
+        assert_eq!((fixture.sent(), fixture.effects()), (vec![(xid, OpCode::Sasl)], vec![]));
+        let (mut bytes, header) = (Vec::new(), ReplyHeader { xid, zxid: Zxid::ZERO, err: 0 });
+        write_reply(&mut bytes, header, |body| Some(&b"last"[..]).write(body));
+        fixture.handle(Input::Received(&bytes));
+        assert_eq!(fixture.session.poll_sasl(), Some(SaslEvent::Token(b"last".into())));
+        fixture.session.answer_sasl(fixture.now_ms, None);
+        assert_eq!(fixture.effects(), [Effect::Changed(State::Connected(ID))]);
+        assert_eq!(fixture.sent().iter().map(|it| it.1).collect::<Vec<_>>(), [OpCode::Auth, last]);
+        if last == OpCode::GetData {
+            fixture.reply(2, 5, 0);
+        }
+        fixture.handle(Input::Disconnected);
+        fixture.effects();
+        fixture.wait();
+    }
+    // A server that does not answer the exchange is abandoned.
+    fixture.connect();
+    fixture.wait();
+    assert!(fixture.effects().contains(&Effect::Disconnect));
+    assert_eq!(fixture.session.poll_sasl(), None);
+}

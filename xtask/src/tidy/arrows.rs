@@ -22,16 +22,16 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("engine", &["node", "storage", "tree", "wire", "base"]),
     ("server", &["engine", "node", "sasl", "storage", "tls", "tree", "wire", "base"]),
     ("session", &["wire", "base"]),
-    ("client", &["session", "wire", "base"]),
+    ("client", &["session", "tls", "sasl", "wire", "base"]),
     ("recipes", &["client"]),
     ("tools", &["storage", "tree", "wire", "base"]),
-    ("bench", &["wire", "base"]),
+    ("bench", &["tls", "sasl", "wire", "base"]),
     ("console", &["client"]),
     ("cli", &["recipes", "tools", "client"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
     ("fuzz", &[]),
     ("measure", &["recipes", "client", "wire"]),
-    ("rookeeper", &["server", "cli", "bench", "tools", "console"]),
+    ("rookeeper", &["server", "cli", "bench", "tools", "console", "client", "tls"]),
 ];
 
 /// External libraries that only the listed crates may use.

@@ -98,8 +98,7 @@ impl BlockingSession {
             if sent.elapsed() >= self.timeout {
                 return Err(BenchError::Timeout(self.timeout));
             }
-            self.connection.receive()?;
-            self.connection.read_close_reply()?;
+            self.connection.receive_close_reply()?;
         }
         Ok(())
     }

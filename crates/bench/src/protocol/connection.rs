@@ -14,6 +14,7 @@ use crate::protocol::decoder::Decoder;
 use crate::protocol::encoder::Encoder;
 use crate::protocol::frame::{EVENT_XID, PING_XID, REPLY_HEADER_BYTES, code, opcode};
 use crate::protocol::read_buffer::{READ_BYTES_MAX, ReadBuffer};
+use crate::protocol::security::{SaslExchange, TlsLayer, sasl_failure};
 use crate::protocol::target::Target;
 
 /// Requested session timeout. Far longer than any pause of a busy connection, which therefore needs
@@ -73,8 +74,10 @@ pub(crate) struct Connection<T, S = TcpStream> {
     last_xid: i32,
     last_zxid: i64,
     session_timeout: Duration,
-    /// True if the handshake includes credentials.
+    /// True until the credentials of the handshake are answered.
     authenticates: bool,
+    tls: Option<Box<TlsLayer>>,
+    sasl: Option<Box<SaslExchange>>,
     close_state: CloseState,
 }
 
@@ -98,7 +101,7 @@ impl<T> Connection<T, std::net::TcpStream> {
         socket.set_read_timeout(Some(timeout))?;
         socket.set_write_timeout(Some(timeout))?;
         let mut connection = Self::from_socket(socket, READ_BYTES_MAX);
-        connection.queue_handshake(target);
+        connection.queue_handshake(target, index)?;
         connection.flush()?;
         let started = Instant::now();
         while started.elapsed() < timeout {
@@ -121,6 +124,8 @@ impl<T> Connection<T, std::net::TcpStream> {
             last_zxid: self.last_zxid,
             session_timeout: self.session_timeout,
             authenticates: self.authenticates,
+            tls: self.tls,
+            sasl: self.sasl,
             close_state: self.close_state,
         })
     }
@@ -145,6 +150,8 @@ impl<T, S: Read + Write> Connection<T, S> {
             last_zxid: 0,
             session_timeout: Duration::ZERO,
             authenticates: false,
+            tls: None,
+            sasl: None,
             close_state: CloseState::Open,
         }
     }
@@ -164,12 +171,21 @@ impl<T, S: Read + Write> Connection<T, S> {
     }
 
     /// Queues the connect request and the target's credentials.
-    pub(crate) fn queue_handshake(&mut self, target: &Target) {
+    pub(crate) fn queue_handshake(
+        &mut self,
+        target: &Target,
+        index: usize,
+    ) -> Result<(), BenchError> {
+        if let Some(security) = target.security(index) {
+            self.tls = security.start_tls(target.server(index).ip())?;
+            self.sasl = security.start_sasl()?;
+        }
         Encoder::new(&mut self.output).connect(SESSION_TIMEOUT_MS);
         if let Some((scheme, id)) = &target.credentials {
             Encoder::new(&mut self.output).auth(scheme, id);
             self.authenticates = true;
         }
+        Ok(())
     }
 
     /// Reads from the socket. Returns true once all replies to
@@ -178,7 +194,8 @@ impl<T, S: Read + Write> Connection<T, S> {
         // A server disconnects after it rejects credentials, so its replies are checked first.
         let received = self.receive();
         let is_established = self.is_established()?;
-        received.map(|()| is_established)
+        received?;
+        self.flush().map(|()| is_established)
     }
 
     fn is_established(&mut self) -> Result<bool, BenchError> {
@@ -187,12 +204,32 @@ impl<T, S: Read + Write> Connection<T, S> {
             let timeout_ms = Decoder::new(payload, "connect response").connect_response()?;
             self.session_timeout = Duration::from_millis(timeout_ms.into());
         }
-        if !self.authenticates {
-            return Ok(true);
+        if self.authenticates {
+            if self.next_auth_reply()?.is_none() {
+                return Ok(false);
+            }
+            self.authenticates = false;
         }
-        let Some(payload) = self.input.next_frame()? else { return Ok(false) };
+        while let Some(exchange) = &mut self.sasl {
+            if let Some(token) = exchange.unsent.take() {
+                let xid = self.next_xid();
+                Encoder::new(&mut self.output).request(xid, opcode::SASL, |e| e.buffer(&token));
+            }
+            let Some(body) = self.next_auth_reply()? else { return Ok(false) };
+            let Some(mut exchange) = self.sasl.take() else { break };
+            // The token follows its length, which is -1 for none.
+            let token = body.get(4..).unwrap_or_default();
+            exchange.unsent = exchange.initiator.step(token).map_err(sasl_failure)?;
+            self.sasl = exchange.unsent.is_some().then_some(exchange);
+        }
+        Ok(true)
+    }
+
+    /// Returns the body of the reply to credentials or to a SASL token, if it has arrived.
+    fn next_auth_reply(&mut self) -> Result<Option<Vec<u8>>, BenchError> {
+        let Some(payload) = self.input.next_frame()? else { return Ok(None) };
         match Decoder::new(payload, "auth reply").reply_header()?.code {
-            code::OK => Ok(true),
+            code::OK => Ok(Some(payload[REPLY_HEADER_BYTES..].to_vec())),
             _ => Err(BenchError::AuthFailed),
         }
     }
@@ -218,8 +255,10 @@ impl<T, S: Read + Write> Connection<T, S> {
         self.close_state = CloseState::Requested(xid);
     }
 
-    /// Processes the reply to [`request_close`](Self::request_close), if it has arrived.
-    pub(crate) fn read_close_reply(&mut self) -> Result<(), BenchError> {
+    /// Reads from the socket, and processes the reply to [`request_close`](Self::request_close) if
+    /// it has arrived. With TLS, the end of the stream can arrive in the same read.
+    pub(crate) fn receive_close_reply(&mut self) -> Result<(), BenchError> {
+        let received = self.receive();
         while let (CloseState::Requested(expected), Some(payload)) =
             (self.close_state, self.input.next_frame()?)
         {
@@ -235,7 +274,7 @@ impl<T, S: Read + Write> Connection<T, S> {
                 _ => self.close_state = CloseState::Closed,
             }
         }
-        Ok(())
+        if self.is_closed() { Ok(()) } else { received }
     }
 
     /// True once the server has confirmed `closeSession`.
@@ -255,6 +294,9 @@ impl<T, S: Read + Write> Connection<T, S> {
 
     /// Writes as much queued output as the socket accepts.
     pub(crate) fn flush(&mut self) -> Result<(), BenchError> {
+        if let Some(tls) = &mut self.tls {
+            return Ok(tls.send(&mut self.output, &mut self.socket)?);
+        }
         let mut sent = 0;
         while sent < self.output.len() {
             match self.socket.write(&self.output[sent..]) {
@@ -271,11 +313,11 @@ impl<T, S: Read + Write> Connection<T, S> {
 
     /// Buffers the available bytes for [`next_message`](Self::next_message).
     pub(crate) fn receive(&mut self) -> Result<(), BenchError> {
-        match self.input.fill(&mut self.socket) {
-            Ok(true) => Ok(()),
-            Ok(false) => Err(self.closed_error()),
-            Err(error) => Err(error.into()),
-        }
+        let is_open = match &mut self.tls {
+            Some(tls) => tls.receive(&mut self.input, &mut self.socket)?,
+            None => self.input.fill(&mut self.socket)?,
+        };
+        if is_open { Ok(()) } else { Err(self.closed_error()) }
     }
 
     /// Returns the next complete message. A reply must match the oldest outstanding request.

@@ -29,6 +29,7 @@ pub(crate) mod opcode {
     pub(crate) const CREATE2: i32 = 15;
     pub(crate) const MULTI_READ: i32 = 22;
     pub(crate) const AUTH: i32 = 100;
+    pub(crate) const SASL: i32 = 102;
     pub(crate) const ADD_WATCH: i32 = 106;
     pub(crate) const CLOSE: i32 = -11;
 }

@@ -5,6 +5,7 @@ pub(crate) mod frame;
 pub(crate) mod decoder;
 pub(crate) mod encoder;
 pub(crate) mod read_buffer;
+pub(crate) mod security;
 pub(crate) mod target;
 
 pub(crate) mod connection;

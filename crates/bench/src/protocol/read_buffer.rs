@@ -51,6 +51,11 @@ impl ReadBuffer {
         Ok(frame)
     }
 
+    /// Returns the unread bytes, and marks them as consumed.
+    pub(crate) fn take_all(&mut self) -> &[u8] {
+        &self.bytes[std::mem::replace(&mut self.consumed, self.filled)..self.filled]
+    }
+
     fn reserve(&mut self) {
         self.bytes.copy_within(self.consumed..self.filled, 0);
         self.filled -= self.consumed;

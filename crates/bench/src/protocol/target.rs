@@ -3,10 +3,12 @@
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
+use crate::protocol::security::ServerSecurity;
+
 const DEFAULT_PORT: u16 = 2181;
 
 /// The servers under test and how to connect to them.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct Target {
     /// Client addresses, which connections use round-robin. Never empty.
     pub servers: Vec<SocketAddr>,
@@ -14,13 +16,25 @@ pub struct Target {
     pub timeout: Duration,
     /// The scheme and id that every session authenticates with.
     pub credentials: Option<(String, String)>,
+    /// TLS and SASL for each of `servers`, or empty for neither.
+    pub security: Vec<ServerSecurity>,
 }
 
 impl Target {
     /// Returns a target with one server, a 10-second timeout and no credentials.
     #[must_use]
     pub fn one(server: SocketAddr) -> Self {
-        Self { servers: vec![server], timeout: Duration::from_secs(10), credentials: None }
+        Self {
+            servers: vec![server],
+            timeout: Duration::from_secs(10),
+            credentials: None,
+            security: Vec::new(),
+        }
+    }
+
+    /// The TLS and SASL settings of connection number `index`.
+    pub(crate) fn security(&self, index: usize) -> Option<&ServerSecurity> {
+        self.security.get(index % self.servers.len())
     }
 
     /// The server of connection number `index`.

@@ -295,8 +295,7 @@ impl<'a, P: Workload> Phase<'a, P> {
             for event in events.iter().filter(|event| event.token() != TIMER) {
                 let connection = &mut self.connections[event.token().0];
                 if !connection.is_closed() {
-                    connection.receive()?;
-                    connection.read_close_reply()?;
+                    connection.receive_close_reply()?;
                 }
             }
         }

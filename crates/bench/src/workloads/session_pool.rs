@@ -191,8 +191,7 @@ impl SessionPool {
                 if connection.is_closed() {
                     continue;
                 }
-                connection.receive()?;
-                connection.read_close_reply()?;
+                connection.receive_close_reply()?;
                 if connection.is_closed() {
                     left -= 1;
                     last_received = Instant::now();
@@ -247,7 +246,7 @@ impl SessionPool {
             // Established sessions are only pinged while the pool opens.
             return self.receive(index, &mut IdleTask).map(drop);
         };
-        match session.step(target) {
+        match session.step(target, index) {
             Ok(false) => {}
             Ok(true) => {
                 let now = Instant::now();
@@ -339,7 +338,7 @@ impl SessionPool {
 
 impl PooledSession {
     /// Advances the connect and handshake. Returns true once the session is established.
-    fn step(&mut self, target: &Target) -> Result<bool, BenchError> {
+    fn step(&mut self, target: &Target, index: usize) -> Result<bool, BenchError> {
         let socket = self.connection.socket();
         if let Some(error) = socket.take_error()? {
             return Err(error.into());
@@ -351,7 +350,7 @@ impl PooledSession {
             };
             socket.set_nodelay(true)?;
             self.handshake_sent = true;
-            self.connection.queue_handshake(target);
+            self.connection.queue_handshake(target, index)?;
         }
         self.connection.flush()?;
         self.connection.receive_handshake()

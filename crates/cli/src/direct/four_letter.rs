@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use rookeeper_client::{Client, Server};
+use rookeeper_client::{Client, Security, Server, Transport};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -12,6 +12,7 @@ use tools::{eprint_line, print_line};
 use super::error::{Error, REJECTED, UNAVAILABLE};
 use crate::connection::Credentials;
 use crate::output::CommandOutput;
+use crate::security::SecurityOptions;
 
 const WORDS: [&str; 18] = [
     "conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok", "srst",
@@ -54,10 +55,14 @@ pub struct FourLetterWord {
     /// Accepted with a warning, so that a script can pass the same options to every command.
     #[arg(long, hide = true)]
     auth: Option<Credentials>,
+
+    // Declares the options. The binary loads them into `ClientSettings`.
+    #[command(flatten)]
+    _security: SecurityOptions,
 }
 
 impl FourLetterWord {
-    pub(super) async fn run(&self) -> Result<u8, Error> {
+    pub(super) async fn run(&self, security: &Security) -> Result<u8, Error> {
         if self.mask.is_some() && self.word != "stmk" {
             return Err(Error::usage(format!("{} takes no argument", self.word)));
         }
@@ -66,12 +71,15 @@ impl FourLetterWord {
                 "warning: --auth has no effect, because four-letter words carry no credentials",
             );
         }
+        if security.sasl().is_some() {
+            eprint_line("warning: SASL has no effect, because four-letter words have no session");
+        }
         let servers = Client::connect(&self.server).servers()?;
         let mut request = self.word.clone().into_bytes();
         request.extend(self.mask.iter().flat_map(|mask| mask.to_be_bytes()));
         let timeout = Duration::from_secs(self.timeout.into());
         let responses =
-            join_all(servers.iter().map(|server| send(server, &request, timeout))).await;
+            join_all(servers.iter().map(|server| send(server, &request, timeout, security))).await;
         let mut exit_code = 0;
         for (server, response) in servers.iter().zip(responses) {
             match response {
@@ -119,10 +127,15 @@ pub(super) async fn send(
     server: &Server,
     request: &[u8],
     timeout: Duration,
+    security: &Security,
 ) -> Result<String, WordError> {
     let exchange = async {
-        let mut stream = TcpStream::connect((server.host.as_str(), server.port)).await?;
+        let mut stream: Box<dyn Transport> = match security.tls() {
+            Some(tls) => tls.connect(server).await?,
+            None => Box::new(TcpStream::connect((server.host.as_str(), server.port)).await?),
+        };
         stream.write_all(request).await?;
+        stream.flush().await?;
         let mut response = Vec::new();
         stream.take(RESPONSE_BYTES_MAX).read_to_end(&mut response).await?;
         std::io::Result::Ok(response)

@@ -17,6 +17,7 @@ use tools::{ClosedOutput, Color, eprint_colored, eprint_line, on_closed_output};
 use crate::connection::{
     ConnectProblem, ConnectionOptions, diagnose_connection, explain_oversized_reply,
 };
+use crate::security::ClientSettings;
 use error::Error;
 
 /// The session timeout, and the time to wait for a server, unless `--timeout` is given.
@@ -113,22 +114,21 @@ trait Operation {
     async fn run(&self, client: &Client) -> Result<(), Error>;
 }
 
-/// Runs a subcommand and returns its exit code. `reply_bytes_max` is `jute.maxbuffer`, if it is
-/// set.
+/// Runs a subcommand and returns its exit code.
 #[must_use]
-pub fn run(command: Command, reply_bytes_max: Option<u32>) -> u8 {
+pub fn run(command: Command, settings: ClientSettings) -> u8 {
     on_closed_output(ClosedOutput::Fail);
     let work = async {
         match command {
-            Command::Get(get) => run_operation(get, reply_bytes_max).await,
-            Command::Set(set) => run_operation(set, reply_bytes_max).await,
-            Command::Create(create) => run_operation(create, reply_bytes_max).await,
-            Command::Delete(delete) => run_operation(delete, reply_bytes_max).await,
-            Command::Ls(list) => run_operation(list, reply_bytes_max).await,
-            Command::Stat(stat) => run_operation(stat, reply_bytes_max).await,
-            Command::Watch(watch) => run_operation(watch, reply_bytes_max).await,
-            Command::Status(status) => status.run().await,
-            Command::FourLetterWord(word) => word.run().await,
+            Command::Get(get) => run_operation(get, settings).await,
+            Command::Set(set) => run_operation(set, settings).await,
+            Command::Create(create) => run_operation(create, settings).await,
+            Command::Delete(delete) => run_operation(delete, settings).await,
+            Command::Ls(list) => run_operation(list, settings).await,
+            Command::Stat(stat) => run_operation(stat, settings).await,
+            Command::Watch(watch) => run_operation(watch, settings).await,
+            Command::Status(status) => status.run(settings).await,
+            Command::FourLetterWord(word) => word.run(&settings.security).await,
         }
     };
     let result = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
@@ -148,14 +148,18 @@ pub fn run(command: Command, reply_bytes_max: Option<u32>) -> u8 {
 
 async fn run_operation(
     mut operation: impl Operation,
-    reply_bytes_max: Option<u32>,
+    settings: ClientSettings,
 ) -> Result<u8, Error> {
     operation.prepare()?;
-    let options = ConnectionOptions { reply_bytes_max, ..operation.options().connection.clone() };
+    let mut options = operation.options().connection.clone();
+    options.settings = settings;
     let client = open_session(&options).await?;
     let result = operation.run(&client).await.map_err(|error| {
         if client.status().state == State::AuthFailed {
-            return Error::rejected("the server rejected the credentials");
+            let cause = client.last_connect_error();
+            return Error::rejected(
+                cause.as_deref().unwrap_or("the server rejected the credentials"),
+            );
         }
         explain_oversized_reply(&client).map_or(error, Error::unavailable)
     });
@@ -184,7 +188,8 @@ async fn open_session(options: &ConnectionOptions) -> Result<Client, Error> {
     };
     tokio::time::timeout(timeout, opening).await.map_err(|_| {
         let seconds = timeout.as_secs();
-        Error::unavailable(format!("no session from {} within {seconds} s", options.server))
+        let cause = client.last_connect_error().map(|it| format!("; {it}")).unwrap_or_default();
+        Error::unavailable(format!("no session from {} within {seconds} s{cause}", options.server))
     })??;
     Ok(client)
 }

@@ -18,6 +18,7 @@ use super::four_letter::{WordError, send};
 use super::membership::{self, Member};
 use super::{Options, close_session};
 use crate::output::CommandOutput;
+use crate::security::ClientSettings;
 
 /// How long one server may take for one request, unless `--timeout` is given.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -70,7 +71,8 @@ struct Target {
 }
 
 impl Status {
-    pub(super) async fn run(&self) -> Result<u8, Error> {
+    pub(super) async fn run(mut self, settings: ClientSettings) -> Result<u8, Error> {
+        self.options.connection.settings = settings;
         let connection = &self.options.connection;
         let seeds = connection.connect_to(&connection.server).servers()?;
         let (targets, has_members) = self.discover(seeds).await;
@@ -87,6 +89,10 @@ impl Status {
 
     fn timeout(&self) -> Duration {
         self.options.connection.timeout_or(TIMEOUT)
+    }
+
+    async fn send(&self, server: &Server, word: &[u8]) -> Result<String, WordError> {
+        send(server, word, self.timeout(), &self.options.connection.settings.security).await
     }
 
     /// Returns the members and any other seeds, and whether the member list was found.
@@ -120,10 +126,15 @@ impl Status {
     ) -> Target {
         let id = Some(member.id);
         let seed = seeds.iter().find(|(_, it)| it.as_ref().is_some_and(|it| it.id == member.id));
-        if let Some(server) = seed.map(|(seed, _)| seed).or(member.client.as_ref()) {
+        let known = identity.members.iter().find(|known| known.id == identity.id);
+        // The configuration names no TLS port, unless `clientPort` serves both.
+        let is_plain = self.options.connection.settings.security.tls().is_none();
+        let is_unified =
+            known.and_then(|it| it.client.as_ref()).is_some_and(|it| it.port == source.port);
+        let listed = member.client.as_ref().filter(|_| is_plain || is_unified);
+        if let Some(server) = seed.map(|(seed, _)| seed).or(listed) {
             return Target { id, server: Some(server.clone()), is_guess: false };
         }
-        let known = identity.members.iter().find(|known| known.id == identity.id);
         let mut server = known.and_then(|known| member.guess_client(known, source.port));
         if let Some(guess) = &server
             && self.identify(guess).await.is_some_and(|found| found.id != member.id)
@@ -151,7 +162,7 @@ impl Status {
     }
 
     async fn identify(&self, server: &Server) -> Option<Identity> {
-        match send(server, b"conf", self.timeout()).await {
+        match self.send(server, b"conf").await {
             Ok(conf) => {
                 let id = conf.lines().find_map(|line| line.strip_prefix("serverId="))?;
                 Some(Identity { id: id.parse().ok()?, members: membership::parse(&conf) })
@@ -162,7 +173,7 @@ impl Status {
     }
 
     async fn identify_by_session(&self, server: &Server) -> Option<Identity> {
-        let srvr = send(server, b"srvr", self.timeout()).await.ok()?;
+        let srvr = self.send(server, b"srvr").await.ok()?;
         if !matches!(field(&srvr, "Mode")?, "leader" | "follower" | "observer") {
             return None;
         }
@@ -188,7 +199,7 @@ impl Status {
         let Some(server) = &target.server else {
             return Row { role: UNKNOWN.to_owned(), error: Some(advice.to_owned()), ..row };
         };
-        let (role, error) = match send(server, b"srvr", self.timeout()).await {
+        let (role, error) = match self.send(server, b"srvr").await {
             Ok(srvr) if field(&srvr, "Mode").is_some() => return row.with_stats(&srvr),
             Ok(_) => (UNKNOWN, "the response is not ZooKeeper's".to_owned()),
             Err(error @ WordError::NotServing) => ("not-serving", error.to_string()),

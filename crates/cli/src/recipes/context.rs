@@ -78,10 +78,7 @@ pub(super) async fn run_subcommand(
     let timeout = subcommand
         .connect_timeout_secs()
         .map_or(CONNECT_TIMEOUT, |it| Duration::from_secs(it.max(1)));
-    let mut builder = connection.connect().connect_timeout(timeout);
-    if let Some(bytes) = options.reply_bytes_max {
-        builder = builder.response_bytes_max(bytes);
-    }
+    let builder = connection.connect(&options.settings).connect_timeout(timeout);
     let sessions = Sessions::start(builder);
     let sessions = sessions.map_err(|error| format!("{}: {error}", connection.server))?;
     if !subcommand.can_start_offline() {
@@ -150,7 +147,9 @@ async fn wait_until_connected(
     };
     match tokio::time::timeout(timeout, with_notice(connected, notice)).await {
         Ok(_) if client.status().state == State::AuthFailed => {
-            Err(format!("{server} refused the credentials; check --auth or ROOKEEPER_AUTH"))
+            Err(client.last_connect_error().unwrap_or_else(|| {
+                format!("{server} refused the credentials; check --auth or ROOKEEPER_AUTH")
+            }))
         }
         Ok(Err(error)) if client.status().state.is_terminal() => Err(format!("{server}: {error}")),
         Ok(_) => Ok(()),

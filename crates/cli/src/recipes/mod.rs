@@ -19,9 +19,10 @@ mod settings_file;
 use std::fmt::Display;
 use std::time::Duration;
 
-use rookeeper_client::{Client, ClientBuilder, Zxid, validate_path};
+use rookeeper_client::{ClientBuilder, Zxid, validate_path};
 use rustix::system::uname;
 
+use crate::security::{ClientSettings, SecurityOptions};
 pub use child::Guarded;
 use context::run_subcommand;
 use output::report;
@@ -157,12 +158,16 @@ struct Connection {
     /// ACL of the znodes that the command creates: scheme:id:cdrwa,...
     #[arg(long, default_value = "world:anyone:cdrwa", value_parser = acl)]
     acl: String,
+
+    // Declares the options. The binary loads them into `ClientSettings`.
+    #[command(flatten)]
+    _security: SecurityOptions,
 }
 
 impl Connection {
-    fn connect(&self) -> ClientBuilder {
+    fn connect(&self, settings: &ClientSettings) -> ClientBuilder {
         let connect =
-            Client::connect(&self.server).session_timeout(Duration::from_secs(self.timeout));
+            settings.connect_to(&self.server).session_timeout(Duration::from_secs(self.timeout));
         match &self.auth {
             Some((scheme, id)) => connect.credentials(scheme, id.as_bytes()),
             None => connect,
@@ -171,12 +176,11 @@ impl Connection {
 }
 
 /// What the process's environment says about running a subcommand.
-#[derive(Clone, Copy)]
 pub struct RunOptions {
     /// False if SIGHUP is ignored and must stay so, as under `nohup`.
     pub handles_sighup: bool,
-    /// The size limit of a reply (`jute.maxbuffer`), if it is not the library's default.
-    pub reply_bytes_max: Option<u32>,
+    /// TLS, SASL and the size limit of a reply.
+    pub settings: ClientSettings,
 }
 
 /// Runs a subcommand and returns its exit code.

@@ -58,13 +58,6 @@ fn credentials_come_from_the_option_or_the_variable() {
 }
 
 #[test]
-fn a_request_for_tls_is_refused() {
-    let workspace = Workspace::without_server();
-    workspace.write("client.cfg", "\u{feff}zookeeper.client.secure=true\r\n");
-    workspace.expect("rookeeper shell -client-configuration client.cfg ls /", 2, "TLS");
-}
-
-#[test]
 fn a_refused_connection_is_reported_without_waiting_for_the_timeout() {
     let workspace = Workspace::without_server();
     let message = format!("cannot connect to {}: Connection refused", workspace.closed);

@@ -1,0 +1,121 @@
+//! The checks of certificates and Kerberos logins that go beyond a server's startup.
+//!
+//! Unusable stores, JAAS files and keytabs stop the start, so the other sections report those.
+
+use server::config::{Ensemble, ServerConfig};
+use tls::{CertificateInfo, Context, Purpose, Settings};
+
+const DAY_SECS: i64 = 86_400;
+
+/// A certificate that expires within so many days gets a warning.
+const WARNING_DAYS: i64 = 30;
+
+/// The lines of the security section.
+#[derive(Default)]
+pub(super) struct SecurityReport {
+    pub(super) lines: Vec<String>,
+    /// True if some clients or members would fail to connect.
+    pub(super) has_errors: bool,
+}
+
+impl SecurityReport {
+    /// Reads the stores, and asks the KDC for the tickets that this member needs.
+    pub(super) fn collect(config: &ServerConfig) -> Self {
+        let mut report = Self::default();
+        let ensemble = config.ensemble.as_ref();
+        let own = ensemble.and_then(|ensemble| ensemble.servers.get(&ensemble.my_id));
+        let host = own.map(|own| own.address.host.trim_matches(['[', ']']));
+        if let Some(client) = &config.tls.client {
+            report.check_tls("TLS for clients", &client.settings, host);
+        }
+        if let Some(quorum) = &config.tls.quorum {
+            report.check_tls("TLS between servers", &quorum.settings, host);
+            if quorum.is_unified {
+                report.add(false, "plaintext is accepted too, until portUnification is false");
+            }
+        }
+        if let Some(ensemble) = ensemble {
+            report.check_quorum_sasl(ensemble);
+        }
+        report
+    }
+
+    fn add(&mut self, is_error: bool, text: &str) {
+        self.has_errors |= is_error;
+        self.lines.push(format!("  {} {text}", if is_error { "error:" } else { "!" }));
+    }
+
+    fn check_tls(&mut self, title: &str, settings: &Settings, host: Option<&str>) {
+        let Ok(context) = Context::load(settings.clone()) else { return };
+        let now = crate::certs::now_secs().cast_signed();
+        let (chains, trusted) = (context.key_chains(), context.trusted_certificates());
+        self.lines.push(format!("{title}; trusted certificates: {}", trusted.len()));
+        let is_valid = |certificate: &CertificateInfo| certificate.is_valid_at(now);
+        let has_valid_key = chains.iter().any(|chain| chain.iter().all(is_valid));
+        let leaves: Vec<_> = chains.iter().filter_map(|chain| chain.first()).collect();
+        for leaf in &leaves {
+            let addresses = leaf.addresses.iter().map(ToString::to_string);
+            let names: Vec<_> = leaf.dns_names.iter().cloned().chain(addresses).collect();
+            let (subject, days) = (&leaf.subject, (leaf.not_after - now).max(0) / DAY_SECS);
+            self.lines.push(format!("  {subject}, names [{}], {days} days left", names.join(", ")));
+        }
+        for certificate in chains.iter().flatten() {
+            self.check_dates(certificate, now, !has_valid_key);
+        }
+        for certificate in &trusted {
+            self.check_dates(certificate, now, false);
+        }
+        let is_quorum = settings.purpose == Purpose::Quorum;
+        if !leaves.iter().any(|leaf| leaf.allows_server) {
+            self.add(true, "the key usage excludes a server; issue a certificate with serverAuth");
+        }
+        if is_quorum
+            && let Err(cause) = context.check_own_trust(true).and(context.check_own_trust(false))
+        {
+            // Each member may have a trust store with only the other members.
+            let is_error = !leaves.iter().any(|leaf| leaf.allows_client);
+            self.add(
+                is_error,
+                &format!("a member with this trust store refuses this one: {cause}"),
+            );
+        }
+        if let Some(host) = host.filter(|host| !matches!(*host, "0.0.0.0" | "::"))
+            && (!is_quorum || settings.checks_server_name())
+            && !leaves.iter().any(|leaf| leaf.matches_host(host))
+        {
+            self.add(
+                false,
+                &format!("no certificate names {host}, so peers that check it may fail"),
+            );
+        }
+    }
+
+    fn check_dates(&mut self, certificate: &CertificateInfo, now: i64, is_needed: bool) {
+        let (subject, days) = (&certificate.subject, (certificate.not_after - now) / DAY_SECS);
+        if now < certificate.not_before {
+            self.add(is_needed, &format!("{subject} is not valid yet; check the clock"));
+        } else if now > certificate.not_after {
+            self.add(is_needed, &format!("{subject} has expired; replace it"));
+        } else if days < WARNING_DAYS {
+            self.add(false, &format!("{subject} expires within {WARNING_DAYS} days; replace it"));
+        }
+    }
+
+    fn check_quorum_sasl(&mut self, ensemble: &Ensemble) {
+        let Some(sasl) = &ensemble.sasl else { return };
+        self.lines.push(format!("SASL between servers: {}", sasl.server.mechanism()));
+        if !sasl.is_required {
+            self.add(false, "not required; any host can join until serverRequireSasl is true");
+        }
+        let Some(learner) = &sasl.learner else { return };
+        for (id, peer) in ensemble.servers.iter().filter(|(id, _)| **id != ensemble.my_id) {
+            let principal = sasl.principal_of(&peer.address.host);
+            if let Err(error) = learner.renew(Some(&principal)) {
+                self.add(true, &format!("no ticket for {principal} (server {id}): {error}"));
+                if error.is_transient() {
+                    break;
+                }
+            }
+        }
+    }
+}
