@@ -9,6 +9,7 @@ pub mod wait;
 
 // Servers.
 pub mod dir_checksum;
+pub mod kdc;
 pub mod kind;
 pub mod ports;
 pub mod server;

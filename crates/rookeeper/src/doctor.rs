@@ -1,11 +1,14 @@
 //! `rookeeper doctor`.
 
+mod security;
+
 use std::process::ExitCode;
 
 use server::config::{ServerConfig, Severity};
 use server::{DoctorReport, Origin, Progress, ServerError};
 use tools::{escape_field, escape_lines, outln};
 
+use self::security::SecurityReport;
 use crate::serve::configure;
 
 #[derive(clap::Args)]
@@ -33,6 +36,11 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         }
     };
     print_configuration(&config);
+    let security = SecurityReport::collect(&config);
+    if !security.lines.is_empty() {
+        outln!("\nsecurity");
+        security.lines.iter().for_each(|line| outln!("  {}", escape_field(line)));
+    }
     outln!("\ndata in {}", escape_field(&config.dirs.data_dir.to_string_lossy()));
     match examine(&config) {
         Ok(report) => {
@@ -44,7 +52,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
                 );
                 return ExitCode::FAILURE;
             }
-            if !report.problems.is_empty() {
+            if security.has_errors || !report.problems.is_empty() {
                 report.problems.iter().for_each(|problem| outln!("  error: {problem}"));
                 outln!("\nRookeeper would start, but not serve all clients. Nothing was changed.");
                 return ExitCode::FAILURE;
@@ -66,7 +74,12 @@ fn print_configuration(config: &ServerConfig) {
         Some(ensemble) => outln!("  server {} of {}", ensemble.my_id, ensemble.servers.len()),
         None => outln!("  standalone"),
     }
-    outln!("  client port {}", config.listen.port);
+    if config.listen.has_plain_port {
+        outln!("  client port {}", config.listen.port);
+    }
+    if let Some(secure) = config.listen.secure {
+        outln!("  secure client port {}", secure.port);
+    }
     for note in &config.upgrade_notes {
         outln!("  ! {note}");
     }

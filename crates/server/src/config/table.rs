@@ -122,7 +122,6 @@ const fn member(unit: &'static str, default: &'static str, meaning: &'static str
 }
 
 const NOT_FOR_ENSEMBLES: Support = Unsupported("this ensemble feature is not implemented");
-const TLS: Support = Unsupported("TLS is not implemented, so no TLS port is opened");
 const SASL: Support = Unsupported("this version has no SASL");
 const ADMIN: Support = Unsupported("there is no admin server, so no HTTP port is opened");
 const METRICS: Support = Unsupported("there is no metrics endpoint; mntr reports all metrics");
@@ -146,7 +145,7 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("db.autocreate", any("boolean", "`true`", "Treat an empty data directory as a new database. If false, that needs a file named `initialize` in `dataDir`.")),
     ]),
     ("Client connections", &[
-        file("clientPort", Int, any("port", "required", "Port for clients. It can be omitted if this server's `server.N` line has one.")),
+        file("clientPort", Int, any("port", "required", "Port for clients. It can be omitted if this server's `server.N` line has one, or if `secureClientPort` is set.")),
         file("clientPortAddress", Text, any("host", "all addresses (`0.0.0.0`)", "Address to bind. The default includes IPv6.")),
         file("clientPortListenBacklog", Int, any("connections", "4096 (`-1`)", "Listen backlog of the client port. The kernel caps it at `net.core.somaxconn`.")),
         file("maxClientCnxns", Int, any("connections", "`60`", "Limit per client IP address; 0 is unlimited. With `rookeeper server PORT DATADIR`, the default is 0.")),
@@ -225,6 +224,18 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("authProvider.*", any("class name", "none", "Enable Apache's digest, IP or ensemble provider. Other classes are not loaded, and are reported at startup.")),
         property("ensembleAuthName", any("list", "none", "Names of this ensemble, separated by commas. A client that sends another name with the `ensemble` scheme is disconnected.")),
     ]),
+    ("TLS", &[
+        file("secureClientPort", Int, any("port", "none", "Port for clients that serves only [TLS](../operations/tls.md).")),
+        file("secureClientPortAddress", Text, any("host", "all addresses", "Address to bind for `secureClientPort`.")),
+        property("client.portUnification", any("boolean", "`false`", "Serve both TLS and plaintext on `clientPort`.")),
+        file("sslQuorum", Bool, member("boolean", "`false`", "Use TLS on the quorum and election ports.")),
+        file("portUnification", Bool, member("boolean", "`false`", "Accept both TLS and plaintext on those ports, for a [rolling switch](../operations/tls.md#between-servers).")),
+        file("sslQuorumReloadCertFiles", Bool, member("boolean", "`true`", "Reload the stores of those ports when they change.")),
+        property("ssl.*", any("various", "none", "Stores, protocols and checks: `ssl.NAME` for clients, `ssl.quorum.NAME` between servers. [TLS](../operations/tls.md#settings) lists the names.")),
+        property("fips-mode", any("boolean", "`true`", "If true, names in certificates are not checked between servers, as in Java. It does not select FIPS cryptography.")),
+        property("X509AuthenticationProvider.superUser", any("subject", "none", "Certificate subject of the superuser, who passes every ACL check.")),
+        property("netty.server.outstandingHandshake.limit", any("handshakes", "`1000`", "Limit on TLS handshakes with clients in progress. Further connections are closed.")),
+    ]),
     ("Ensemble membership", &[
         file("server.*", Text, any("address", "none", "One line per member: `server.N=host:quorumPort:electionPort[:observer][;[clientHost:]clientPort]`.")),
         file("dynamicConfigFile", Text, any("path", "none", "File that has the `server`, `group` and `weight` lines in place of `zoo.cfg`.")),
@@ -248,6 +259,16 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("snapshotSizeFactor", member("fraction", "`1`", "A learner that lags further gets a DIFF from the log if that is at most this share of a snapshot's size; at most 1. A negative value never reads the log.")),
         property("testingonly.initialZxid", member("transactions", "`0`", "End each epoch this many transactions early, to test zxid rollover.")),
     ]),
+    ("SASL between servers", &[
+        file("quorum.auth.enableSasl", Bool, member("boolean", "`false`", "Answer members that [authenticate](../operations/security.md#sasl-between-servers). The JAAS file needs both sections below.")),
+        file("quorum.auth.learnerRequireSasl", Bool, member("boolean", "`false`", "Authenticate each connection to another member. It needs `enableSasl`.")),
+        file("quorum.auth.serverRequireSasl", Bool, member("boolean", "`false`", "Refuse members that do not authenticate. It needs `learnerRequireSasl`.")),
+        file("quorum.auth.server.saslLoginContext", Text, member("name", "`QuorumServer`", "JAAS section for connections from other members.")),
+        file("quorum.auth.learner.saslLoginContext", Text, member("name", "`QuorumLearner`", "JAAS section for connections to other members.")),
+        file("quorum.auth.kerberos.servicePrincipal", Text, member("principal", "`zkquorum/localhost`", "Principal of the other members. `_HOST` stands for the host in a member's `server.N` line.")),
+        define("java.security.krb5.realm", any("realm", "none", "Default realm, instead of that of krb5.conf. It needs `java.security.krb5.kdc`.")),
+        define("java.security.krb5.kdc", any("hosts", "none", "KDCs of that realm, separated by colons. They are tried before those of krb5.conf.")),
+    ]),
 ];
 
 /// The keys that are ignored or refused.
@@ -261,25 +282,6 @@ const INACTIVE: &[Key] = &[
     file("multiAddress.reachabilityCheckEnabled", Bool, NOT_FOR_ENSEMBLES),
     file("multiAddress.reachabilityCheckTimeoutMs", Int, NOT_FOR_ENSEMBLES),
     file("oraclePath", Text, NOT_FOR_ENSEMBLES),
-    file("secureClientPort", Int, TLS),
-    file("secureClientPortAddress", Text, TLS),
-    file("sslQuorum", Bool, Refused("this version has no TLS between servers")),
-    file("portUnification", Bool, TLS),
-    file("sslQuorumReloadCertFiles", Bool, TLS),
-    file("quorum.auth.enableSasl", Bool, Refused("this version has no SASL between servers")),
-    file(
-        "quorum.auth.serverRequireSasl",
-        Bool,
-        Refused("this version has no SASL between servers"),
-    ),
-    file(
-        "quorum.auth.learnerRequireSasl",
-        Bool,
-        Refused("this version has no SASL between servers"),
-    ),
-    file("quorum.auth.learner.saslLoginContext", Text, SASL),
-    file("quorum.auth.server.saslLoginContext", Text, SASL),
-    file("quorum.auth.kerberos.servicePrincipal", Text, SASL),
     file("jvm.pause.monitor", Bool, JVM),
     file("jvm.pause.sleep.time.ms", Long, JVM),
     file("jvm.pause.info-threshold.ms", Long, JVM),
@@ -315,10 +317,8 @@ const INACTIVE: &[Key] = &[
     property("nio.shutdownTimeout", JAVA_INTERNAL),
     property("tcpKeepAlive", Ignored("links between members always use TCP keepalive")),
     property("netty.advancedFlowControl.enabled", JAVA_INTERNAL),
-    property("netty.server.outstandingHandshake.limit", TLS),
-    property("netty.server.earlyDropSecureConnectionHandshakes", TLS),
-    property("client.portUnification", TLS),
-    property("client.certReload", TLS),
+    property("netty.server.earlyDropSecureConnectionHandshakes", JAVA_INTERNAL),
+    property("client.certReload", Ignored("the stores of the client ports are always reloaded")),
     define("leader.nodelay", NOT_FOR_ENSEMBLES),
     define("follower.nodelay", NOT_FOR_ENSEMBLES),
     // Pipeline and storage.
@@ -354,13 +354,15 @@ const INACTIVE: &[Key] = &[
     property("multiAddress.enabled", NOT_FOR_ENSEMBLES),
     property("multiAddress.reachabilityCheckEnabled", NOT_FOR_ENSEMBLES),
     property("multiAddress.reachabilityCheckTimeoutMs", NOT_FOR_ENSEMBLES),
-    property("kerberos.canonicalizeHostNames", SASL),
+    property(
+        "kerberos.canonicalizeHostNames",
+        Unsupported("hosts are compared as the server.N lines write them"),
+    ),
     property("test.allowDiscontinuousProposals", TESTS),
     property("controllerPort", TESTS),
     define("zookeeper.clientPortAddress", TESTS),
     property("configuration", TESTS),
     // Authentication and TLS.
-    property("X509AuthenticationProvider.superUser", TLS),
     property("IPAuthenticationProvider.usexforwardedfor", ADMIN),
     property("SASLAuthenticationProvider.superPassword", SASL),
     property("superUser", SASL),
@@ -383,8 +385,6 @@ const INACTIVE: &[Key] = &[
     property("requireKerberosConfig", SASL),
     property("security.auth_to_local", SASL),
     property("kinit", SASL),
-    property("ssl.*", TLS),
-    property("fips-mode", TLS),
     define("java.security.auth.login.config", SASL),
     define("sun.security.jgss.native", SASL),
     // Operations.

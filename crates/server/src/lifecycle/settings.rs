@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 
 use engine::{DiskSettings, EngineSettings};
-use node::{Load, LoadLimits, SessionLimits, Settings};
+use node::{AuthPolicy, Load, LoadLimits, SessionLimits, Settings};
 use storage::{LogOptions, RecoveryOptions, SnapshotOptions};
-use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules};
+use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules, X509Scheme};
 
 use crate::admin::four_letter::{self, Environment};
 use crate::admin::status::{StatusCollector, quorum_conf};
@@ -26,7 +26,14 @@ pub(super) fn schemes(config: &ServerConfig) -> Authenticator {
     let access = &config.access;
     let super_digest = access.super_digest.as_ref().map(|digest| digest.reveal().to_owned());
     let digest = DigestScheme { algorithm: access.digest_alg, super_digest };
-    Authenticator { digest: access.digest_provider_enabled.then_some(digest) }
+    Authenticator {
+        digest: access.digest_provider_enabled.then_some(digest),
+        x509: config
+            .tls
+            .has_x509_scheme
+            .then(|| X509Scheme { super_user: config.tls.x509_super_user.clone() }),
+        ..Authenticator::default()
+    }
 }
 
 fn core_settings(config: &ServerConfig) -> Settings {
@@ -62,6 +69,7 @@ fn core_settings(config: &ServerConfig) -> Settings {
             .map_or(0, |ms| i64::try_from(ms).unwrap_or(i64::MAX)),
         throttle: config.request_throttle,
         ensemble_names: config.access.ensemble_names.clone(),
+        auth_policy: AuthPolicy::default(),
     }
 }
 
@@ -128,8 +136,8 @@ pub(super) fn connection_context(
 ) -> ConnectionContext {
     let version_2 = |dir: &std::path::Path| dir.join("version-2");
     let conf = four_letter::ConfView {
-        client_port: address.port().into(),
-        secure_client_port: -1,
+        client_port: if config.listen.has_plain_port { address.port().into() } else { -1 },
+        secure_client_port: config.listen.secure.map_or(-1, |secure| secure.port.into()),
         data_dir: version_2(&config.dirs.data_dir),
         data_log_dir: version_2(&config.dirs.data_log_dir),
         sizes: four_letter::DirsView { data_dir_bytes: 0, log_dir_bytes: 0 },

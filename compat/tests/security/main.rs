@@ -1,0 +1,9 @@
+//! TLS, SASL and Kerberos, beside Apache ZooKeeper.
+
+mod kerberos;
+mod our_client;
+mod quorum_sasl;
+mod tls;
+mod tls_quorum;
+mod tls_stores;
+mod tls_support;
