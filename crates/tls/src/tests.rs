@@ -117,7 +117,7 @@ fn chains_and_directly_trusted_certificates_are_accepted() {
         let trusted = format!("{}{}", root.chain, twin.chain);
         assert_eq!(admit(Some(&app), &trusted, extra), Ok(Some("CN=app".into())));
     }
-    let pinned = Party::new("pinned", None, expire);
+    let pinned = Party::new("pinned", None, |_| {});
     assert_eq!(admit(Some(&pinned), &pinned.chain, ""), Ok(Some("CN=pinned".into())));
     assert_eq!(admit(Some(&middle), &root.chain, ""), Ok(Some("CN=middle".into())));
 }
@@ -135,6 +135,9 @@ fn each_fault_of_a_chain_is_refused() {
         })
     };
     check(&root, expire, "it expired");
+    // C-067: being in the trust store does not excuse the dates.
+    let pinned = Party::new("pinned", None, expire);
+    assert_refused(admit(Some(&pinned), &pinned.chain, ""), "it expired");
     check(&root, |p| p.not_before = date_time_ymd(2999, 1, 1), "not valid before");
     check(&root, |p| p.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth], "usage");
     check(&root, |p| p.key_usages = vec![KeyUsagePurpose::KeyEncipherment], "usage");

@@ -67,14 +67,15 @@ impl TrustStore {
     ) -> Result<Vec<X509Certificate<'a>>, String> {
         let parsed = certificate::parse(leaf).zip(CertificateInfo::parse(leaf));
         let (parsed, info) = parsed.ok_or("it is malformed")?;
-        // Java checks nothing else about a certificate that is itself trusted, not even its dates.
+        let seconds = now.as_secs().cast_signed();
+        // A certificate that is itself trusted needs no path. Java ignores its dates too (C-067).
         if self.anchors.iter().any(|anchor| *anchor.der == *leaf) {
+            check_dates(&parsed, seconds).map_err(|problem| format!("it {problem}"))?;
             return Ok(vec![parsed]);
         }
         if intermediates.len() >= CHAIN_MAX {
             return Err(format!("its chain has more than {CHAIN_MAX} certificates"));
         }
-        let seconds = now.as_secs().cast_signed();
         check_dates_and_extensions(&parsed, seconds).map_err(|problem| format!("it {problem}"))?;
         match side {
             Side::Server if !info.allows_server => return Err("its usage excludes servers".into()),
@@ -182,10 +183,7 @@ fn check_issuer(
     check_dates_and_extensions(issuer, now)
 }
 
-pub(super) fn check_dates_and_extensions(
-    certificate: &X509Certificate<'_>,
-    now: i64,
-) -> Result<(), String> {
+fn check_dates(certificate: &X509Certificate<'_>, now: i64) -> Result<(), String> {
     let validity = certificate.validity();
     if now > validity.not_after.timestamp() {
         return Err(format!("expired on {}", validity.not_after));
@@ -193,6 +191,14 @@ pub(super) fn check_dates_and_extensions(
     if now < validity.not_before.timestamp() {
         return Err(format!("is not valid before {}", validity.not_before));
     }
+    Ok(())
+}
+
+pub(super) fn check_dates_and_extensions(
+    certificate: &X509Certificate<'_>,
+    now: i64,
+) -> Result<(), String> {
+    check_dates(certificate, now)?;
     for extension in certificate.extensions() {
         let is_understood = match extension.parsed_extension() {
             // Policies are not evaluated, so a path that requires one cannot be accepted.
