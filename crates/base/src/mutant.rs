@@ -132,6 +132,11 @@ mutants! {
     ShownBeforeSynced "a `sync` does not wait for earlier proposals"
     AheadMemberDeposes "a member that is ahead of a restored quorum makes its leader step down"
 
+    // Authentication.
+    UnauthenticatedReadsServed "the read fast path ignores the required authentication"
+    ClaimedNameTrusted "an auth packet of the `sasl` scheme authenticates the name in it"
+    SuperNotForwarded "a learner does not forward the `super` identity to the leader"
+
     // The client library and the recipes.
     LostCreateMadeAgain "a protected create is retried without a search for the first znode"
     DeletionTriedOnce "a guaranteed delete is not retried"

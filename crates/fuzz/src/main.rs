@@ -54,7 +54,7 @@ impl Target {
 pub const TARGETS: &[Target] = &[
     Target { name: "connect", run: requests::connect, examples: requests::connects },
     Target { name: "frames", run: requests::frames, examples: requests::streams },
-    Target { name: "request", run: requests::request, examples: requests::requests },
+    Target { name: "request", run: requests::request, examples: requests::request_examples },
     Target { name: "election", run: servers::election, examples: servers::elections },
     Target { name: "quorum", run: servers::quorum, examples: servers::quorums },
     Target { name: "log", run: files::log, examples: files::logs },

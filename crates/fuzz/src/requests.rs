@@ -1,11 +1,14 @@
 //! Fuzz targets for the client protocol.
 
 use base::{SessionId, Zxid};
-use sim::StandaloneHarness;
+use sim::{SaslPolicy, StandaloneHarness, sasl_response};
 use wire::{
-    Acl, CheckVersionRequest, ConnectRequest, CreateRequest, DeleteRequest, Frames, Limits, OpCode,
-    PathRequest, Perms, Record, SetDataRequest, WatchRequest, WriteRequest,
+    Acl, CheckVersionRequest, ConnectRequest, CreateRequest, DeleteRequest, Frames, Id, Limits,
+    OpCode, PathRequest, Perms, Record, SetDataRequest, WatchRequest, WriteRequest,
 };
+
+/// The SASL challenge on the harness's connection.
+const CHALLENGE: &[u8] = b"1";
 
 /// The opcodes that clients may send. The first byte of an input is an index into this list.
 fn ops() -> Vec<OpCode> {
@@ -32,18 +35,27 @@ pub(crate) fn connects() -> Vec<Vec<u8>> {
     vec![bytes]
 }
 
-/// Sends the input as a raw stream after a valid handshake, then restarts the server.
+/// Sends the input as a raw stream after a valid handshake, then restarts the server. A server that
+/// requires SASL gets the stream too, and must log only the session unless a password is in it.
 pub(crate) fn frames(bytes: &[u8]) {
     let mut frames = Frames::new(bytes, Limits::default());
     while let Ok(Some(_)) = frames.next_frame() {}
     let mut server = connected();
     server.receive(bytes);
     server.assert_restarts();
+    let mut server = StandaloneHarness::with_policy(SaslPolicy::Required);
+    server.receive(&framed(&connects().concat()));
+    server.receive(bytes);
+    let password = sasl_response("", CHALLENGE);
+    let has_password = bytes.windows(password.len()).any(|window| window == password);
+    assert!(has_password || server.logged().count() == 1, "an unauthenticated write is logged");
 }
 
 pub(crate) fn streams() -> Vec<Vec<u8>> {
-    let stream = requests().iter().flat_map(|request| as_frame(1, request)).collect();
-    vec![stream]
+    let stream = |logins: &[Vec<u8>]| {
+        logins.iter().chain(&requests()).flat_map(|request| as_frame(1, request)).collect()
+    };
+    vec![stream(&[]), stream(&[sasl_request(), sasl_request()])]
 }
 
 /// Sends the input twice as a request (an opcode index, then the body), and then a read.
@@ -55,15 +67,27 @@ pub(crate) fn request(bytes: &[u8]) {
     }
 }
 
+pub(crate) fn request_examples() -> Vec<Vec<u8>> {
+    [requests(), vec![sasl_request()]].concat()
+}
+
+/// Sent twice, this completes a SASL exchange.
+fn sasl_request() -> Vec<u8> {
+    of(OpCode::Sasl, &|out| Some(&sasl_response("alice", CHALLENGE)[..]).write(out))
+}
+
+fn of(op: OpCode, body: &dyn Fn(&mut Vec<u8>)) -> Vec<u8> {
+    let number = ops().iter().position(|other| *other == op).unwrap_or(0);
+    let mut bytes = vec![u8::try_from(number).unwrap_or(0)];
+    body(&mut bytes);
+    bytes
+}
+
 pub(crate) fn requests() -> Vec<Vec<u8>> {
     let path = || "/a".into();
-    let of = |op: OpCode, body: &dyn Fn(&mut Vec<u8>)| {
-        let number = ops().iter().position(|other| *other == op).unwrap_or(0);
-        let mut bytes = vec![u8::try_from(number).unwrap_or(0)];
-        body(&mut bytes);
-        bytes
-    };
-    let acl = Some(vec![Acl::world(Perms::ALL)]);
+    let ids = [("world", "anyone"), ("sasl", "a/b@R"), ("x509", r#"CN=a\,+O="b",2.5=#0500"#)];
+    let acl =
+        Some(ids.map(|(scheme, id)| Acl { perms: Perms::ALL, id: Id::new(scheme, id) }).to_vec());
     let data = Some(&b"data"[..]);
     let create = |op, flags, ttl_ms| {
         let acl = acl.clone();
@@ -99,7 +123,7 @@ pub(crate) fn transactions() -> Vec<Vec<u8>> {
         server.receive(&as_frame(1, &request));
         server.receive(&as_frame(1, &delete));
     }
-    server.receive(&streams().concat());
+    server.receive(&streams()[0]);
     server.receive(&framed(&[1, OpCode::CloseSession.code()].map(i32::to_be_bytes).concat()));
     server.logged().map(<[u8]>::to_vec).collect()
 }

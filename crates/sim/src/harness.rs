@@ -7,7 +7,8 @@ use storage::{Error, FakeDisk, FrozenTree, send_snapshot};
 use tree::{ConnId, Tree};
 use wire::{CreateTxn, LogEntry, Txn, TxnHeader};
 
-use crate::process::{Capacity, HostEffect, Process, Topology};
+use crate::process::sasl::SaslPolicy;
+use crate::process::{Capacity, HostEffect, Process, Profile, Topology};
 
 const CONN: ConnId = ConnId(1);
 
@@ -31,8 +32,14 @@ impl StandaloneHarness {
     /// Starts a server on an empty disk and opens a connection to it.
     #[must_use]
     pub fn new() -> StandaloneHarness {
+        StandaloneHarness::with_policy(SaslPolicy::Optional)
+    }
+
+    /// Starts a server that treats unauthenticated clients by `policy`, and opens a connection.
+    #[must_use]
+    pub fn with_policy(policy: SaslPolicy) -> StandaloneHarness {
         let (disk, now, mut prng) = (FakeDisk::new(), START, Prng::new(1));
-        let mut process = start(&disk, now, &mut prng, None);
+        let mut process = start(&disk, now, &mut prng, None, policy);
         process.open(CONN, now);
         StandaloneHarness { disk, process, prng, now }
     }
@@ -72,7 +79,7 @@ impl StandaloneHarness {
     /// # Panics
     /// Panics if the restart fails or the digests differ.
     pub fn assert_restarts(mut self) {
-        let restarted = start(&self.disk, self.now, &mut self.prng, None);
+        let restarted = start(&self.disk, self.now, &mut self.prng, None, SaslPolicy::Optional);
         assert_eq!(restarted.replica().tree.digest(), self.process.replica().tree.digest());
     }
 }
@@ -111,7 +118,7 @@ impl MemberHarness {
         let topology =
             Topology { me, voters: 3, observers: 1, epoch_txns_max: u32::MAX, groups: &[] };
         let mut prng = Prng::new(1);
-        let process = start(&disk, START, &mut prng, Some(&topology));
+        let process = start(&disk, START, &mut prng, Some(&topology), SaslPolicy::Optional);
         MemberHarness {
             delivers_snapshots: true,
             disk,
@@ -176,8 +183,15 @@ impl MemberHarness {
     }
 }
 
-fn start(disk: &FakeDisk, now: Now, prng: &mut Prng, topology: Option<&Topology>) -> Process {
-    Process::start(disk, now, prng, topology, Capacity::Unlimited)
+fn start(
+    disk: &FakeDisk,
+    now: Now,
+    prng: &mut Prng,
+    topology: Option<&Topology>,
+    policy: SaslPolicy,
+) -> Process {
+    let profile = Profile { capacity: Capacity::Unlimited, sasl: Some(policy) };
+    Process::start(disk, now, prng, topology, profile)
         .unwrap_or_else(|error| panic!("the server failed to start: {error}"))
 }
 

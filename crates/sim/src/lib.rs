@@ -24,6 +24,7 @@ pub use model::partition::PartitionShape;
 pub use model::sync_step::SyncStep;
 pub use plan::fault::{Action, Fault, TriggeredFault};
 pub use plan::{Plan, Recipe};
+pub use process::sasl::{SaslPolicy, sasl_response};
 pub use runner::batch::{Summary, run_many};
 pub use runner::mutation::{Detection, find_seed, plan_for_mutant, with_mutant};
 pub use runner::shrink::shrink;

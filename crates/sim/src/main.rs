@@ -31,6 +31,9 @@ struct Arguments {
     /// Restore or wipe a majority of the servers, then start the stale members again
     #[arg(long, conflicts_with_all = ["recipe", "voters", "clients"])]
     restore: bool,
+    /// Run clients that authenticate with SASL, or fail to, on servers that may enforce it
+    #[arg(long, conflicts_with_all = ["recipe", "restore"])]
+    sasl: bool,
     /// Run only seeds with this number of voters (1 to 7)
     #[arg(long, value_name = "COUNT", value_parser = within(1..=7))]
     voters: Option<usize>,
@@ -61,6 +64,7 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let make_plan = |seed| match arguments.recipe {
         None if arguments.restore => Plan::for_restore(seed),
+        None if arguments.sasl => Plan::for_sasl(seed),
         None => Plan::from_seed(seed),
         Some(None) => Plan::for_any_recipe(seed),
         Some(Some(recipe)) => Plan::for_recipe(seed, recipe),

@@ -59,6 +59,15 @@ fn serving_members_have_one_history_after_a_majority_is_restored() {
 }
 
 #[test]
+fn clients_are_served_only_as_the_users_that_they_have_authenticated_as() {
+    // Eight consecutive seeds run each policy on a server and on an ensemble.
+    let count = (run_count(RUNS) / 10).max(8);
+    let summary = run_seeds(Plan::for_sasl, " --sasl", seeds(count));
+    assert!(summary.checked as u64 > 500 * count, "only {} replies were checked", summary.checked);
+    assert_deterministic(Plan::for_sasl, 1);
+}
+
+#[test]
 fn regression_seeds_pass() {
     run_seeds(Plan::from_seed, "", REGRESSION_SEEDS.iter().copied());
 }

@@ -19,7 +19,7 @@ use alloc::vec::Vec;
 use core::mem;
 use core::net::IpAddr;
 
-use base::Zxid;
+use base::{Zxid, mutant};
 use bytes::Bytes;
 use wire::{
     ConnectRequest, ErrorCode, Frames, Id, OpCode, Reader, ReplyHeader, RequestHeader,
@@ -330,7 +330,9 @@ impl ClientConnection {
         received_ms: i64,
         host: &mut impl ConnectionHost,
     ) -> bool {
-        if !self.may_request || !self.state.gate.is_open() {
+        let may_request = self.may_request;
+        mutant!(UnauthenticatedReadsServed, let may_request = true);
+        if !may_request || !self.state.gate.is_open() {
             return false;
         }
         let (state, mut spent) = (&self.state, 0);

@@ -65,12 +65,14 @@ impl ServerCore {
     /// Sends a client's request to the leader.
     pub(super) fn forward(&mut self, request: &ClientRequest) {
         let Some(connection) = self.connections.get(request.conn) else { return };
+        let identities = connection.identities.to_vec();
+        mutant!(SuperNotForwarded, let identities = identities.into_iter().filter(|id| id.scheme() != "super").collect());
         self.send_to_leader(PeerMessage::Request(ForwardedRequest {
             session: connection.session,
             cxid: request.meta.xid,
             op: request.meta.op.code(),
             body: request.body.clone(),
-            identities: connection.identities.to_vec(),
+            identities,
         }));
     }
 

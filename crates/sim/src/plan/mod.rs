@@ -8,7 +8,8 @@ use base::{Prng, ServerId};
 use clap::ValueEnum;
 
 use self::fault::{Action, Fault, TriggeredFault};
-use crate::process::{Capacity, Topology};
+use crate::process::sasl::SaslPolicy;
+use crate::process::{Capacity, Profile, Topology};
 
 /// The longest time from a restore until the stale members return, in microseconds.
 pub(crate) const RETURN_US_MAX: u64 = 15_000_000;
@@ -72,6 +73,8 @@ pub struct Plan {
     /// The recipe that the clients use, on the client library. If `None`, they issue random
     /// operations.
     pub recipe: Option<Recipe>,
+    /// If set, the servers have a SASL login, and the clients try all ways to authenticate.
+    pub sasl: Option<SaslPolicy>,
     /// The faults, with their times in microseconds.
     pub faults: Vec<(u64, Fault)>,
     /// Whether to record a readable trace.
@@ -135,13 +138,18 @@ impl Plan {
             seconds,
             rate,
             recipe: None,
+            sasl: None,
             faults,
             is_traced: false,
         }
     }
 
+    pub(crate) fn profile(&self) -> Profile {
+        Profile { capacity: self.capacity(), sasl: self.sasl }
+    }
+
     /// How much load the servers accept. One run in four has backpressure.
-    pub(crate) fn capacity(&self) -> Capacity {
+    fn capacity(&self) -> Capacity {
         match Prng::new(self.seed ^ 0x6c6f_6164).below(8) {
             0 => Capacity::Small,
             1 => Capacity::Throttled,
@@ -210,9 +218,20 @@ impl Plan {
             seconds: SETTLED_US / SECOND_US + 20 + QUIET_S,
             rate: 12,
             recipe: None,
+            sasl: None,
             faults,
             is_traced: false,
         }
+    }
+
+    /// A run with SASL, under the default plan's faults. Half of the runs enforce it.
+    #[must_use]
+    pub fn for_sasl(seed: u64) -> Plan {
+        use SaslPolicy::{FailureAllowed, Optional, Required};
+        // The lowest bit selects standalone or ensemble, so each policy runs on both.
+        let turn = usize::try_from(seed / 2 % 4).unwrap_or(0);
+        let sasl = Some([Required, Optional, Required, FailureAllowed][turn]);
+        Plan { sasl, rate: 20, ..Plan::from_seed(seed) }
     }
 
     fn has_restore(&self) -> bool {

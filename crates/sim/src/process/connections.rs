@@ -5,15 +5,19 @@ use std::sync::Arc;
 
 use engine::{Inbox, Message, Shared};
 use node::{
-    ClientConnection, ClientError, ClientInput, ConnectionHost, ConnectionState, DirectReads, Input,
+    ClientConnection, ClientError, ClientInput, ConnectionHost, ConnectionState, DirectReads,
+    Input, SaslExchange,
 };
+use tree::ConnId;
 
+use super::sasl::Exchange;
 use super::shell::LearnerConnected;
 
 /// The server's end of one client connection.
 pub(crate) struct Connection {
     pub(super) protocol: ClientConnection,
     pub(super) state: Arc<ConnectionState>,
+    pub(super) has_sasl: bool,
     /// Bytes that have arrived, and that the server has not read yet.
     pub(super) unread: Vec<u8>,
     pub(crate) outbox: Outbox,
@@ -38,7 +42,8 @@ impl Outbox {
 impl Connection {
     /// Runs the connection's task until it has to wait.
     pub(super) fn serve(&mut self, shared: &Shared, inbox: &Inbox<LearnerConnected>, now_ms: i64) {
-        let host = &mut Host { shared, inbox, outbox: &mut self.outbox, now_ms };
+        let sasl_conn = self.has_sasl.then_some(self.state.id);
+        let host = &mut Host { shared, inbox, outbox: &mut self.outbox, now_ms, sasl_conn };
         while !host.outbox.is_closing && !self.protocol.check_paused(host) {
             self.protocol.begin_turn();
             if self.protocol.has_backlog() {
@@ -58,6 +63,8 @@ struct Host<'p> {
     inbox: &'p Inbox<LearnerConnected>,
     outbox: &'p mut Outbox,
     now_ms: i64,
+    /// The connection, if the server has a SASL login.
+    sasl_conn: Option<ConnId>,
 }
 
 impl ConnectionHost for Host<'_> {
@@ -80,6 +87,10 @@ impl ConnectionHost for Host<'_> {
 
     fn close(&mut self, _error: Option<ClientError<'_>>) {
         self.outbox.is_closing = true;
+    }
+
+    fn begin_sasl(&mut self) -> Option<Box<dyn SaslExchange>> {
+        Some(Box::new(Exchange::new(self.sasl_conn?)))
     }
 
     /// The simulated network takes any amount at once.

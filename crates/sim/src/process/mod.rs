@@ -4,6 +4,7 @@
 //! them and inject a fault between any two.
 
 mod connections;
+pub(crate) mod sasl;
 mod settings;
 mod shell;
 mod topology;
@@ -24,7 +25,7 @@ use tree::ConnId;
 use wire::Stat;
 
 use connections::Connection;
-pub(crate) use settings::{Capacity, REAP_INTERVAL_MS};
+pub(crate) use settings::{Capacity, Profile, REAP_INTERVAL_MS};
 pub(crate) use shell::{HostEffect, PeerLink};
 use shell::{LearnerConnected, SimShell};
 pub(crate) use topology::Topology;
@@ -58,10 +59,10 @@ impl Process {
         now: Now,
         prng: &mut Prng,
         topology: Option<&Topology>,
-        capacity: Capacity,
+        profile: Profile,
     ) -> Result<Process, Error> {
         let directory = Arc::new(open_directory(disk)?);
-        let settings = settings::settings(topology, capacity, prng.bits());
+        let settings = settings::settings(topology, profile, prng.bits());
         let recovered = engine::recover(&directory, &settings, &mut |_| {})?;
         // These findings are tolerated in files written by Java, but are bugs in ours.
         let is_wrong = |case| match case {
@@ -111,7 +112,10 @@ impl Process {
         let peer = Ipv4Addr::new(10, 0, 0, 1).into();
         let protocol = ClientConnection::new(self.settings.clone(), state.clone(), peer);
         let (unread, outbox) = Default::default();
-        self.shell.connections.insert(conn, Connection { protocol, state, unread, outbox });
+        let has_sasl = self.settings.rules.schemes.sasl.is_some();
+        self.shell
+            .connections
+            .insert(conn, Connection { protocol, state, has_sasl, unread, outbox });
     }
 
     pub(crate) fn close(&mut self, conn: ConnId) {

@@ -1,11 +1,12 @@
 //! The configuration of a simulated server.
 
 use engine::{DiskSettings, EngineSettings};
-use node::{AuthPolicy, Load, LoadLimits, RequestThrottle, SessionLimits, Settings};
+use node::{Load, LoadLimits, RequestThrottle, SessionLimits, Settings};
 use storage::{LogOptions, RecoveryOptions};
-use tree::{Authenticator, ExtendedTypes, Rules};
+use tree::{Authenticator, ExtendedTypes, Rules, SaslScheme, X509Scheme};
 use wire::Limits;
 
+use super::sasl::{SUPER_USER, SaslPolicy};
 use super::topology::Topology;
 
 /// Width of an expiry bucket, in milliseconds.
@@ -30,12 +31,25 @@ pub(crate) enum Capacity {
     Throttled,
 }
 
+/// The settings in which runs differ.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Profile {
+    pub(crate) capacity: Capacity,
+    /// `None` for a server without a SASL login and without the `sasl` and `x509` schemes.
+    pub(crate) sasl: Option<SaslPolicy>,
+}
+
 pub(super) fn settings(
     topology: Option<&Topology>,
-    capacity: Capacity,
+    Profile { capacity, sasl }: Profile,
     hash_seed: u64,
 ) -> EngineSettings {
-    let schemes = Authenticator::built_in();
+    let schemes = Authenticator {
+        sasl: sasl.map(|_| SaslScheme::default()),
+        x509: sasl.map(|_| X509Scheme::default()),
+        sasl_super_users: vec![SUPER_USER.into()],
+        ..Authenticator::built_in()
+    };
     let types = ExtendedTypes { enabled: true, ..ExtendedTypes::default() };
     let max_requests = if capacity == Capacity::Throttled { 4 } else { 0 };
     let small = LoadLimits {
@@ -55,7 +69,7 @@ pub(super) fn settings(
             never_used_ms: 0,
             throttle: RequestThrottle { max_requests, ..RequestThrottle::default() },
             ensemble_names: None,
-            auth_policy: AuthPolicy::default(),
+            auth_policy: sasl.map(SaslPolicy::auth_policy).unwrap_or_default(),
         },
         quorum: topology.map(Topology::quorum_settings),
         recovery: RecoveryOptions {

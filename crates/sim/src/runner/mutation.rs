@@ -23,6 +23,9 @@ const CLIENT_MUTANTS: &[(Mutant, Recipe)] = &[
     (Mutant::GapUntold, Recipe::Cache),
 ];
 
+const SASL_MUTANTS: &[Mutant] =
+    &[Mutant::UnauthenticatedReadsServed, Mutant::ClaimedNameTrusted, Mutant::SuperNotForwarded];
+
 /// Runs `work` with the mutant enabled, and then disables it.
 pub fn with_mutant<R>(mutant: Mutant, work: impl FnOnce() -> R) -> R {
     plant(Some(mutant));
@@ -37,6 +40,7 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
     match CLIENT_MUTANTS.iter().find(|(candidate, _)| *candidate == mutant) {
         Some((_, recipe)) => Plan::for_recipe(seed, *recipe),
         None if mutant == Mutant::AheadMemberDeposes => Plan::for_restore(seed),
+        None if SASL_MUTANTS.contains(&mutant) => Plan::for_sasl(seed),
         None => Plan::from_seed(seed),
     }
 }

@@ -29,6 +29,9 @@ impl Simulation {
                 ClientAction::Send(link, bytes) => self.send(link, number, End::Server, bytes),
             }
         }
+        if let Some((rule, what)) = self.clients[number].user.take_violation() {
+            self.checker.record_violation(rule, what);
+        }
         if let Some(oracle) = &self.oracle {
             for line in oracle.take_lines() {
                 self.trace.line(self.now_us, || line);

@@ -27,9 +27,10 @@ use crate::model::event_queue::EventQueue;
 use crate::model::network::{End, LinkId, Network};
 use crate::plan::Plan;
 use crate::plan::fault::{Fault, TriggeredFault};
-use crate::process::{Capacity, Process};
+use crate::process::{Process, Profile};
 use crate::workload::client::Client;
 use crate::workload::programs::{Oracle, Program};
+use crate::workload::sasl_client::SaslClient;
 use crate::workload::sim_client::{ClientEvent, SimClient};
 use host::Host;
 use peers::{PeerEvent, Peers};
@@ -137,7 +138,7 @@ struct Simulation {
     /// Present if the clients run a recipe.
     oracle: Option<Arc<Oracle>>,
     rate: u64,
-    capacity: Capacity,
+    profile: Profile,
     hosts: Vec<Host>,
     /// The network between the servers.
     peers: Peers,
@@ -196,11 +197,14 @@ impl Simulation {
         }
         let oracle = plan.recipe.map(|recipe| Oracle::new(recipe, plan));
         let user = |number| -> Box<dyn SimClient> {
-            match &oracle {
-                Some(oracle) => {
+            match (&oracle, plan.sasl) {
+                (Some(oracle), _) => {
                     Box::new(Program::new(number, servers, prng.bits(), oracle.clone()))
                 }
-                None => Box::new(Client::new(number, servers, prng.bits(), 0)),
+                (None, Some(policy)) => {
+                    Box::new(SaslClient::new(number, servers, policy, prng.bits()))
+                }
+                (None, None) => Box::new(Client::new(number, servers, prng.bits(), 0)),
             }
         };
         let clients = (0..plan.clients).map(user).map(ClientSlot::new).collect();
@@ -216,7 +220,7 @@ impl Simulation {
             clients,
             oracle,
             rate: plan.rate,
-            capacity: plan.capacity(),
+            profile: plan.profile(),
             hosts: (0..servers).map(|it| Host::new(plan.topology(it), plan.drift(it))).collect(),
             peers: Peers::new(plan.seed, servers),
             triggered_faults: Vec::new(),
@@ -359,7 +363,7 @@ impl Simulation {
         if host.process.is_some() || host.is_held_down {
             return;
         }
-        match Process::start(&host.disk, now, &mut self.prng, host.topology.as_ref(), self.capacity)
+        match Process::start(&host.disk, now, &mut self.prng, host.topology.as_ref(), self.profile)
         {
             Ok(process) => {
                 host.generation += 1;
@@ -548,6 +552,10 @@ impl Simulation {
         let result = found.and_then(|()| match self.oracle {
             // These checkers replay the log from its start, and a restore has cut that off.
             None if self.checker.is_restored => Ok(0),
+            // These clients have checked their own replies.
+            None if self.profile.sasl.is_some() => {
+                Ok(self.clients.iter().map(|client| client.user.checked_replies()).sum())
+            }
             None => checkers::check(&self.history(sessions)),
             // The checkers rely on unique values, which recipe programs do not write.
             Some(_) => Ok(0),

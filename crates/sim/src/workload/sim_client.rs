@@ -41,6 +41,16 @@ pub trait SimClient {
     /// Reports that the client is paused or partitioned, so that its session may expire.
     fn on_unresponsive(&mut self);
 
+    /// Takes the rule and description of a violation, if the client checks replies as they arrive.
+    fn take_violation(&mut self) -> Option<(&'static str, String)> {
+        None
+    }
+
+    /// The number of replies that the client has checked itself.
+    fn checked_replies(&self) -> usize {
+        0
+    }
+
     /// Returns the rule and description of a violation at the end of a run. The client must have
     /// stayed connected since `quiet_us`, and requests issued before `issued_before_us` must have
     /// completed.

@@ -5,7 +5,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use base::Zxid;
+use base::{Zxid, mutant};
 use tree::AuthError;
 use wire::{AuthPacket, DecodeError, ErrorCode, Id, Reader, Record, ReplyHeader, write_reply};
 
@@ -47,6 +47,14 @@ impl ClientConnection {
     ) -> Result<(), ClientError<'static>> {
         let packet: AuthPacket<'_> = body.read().map_err(ClientError::Malformed)?;
         let scheme = packet.scheme.as_deref().unwrap_or_default();
+        mutant!(
+            ClaimedNameTrusted,
+            if scheme == "sasl" {
+                let name = str::from_utf8(packet.auth.unwrap_or_default()).unwrap_or_default();
+                self.accept_sasl(xid, name, None, host);
+                return Ok(());
+            }
+        );
         if scheme == "ensemble"
             && let Some(names) = &self.settings.ensemble_names
         {
