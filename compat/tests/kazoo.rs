@@ -2,7 +2,7 @@
 //! `ROOKEEPER_SERVERS=3`.
 //!
 //! `kazoo/expected.txt` lists the tests that must pass: all that pass on a standalone Apache
-//! ZooKeeper 3.9.5, except those that need TLS or SASL. `kazoo/ensemble.txt` lists those that must
+//! ZooKeeper 3.9.5, except those that need TLS. `kazoo/ensemble.txt` lists those that must
 //! also pass with three servers. `kazoo/excluded.txt` lists the rest, with reasons.
 
 use std::collections::BTreeSet;
@@ -14,7 +14,8 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::process::run_lines;
+use compat::harness::kdc::{self, Kdc};
+use compat::process::{run_lines, run_quiet};
 use compat::workspace;
 use compat::{Kind, Release, ports};
 
@@ -109,7 +110,10 @@ fn files() -> Vec<String> {
 fn run(tests: &[String], servers: Servers) -> Result<Vec<String>> {
     let folder = tempfile::tempdir()?;
     let mut output = String::new();
-    let status = run_lines(&mut pytest(folder.path(), tests, servers)?, DEADLINE, |line| {
+    let mut pytest = pytest(folder.path(), tests, servers)?;
+    let needs_kdc = tests.iter().any(|test| test.contains("test_sasl.py"));
+    let _kdc = needs_kdc.then(|| start_kdc(&mut pytest)).transpose()?;
+    let status = run_lines(&mut pytest, DEADLINE, |line| {
         output += line;
         output += "\n";
     });
@@ -154,13 +158,41 @@ fn pytest(folder: &Path, tests: &[String], servers: Servers) -> Result<Command> 
         .env("ZOOKEEPER_CLUSTER_SIZE", (servers as u16).to_string())
         .env("ZOOKEEPER_PORT_OFFSET", ports::free(PORTS * servers as u16).to_string())
         .stderr(fs::File::create(folder.join("stderr"))?);
+    let kinit = workspace::cache().join("krb5/usr/bin");
+    let mut path = format!("{}:{}", kinit.display(), std::env::var("PATH").unwrap_or_default());
     if let Kind::Rookeeper(binary) = Kind::under_test() {
-        let path = std::env::var("PATH").unwrap_or_default();
-        command
-            .env("PATH", format!("{}:{path}", list("bin").display()))
-            .env(workspace::BIN, binary);
+        path = format!("{}:{path}", list("bin").display());
+        command.env(workspace::BIN, binary);
     }
+    command.env("PATH", path);
     Ok(command)
+}
+
+/// Starts a KDC with the realm, principals and keytabs that kazoo's tests have built in, and points
+/// `pytest` at it.
+fn start_kdc(pytest: &mut Command) -> Result<Kdc> {
+    let mut kdc = Kdc::start()?;
+    kdc.stop();
+    let [krb5_conf, kdc_conf] = [kdc.krb5_conf(), kdc.file("kdc.conf")];
+    for file in [&krb5_conf, &kdc_conf] {
+        let text = fs::read_to_string(file)?.replace(kdc::REALM, "KAZOOTEST.ORG");
+        fs::write(file, text.replace("/db\n", "/kazoo-db\n"))?;
+    }
+    let environment = [
+        ("LD_LIBRARY_PATH", PathBuf::from(std::env::join_paths(kdc::libraries()?)?)),
+        ("KRB5_CONFIG", krb5_conf),
+        ("KRB5_KDC_PROFILE", kdc_conf),
+        ("KRB5_TEST_ENV", kdc.file("")),
+        ("KRB5CCNAME", kdc.file("tickets")),
+        ("PYTHONPATH", workspace::cache().join("python-kerberos/usr/lib/python3/dist-packages")),
+    ];
+    let mut create = Command::new(workspace::cache().join("krb5/usr/sbin/kdb5_util"));
+    run_quiet(create.args(["create", "-s", "-P", "master"]).envs(environment.clone()), DEADLINE)?;
+    kdc.add_principal("client")?;
+    fs::rename(kdc.add_principal("zookeeper/127.0.0.1")?, kdc.file("server.keytab"))?;
+    kdc.resume()?;
+    pytest.envs(environment);
+    Ok(kdc)
 }
 
 fn source() -> PathBuf {

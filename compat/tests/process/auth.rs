@@ -1,4 +1,4 @@
-//! The `ensemble` scheme, and authentication that this server lacks.
+//! The `ensemble` scheme, and ACL schemes that lack a provider.
 
 use std::process::Command;
 
@@ -42,11 +42,11 @@ fn the_ensemble_scheme_closes_clients_that_expect_another_name() {
 }
 
 #[test]
-fn the_doctor_and_the_start_name_providers_and_acl_schemes_that_cannot_work() {
+fn the_doctor_and_the_start_name_acl_schemes_that_lack_a_provider() {
     let folder = folder();
-    let settings =
-        settings(&folder).line(format!("authProvider.sasl={PACKAGE}.SASLAuthenticationProvider"));
-    let mut server = Server::start(Kind::Java(Release::V3_9), &settings).unwrap();
+    let provider = format!("zookeeper.authProvider.sasl={PACKAGE}.SASLAuthenticationProvider");
+    let settings = settings(&folder);
+    let mut server = start(&settings.clone().property(provider));
     let acl = Some(vec![Acl { perms: Perms::ALL, id: Id::new("sasl", "kafka") }]);
     let request = encoded(&SetAclRequest { path: "/".into(), acl, version: -1 });
     let mut session = Session::open(server.addr(), 30_000).unwrap();
@@ -57,6 +57,5 @@ fn the_doctor_and_the_start_name_providers_and_acl_schemes_that_cannot_work() {
     server.kill9().unwrap();
     for text in [String::from_utf8(doctor.stdout).unwrap(), start(&settings).log()] {
         assert!(text.contains("unsupported ACL scheme \"sasl\""), "{text}");
-        assert!(text.contains(&format!("unsupported auth provider \"{PACKAGE}.SASL")), "{text}");
     }
 }

@@ -18,7 +18,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("node", &["tree", "zab", "wire", "base"]),
     ("storage", &["tree", "wire", "base"]),
     ("engine", &["node", "storage", "tree", "wire", "base"]),
-    ("server", &["engine", "node", "storage", "tree", "wire", "base"]),
+    ("server", &["engine", "node", "sasl", "storage", "tree", "wire", "base"]),
     ("session", &["wire", "base"]),
     ("client", &["session", "wire", "base"]),
     ("recipes", &["client"]),

@@ -66,6 +66,8 @@ fn check_keys(release: &str, source: KeySource) -> Result<()> {
     }
     settings.wrapper = ["sh", "-c", r#"exec "$@" --log-json"#, "sh"].map(String::from).into();
     settings.env.push(("RUST_LOG".to_owned(), "warn".to_owned()));
+    // The JAAS file that the fixture names. As in Java, a missing one stops the start.
+    fs::write(folder.path().join("name"), "")?;
     fs::create_dir(&settings.data_dir)?;
     fs::write(settings.data_dir.join("myid"), "1\n")?;
     let server = Server::start(Kind::rookeeper(), &release::single_member(settings))?;

@@ -31,6 +31,8 @@ const BATCH_BYTES_MAX: usize = 1 << 20;
 pub(crate) struct ConnectionContext {
     pub(crate) driver: Arc<Driver>,
     pub(crate) settings: Arc<node::Settings>,
+    /// The credentials with which clients are authenticated, if SASL is on.
+    pub(crate) sasl: Option<sasl::ServerLogin>,
     pub(crate) status: StatusCollector,
 }
 

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use base::SessionId;
 use node::{
     ClientError, ClientInput, ConnectionEvent, ConnectionHost, DirectReads, Handshake, Input,
-    WordMatch,
+    SaslExchange, SaslStep, WordMatch,
 };
 
 use crate::admin::four_letter::Word;
@@ -124,6 +124,10 @@ impl ConnectionHost for Host<'_> {
         true
     }
 
+    fn begin_sasl(&mut self) -> Option<Box<dyn SaslExchange>> {
+        Some(Box::new(Exchange(self.context.sasl.as_ref()?.acceptor())))
+    }
+
     fn on_event(&mut self, event: ConnectionEvent<'_>) {
         let recorder = &self.worker.recorder;
         match event {
@@ -147,6 +151,22 @@ impl ConnectionHost for Host<'_> {
             }
             ConnectionEvent::EnsembleNameMatched => recorder.add(Counter::EnsembleAuthSuccess, 1),
             ConnectionEvent::EnsembleNameSkipped => recorder.add(Counter::EnsembleAuthSkip, 1),
+        }
+    }
+}
+
+/// A SASL exchange in the mechanism of the server's login.
+struct Exchange(sasl::Acceptor);
+
+impl SaslExchange for Exchange {
+    fn step(&mut self, token: &[u8]) -> SaslStep {
+        match self.0.step(token) {
+            Ok(sasl::Step::Challenge(token)) => SaslStep::Challenge(token),
+            // The id comes from the authenticated name. The client's authzid is ignored (C-078).
+            Ok(sasl::Step::Done { token, identity }) => {
+                SaslStep::Authenticated { name: identity.id, token }
+            }
+            Err(error) => SaslStep::Failed(error.to_string()),
         }
     }
 }

@@ -293,28 +293,8 @@ impl Access {
         self.digest_alg = digest_alg(settings)?;
         let super_digest = settings.property("zookeeper.DigestAuthenticationProvider.superDigest");
         self.super_digest = super_digest.map(|setting| Secret::new(setting.value));
-        self.apply_providers(settings);
-        Ok(())
-    }
-
-    fn apply_providers(&mut self, settings: &Settings) {
-        let names = settings.property("zookeeper.ensembleAuthName");
-        self.ensemble_names = names
-            .map(|setting| setting.value.split(',').map(|name| name.trim().to_owned()).collect());
-        let properties = settings.properties().iter();
-        for (_, provider) in
-            properties.filter(|(name, _)| name.starts_with("zookeeper.authProvider."))
-        {
-            let class = provider.value.trim();
-            match class.strip_prefix("org.apache.zookeeper.server.auth.") {
-                Some("EnsembleAuthenticationProvider") => {
-                    self.ensemble_names.get_or_insert_default();
-                }
-                Some("DigestAuthenticationProvider") => self.digest_provider_enabled = true,
-                Some("IPAuthenticationProvider") => {}
-                _ => self.unsupported_providers.push(class.to_owned()),
-            }
-        }
+        self.apply_providers(settings)?;
+        self.apply_sasl(settings)
     }
 }
 

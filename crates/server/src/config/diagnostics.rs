@@ -217,9 +217,8 @@ mod tests {
 
     #[test]
     fn unsupported_security_keys_are_refused_unless_false() {
-        check("sslQuorum=False\nenforce.auth.enabled=false", &[], &[]);
-        for text in ["sslQuorum=true", "enforce.auth.enabled=yes", "sessionRequireClientSASLAuth="]
-        {
+        check("sslQuorum=False", &[], &[]);
+        for text in ["sslQuorum=true"] {
             let settings = Settings::from_file(
                 Path::new("zoo.cfg"),
                 text.as_bytes(),

@@ -21,6 +21,7 @@ mod origin;
 mod pitfalls;
 mod properties;
 mod read;
+mod sasl;
 mod server_config;
 mod settings;
 mod system;
@@ -29,6 +30,7 @@ mod upgrade;
 mod whitelist;
 mod word;
 
+pub use self::sasl::{ClientSasl, SaslLogin};
 pub use command_line::CommandLine;
 pub use ensemble::{Ensemble, GroupWeight, Peer};
 pub use error::{ConfigError, USAGE};

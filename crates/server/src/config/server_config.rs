@@ -15,6 +15,7 @@ pub use node::RequestThrottle;
 
 use super::ensemble::Ensemble;
 use super::notice::Notice;
+use super::sasl::ClientSasl;
 use super::whitelist::Whitelist;
 
 /// The complete configuration of a server.
@@ -329,8 +330,14 @@ pub struct Access {
     /// `ensembleAuthName`: the names that clients may expect of this ensemble. `None` if the
     /// `ensemble` scheme is off, and empty if it accepts every name.
     pub ensemble_names: Option<Vec<String>>,
-    /// The classes in `authProvider.*` that this server does not implement.
-    pub unsupported_providers: Vec<String>,
+    /// True if the `x509` scheme has a provider.
+    pub x509_provider_enabled: bool,
+    /// `X509AuthenticationProvider.superUser`: the subject of the super user's certificate.
+    pub x509_super_user: Option<String>,
+    /// SASL on the client port.
+    pub sasl: ClientSasl,
+    /// `enforce.auth.*`, `sessionRequireClientSASLAuth` and `allowSaslFailedClients`.
+    pub policy: node::AuthPolicy,
 }
 
 impl Default for Access {
@@ -341,7 +348,10 @@ impl Default for Access {
             digest_alg: DigestAlgorithm::Sha1,
             super_digest: None,
             ensemble_names: None,
-            unsupported_providers: Vec::new(),
+            x509_provider_enabled: false,
+            x509_super_user: None,
+            sasl: ClientSasl::default(),
+            policy: node::AuthPolicy::default(),
         }
     }
 }

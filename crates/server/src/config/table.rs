@@ -124,6 +124,7 @@ const fn member(unit: &'static str, default: &'static str, meaning: &'static str
 const NOT_FOR_ENSEMBLES: Support = Unsupported("this ensemble feature is not implemented");
 const TLS: Support = Unsupported("TLS is not implemented, so no TLS port is opened");
 const SASL: Support = Unsupported("this version has no SASL");
+const TICKETS: Support = Ignored("tickets are requested from the keytab when they are needed");
 const ADMIN: Support = Unsupported("there is no admin server, so no HTTP port is opened");
 const METRICS: Support = Unsupported("there is no metrics endpoint; mntr reports all metrics");
 const AUDIT: Support = Unsupported("this version writes no audit log");
@@ -222,8 +223,25 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("DigestAuthenticationProvider.enabled", any("boolean", "`true`", "Enable the `digest` scheme.")),
         property("DigestAuthenticationProvider.digestAlg", any("algorithm", "`SHA1`", "Hash of digest ids: SHA1, or SHA or SHA3 with -224, -256, -384 or -512.")),
         property("DigestAuthenticationProvider.superDigest", any("user:hash", "none", "Digest id of the superuser, who passes every ACL check.")),
-        property("authProvider.*", any("class name", "none", "Enable Apache's digest, IP or ensemble provider. Other classes are not loaded, and are reported at startup.")),
+        property("authProvider.*", any("class name", "none", "Enable Apache's SASL, X509, digest, IP or ensemble provider. Any other class stops the start.")),
         property("ensembleAuthName", any("list", "none", "Names of this ensemble, separated by commas. A client that sends another name with the `ensemble` scheme is disconnected.")),
+        property("enforce.auth.enabled", any("boolean", "`false`", "Serve only clients that have authenticated with one of `enforce.auth.schemes`.")),
+        property("enforce.auth.schemes", any("list", "none", "Schemes for `enforce.auth.enabled`, separated by commas. Each needs a provider.")),
+    ]),
+    ("SASL for clients", &[
+        define("java.security.auth.login.config", any("path", "none", "JAAS file. [SASL](../operations/security.md#sasl-for-clients) is on if it has the server's section.")),
+        property("sasl.serverconfig", any("name", "`Server`", "The server's section in the JAAS file.")),
+        property("sessionRequireClientSASLAuth", any("boolean", "`false`", "Serve only clients that have authenticated with SASL. This overrides `enforce.auth.*`.")),
+        property("allowSaslFailedClients", any("boolean", "`false`", "Keep a client connected, without an identity, if its exchange fails. It has no effect if `sasl` is enforced.")),
+        property("superUser", any("id", "none", "SASL user that passes every ACL check.")),
+        property("superUser.*", any("id", "none", "Another such user; the suffix is arbitrary.")),
+        property("SASLAuthenticationProvider.superPassword", any("password", "none", "Replaces the password of `user_super` in the JAAS file.")),
+        property("letAnySaslUserDoX", any("id", "none", "Every SASL user matches the `sasl` ACL entries that have this id.")),
+        define("java.security.krb5.conf", any("path", "/etc/krb5.conf", "Kerberos configuration.")),
+        property("requireKerberosConfig", any("boolean", "`false`", "Stop the start if the Kerberos configuration has no default realm.")),
+        property("security.auth_to_local", any("rules", "`DEFAULT`", "Rules that map a Kerberos principal to a short name.")),
+        property("kerberos.removeHostFromPrincipal", any("boolean", "`false`", "Leave the host out of a client's id.")),
+        property("kerberos.removeRealmFromPrincipal", any("boolean", "`false`", "Leave the realm out of a client's id.")),
     ]),
     ("Ensemble membership", &[
         file("server.*", Text, any("address", "none", "One line per member: `server.N=host:quorumPort:electionPort[:observer][;[clientHost:]clientPort]`.")),
@@ -362,31 +380,14 @@ const INACTIVE: &[Key] = &[
     // Authentication and TLS.
     property("X509AuthenticationProvider.superUser", TLS),
     property("IPAuthenticationProvider.usexforwardedfor", ADMIN),
-    property("SASLAuthenticationProvider.superPassword", SASL),
-    property("superUser", SASL),
-    property("superUser.*", SASL),
-    property("letAnySaslUserDoX", SASL),
-    property("allowSaslFailedClients", SASL),
-    property(
-        "sessionRequireClientSASLAuth",
-        Refused("this version has no SASL, so clients would not be authenticated"),
-    ),
-    property(
-        "enforce.auth.enabled",
-        Refused("this version does not enforce authentication, so every client would be admitted"),
-    ),
-    property("enforce.auth.schemes", Ignored("it applies only with enforce.auth.enabled")),
-    property("sasl.serverconfig", SASL),
-    property("kerberos.removeHostFromPrincipal", SASL),
-    property("kerberos.removeRealmFromPrincipal", SASL),
-    property("kerberos.minReLoginTimeMs", SASL),
-    property("requireKerberosConfig", SASL),
-    property("security.auth_to_local", SASL),
-    property("kinit", SASL),
+    property("kerberos.minReLoginTimeMs", TICKETS),
+    property("kinit", TICKETS),
     property("ssl.*", TLS),
     property("fips-mode", TLS),
-    define("java.security.auth.login.config", SASL),
-    define("sun.security.jgss.native", SASL),
+    define(
+        "sun.security.jgss.native",
+        Ignored("Kerberos is built in, so no system library is loaded"),
+    ),
     // Operations.
     property("admin.*", ADMIN),
     property("audit.enable", AUDIT),

@@ -1,15 +1,27 @@
 //! Keys whose effect has changed since the release at commit f674c75. `doctor` lists those in use.
 
+use super::sasl::PROVIDER_PACKAGE;
 use super::server_config::ServerConfig;
 use super::settings::{Setting, Settings};
 
 const WAS_IGNORED: &str = "earlier releases ignored it";
 
+const SASL_KEYS: &[&str] = &[
+    "SASLAuthenticationProvider.superPassword",
+    "allowSaslFailedClients",
+    "java.security.krb5.conf",
+    "kerberos.removeHostFromPrincipal",
+    "kerberos.removeRealmFromPrincipal",
+    "requireKerberosConfig",
+    "sasl.serverconfig",
+    "security.auth_to_local",
+];
+
 /// Returns one line for each such key that is set.
 pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> {
     let note = |(name, _): (&str, _)| {
         let setting = settings.property(name)?;
-        let change = describe_change(name.strip_prefix("zookeeper.")?, &setting, config)?;
+        let change = describe_change(name.trim_start_matches("zookeeper."), &setting, config)?;
         Some(format!("{}: {} {change}", setting.origin, setting.key))
     };
     settings.properties().iter().filter_map(note).collect()
@@ -17,7 +29,7 @@ pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> 
 
 fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Option<String> {
     let is_provider = |class: &str| {
-        let name = setting.value.trim().strip_prefix("org.apache.zookeeper.server.auth.");
+        let name = setting.value.trim().strip_prefix(PROVIDER_PACKAGE);
         key.starts_with("authProvider.") && name == Some(class)
     };
     let is_member = config.ensemble.is_some();
@@ -25,6 +37,14 @@ fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Optio
         "ensembleAuthName" => "clients that name another ensemble are disconnected",
         _ if is_provider("EnsembleAuthenticationProvider") => "it enables the ensemble scheme",
         _ if is_provider("DigestAuthenticationProvider") => "it enables the digest scheme",
+        _ if is_provider("SASLAuthenticationProvider") => "it enables the sasl scheme",
+        _ if is_provider("X509AuthenticationProvider") => "it enables the x509 scheme",
+        "java.security.auth.login.config" => "clients are authenticated by its server section",
+        _ if key == "superUser" || key.starts_with("superUser.") => {
+            "this SASL user passes every ACL check"
+        }
+        "letAnySaslUserDoX" => "every SASL user matches this ACL id",
+        _ if SASL_KEYS.contains(&key) => "it applies to clients that use SASL",
         "rookeeper.memoryLimit" => "the server keeps within this much memory",
         "rookeeper.strictMembership" if is_member => "if true, unlisted servers are refused",
         "tcpKeepAlive" if is_member => "links between members use keepalive, whatever the value",
@@ -65,6 +85,9 @@ mod tests {
             "ensembleAuthName=production",
             "authProvider.1=org.apache.zookeeper.server.auth.EnsembleAuthenticationProvider",
             "authProvider.x=org.apache.zookeeper.server.auth.DigestAuthenticationProvider",
+            "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
+            "superUser.1=admin",
+            "allowSaslFailedClients=true",
             "tcpKeepAlive=true",
             "rookeeper.memoryLimit=1g",
             "rookeeper.strictMembership=true",
@@ -81,7 +104,8 @@ mod tests {
 
     #[test]
     fn other_keys_are_not_named() {
-        let lines = "snapCount=5\nauthProvider.1=com.example.Provider";
+        let lines =
+            "snapCount=5\nauthProvider.1=org.apache.zookeeper.server.auth.IPAuthenticationProvider";
         assert_eq!(read_member(1, lines).upgrade_notes, [""; 0]);
     }
 

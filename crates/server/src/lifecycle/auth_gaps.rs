@@ -1,26 +1,20 @@
-//! Authentication that an installation relies on, and that this server cannot provide.
+//! ACLs in the tree that no client can satisfy with this configuration.
 
 use tree::Tree;
 
+use super::settings::schemes;
 use crate::config::ServerConfig;
-use crate::lifecycle::settings::schemes;
 
-/// A message for each unsupported provider, and for each ACL scheme that no client can satisfy.
+/// A message for each scheme that an ACL uses, and that has no provider.
 pub(crate) fn find(config: &ServerConfig, tree: &Tree) -> Vec<String> {
-    let providers = config.access.unsupported_providers.iter().map(|class| {
-        format!(
-            "unsupported auth provider {class:?}: clients cannot authenticate with it; keep Apache \
-             ZooKeeper for them, or remove it from authProvider.*"
-        )
-    });
     let supported = schemes(config);
     let mut used = tree.acl_schemes();
     used.retain(|scheme| !config.access.skip_acl && !supported.can_match(scheme));
-    let acls = used.into_iter().map(|scheme| {
+    let describe = |scheme| {
         format!(
-            "unsupported ACL scheme {scheme:?} in the tree: no client can authenticate with it, so \
-             its clients get NoAuth; keep Apache ZooKeeper for them, or change those ACLs"
+            "unsupported ACL scheme {scheme:?} in the tree: it has no provider, so its clients get \
+             NoAuth; register one with authProvider.*, or change those ACLs"
         )
-    });
-    providers.chain(acls).collect()
+    };
+    used.into_iter().map(describe).collect()
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 
 use engine::{DiskSettings, EngineSettings};
-use node::{AuthPolicy, Load, LoadLimits, SessionLimits, Settings};
+use node::{Load, LoadLimits, SessionLimits, Settings};
 use storage::{LogOptions, RecoveryOptions, SnapshotOptions};
-use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules};
+use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules, X509Scheme};
 
 use crate::admin::four_letter::{self, Environment};
 use crate::admin::status::{StatusCollector, quorum_conf};
@@ -26,9 +26,12 @@ pub(super) fn schemes(config: &ServerConfig) -> Authenticator {
     let access = &config.access;
     let super_digest = access.super_digest.as_ref().map(|digest| digest.reveal().to_owned());
     let digest = DigestScheme { algorithm: access.digest_alg, super_digest };
+    let x509 = X509Scheme { super_user: access.x509_super_user.clone() };
     Authenticator {
         digest: access.digest_provider_enabled.then_some(digest),
-        ..Authenticator::default()
+        sasl: access.sasl.scheme.clone(),
+        x509: access.x509_provider_enabled.then_some(x509),
+        sasl_super_users: access.sasl.super_users.clone(),
     }
 }
 
@@ -65,7 +68,7 @@ fn core_settings(config: &ServerConfig) -> Settings {
             .map_or(0, |ms| i64::try_from(ms).unwrap_or(i64::MAX)),
         throttle: config.request_throttle,
         ensemble_names: config.access.ensemble_names.clone(),
-        auth_policy: AuthPolicy::default(),
+        auth_policy: config.access.policy.clone(),
     }
 }
 
@@ -148,6 +151,7 @@ pub(super) fn connection_context(
     ConnectionContext {
         driver: driver.clone(),
         settings: Arc::new(settings),
+        sasl: config.access.sasl.login.as_ref().map(|login| login.server.clone()),
         status: StatusCollector {
             whitelist: config.whitelist,
             conf,

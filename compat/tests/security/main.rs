@@ -1,0 +1,3 @@
+//! TLS, SASL and Kerberos, beside Apache ZooKeeper.
+
+mod client_sasl;
