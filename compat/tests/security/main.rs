@@ -1,3 +1,5 @@
 //! TLS, SASL and Kerberos, beside Apache ZooKeeper.
 
 mod client_sasl;
+mod kerberos;
+mod quorum_sasl;
