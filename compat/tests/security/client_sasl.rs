@@ -1,6 +1,7 @@
 //! SASL on the client port, with Apache ZooKeeper's Java client.
 
 use std::fs;
+use std::io::{Read, Write};
 use std::net::SocketAddr;
 use std::path::Path;
 
@@ -11,6 +12,8 @@ use compat::harness::kdc::{Kdc, REALM, jaas_section};
 use compat::{ChildProcess, Kind, Release, Server, Settings, java, javac, load};
 use tempfile::tempdir;
 use wire::{CreateMode, ErrorCode, OpCode};
+
+use crate::tls_support::{Pki, connect};
 
 const PROVIDER: &str = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
 const MODULE: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";
@@ -163,6 +166,29 @@ fn any_enforced_scheme_admits_a_client() -> Result<()> {
     let mut session = Session::open(server.addr(), 30_000)?;
     session.auth_digest("any:password")?;
     session.get_data("/", false).map(drop)
+}
+
+/// The secure port registers the provider that the enforcement needs.
+#[test]
+fn enforced_x509_admits_only_clients_with_a_certificate() -> Result<()> {
+    let pki = Pki::new()?;
+    pki.issue("app", "ca", "")?;
+    let (server, address) =
+        pki.serve("ssl.clientAuth=want enforce.auth.enabled=true enforce.auth.schemes=x509")?;
+    let required = ErrorCode::SessionClosedRequireSaslAuth.code();
+    assert_eq!(refusal(&server, &[], OpCode::Ping, &[])?, required);
+    let anonymous = pki.load("trustStore.location=@ca.crt")?;
+    for (client, expected) in [(pki.client("app")?, 0), (anonymous, required)] {
+        let mut stream = connect(&client, address)?;
+        let connect_request = [28, 0, 0, 0, 30_000, 0, 0, 0].map(i32::to_be_bytes).concat();
+        let ping = [8, -2, OpCode::Ping.code()].map(i32::to_be_bytes).concat();
+        stream.write_all(&[connect_request, ping].concat())?;
+        // The connect response, and a reply that ends with its error code.
+        let mut replies = [0; 40 + 20];
+        stream.read_exact(&mut replies)?;
+        assert_eq!(replies[56..], expected.to_be_bytes());
+    }
+    Ok(())
 }
 
 #[test]

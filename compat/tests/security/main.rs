@@ -3,3 +3,6 @@
 mod client_sasl;
 mod kerberos;
 mod quorum_sasl;
+mod tls;
+mod tls_stores;
+mod tls_support;

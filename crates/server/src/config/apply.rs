@@ -28,6 +28,8 @@ impl ServerConfig {
         self.txn_log.apply(settings);
         self.snapshots.apply(settings);
         self.access.apply(settings)?;
+        self.apply_tls(settings)?;
+        self.apply_client_auth(settings)?;
         self.features.apply(settings);
         self.reaper.apply(settings);
         if let Some(ensemble) = &mut self.ensemble {
@@ -293,8 +295,7 @@ impl Access {
         self.digest_alg = digest_alg(settings)?;
         let super_digest = settings.property("zookeeper.DigestAuthenticationProvider.superDigest");
         self.super_digest = super_digest.map(|setting| Secret::new(setting.value));
-        self.apply_providers(settings)?;
-        self.apply_sasl(settings)
+        self.apply_providers(settings)
     }
 }
 

@@ -7,7 +7,7 @@ use tree::SaslScheme;
 use super::error::ConfigError;
 use super::notice::Notice;
 use super::number::{is_boolean, is_true};
-use super::server_config::Access;
+use super::server_config::{Access, ServerConfig};
 use super::settings::{Setting, Settings};
 
 /// The package of Apache's providers.
@@ -53,19 +53,18 @@ impl Access {
         let value = |name| settings.property(name).map(|setting| setting.value);
         self.ensemble_names = value("zookeeper.ensembleAuthName")
             .map(|names| names.split(',').map(|name| name.trim().to_owned()).collect());
-        self.x509_super_user = value("zookeeper.X509AuthenticationProvider.superUser");
         for provider in with_prefix(settings, "zookeeper.authProvider.") {
             match provider.value.trim().strip_prefix(PROVIDER_PACKAGE) {
                 Some("EnsembleAuthenticationProvider") => {
                     self.ensemble_names.get_or_insert_default();
                 }
                 Some("DigestAuthenticationProvider") => self.digest_provider_enabled = true,
-                Some("IPAuthenticationProvider") => {}
+                // `ip` is always on, and the TLS settings look for the X509 provider.
+                Some("IPAuthenticationProvider" | "X509AuthenticationProvider") => {}
                 Some("SASLAuthenticationProvider") => {
                     let any_user_id = value("zookeeper.letAnySaslUserDoX");
                     self.sasl.scheme = Some(SaslScheme { any_user_id });
                 }
-                Some("X509AuthenticationProvider") => self.x509_provider_enabled = true,
                 // Java logs a warning and starts without the provider (C-075).
                 _ => {
                     return Err(provider.invalid(format!(
@@ -77,24 +76,26 @@ impl Access {
         }
         Ok(())
     }
+}
 
-    /// Reads the SASL login and the enforcement. All providers must have been registered.
-    pub(super) fn apply_sasl(&mut self, settings: &mut Settings) -> Result<(), ConfigError> {
+impl ServerConfig {
+    /// Reads the SASL login and the enforcement. The providers and TLS must have been applied.
+    pub(super) fn apply_client_auth(&mut self, settings: &mut Settings) -> Result<(), ConfigError> {
         let super_users = settings.property("zookeeper.superUser").into_iter();
         let super_users = super_users.chain(with_prefix(settings, "zookeeper.superUser."));
-        self.sasl.super_users = super_users.map(|setting| setting.value).collect();
-        self.sasl.login = login(settings)?;
-        self.policy = AuthPolicy {
+        self.access.sasl.super_users = super_users.map(|setting| setting.value).collect();
+        self.access.sasl.login = login(settings)?;
+        self.access.policy = AuthPolicy {
             required_schemes: self.required_schemes(settings)?,
             allow_sasl_failure: settings.flag("zookeeper.allowSaslFailedClients", false),
         };
-        let is_required = self.policy.required_schemes.iter().any(|scheme| scheme == "sasl");
-        let warning = match &self.sasl.login {
+        let is_required = self.access.policy.required_schemes.iter().any(|scheme| scheme == "sasl");
+        let warning = match &self.access.sasl.login {
             None if is_required => {
                 "SASL is required, but no client can authenticate with it; set \
                  -Djava.security.auth.login.config to a JAAS file that has the server's section"
             }
-            Some(_) if self.sasl.scheme.is_none() => {
+            Some(_) if self.access.sasl.scheme.is_none() => {
                 "clients can authenticate with SASL, but ACLs cannot name them; set \
                  authProvider.sasl=org.apache.zookeeper.server.auth.SASLAuthenticationProvider"
             }
@@ -131,10 +132,10 @@ impl Access {
     fn has_provider(&self, scheme: &str) -> bool {
         match scheme {
             "ip" => true,
-            "digest" => self.digest_provider_enabled,
-            "sasl" => self.sasl.scheme.is_some(),
-            "x509" => self.x509_provider_enabled,
-            "ensemble" => self.ensemble_names.is_some(),
+            "digest" => self.access.digest_provider_enabled,
+            "sasl" => self.access.sasl.scheme.is_some(),
+            "x509" => self.tls.has_x509_scheme,
+            "ensemble" => self.access.ensemble_names.is_some(),
             _ => false,
         }
     }

@@ -16,6 +16,7 @@ pub use node::RequestThrottle;
 use super::ensemble::Ensemble;
 use super::notice::Notice;
 use super::sasl::ClientSasl;
+use super::tls::Tls;
 use super::whitelist::Whitelist;
 
 /// The complete configuration of a server.
@@ -46,6 +47,8 @@ pub struct ServerConfig {
     pub purge: Purge,
     /// ACL and authentication settings.
     pub access: Access,
+    /// TLS for clients and between servers.
+    pub tls: Tls,
     /// Feature flags for the tree and its transactions.
     pub features: Features,
     /// The reaper of containers and TTL nodes.
@@ -77,6 +80,7 @@ impl ServerConfig {
             snapshots: Snapshots::default(),
             purge: Purge::default(),
             access: Access::default(),
+            tls: Tls::default(),
             features: Features::default(),
             reaper: Reaper::default(),
             whitelist: Whitelist::parse(None, false),
@@ -95,6 +99,10 @@ pub struct Listen {
     pub scope_id: u32,
     /// `clientPort`; 0 (only by `0 <dataDir>` on the command line) lets the system choose.
     pub port: u16,
+    /// False if only `secureClientPort` is set. The three fields above then have no meaning.
+    pub has_plain_port: bool,
+    /// `secureClientPort` and `secureClientPortAddress`.
+    pub secure: Option<SecureAddress>,
     /// `clientPortListenBacklog`. With `None` (`-1`), the server uses 4,096; Java's default is 50.
     pub backlog: Option<u32>,
     /// `clientTcpKeepAlive`: SO_KEEPALIVE on client sockets.
@@ -105,12 +113,25 @@ pub struct Listen {
     pub io_threads: Option<u32>,
 }
 
+/// The address of the port that serves only TLS.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SecureAddress {
+    /// `None` binds all IPv6 and IPv4 addresses.
+    pub ip: Option<IpAddr>,
+    /// The interface of a link-local IPv6 address; 0 if none is named.
+    pub scope_id: u32,
+    /// The port.
+    pub port: u16,
+}
+
 impl Default for Listen {
     fn default() -> Self {
         Self {
             ip: None,
             scope_id: 0,
             port: 2181,
+            has_plain_port: true,
+            secure: None,
             backlog: None,
             tcp_keep_alive: false,
             sessionless_cnxn_timeout_ms: 10_000,
@@ -330,10 +351,6 @@ pub struct Access {
     /// `ensembleAuthName`: the names that clients may expect of this ensemble. `None` if the
     /// `ensemble` scheme is off, and empty if it accepts every name.
     pub ensemble_names: Option<Vec<String>>,
-    /// True if the `x509` scheme has a provider.
-    pub x509_provider_enabled: bool,
-    /// `X509AuthenticationProvider.superUser`: the subject of the super user's certificate.
-    pub x509_super_user: Option<String>,
     /// SASL on the client port.
     pub sasl: ClientSasl,
     /// `enforce.auth.*`, `sessionRequireClientSASLAuth` and `allowSaslFailedClients`.
@@ -348,8 +365,6 @@ impl Default for Access {
             digest_alg: DigestAlgorithm::Sha1,
             super_digest: None,
             ensemble_names: None,
-            x509_provider_enabled: false,
-            x509_super_user: None,
             sasl: ClientSasl::default(),
             policy: node::AuthPolicy::default(),
         }

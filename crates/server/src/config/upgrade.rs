@@ -37,8 +37,17 @@ fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Optio
         "ensembleAuthName" => "clients that name another ensemble are disconnected",
         _ if is_provider("EnsembleAuthenticationProvider") => "it enables the ensemble scheme",
         _ if is_provider("DigestAuthenticationProvider") => "it enables the digest scheme",
-        _ if is_provider("SASLAuthenticationProvider") => "it enables the sasl scheme",
+        "client.portUnification" if config.tls.client.as_ref().is_some_and(|it| it.is_unified) => {
+            "clientPort also serves TLS"
+        }
+        "ssl.keyStore.location" if config.tls.client.is_some() => {
+            "clients can connect with TLS, and an unusable store stops the start"
+        }
+        "X509AuthenticationProvider.superUser" if config.tls.client.is_some() => {
+            "a client with this certificate passes every ACL check"
+        }
         _ if is_provider("X509AuthenticationProvider") => "it enables the x509 scheme",
+        _ if is_provider("SASLAuthenticationProvider") => "it enables the sasl scheme",
         "java.security.auth.login.config" => "clients are authenticated by its server section",
         _ if key == "superUser" || key.starts_with("superUser.") => {
             "this SASL user passes every ACL check"

@@ -26,11 +26,13 @@ pub(super) fn schemes(config: &ServerConfig) -> Authenticator {
     let access = &config.access;
     let super_digest = access.super_digest.as_ref().map(|digest| digest.reveal().to_owned());
     let digest = DigestScheme { algorithm: access.digest_alg, super_digest };
-    let x509 = X509Scheme { super_user: access.x509_super_user.clone() };
     Authenticator {
         digest: access.digest_provider_enabled.then_some(digest),
         sasl: access.sasl.scheme.clone(),
-        x509: access.x509_provider_enabled.then_some(x509),
+        x509: config
+            .tls
+            .has_x509_scheme
+            .then(|| X509Scheme { super_user: config.tls.x509_super_user.clone() }),
         sasl_super_users: access.sasl.super_users.clone(),
     }
 }
@@ -135,8 +137,8 @@ pub(super) fn connection_context(
 ) -> ConnectionContext {
     let version_2 = |dir: &std::path::Path| dir.join("version-2");
     let conf = four_letter::ConfView {
-        client_port: address.port().into(),
-        secure_client_port: -1,
+        client_port: if config.listen.has_plain_port { address.port().into() } else { -1 },
+        secure_client_port: config.listen.secure.map_or(-1, |secure| secure.port.into()),
         data_dir: version_2(&config.dirs.data_dir),
         data_log_dir: version_2(&config.dirs.data_log_dir),
         sizes: four_letter::DirsView { data_dir_bytes: 0, log_dir_bytes: 0 },
