@@ -4,5 +4,6 @@ mod client_sasl;
 mod kerberos;
 mod quorum_sasl;
 mod tls;
+mod tls_quorum;
 mod tls_stores;
 mod tls_support;

@@ -66,19 +66,6 @@ pub enum ConfigError {
         /// The problem and its remedy.
         wanted: String,
     },
-    /// A key enables a security feature that this server lacks. Starting without it would expose
-    /// what the operator believes is protected.
-    #[error("{origin}: {key}={value} is refused: {reason}; remove the key to start without it")]
-    Refused {
-        /// Where the key was set.
-        origin: Origin,
-        /// The key.
-        key: String,
-        /// The value.
-        value: String,
-        /// Which protection is missing.
-        reason: String,
-    },
 }
 
 /// The usage line, with the same forms as ZooKeeper's main class.

@@ -33,7 +33,7 @@ mod whitelist;
 mod word;
 
 pub use self::sasl::{ClientSasl, SaslLogin};
-pub use self::tls::{ClientTls, Tls};
+pub use self::tls::{ClientTls, QuorumTls, Tls};
 pub use command_line::CommandLine;
 pub use ensemble::{Ensemble, GroupWeight, Peer};
 pub use error::{ConfigError, USAGE};

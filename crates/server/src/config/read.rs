@@ -58,7 +58,7 @@ impl ServerConfig {
     /// Builds the configuration from system properties alone: port 2181 and a daily purge.
     ///
     /// # Errors
-    /// Returns an error if a property is invalid or refused.
+    /// Returns an error if a property is invalid.
     pub fn default_for(
         data_dir: &Path,
         line: &CommandLine,
@@ -77,7 +77,7 @@ fn finish(
     mut settings: Settings,
     line: &CommandLine,
 ) -> Result<ServerConfig, ConfigError> {
-    let diagnostics = diagnostics(&settings, config.ensemble.is_some())?;
+    let diagnostics = diagnostics(&settings, config.ensemble.is_some());
     config.apply_properties(&mut settings)?;
     config.upgrade_notes = upgrade_notes(&settings, &config);
     let mut notices = std::mem::take(&mut config.notices);
