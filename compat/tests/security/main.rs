@@ -1,5 +1,6 @@
 //! TLS, SASL and Kerberos, beside Apache ZooKeeper.
 
+mod client_sasl;
 mod kerberos;
 mod our_client;
 mod quorum_sasl;

@@ -5,12 +5,16 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use super::pins::{DEBIAN, DEBIAN_KERBEROS};
+use super::pins::{DEBIAN, DEBIAN_KERBEROS, DEBIAN_PYTHON_KERBEROS};
 use super::{Item, client, text};
 use crate::workspace::cache;
 
 pub(super) fn items() -> Vec<Item> {
-    vec![item("C client (Debian)", "deb", DEBIAN), item("KDC (Debian)", "krb5", DEBIAN_KERBEROS)]
+    vec![
+        item("C client (Debian)", "deb", DEBIAN),
+        item("KDC (Debian)", "krb5", DEBIAN_KERBEROS),
+        item("Kerberos for kazoo (Debian)", "python-kerberos", DEBIAN_PYTHON_KERBEROS),
+    ]
 }
 
 fn item(name: &str, folder: &str, packages: &'static [&str]) -> Item {

@@ -139,6 +139,10 @@ pub const DEBIAN_KERBEROS: &[&str] = &[
     "libverto1",
 ];
 
+/// Debian package: the Kerberos module for kazoo. PyPI has it only as source, which needs MIT's
+/// headers. It is built for the distribution's version of Python.
+pub const DEBIAN_PYTHON_KERBEROS: &[&str] = &["python3-kerberos"];
+
 /// npm packages.
 pub const NODE: &[&str] = &["node-zookeeper-client@1.1.3"];
 

@@ -35,18 +35,9 @@ fn the_configuration_page_is_current() {
         Support::Unsupported(reason) => Some(reason),
         _ => None,
     });
-    let refused = keys_by_reason(|support| match support {
-        Support::Refused(reason) => Some(reason),
-        _ => None,
-    });
     check_page(
         "configuration",
-        [
-            ("keys", topics),
-            ("ignored", ignored),
-            ("unsupported", unsupported),
-            ("refused", refused),
-        ],
+        [("keys", topics), ("ignored", ignored), ("unsupported", unsupported)],
     );
 }
 

@@ -1,8 +1,7 @@
-//! Startup diagnostics for unknown, ignored, unsupported and refused keys.
+//! Startup diagnostics for unknown, ignored and unsupported keys.
 
 use std::collections::BTreeMap;
 
-use super::error::{ConfigError, redact};
 use super::notice::Notice;
 use super::number::{is_boolean, is_true};
 use super::origin::Origin;
@@ -14,15 +13,12 @@ const ENSEMBLE: &str = "it applies only to ensemble members";
 const CLIENT: &str = "only clients and tools read it";
 
 /// Returns one notice per reason, listing the affected keys, and one warning per unknown key.
-///
-/// # Errors
-/// [`ConfigError::Refused`] for the first key that enables an unsupported security feature.
-pub fn diagnostics(settings: &Settings, is_member: bool) -> Result<Vec<Notice>, ConfigError> {
+pub fn diagnostics(settings: &Settings, is_member: bool) -> Vec<Notice> {
     let mut diagnostics = Diagnostics { is_member, ..Diagnostics::default() };
     for setting in settings.file_entries() {
         match table::find(&setting.key) {
             Some(key) if matches!(key.scope, Scope::File(_)) => {
-                diagnostics.check_known(key, &setting.key, &setting.value, &setting.origin)?;
+                diagnostics.check_known(key, &setting.key, &setting.value);
             }
             _ => {}
         }
@@ -32,14 +28,14 @@ pub fn diagnostics(settings: &Settings, is_member: bool) -> Result<Vec<Notice>, 
         let written = if in_file { name.strip_prefix("zookeeper.").unwrap_or(name) } else { name };
         match table::find_property(name) {
             Some(key) => {
-                diagnostics.check_known(key, written, &property.value, &property.origin)?
+                diagnostics.check_known(key, written, &property.value);
             }
             None if in_file => diagnostics.warn_unknown_key(written, &property.origin),
             None if is_jvm_property(name) => {}
             None => diagnostics.warn_unknown_property(written, &property.origin),
         }
     }
-    Ok(diagnostics.into_notices())
+    diagnostics.into_notices()
 }
 
 #[derive(Default)]
@@ -52,27 +48,19 @@ struct Diagnostics {
 }
 
 impl Diagnostics {
-    fn check_known(
-        &mut self,
-        key: &Key,
-        written: &str,
-        value: &str,
-        origin: &Origin,
-    ) -> Result<(), ConfigError> {
+    fn check_known(&mut self, key: &Key, written: &str, value: &str) {
         let reason = match key.support {
-            Support::Implemented(_) => return Ok(()),
-            Support::Ensemble(_) if self.is_member => return Ok(()),
+            Support::Implemented(_) => return,
+            Support::Ensemble(_) if self.is_member => return,
             Support::Ensemble(_) => ENSEMBLE,
             Support::Client => CLIENT,
             Support::Unsupported(reason) if !changes_nothing(key, value) => {
                 self.unsupported.entry(reason).or_default().push(written.to_owned());
-                return Ok(());
+                return;
             }
             Support::Ignored(reason) | Support::Unsupported(reason) => reason,
-            Support::Refused(reason) => return refuse(reason, written, value, origin),
         };
         self.by_reason.entry(reason).or_default().push(written.to_owned());
-        Ok(())
     }
 
     /// ZooKeeper silently turns an unknown key into an unused property. Usually the key is
@@ -123,19 +111,6 @@ fn changes_nothing(key: &Key, value: &str) -> bool {
     is_boolean(value) && is_true(value) == ON_BY_DEFAULT.contains(&key.name)
 }
 
-/// Only an explicit `false` shows that the operator expects no protection.
-fn refuse(reason: &str, key: &str, value: &str, origin: &Origin) -> Result<(), ConfigError> {
-    if is_boolean(value) && !is_true(value) {
-        return Ok(());
-    }
-    Err(ConfigError::Refused {
-        origin: origin.clone(),
-        key: key.to_owned(),
-        value: redact(key, value).to_owned(),
-        reason: reason.to_owned(),
-    })
-}
-
 /// The number in a key such as `Server.1`, `server1` or `server_1`.
 fn misspelled_server_id(key: &str) -> Option<u64> {
     let key = key.to_ascii_lowercase();
@@ -165,11 +140,8 @@ mod tests {
         }
         let settings = Settings::from_file(Path::new("zoo.cfg"), text.as_bytes(), properties)
             .expect("readable");
-        let lines: Vec<String> = diagnostics(&settings, false)
-            .expect("not refused")
-            .iter()
-            .map(ToString::to_string)
-            .collect();
+        let lines: Vec<String> =
+            diagnostics(&settings, false).iter().map(ToString::to_string).collect();
         assert_eq!(lines, expect, "{text}");
     }
 
@@ -213,19 +185,5 @@ mod tests {
                 "zoo.cfg, line 1: zookeeper.snapCount is not a known key; in this file the prefix is left out: write snapCount",
             ],
         );
-    }
-
-    #[test]
-    fn unsupported_security_keys_are_refused_unless_false() {
-        check("enforce.auth.enabled=False", &[], &[]);
-        for text in ["enforce.auth.enabled=yes", "sessionRequireClientSASLAuth="] {
-            let settings = Settings::from_file(
-                Path::new("zoo.cfg"),
-                text.as_bytes(),
-                SystemProperties::default(),
-            );
-            let refusal = diagnostics(&settings.expect("readable"), false);
-            assert!(matches!(refusal, Err(ConfigError::Refused { .. })), "{text}");
-        }
     }
 }

@@ -22,6 +22,7 @@ mod pitfalls;
 mod properties;
 mod quorum_sasl;
 mod read;
+mod sasl;
 mod server_config;
 mod settings;
 mod system;
@@ -31,6 +32,7 @@ mod upgrade;
 mod whitelist;
 mod word;
 
+pub use self::sasl::{ClientSasl, SaslLogin};
 pub use self::tls::{ClientTls, QuorumTls, Tls};
 pub use command_line::CommandLine;
 pub use ensemble::{Ensemble, GroupWeight, Peer};

@@ -15,6 +15,7 @@ pub use node::RequestThrottle;
 
 use super::ensemble::Ensemble;
 use super::notice::Notice;
+use super::sasl::ClientSasl;
 use super::tls::Tls;
 use super::whitelist::Whitelist;
 
@@ -350,8 +351,10 @@ pub struct Access {
     /// `ensembleAuthName`: the names that clients may expect of this ensemble. `None` if the
     /// `ensemble` scheme is off, and empty if it accepts every name.
     pub ensemble_names: Option<Vec<String>>,
-    /// The classes in `authProvider.*` that this server does not implement.
-    pub unsupported_providers: Vec<String>,
+    /// SASL on the client port.
+    pub sasl: ClientSasl,
+    /// `enforce.auth.*`, `sessionRequireClientSASLAuth` and `allowSaslFailedClients`.
+    pub policy: node::AuthPolicy,
 }
 
 impl Default for Access {
@@ -362,7 +365,8 @@ impl Default for Access {
             digest_alg: DigestAlgorithm::Sha1,
             super_digest: None,
             ensemble_names: None,
-            unsupported_providers: Vec::new(),
+            sasl: ClientSasl::default(),
+            policy: node::AuthPolicy::default(),
         }
     }
 }

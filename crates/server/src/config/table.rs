@@ -3,7 +3,7 @@
 //! The tables of `docs/reference/configuration.md` are generated from this file.
 
 use Kind::{Bool, Int, Long, Text};
-use Support::{Client, Ensemble, Ignored, Implemented, Refused, Unsupported};
+use Support::{Client, Ensemble, Ignored, Implemented, Unsupported};
 
 /// A configuration key and this server's support for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,8 +55,6 @@ pub enum Support {
     /// Has no effect, for the given reason, although it changes Java's behavior. The server logs a
     /// warning at startup, unless the value is a boolean that matches this server's behavior.
     Unsupported(&'static str),
-    /// Any value but `false` prevents startup, for the given reason.
-    Refused(&'static str),
 }
 
 /// The documentation of a key that has an effect, in Markdown.
@@ -122,7 +120,7 @@ const fn member(unit: &'static str, default: &'static str, meaning: &'static str
 }
 
 const NOT_FOR_ENSEMBLES: Support = Unsupported("this ensemble feature is not implemented");
-const SASL: Support = Unsupported("this version has no SASL");
+const TICKETS: Support = Ignored("tickets are requested from the keytab when they are needed");
 const ADMIN: Support = Unsupported("there is no admin server, so no HTTP port is opened");
 const METRICS: Support = Unsupported("there is no metrics endpoint; mntr reports all metrics");
 const AUDIT: Support = Unsupported("this version writes no audit log");
@@ -221,8 +219,25 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("DigestAuthenticationProvider.enabled", any("boolean", "`true`", "Enable the `digest` scheme.")),
         property("DigestAuthenticationProvider.digestAlg", any("algorithm", "`SHA1`", "Hash of digest ids: SHA1, or SHA or SHA3 with -224, -256, -384 or -512.")),
         property("DigestAuthenticationProvider.superDigest", any("user:hash", "none", "Digest id of the superuser, who passes every ACL check.")),
-        property("authProvider.*", any("class name", "none", "Enable Apache's digest, IP or ensemble provider. Other classes are not loaded, and are reported at startup.")),
+        property("authProvider.*", any("class name", "none", "Enable Apache's SASL, X509, digest, IP or ensemble provider. Any other class stops the start.")),
         property("ensembleAuthName", any("list", "none", "Names of this ensemble, separated by commas. A client that sends another name with the `ensemble` scheme is disconnected.")),
+        property("enforce.auth.enabled", any("boolean", "`false`", "Serve only clients that have authenticated with one of `enforce.auth.schemes`.")),
+        property("enforce.auth.schemes", any("list", "none", "Schemes for `enforce.auth.enabled`, separated by commas. Each needs a provider.")),
+    ]),
+    ("SASL for clients", &[
+        define("java.security.auth.login.config", any("path", "none", "JAAS file. [SASL](../operations/security.md#sasl-for-clients) is on if it has the server's section.")),
+        property("sasl.serverconfig", any("name", "`Server`", "The server's section in the JAAS file.")),
+        property("sessionRequireClientSASLAuth", any("boolean", "`false`", "Serve only clients that have authenticated with SASL. This overrides `enforce.auth.*`.")),
+        property("allowSaslFailedClients", any("boolean", "`false`", "Keep a client connected, without an identity, if its exchange fails. It has no effect if `sasl` is enforced.")),
+        property("superUser", any("id", "none", "SASL user that passes every ACL check.")),
+        property("superUser.*", any("id", "none", "Another such user; the suffix is arbitrary.")),
+        property("SASLAuthenticationProvider.superPassword", any("password", "none", "Replaces the password of `user_super` in the JAAS file.")),
+        property("letAnySaslUserDoX", any("id", "none", "Every SASL user matches the `sasl` ACL entries that have this id.")),
+        define("java.security.krb5.conf", any("path", "/etc/krb5.conf", "Kerberos configuration.")),
+        property("requireKerberosConfig", any("boolean", "`false`", "Stop the start if the Kerberos configuration has no default realm.")),
+        property("security.auth_to_local", any("rules", "`DEFAULT`", "Rules that map a Kerberos principal to a short name.")),
+        property("kerberos.removeHostFromPrincipal", any("boolean", "`false`", "Leave the host out of a client's id.")),
+        property("kerberos.removeRealmFromPrincipal", any("boolean", "`false`", "Leave the realm out of a client's id.")),
     ]),
     ("TLS", &[
         file("secureClientPort", Int, any("port", "none", "Port for clients that serves only [TLS](../operations/tls.md).")),
@@ -271,7 +286,7 @@ pub const TOPICS: &[(&str, &[Key])] = &[
     ]),
 ];
 
-/// The keys that are ignored or refused.
+/// The keys that have no effect.
 const INACTIVE: &[Key] = &[
     // Keys that only zoo.cfg can set.
     file("connectToLearnerMasterLimit", Int, NOT_FOR_ENSEMBLES),
@@ -364,29 +379,12 @@ const INACTIVE: &[Key] = &[
     property("configuration", TESTS),
     // Authentication and TLS.
     property("IPAuthenticationProvider.usexforwardedfor", ADMIN),
-    property("SASLAuthenticationProvider.superPassword", SASL),
-    property("superUser", SASL),
-    property("superUser.*", SASL),
-    property("letAnySaslUserDoX", SASL),
-    property("allowSaslFailedClients", SASL),
-    property(
-        "sessionRequireClientSASLAuth",
-        Refused("this version has no SASL, so clients would not be authenticated"),
+    property("kerberos.minReLoginTimeMs", TICKETS),
+    property("kinit", TICKETS),
+    define(
+        "sun.security.jgss.native",
+        Ignored("Kerberos is built in, so no system library is loaded"),
     ),
-    property(
-        "enforce.auth.enabled",
-        Refused("this version does not enforce authentication, so every client would be admitted"),
-    ),
-    property("enforce.auth.schemes", Ignored("it applies only with enforce.auth.enabled")),
-    property("sasl.serverconfig", SASL),
-    property("kerberos.removeHostFromPrincipal", SASL),
-    property("kerberos.removeRealmFromPrincipal", SASL),
-    property("kerberos.minReLoginTimeMs", SASL),
-    property("requireKerberosConfig", SASL),
-    property("security.auth_to_local", SASL),
-    property("kinit", SASL),
-    define("java.security.auth.login.config", SASL),
-    define("sun.security.jgss.native", SASL),
     // Operations.
     property("admin.*", ADMIN),
     property("audit.enable", AUDIT),

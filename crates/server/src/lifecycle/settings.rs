@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 
 use engine::{DiskSettings, EngineSettings};
-use node::{AuthPolicy, Load, LoadLimits, SessionLimits, Settings};
+use node::{Load, LoadLimits, SessionLimits, Settings};
 use storage::{LogOptions, RecoveryOptions, SnapshotOptions};
 use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules, X509Scheme};
 
@@ -28,11 +28,12 @@ pub(super) fn schemes(config: &ServerConfig) -> Authenticator {
     let digest = DigestScheme { algorithm: access.digest_alg, super_digest };
     Authenticator {
         digest: access.digest_provider_enabled.then_some(digest),
+        sasl: access.sasl.scheme.clone(),
         x509: config
             .tls
             .has_x509_scheme
             .then(|| X509Scheme { super_user: config.tls.x509_super_user.clone() }),
-        ..Authenticator::default()
+        sasl_super_users: access.sasl.super_users.clone(),
     }
 }
 
@@ -69,7 +70,7 @@ fn core_settings(config: &ServerConfig) -> Settings {
             .map_or(0, |ms| i64::try_from(ms).unwrap_or(i64::MAX)),
         throttle: config.request_throttle,
         ensemble_names: config.access.ensemble_names.clone(),
-        auth_policy: AuthPolicy::default(),
+        auth_policy: config.access.policy.clone(),
     }
 }
 
@@ -152,6 +153,7 @@ pub(super) fn connection_context(
     ConnectionContext {
         driver: driver.clone(),
         settings: Arc::new(settings),
+        sasl: config.access.sasl.login.as_ref().map(|login| login.server.clone()),
         status: StatusCollector {
             whitelist: config.whitelist,
             conf,
