@@ -97,14 +97,14 @@ impl Rule {
         if let Some(after) = rest.strip_prefix('(') {
             let pattern;
             (pattern, rest) = after.split_once(')')?;
-            filter = Some(regex(&format!("^(?:{pattern})$"))?);
+            filter = Some(regex(&format!("^(?:{})$", expand_quotes(pattern)))?);
         }
         if let Some(after) = rest.strip_prefix("s/") {
             let (from, after) = after.split_once('/')?;
             let (to, after) = after.split_once('/')?;
             let limit = usize::from(!after.starts_with('g'));
             rest = after.strip_prefix('g').unwrap_or(after);
-            edit = Some(Edit { from: regex(from)?, to: replacement(to)?, limit });
+            edit = Some(Edit { from: regex(&expand_quotes(from))?, to: replacement(to)?, limit });
         }
         let components = components.parse().ok()?;
         // An invalid reference would otherwise disable the rule silently.
@@ -132,6 +132,25 @@ impl Rule {
 
 fn regex(pattern: &str) -> Option<Regex> {
     RegexBuilder::new(pattern).size_limit(REGEX_BYTES_MAX).build().ok()
+}
+
+/// Escapes the literal text that Java's syntax encloses in `\Q` and `\E`.
+fn expand_quotes(mut java: &str) -> String {
+    let mut pattern = String::new();
+    while let Some((before, after)) = java.split_once('\\') {
+        pattern += before;
+        if let Some(quoted) = after.strip_prefix('Q') {
+            let literal;
+            (literal, java) = quoted.split_once("\\E").unwrap_or((quoted, ""));
+            pattern += &regex_lite::escape(literal);
+        } else {
+            let mut chars = after.chars();
+            pattern.push('\\');
+            pattern.extend(chars.next());
+            java = chars.as_str();
+        }
+    }
+    pattern + java
 }
 
 /// Replaces each `$n` in `format` by `parts[n]`.
@@ -174,7 +193,10 @@ mod tests {
     #[test]
     fn names_map_to_javas_ids() {
         let hdfs = "RULE:[2:$1@$0](nn@.*)s/.*/hdfs/ DEFAULT";
+        let quoted = r"RULE:[1:$1@$0](.*@\QA.B\E$)s/@\QA.B//";
         for (rules, removed, name, id) in [
+            (quoted, "Realm", "bob@A.B", "bob"),
+            (quoted, "Realm", "bob@AxB", "bob@AxB"),
             ("DEFAULT", "-", "kafka/b1@R", "kafka/b1@R"),
             ("DEFAULT", "Host", "kafka/b1@R", "kafka@R"),
             ("DEFAULT", "Realm", "kafka/b1@R", "kafka/b1"),
