@@ -11,10 +11,14 @@ const MAIN_CLASSES: [&str; 2] = [
     "org.apache.zookeeper.server.ZooKeeperServerMain",
 ];
 
-/// Variables with JVM flags: the JVM's own, then those of `zkServer.sh` in its order. Later ones
-/// override earlier ones.
-const VARIABLES: [&str; 4] =
-    ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "SERVER_JVMFLAGS", "JVMFLAGS"];
+/// Variables with JVM flags, and the characters that quote in each: the JVM's own variables, then
+/// those of `zkServer.sh` in its order. Later ones override earlier ones.
+const VARIABLES: [(&str, &str); 4] = [
+    ("JAVA_TOOL_OPTIONS", "'\""),
+    ("JDK_JAVA_OPTIONS", "'\""),
+    ("SERVER_JVMFLAGS", ""),
+    ("JVMFLAGS", ""),
+];
 
 /// The variable with which `zkServer.sh` disables the creation of missing directories.
 const NO_AUTOCREATE: &str = "ZOO_DATADIR_AUTOCREATE_DISABLE";
@@ -49,25 +53,25 @@ impl CommandLine {
                 Origin::Variable(NO_AUTOCREATE),
             );
         }
-        for name in VARIABLES {
+        for (name, quotes) in VARIABLES {
             let flags = variable(name).unwrap_or_default();
-            line.parse_variable(name, &flags);
+            line.parse_variable(name, &split_words(&flags, quotes));
         }
         line.parse_arguments(arguments)?;
         Ok(line)
     }
 
-    fn parse_variable(&mut self, name: &'static str, flags: &str) {
+    fn parse_variable(&mut self, name: &'static str, words: &[String]) {
         let origin = Origin::Variable(name);
         let mut ignored = IgnoredFlags::default();
-        let mut words = flags.split_whitespace();
+        let mut words = words.iter().map(String::as_str);
         while let Some(word) = words.next() {
             match parse_jvm_arg(word) {
                 JvmArg::Define { name, value } => self.define(name, value, &origin, &mut ignored),
                 JvmArg::FlagWithValue(flag) => ignored.flag_with_value(flag, words.next()),
-                JvmArg::Flag(word) | JvmArg::Unknown(word) | JvmArg::Operand(word) => {
-                    ignored.word(word)
-                }
+                JvmArg::Flag(word) | JvmArg::Unknown(word) => ignored.word(word),
+                // It may be the rest of a password that contains a space.
+                JvmArg::Operand(_) => ignored.word("..."),
             }
         }
         self.record_ignored(ignored, &origin);
@@ -107,6 +111,22 @@ impl CommandLine {
         }
         self.properties.set(name, value, origin.clone());
     }
+}
+
+/// Splits `text` at whitespace outside `quotes`, and removes those. The JVM has no escapes here.
+fn split_words(text: &str, quotes: &str) -> Vec<String> {
+    let (mut words, mut word, mut open) = (Vec::new(), String::new(), None);
+    for c in text.chars() {
+        match open {
+            Some(quote) if c == quote => open = None,
+            None if quotes.contains(c) => open = Some(c),
+            None if c.is_whitespace() => words.push(std::mem::take(&mut word)),
+            _ => word.push(c),
+        }
+    }
+    words.push(word);
+    words.retain(|word| !word.is_empty());
+    words
 }
 
 /// Ignored JVM flags, collected for one notice.
@@ -189,6 +209,21 @@ mod tests {
     fn an_unknown_option_is_an_error_on_the_command_line_only() {
         assert!(matches!(read(&["--frobnicate"], &[]), Err(ConfigError::Usage(_))));
         assert_eq!(read(&[], &[("JVMFLAGS", "--frobnicate")]).expect("ignored").notices.len(), 1);
+    }
+
+    #[test]
+    fn only_the_jvms_own_variables_have_quotes() {
+        for (name, value) in [("JAVA_TOOL_OPTIONS", "it's \\x"), ("JVMFLAGS", "\"it's")] {
+            let line = read(&[], &[(name, r#"-Da="it's \x" -Db=1"#)]).expect("known");
+            assert_eq!(line.properties.get("a").map(|p| p.value.as_str()), Some(value));
+            assert!(line.properties.get("b").is_some());
+        }
+    }
+
+    #[test]
+    fn the_rest_of_a_split_value_is_not_logged() {
+        let line = read(&[], &[("JVMFLAGS", "-Dpassword=my secret")]).expect("known");
+        assert!(line.notices[0].to_string().ends_with("JVM flags are ignored: ..."));
     }
 
     #[test]
