@@ -19,6 +19,10 @@ const WRITE_BYTES_MAX: usize = 32 << 10;
 const READ_BYTES_MIN: usize = 4 << 10;
 const READ_BYTES_MAX: usize = 64 << 10;
 
+/// The most ciphertext without plaintext that one read accepts, which is many times the largest
+/// record. Otherwise a stream of empty records and key updates would occupy the thread.
+const EMPTY_BYTES_MAX: usize = 256 << 10;
+
 thread_local! {
     /// The target of every socket read, so that an idle connection needs no buffer of its own.
     static CIPHERTEXT: RefCell<Vec<u8>> = RefCell::new(vec![0; READ_BYTES_MAX]);
@@ -118,8 +122,15 @@ impl TlsStream {
         let mut session = self.session.lock();
         CIPHERTEXT.with_borrow_mut(|ciphertext| {
             let ciphertext = &mut ciphertext[..wanted.clamp(READ_BYTES_MIN, READ_BYTES_MAX)];
+            let mut read_bytes = 0;
             while session.received.is_empty() && !session.has_ended {
-                match crate::net::socket::try_read(&self.socket, ciphertext)? {
+                if read_bytes > EMPTY_BYTES_MAX {
+                    let problem = "the peer sent too many TLS records without data";
+                    return Err(io::Error::new(ErrorKind::InvalidData, problem));
+                }
+                let len = crate::net::socket::try_read(&self.socket, ciphertext)?;
+                read_bytes += len;
+                match len {
                     0 => session.has_ended = true,
                     len => session.decrypt(&ciphertext[..len])?,
                 }
