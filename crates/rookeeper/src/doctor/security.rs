@@ -28,6 +28,9 @@ impl SecurityReport {
         if let Some(client) = &config.tls.client {
             report.check_tls("TLS for clients", &client.settings, host);
         }
+        if let Some(login) = &config.access.sasl.login {
+            report.lines.push(format!("SASL for clients: {}", login.mechanism()));
+        }
         if let Some(quorum) = &config.tls.quorum {
             report.check_tls("TLS between servers", &quorum.settings, host);
             if quorum.is_unified {

@@ -80,3 +80,18 @@ fn doctor_checks_stores_expiry_and_names() {
     let report = workspace.stdout(quorum);
     assert!(report.contains("a member with this trust store refuses this one"), "{report}");
 }
+
+#[test]
+fn doctor_names_the_sasl_mechanism_for_clients() {
+    let workspace = Workspace::without_server();
+    let port = compat::ports::free(1);
+    workspace.write(
+        "zoo.cfg",
+        format!("dataDir=data\nclientPort={port}\nclientPortAddress=127.0.0.1\n"),
+    );
+    let module = "org.apache.zookeeper.server.auth.DigestLoginModule";
+    workspace.write("jaas", format!("Server {{ {module} required user_app=\"secret\"; }};"));
+    let script = "JVMFLAGS=-Djava.security.auth.login.config=jaas rookeeper doctor zoo.cfg";
+    let report = workspace.stdout(script);
+    assert!(report.contains("SASL for clients: DIGEST-MD5"), "{report}");
+}
