@@ -151,6 +151,7 @@ fn the_document_lists_what_is_tested() {
         "../crates/zab/src/tests",
         "../crates/storage/src/tests",
         "../crates/server/tests",
+        "../crates/sim/tests",
     ];
     for entry in folders.iter().flat_map(|folder| fs::read_dir(here.join(folder)).unwrap()) {
         let path = entry.unwrap().path();
