@@ -199,8 +199,9 @@ impl Learner {
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
-        // The start of an epoch is not a transaction, but is a valid target.
-        let is_valid_target = history.contains(to) || to.counter() == 0;
+        // The start of an epoch is not a transaction, but is a valid target up to the leader's.
+        let is_valid_target =
+            history.contains(to) || to.counter() == 0 && to.epoch() <= self.link.epoch;
         if to < history.committed() || !is_valid_target {
             return Err(LeaderLostReason::ProtocolViolation);
         }
