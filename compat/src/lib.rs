@@ -9,6 +9,7 @@ pub mod faults;
 
 pub mod load;
 
+pub mod dynamic;
 pub mod ensemble;
 
 pub mod acknowledgement;

@@ -56,6 +56,9 @@ pub struct Settings {
     /// A command prefix for the server. It must exec the server so that signals reach it, as
     /// `strace -D` does.
     pub wrapper: Vec<String>,
+    /// If true, the server starts from the `zoo.cfg` that is already in `folder`. Otherwise each
+    /// start writes that file from these settings.
+    pub keeps_config: bool,
 }
 
 impl Settings {
@@ -82,6 +85,7 @@ impl Settings {
                 .map(String::from)
                 .into(),
             wrapper: Vec::new(),
+            keeps_config: false,
         }
     }
 
@@ -391,9 +395,12 @@ pub fn four_letter_word(addr: SocketAddr, word: &str) -> Result<String> {
     Ok(answer)
 }
 
-/// Writes `zoo.cfg` and returns its path.
+/// Writes `zoo.cfg`, unless the settings keep the existing file, and returns its path.
 fn write_config(settings: &Settings, port: u16) -> Result<PathBuf> {
     let path = settings.folder.join("zoo.cfg");
+    if settings.keeps_config {
+        return Ok(path);
+    }
     let (data, host) = (settings.data_dir.display(), settings.host);
     let mut text = format!("dataDir={data}\nclientPort={port}\nclientPortAddress={host}\n");
     for line in &settings.lines {
