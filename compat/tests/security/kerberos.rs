@@ -82,6 +82,26 @@ fn rotated_keys_are_found_and_old_tickets_stay_valid() -> Result<()> {
 }
 
 #[test]
+fn a_refused_ticket_is_kept_until_the_kdc_replaces_it() -> Result<()> {
+    let mut kdc = Kdc::start()?;
+    let keytab = kdc.add_principal(SERVICE)?;
+    let old = server(&kdc, SERVICE, &keytab)?;
+    let login = client(&kdc, &Section::keytab("bob", &kdc.add_principal("bob")?))?;
+    authenticate(&login, &old, SERVICE)?;
+    let renewed = kdc.file("renewed.keytab");
+    kdc.rotate_keys(SERVICE, &renewed)?;
+    kdc.stop();
+    login.mark_ticket_refused(SERVICE);
+    ensure!(login.has_new_refusal(SERVICE));
+    ensure!(login.try_initiator(Service::Client, SERVICE).is_some(), "the ticket is gone");
+    ensure!(login.renew(Some(SERVICE)).is_err(), "the ticket is not due for renewal");
+    ensure!(!login.has_new_refusal(SERVICE));
+    authenticate(&login, &old, SERVICE)?;
+    kdc.resume()?;
+    authenticate(&login, &server(&kdc, SERVICE, &renewed)?, SERVICE).map(drop)
+}
+
+#[test]
 fn the_kdcs_refusals_are_explained() -> Result<()> {
     let kdc = Kdc::start()?;
     let section = Section::keytab("bob", &kdc.add_principal("bob")?);

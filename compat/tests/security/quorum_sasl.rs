@@ -223,6 +223,21 @@ fn a_principal_of_another_host_or_of_none_is_refused() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn a_ticket_for_a_key_that_the_peer_has_dropped_is_replaced() -> Result<()> {
+    let (folder, kdc) = (tempfile::tempdir()?, Kdc::start()?);
+    let (keytab, learner) = (kdc.add_principal(MEMBER)?, "learner/127.0.0.1");
+    let jaas = jaas_section("QuorumServer", MEMBER, &keytab)
+        + &jaas_section("QuorumLearner", learner, &kdc.add_principal(learner)?);
+    let mut ensemble = start(&vec![Kind::under_test(); 2], folder.path(), 3, &jaas, Some(&kdc))?;
+    kdc.rotate_keys(MEMBER, &kdc.file("renewed.keytab"))?;
+    fs::rename(kdc.file("renewed.keytab"), &keytab)?;
+    // The other member keeps its ticket, and must connect with it.
+    respawn_with_switches(&mut ensemble.servers[0], 3)?;
+    wait_for(&ensemble.servers[1], "the peer refused the credentials")?;
+    ensemble.wait_for_write(0)
+}
+
 /// C-070
 #[test]
 fn tickets_are_renewed_and_an_outage_of_the_kdc_is_survived() -> Result<()> {

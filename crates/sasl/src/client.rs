@@ -96,11 +96,17 @@ impl ClientLogin {
         Ok(Some(Duration::from_secs(ticket.refresh_time()).saturating_sub(now())))
     }
 
-    /// Drops the ticket for `server` after the server has rejected it, since its key may be new.
-    pub fn forget_ticket(&self, server: &str) {
+    /// Makes the ticket for `server` due for renewal, since the server's key may be new. The ticket
+    /// stays in use until it is replaced: a refusal is not authenticated, and can have other causes.
+    pub fn mark_ticket_refused(&self, server: &str) {
         if let Credentials::Kerberos(tickets) = &*self.0 {
-            tickets.forget(server);
+            tickets.mark_refused(server);
         }
+    }
+
+    /// True if `server` has refused the ticket, and the KDC has not been asked for another since.
+    pub fn has_new_refusal(&self, server: &str) -> bool {
+        matches!(&*self.0, Credentials::Kerberos(tickets) if tickets.has_new_refusal(server))
     }
 
     fn start_digest(&self, service: Service) -> (Initiator, Vec<u8>) {

@@ -86,10 +86,11 @@ impl Sasl {
     }
 
     /// Blocks on DNS, and on the KDC if there is no valid ticket. A ticket is used until it
-    /// expires, so that a slow KDC does not delay a reconnect.
+    /// expires, so that a slow KDC does not delay a reconnect. After a refusal the KDC is asked once.
     fn start(&self, host: &str, peer: Option<IpAddr>) -> Result<Exchange, OpenError> {
         let (login, server) = self.login_for(host, peer);
         let started = login.try_initiator(Service::Client, &server);
+        let started = started.filter(|_| !login.has_new_refusal(&server));
         let started = started.unwrap_or_else(|| login.initiator(Service::Client, &server));
         let (mut initiator, mut first) = started.map_err(|error| OpenError {
             cause: format!("SASL failed: no ticket for {server}: {error}"),
@@ -97,7 +98,7 @@ impl Sasl {
         })?;
         Ok(Box::new(move |event| {
             step(&mut initiator, &mut first, event).map_err(|cause| {
-                login.forget_ticket(&server);
+                login.mark_ticket_refused(&server);
                 format!("SASL failed: {cause} ({})", login.mechanism())
             })
         }))

@@ -3,7 +3,6 @@
 //! Java sends an AP-REQ, receives a wrap token and answers with one. MIT's library asks for mutual
 //! authentication, so it first receives an AP-REP and sends an empty token.
 
-use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use kerbcore::acceptor::{
@@ -17,6 +16,7 @@ use kerbcore::messages::Ticket;
 use super::basics::{Principal, lock, malformed, now, parse_time, random_number, session_key};
 use super::config::Config;
 use super::keytab::Keytab;
+use super::replay_cache::ReplayCache;
 use super::wrap::{Channel, NO_SECURITY_LAYER, Sender};
 use crate::jaas::Module;
 use crate::{Error, Result, bail};
@@ -150,7 +150,7 @@ impl Verifier {
         }
         // The end of the ciphertext is its verified MAC, which identifies the authenticator.
         let mac = request.enc_auth.cipher.last_chunk().copied().unwrap_or_default();
-        lock(&REPLAYS).insert(sent + skew, mac, now)
+        lock(&REPLAYS).insert(&Principal::new(&ticket.cname, &ticket.crealm), sent + skew, mac, now)
     }
 }
 
@@ -176,38 +176,5 @@ impl Exchange {
         };
         let authzid = (!authzid.is_empty()).then(|| String::from_utf8_lossy(authzid).into_owned());
         Ok((self.client.to_string(), authzid))
-    }
-}
-
-/// The authenticators that were accepted and are still within the clock skew.
-///
-/// A full cache forgets the entry that expires first, and from then on rejects every authenticator
-/// that expires no later. So memory is bounded and no replay is accepted.
-pub(crate) struct ReplayCache {
-    /// Expiry in Unix seconds, and MAC.
-    seen: BTreeSet<(u64, [u8; 12])>,
-    capacity: usize,
-    forgotten_until: u64,
-}
-
-impl ReplayCache {
-    pub(crate) const fn new(capacity: usize) -> Self {
-        Self { seen: BTreeSet::new(), capacity, forgotten_until: 0 }
-    }
-
-    pub(crate) fn insert(&mut self, expiry: u64, mac: [u8; 12], now: u64) -> Result<()> {
-        while self.seen.first().is_some_and(|&(expiry, _)| expiry < now) {
-            self.seen.pop_first();
-        }
-        if expiry <= self.forgotten_until {
-            bail!("the replay cache is full, and the authenticator is older than all its entries");
-        }
-        if !self.seen.insert((expiry, mac)) {
-            bail!("the authenticator is a replay");
-        }
-        if self.seen.len() > self.capacity {
-            self.forgotten_until = self.seen.pop_first().map_or(0, |(expiry, _)| expiry);
-        }
-        Ok(())
     }
 }

@@ -13,11 +13,11 @@ use kerbcore::messages::Ticket;
 use kerbcore::types::{EncryptionKey, KerberosTime, encode_realm};
 use tempfile::TempDir;
 
-use super::acceptor::ReplayCache;
 use super::basics::{Credential, ENCTYPES, Principal, key, now, parse_time};
 use super::config::Config;
 use super::initiator::Exchange;
 use super::kdc::{encrypt, message};
+use super::replay_cache::ReplayCache;
 use super::transport;
 use crate::fuzz::keytab_record;
 use crate::{Identity, Result, Section, ServerLogin, Service, Step};
@@ -126,14 +126,37 @@ fn replayed_reflected_and_altered_tokens_are_rejected() {
 
 #[test]
 fn a_full_replay_cache_still_rejects_replays() {
+    let (mut cache, bob) = (ReplayCache::new(2), principal("bob"));
+    for expiry in [10, 11, 12] {
+        cache.insert(&bob, expiry, [0; 12], 0).unwrap();
+    }
+    for expiry in [10, 11, 12] {
+        assert!(cache.insert(&bob, expiry, [0; 12], 0).is_err());
+    }
+    assert!(cache.insert(&bob, 12, [1; 12], 0).is_ok());
+}
+
+#[test]
+fn a_principal_that_fills_the_replay_cache_harms_no_other() {
+    let (mut cache, bob) = (ReplayCache::new(6), principal("bob"));
+    cache.insert(&bob, 300, [0; 12], 0).unwrap();
+    // A clock that is ahead makes these expire last. Active Directory accepts any spelling.
+    for (n, name) in (1..=20).zip(["eve", "Eve", "eVe", "evE", "EVE"].into_iter().cycle()) {
+        cache.insert(&principal(name), 500 + u64::from(n), [n; 12], 0).unwrap();
+    }
+    cache.insert(&bob, 300, [21; 12], 0).unwrap();
+    cache.insert(&principal("new"), 300, [22; 12], 0).unwrap();
+    assert!(cache.insert(&bob, 300, [0; 12], 0).is_err());
+    assert!(cache.insert(&principal("eve"), 501, [1; 12], 0).is_err());
+}
+
+#[test]
+fn a_replay_cache_with_one_entry_per_principal_forgets_none() {
     let mut cache = ReplayCache::new(2);
-    for expiry in [10, 11, 12] {
-        cache.insert(expiry, [0; 12], 0).unwrap();
-    }
-    for expiry in [10, 11, 12] {
-        assert!(cache.insert(expiry, [0; 12], 0).is_err());
-    }
-    assert!(cache.insert(12, [1; 12], 0).is_ok());
+    let mut insert = |name, expiry, now| cache.insert(&principal(name), expiry, [0; 12], now);
+    assert!(insert("a", 10, 0).is_ok() && insert("b", 20, 0).is_ok());
+    assert!(insert("c", 30, 0).is_err() && insert("a", 10, 10).is_err());
+    assert!(insert("c", 30, 11).is_ok() && insert("b", 20, 11).is_err());
 }
 
 #[test]

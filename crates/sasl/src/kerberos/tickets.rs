@@ -1,7 +1,8 @@
 //! A client's tickets, and their renewal.
 //!
-//! A ticket is replaced after 80% of its lifetime. If that fails, it stays in use until it expires,
-//! so a short outage of the KDC goes unnoticed. No lock is held during a request to a KDC.
+//! A ticket is replaced after 80% of its lifetime, or once its server has refused it. If that fails,
+//! it stays in use until it expires, so a short outage of the KDC goes unnoticed. No lock is held
+//! during a request to a KDC.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -30,7 +31,15 @@ pub(crate) struct Tickets {
     server_realm: Option<String>,
     tgt: Mutex<Option<Credential>>,
     /// Service tickets, by the name that the caller gave.
-    services: Mutex<BTreeMap<String, Credential>>,
+    services: Mutex<BTreeMap<String, ServiceTicket>>,
+}
+
+struct ServiceTicket {
+    credential: Credential,
+    /// True once the server has refused it, which makes it due for renewal.
+    is_refused: bool,
+    /// True from a refusal until the KDC is next asked for a replacement.
+    has_new_refusal: bool,
 }
 
 impl Tickets {
@@ -64,17 +73,27 @@ impl Tickets {
 
     /// The stored ticket for `server`, unless it has expired.
     pub(crate) fn stored(&self, server: &str) -> Option<Credential> {
-        lock(&self.services).get(server).filter(|ticket| ticket.is_valid()).cloned()
+        let ticket = lock(&self.services).get(server).map(|ticket| ticket.credential.clone());
+        ticket.filter(Credential::is_valid)
     }
 
-    pub(crate) fn forget(&self, server: &str) {
-        lock(&self.services).remove(server);
+    pub(crate) fn mark_refused(&self, server: &str) {
+        if let Some(ticket) = lock(&self.services).get_mut(server) {
+            (ticket.is_refused, ticket.has_new_refusal) = (true, true);
+        }
+    }
+
+    pub(crate) fn has_new_refusal(&self, server: &str) -> bool {
+        lock(&self.services).get(server).is_some_and(|ticket| ticket.has_new_refusal)
     }
 
     /// Returns a ticket for `server` that is not due for renewal. Blocks if it needs the KDC.
     pub(crate) fn fresh(&self, server: &str) -> Result<Credential> {
-        if let Some(ticket) = self.stored(server).filter(Credential::is_fresh) {
-            return Ok(ticket);
+        if let Some(ticket) = lock(&self.services).get_mut(server) {
+            if !ticket.is_refused && ticket.credential.is_fresh() {
+                return Ok(ticket.credential.clone());
+            }
+            ticket.has_new_refusal = false;
         }
         let kdc = self.kdc();
         let tgt = self.tgt(&kdc)?;
@@ -87,8 +106,10 @@ impl Tickets {
             error.context(format_args!("no ticket for {principal}"))
         })?;
         let mut services = lock(&self.services);
-        services.retain(|_, ticket| ticket.is_valid());
-        services.insert(server.into(), ticket.clone());
+        services.retain(|_, ticket| ticket.credential.is_valid());
+        let credential = ticket.clone();
+        let stored = ServiceTicket { credential, is_refused: false, has_new_refusal: false };
+        services.insert(server.into(), stored);
         Ok(ticket)
     }
 

@@ -5,10 +5,13 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
-use sasl::{Identity, Mechanism, ServerLogin, Step};
+use sasl::{Acceptor, Identity, Mechanism, ServerLogin, Step};
+use tokio::sync::Mutex;
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use wire::{QuorumAuthPacket, QuorumAuthStatus};
 
@@ -31,6 +34,8 @@ pub(super) struct PeerAuth {
     /// The hosts of the `server.N` lines.
     hosts: BTreeSet<String>,
     initiators: Option<Initiators>,
+    /// Held during a step of an acceptor, so that a keytab on a stalled disk blocks one thread.
+    stepping: Arc<Mutex<()>>,
 }
 
 impl PeerAuth {
@@ -45,6 +50,7 @@ impl PeerAuth {
             sasl: Some(sasl.clone()),
             hosts: hosts.map(|(_, host)| host.to_owned()).collect(),
             initiators,
+            stepping: Arc::default(),
         }
     }
 
@@ -101,7 +107,9 @@ impl PeerAuth {
         let mut acceptor = login.acceptor();
         loop {
             let (_, token) = receive(transport, received).await?;
-            match acceptor.step(&token).map_err(io::Error::other)? {
+            let step;
+            (step, acceptor) = self.run_step(acceptor, token).await?;
+            match step {
                 Step::Challenge(token) => {
                     send(transport, QuorumAuthStatus::InProgress, Some(&token)).await?
                 }
@@ -112,6 +120,20 @@ impl PeerAuth {
                 }
             }
         }
+    }
+
+    /// Runs a step on a blocking thread, because Kerberos may read the keytab.
+    async fn run_step(
+        &self,
+        mut acceptor: Acceptor,
+        token: Vec<u8>,
+    ) -> io::Result<(Step, Acceptor)> {
+        let guard = self.stepping.clone().lock_owned().await;
+        let step = spawn_blocking(move || {
+            let _guard = guard;
+            Ok((acceptor.step(&token).map_err(io::Error::other)?, acceptor))
+        });
+        step.await?
     }
 
     /// Authenticates a connection to the member on `host`, if `learnerRequireSasl` is set. Returns
@@ -177,7 +199,7 @@ async fn run_initiator(
         send(transport, QuorumAuthStatus::InProgress, Some(&token)).await?;
         let (status, reply) = receive(transport, &mut received).await?;
         if status == QuorumAuthStatus::Error {
-            initiators.forget_ticket(principal);
+            initiators.replace_ticket(principal);
             return Err(io::Error::other(
                 "the peer refused the credentials; its log has the cause",
             ));

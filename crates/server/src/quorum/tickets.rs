@@ -1,7 +1,8 @@
 //! The thread that talks to the KDC for a learner.
 //!
 //! It holds a ticket for every other member and renews each before it expires, so an election needs
-//! no KDC. A connection that finds no valid ticket asks the thread for one.
+//! no KDC. A connection that finds no valid ticket asks the thread for one. A ticket that a peer
+//! refuses is replaced early, and stays in use until then.
 
 use std::collections::BTreeSet;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
@@ -24,9 +25,11 @@ const SLEEP_MAX: Duration = Duration::from_secs(600);
 /// An initiator and its first token.
 type Started = (Initiator, Vec<u8>);
 
-struct Request {
-    principal: String,
-    reply: oneshot::Sender<Result<Started, sasl::Error>>,
+enum Request {
+    /// Start an exchange with a principal for which there is no valid ticket.
+    Start { principal: String, reply: oneshot::Sender<Result<Started, sasl::Error>> },
+    /// A ticket has become due for renewal.
+    Renew,
 }
 
 /// Makes initiators without blocking. Dropping it ends the thread.
@@ -56,13 +59,16 @@ impl Initiators {
             return started.map_err(io::Error::other);
         }
         let (reply, replied) = oneshot::channel();
-        let queued = self.requests.try_send(Request { principal: principal.into(), reply });
+        let queued = self.requests.try_send(Request::Start { principal: principal.into(), reply });
         queued.map_err(|_| io::Error::other("cannot queue a request to the KDC"))?;
         replied.await.map_err(io::Error::other)?.map_err(io::Error::other)
     }
 
-    pub(super) fn forget_ticket(&self, principal: &str) {
-        self.login.forget_ticket(principal);
+    /// Has the thread replace a ticket that the peer has refused.
+    pub(super) fn replace_ticket(&self, principal: &str) {
+        self.login.mark_ticket_refused(principal);
+        // If the queue is full, the next refusal asks again. DIGEST-MD5 has no thread.
+        let _ = self.requests.try_send(Request::Renew);
     }
 }
 
@@ -76,18 +82,21 @@ struct Renewer {
 
 impl Renewer {
     fn run(mut self, requests: &Receiver<Request>) {
-        let mut due = Instant::now();
+        let (mut due, mut renewed) = (Instant::now(), Instant::now());
         loop {
             if Instant::now() >= due {
                 let pause = self.renew_all();
-                due = Instant::now() + pause;
+                renewed = Instant::now();
+                due = renewed + pause;
             }
             match requests.recv_timeout(due.saturating_duration_since(Instant::now())) {
-                Ok(Request { principal, reply }) if !reply.is_closed() => {
+                Ok(Request::Start { principal, reply }) if !reply.is_closed() => {
                     // The connection may have timed out meanwhile.
                     let _ = reply.send(self.login.initiator(Service::Quorum, &principal));
                 }
-                Ok(_) | Err(RecvTimeoutError::Timeout) => {}
+                // A peer that refuses every ticket causes one request per backoff.
+                Ok(Request::Renew) => due = due.min(renewed + self.backoff),
+                Ok(Request::Start { .. }) | Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return,
             }
         }
