@@ -10,7 +10,7 @@
 //! - A connection that has processed all its input holds no buffer.
 //! - Each turn has a cost budget, so that one connection cannot starve the others on its thread.
 //! - Until a connection has an identity of a required scheme, only its auth and SASL packets are
-//!   processed.
+//!   processed, and only for one session timeout.
 
 use alloc::boxed::Box;
 use alloc::string::ToString;
@@ -80,6 +80,8 @@ pub struct ClientConnection {
     pub(super) identities: Arc<[Id<'static>]>,
     /// True if `identities` satisfy the [`AuthPolicy`](crate::AuthPolicy).
     pub(super) may_request: bool,
+    /// When a connection that lacks a required identity must have one, on the monotonic clock.
+    auth_deadline_ms: i64,
     /// Boxed to keep connections without SASL small.
     pub(super) sasl: Option<Box<SaslStage>>,
     stage: Stage,
@@ -105,6 +107,7 @@ impl ClientConnection {
         let identities = [Id::new("ip", peer.to_string())];
         ClientConnection {
             may_request: settings.auth_policy.is_satisfied_by(&identities),
+            auth_deadline_ms: i64::MAX,
             sasl: None,
             settings,
             state,
@@ -147,6 +150,7 @@ impl ClientConnection {
     pub fn check_paused(&mut self, host: &impl ConnectionHost) -> bool {
         if self.stage == Stage::Connecting && self.state.is_established() {
             (self.stage, self.has_backlog) = (Stage::Serving, true);
+            self.auth_deadline_ms = host.now_ms() + i64::from(self.state.timeout_ms());
         }
         let is_paused = self.state.gate.pause_unless(|| self.can_read(host));
         // With a full outbox the client causes the pause, so its session may expire.
@@ -157,7 +161,14 @@ impl ClientConnection {
 
     /// Processes bytes from the client. Returns true if that has completed a buffered frame.
     pub fn receive(&mut self, bytes: &[u8], host: &mut impl ConnectionHost) -> bool {
-        self.state.touch(host.now_ms());
+        let now_ms = host.now_ms();
+        if !self.may_request && now_ms > self.auth_deadline_ms {
+            // Otherwise any input would keep the session alive, even another client's (C-087). A
+            // silent connection needs no timer, because it closes when its session expires.
+            self.close(Some(ClientError::AuthTimedOut), host);
+            return false;
+        }
+        self.state.touch(now_ms);
         self.spend(cost(bytes.len()));
         let has_progress = if self.input.is_empty() {
             let consumed = self.process(bytes, host);

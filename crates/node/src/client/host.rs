@@ -141,6 +141,9 @@ pub enum ClientError<'a> {
     /// The client has sent a request without an identity of a required scheme.
     #[error("the client has not authenticated with a required scheme")]
     AuthRequired,
+    /// The client still lacks an identity of a required scheme after one session timeout.
+    #[error("the client has not authenticated with a required scheme within its session timeout")]
+    AuthTimedOut,
     /// The `ensemble` auth scheme names another ensemble.
     #[error("the client expects another ensemble")]
     WrongEnsemble,

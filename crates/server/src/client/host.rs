@@ -72,7 +72,7 @@ impl ConnectionHost for Host<'_> {
                 self.worker.recorder.add(Counter::EnsembleAuthFail, 1);
                 return tracing::warn!(%peer, "closing a client that expects another ensemble");
             }
-            ClientError::SaslFailed(_) | ClientError::AuthRequired => {
+            ClientError::SaslFailed(_) | ClientError::AuthRequired | ClientError::AuthTimedOut => {
                 self.context.driver.auth_failed.fetch_add(1, Ordering::Relaxed);
             }
             ClientError::TooLarge(_) => self.worker.recorder.add(Counter::LargeRequestsRejected, 1),

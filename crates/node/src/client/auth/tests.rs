@@ -26,13 +26,14 @@ impl SaslExchange for Mechanism {
 /// Records what the connection does.
 #[derive(Default)]
 struct Host {
+    now_ms: i64,
     has_sasl: bool,
     log: Vec<String>,
 }
 
 impl ConnectionHost for Host {
     fn now_ms(&self) -> i64 {
-        0
+        self.now_ms
     }
 
     fn append(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
@@ -197,6 +198,27 @@ fn no_operation_is_served_without_a_required_identity() {
             let log = client.receive(&[request(op, &[]), sasl("bob"), get()].concat());
             assert_eq!(log, ["-124", "close"], "opcode {op}");
         }
+    }
+}
+
+/// C-087
+#[test]
+fn a_required_identity_is_due_within_the_session_timeout() {
+    for (required, first, is_closed) in [
+        (&["sasl"][..], auth("ip"), true),
+        (&["sasl"], sasl(""), true),
+        (&["sasl"], sasl("bob"), false),
+        (&[], auth("ip"), false),
+    ] {
+        let mut client = Client::open(required, false);
+        client.1.now_ms = 500;
+        client.receive(&first);
+        client.1.now_ms = 2500;
+        assert_eq!(client.receive(&auth("ip")).last().unwrap(), "0");
+        // Even a part of a packet would keep the session alive.
+        client.1.now_ms = 2501;
+        assert_eq!(client.receive(&[0]) == ["close"], is_closed, "{required:?}");
+        assert_eq!(client.0.state.last_seen_ms(0), if is_closed { 2500 } else { 2501 });
     }
 }
 
