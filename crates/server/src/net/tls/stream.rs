@@ -76,11 +76,7 @@ struct Session {
 impl TlsStream {
     /// Takes over a finished handshake, with any data that arrived together with its end.
     pub(super) fn new(socket: TcpStream, connection: Connection) -> io::Result<TlsStream> {
-        let mut session =
-            Session { connection, received: BytesMut::new(), has_ended: false, encrypted_bytes: 0 };
-        session.take_plaintext()?;
-        session.shrink_read_buffer();
-        Ok(TlsStream { socket, session: Mutex::new(session) })
+        Ok(TlsStream { socket, session: Mutex::new(Session::new(connection)?) })
     }
 
     /// The subject of the peer's certificate, if it sent one.
@@ -122,20 +118,7 @@ impl TlsStream {
         let mut session = self.session.lock();
         CIPHERTEXT.with_borrow_mut(|ciphertext| {
             let ciphertext = &mut ciphertext[..wanted.clamp(READ_BYTES_MIN, READ_BYTES_MAX)];
-            let mut read_bytes = 0;
-            while session.received.is_empty() && !session.has_ended {
-                if read_bytes > EMPTY_BYTES_MAX {
-                    let problem = "the peer sent too many TLS records without data";
-                    return Err(io::Error::new(ErrorKind::InvalidData, problem));
-                }
-                let len = crate::net::socket::try_read(&self.socket, ciphertext)?;
-                read_bytes += len;
-                match len {
-                    0 => session.has_ended = true,
-                    len => session.decrypt(&ciphertext[..len])?,
-                }
-            }
-            io::Result::Ok(())
+            session.fill(ciphertext, |buffer| crate::net::socket::try_read(&self.socket, buffer))
         })?;
         Ok(MutexGuard::map(session, |session| &mut session.received))
     }
@@ -169,6 +152,36 @@ impl TlsStream {
 }
 
 impl Session {
+    fn new(connection: Connection) -> io::Result<Session> {
+        let mut session =
+            Session { connection, received: BytesMut::new(), has_ended: false, encrypted_bytes: 0 };
+        session.take_plaintext()?;
+        session.shrink_read_buffer();
+        Ok(session)
+    }
+
+    /// Reads through the buffer `ciphertext` until there is plaintext or the stream has ended.
+    fn fill(
+        &mut self,
+        ciphertext: &mut [u8],
+        mut read: impl FnMut(&mut [u8]) -> io::Result<usize>,
+    ) -> io::Result<()> {
+        let mut read_bytes = 0;
+        while self.received.is_empty() && !self.has_ended {
+            if read_bytes > EMPTY_BYTES_MAX {
+                let problem = "the peer sent too many TLS records without data";
+                return Err(io::Error::new(ErrorKind::InvalidData, problem));
+            }
+            let len = read(ciphertext)?;
+            read_bytes += len;
+            match len {
+                0 => self.has_ended = true,
+                len => self.decrypt(&ciphertext[..len])?,
+            }
+        }
+        Ok(())
+    }
+
     fn decrypt(&mut self, mut ciphertext: &[u8]) -> io::Result<()> {
         self.received.reserve(ciphertext.len());
         while !ciphertext.is_empty() && !self.has_ended {
@@ -247,5 +260,65 @@ impl Write for NonBlocking<'_> {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use tls::rustls::crypto::aws_lc_rs::default_provider;
+    use tls::rustls::version::TLS13;
+    use tls::rustls::{
+        ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection,
+    };
+
+    use super::*;
+
+    fn take_records(connection: &mut Connection) -> Vec<u8> {
+        let mut records = Vec::new();
+        while connection.wants_write() {
+            connection.write_tls(&mut records).unwrap();
+        }
+        records
+    }
+
+    /// Reads from a peer that sends this many session tickets, which carry no data, and then data.
+    fn read_after_tickets(tickets: usize) -> io::Result<BytesMut> {
+        let own = rcgen::generate_simple_self_signed(["peer".to_owned()]).unwrap();
+        let mut roots = RootCertStore::empty();
+        roots.add(own.cert.der().clone()).unwrap();
+        let provider = Arc::new(default_provider());
+        let client = ClientConfig::builder_with_provider(provider.clone());
+        let client = client.with_protocol_versions(&[&TLS13]).unwrap();
+        let client = client.with_root_certificates(roots).with_no_client_auth();
+        let server = ServerConfig::builder_with_provider(provider);
+        let server = server.with_protocol_versions(&[&TLS13]).unwrap().with_no_client_auth();
+        let mut server =
+            server.with_single_cert(vec![own.cert.into()], own.signing_key.into()).unwrap();
+        server.send_tls13_tickets = tickets;
+        // rustls limits a run of records that each end within a message, so these are small.
+        server.max_fragment_size = Some(32);
+        let client = ClientConnection::new(Arc::new(client), "peer".try_into().unwrap()).unwrap();
+        let mut from = Connection::from(client);
+        let mut to = Connection::from(ServerConnection::new(Arc::new(server)).unwrap());
+        for _ in 0..3 {
+            to.read_tls(&mut &take_records(&mut from)[..]).unwrap();
+            to.process_new_packets().unwrap();
+            (from, to) = (to, from);
+        }
+        let mut records = take_records(&mut from);
+        from.writer().write_all(b"data").unwrap();
+        records.extend(take_records(&mut from));
+        let (mut session, mut unread) = (Session::new(to)?, &records[..]);
+        session.fill(&mut [0; READ_BYTES_MIN], |buffer| unread.read(buffer))?;
+        Ok(session.received)
+    }
+
+    #[test]
+    fn a_read_gives_up_on_too_many_records_without_data() {
+        assert_eq!(read_after_tickets(500).unwrap(), b"data"[..]);
+        let error = read_after_tickets(3000).unwrap_err();
+        assert!(error.to_string().contains("without data"), "{error}");
     }
 }
