@@ -113,6 +113,22 @@ fn tls_each_way_of_lacking_the_certificate_is_refused_and_logged_once() -> Resul
 }
 
 #[test]
+fn tls_a_repeated_failure_is_logged_again_only_after_a_change_or_a_success() -> Result<()> {
+    let pki = Pki::new()?;
+    pki.self_sign("unknown", "/CN=unknown")?;
+    let (server, address) = pki.serve("nio.numSelectorThreads=1")?;
+    let (good, unknown) = (pki.client("server")?, pki.client("unknown")?);
+    let anonymous = pki.load("trustStore.location=@ca.crt")?;
+    let admitted = [&unknown, &unknown, &unknown, &good, &unknown, &unknown, &anonymous]
+        .map(|client| word(client, address, "ruok").is_ok());
+    ensure!(admitted == [false, false, false, true, false, false, false]);
+    wait_for_log(&server, "sent no certificate")?;
+    ensure!(wait_for_log(&server, "TLS handshake failed")? == 3, "{}", server.log());
+    ensure!(metric(&server, "unsuccessful_handshake")? == 6);
+    Ok(())
+}
+
+#[test]
 fn tls_and_plaintext_share_a_unified_port() -> Result<()> {
     let pki = Pki::new()?;
     let (server, _) = pki.serve("client.portUnification=true ssl.clientAuth=want")?;

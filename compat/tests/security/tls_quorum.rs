@@ -1,5 +1,6 @@
 //! TLS on the quorum and election ports.
 
+use std::net::TcpStream;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
@@ -9,7 +10,7 @@ use compat::load::{self, BurstEnd, Load};
 use compat::{Kind, Release, Server, Settings, workspace};
 use wire::CreateMode;
 
-use crate::tls_support::{LOCALHOST, Pki, metric, wait_for_log};
+use crate::tls_support::{LOCALHOST, Pki, metric, wait_for_log, word};
 
 /// Writes that are acknowledged before each server is replaced.
 const ACKNOWLEDGED: usize = 100;
@@ -116,8 +117,31 @@ fn tls_quorum_refuses_members_without_the_right_certificate() -> Result<()> {
     }
     // The quorum port checks by itself.
     let [quorum_port, _] = ensemble.peer_addrs(0);
-    ensure!(crate::tls_support::word(&pki.client("misnamed")?, quorum_port, "ruok").is_err());
+    ensure!(word(&pki.client("misnamed")?, quorum_port, "ruok").is_err());
     wait_for_log(&ensemble.servers[0], "refused on the quorum port: TLS handshake failed").map(drop)
+}
+
+#[test]
+fn tls_quorum_logs_a_repeated_failure_and_a_flood_once() -> Result<()> {
+    let pki = Pki::new()?;
+    pki.issue("member", "ca", LOCALHOST)?;
+    pki.self_sign("stranger", "/CN=stranger")?;
+    let ensemble = Ensemble::start_with(&vec![Kind::rookeeper(); 2], pki.folder(), |folder| {
+        settings(&pki, folder, "sslQuorum=true")
+    })?;
+    let leader = ensemble.leader()?;
+    let (server, [quorum_port, _]) = (&ensemble.servers[leader], ensemble.peer_addrs(leader));
+    for _ in 0..3 {
+        ensure!(word(&pki.client("stranger")?, quorum_port, "ruok").is_err());
+    }
+    let connect = |_| TcpStream::connect(quorum_port);
+    let _idle = (0..80).map(connect).collect::<Result<Vec<_>, _>>()?;
+    ensure!(word(&pki.load("trustStore.location=@ca.crt")?, quorum_port, "ruok").is_err());
+    wait_for_log(server, "sent no certificate")?;
+    for line in ["does not lead to the trust store", "too many handshakes on the quorum port"] {
+        ensure!(wait_for_log(server, line)? == 1, "{}", server.log());
+    }
+    Ok(())
 }
 
 #[test]

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Poll;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use node::ConnectionState;
 use parking_lot::Mutex;
@@ -27,6 +27,7 @@ use crate::metrics::Counter;
 use crate::net::buffer_pool::BufferPool;
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::listener::ACCEPT_RETRY;
+use crate::net::log_limits::LogLimiter;
 use crate::net::outbox::Outbox;
 use crate::net::socket;
 use crate::net::transport::Transport;
@@ -111,21 +112,6 @@ impl Drop for ConnectionPermit {
                 counts.by_ip.remove(&self.ip);
             }
         }
-    }
-}
-
-/// How long an event must not have occurred before it is logged again.
-const LOG_QUIET_PERIOD: Duration = Duration::from_secs(60);
-
-/// Limits a recurring event to one log line per burst.
-#[derive(Debug, Default)]
-struct LogLimiter(Option<Instant>);
-
-impl LogLimiter {
-    /// Records an occurrence. Returns true if it should be logged.
-    fn should_log(&mut self) -> bool {
-        let before = self.0.replace(Instant::now());
-        before.is_none_or(|before| before.elapsed() > LOG_QUIET_PERIOD)
     }
 }
 

@@ -67,8 +67,13 @@ impl SecurePort {
         let failed = |error: &io::Error| {
             driver.metrics.add(Counter::UnsuccessfulHandshake, 1);
             driver.auth_failed.fetch_add(tls::is_auth_failure(error).into(), Ordering::Relaxed);
-            tracing::warn!(%peer, cause = %tls::describe_failure(error), "TLS handshake failed");
+            let cause = tls::describe_failure(error);
+            if driver.tls.failures.should_log(peer.ip(), &cause) {
+                tracing::warn!(%peer, %cause, "TLS handshake failed");
+            }
         };
-        result.inspect_err(failed).ok().map(Transport::Tls)
+        let stream = result.inspect_err(failed).ok()?;
+        driver.tls.failures.record_success(peer.ip());
+        Some(Transport::Tls(stream))
     }
 }

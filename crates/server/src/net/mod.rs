@@ -8,6 +8,7 @@ pub(crate) mod connection_handle;
 pub(crate) mod dialer;
 pub(crate) mod link;
 pub(crate) mod listener;
+pub(crate) mod log_limits;
 pub(crate) mod outbox;
 mod send_buffer;
 pub(crate) mod socket;

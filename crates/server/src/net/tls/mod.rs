@@ -21,6 +21,7 @@ use tokio::task::spawn_blocking;
 
 use self::peers::PeerTls;
 use self::stream::TlsStream;
+use super::log_limits::HandshakeFailures;
 use crate::config::Tls;
 
 /// How often the stores are compared with their files.
@@ -37,6 +38,8 @@ pub(crate) struct ServerTls {
     pub(crate) peers: PeerTls,
     /// Handshakes with clients that are in progress.
     pub(crate) handshakes: AtomicU64,
+    /// The failed handshakes with clients that were logged.
+    pub(crate) failures: HandshakeFailures,
     /// Plaintext clients so far, from this machine and from others. Counted only if `client` is set.
     pub(crate) plain_local: AtomicU64,
     pub(crate) plain_remote: AtomicU64,
