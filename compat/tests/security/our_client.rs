@@ -1,4 +1,4 @@
-//! Our client library and commands with TLS and SASL, against Apache ZooKeeper.
+//! Our client library and commands with TLS and SASL, against Apache ZooKeeper and our server.
 
 use std::fs;
 use std::path::Path;
@@ -11,6 +11,8 @@ use compat::harness::kdc::{Kdc, REALM, jaas_section};
 use compat::{Kind, Release, Server, Settings, ports, workspace};
 use rookeeper_client::{Client, ClientBuilder, ConnectError, Sasl, Tls};
 use tempfile::tempdir;
+
+use crate::tls_support::{LOCALHOST, Pki, issue_and_revoke};
 
 const JAVA: Kind = Kind::Java(Release::V3_9);
 const DIGEST: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";
@@ -129,13 +131,65 @@ fn the_printed_lines_secure_a_mixed_ensemble() -> Result<()> {
     check(folder.path(), &format!("localhost:{first},localhost:{}", first + 1), &script).map(drop)
 }
 
-/// C-085, C-086
 #[test]
-fn digest_works_inside_tls() -> Result<()> {
+fn stores_with_passwords_work_through_the_options() -> Result<()> {
+    let pki = Pki::new()?;
+    pki.issue("app", "ca", "")?;
+    pki.run(
+        "openssl pkcs12 -export -in app.pem -passout pass:key-s3cret -out app.p12
+         keytool -importcert -noprompt -file ca.crt -storetype JKS -keystore ca.jks -storepass trust-s3cret
+         echo key-s3cret > key; echo trust-s3cret > trust",
+    )?;
+    let (_server, address) = pki.serve("")?;
+    let script = "whoami() { rookeeper shell STORES \"$@\" whoami; }; ";
+    let script = script.replace("STORES", "--trust-store ca.jks --key-store app.p12");
+    let cases = [
+        "whoami --trust-store-password-file trust --key-store-password-file key => 0 x509: CN=app",
+        "ROOKEEPER_TRUST_STORE_PASSWORD=$(cat trust) ROOKEEPER_KEY_STORE_PASSWORD=$(cat key) whoami \
+         => 0 x509: CN=app",
+        "whoami --trust-store-password-file trust --key-store-password-file trust => 2 app.p12",
+        "whoami --trust-store-password-file key --key-store-password-file key => 2 ca.jks",
+        "whoami --trust-store-password-file trust => 2 password is wrong",
+        "whoami --trust-store-password-file trust --key-store-password-file lost => 2 lost",
+    ];
+    let lines = cases.map(|case| format!("{script}{case}\n")).concat();
+    check(pki.folder(), &address.to_string(), &lines).map(drop)
+}
+
+#[test]
+fn a_revoked_server_is_refused_if_the_client_checks() -> Result<()> {
+    let pki = Pki::new()?;
+    let point = format!("crlDistributionPoints=URI:file://{}", pki.path("ca.crl").display());
+    issue_and_revoke(&pki, &format!("{LOCALHOST}\n{point}"))?;
+    pki.run("openssl ca -config ca.cnf -gencrl -out ca.crl")?;
+    for (name, outcome) in [("good", "0 zookeeper"), ("revoked", "125 is revoked")] {
+        let lines = format!("ssl.clientAuth=none ssl.keyStore.location={name}.pem");
+        let (_server, address) = pki.serve(&lines)?;
+        let script = format!(
+            "rookeeper ls --trust-store ca.crt => 0 zookeeper
+             rookeeper ls --trust-store ca.crt -Dzookeeper.ssl.crl=true => {outcome}"
+        );
+        check(pki.folder(), &address.to_string(), &script)?;
+    }
+    Ok(())
+}
+
+#[test]
+fn digest_works_inside_tls_with_java() -> Result<()> {
+    check_digest(JAVA)
+}
+
+#[test]
+fn digest_works_inside_tls_with_our_server() -> Result<()> {
+    check_digest(Kind::rookeeper())
+}
+
+/// C-085, C-086
+fn check_digest(kind: Kind) -> Result<()> {
     let folder = tempdir()?;
     let (settings, address) = with_tls(Settings::new(folder.path()).line("ssl.clientAuth=none"))?;
     let settings = with_sasl(settings, &format!("Server {{ {DIGEST} user_bob=s3cret; }};"))?;
-    let mut server = Server::start(JAVA, &settings)?;
+    let mut server = Server::start(kind, &settings)?;
     let jaas = format!("Client {{ {DIGEST} username=bob password=s3cret; }};");
     fs::write(folder.path().join("client.jaas"), jaas)?;
     fs::write(folder.path().join("password"), "s3cret\n")?;
@@ -161,14 +215,23 @@ fn digest_works_inside_tls() -> Result<()> {
 }
 
 #[test]
-fn kerberos_works_and_reconnects_without_the_kdc() -> Result<()> {
+fn kerberos_works_with_java_and_reconnects_without_the_kdc() -> Result<()> {
+    check_kerberos(JAVA)
+}
+
+#[test]
+fn kerberos_works_with_our_server_and_reconnects_without_the_kdc() -> Result<()> {
+    check_kerberos(Kind::rookeeper())
+}
+
+fn check_kerberos(kind: Kind) -> Result<()> {
     let (folder, mut kdc) = (tempdir()?, Kdc::start()?);
     let service = "zookeeper/localhost";
     let jaas = jaas_section("Server", service, &kdc.add_principal(service)?);
     let jaas = jaas.replacen("required", "required isInitiator=false", 1);
     let conf = format!("java.security.krb5.conf={}", kdc.krb5_conf().display());
     let settings = with_sasl(Settings::new(folder.path()).property(&conf), &jaas)?;
-    let mut server = Server::start(JAVA, &settings)?;
+    let mut server = Server::start(kind, &settings)?;
     let keytab = kdc.add_principal("app")?;
     kdc.add_principal("zookeeper/other")?;
     let cache = kdc.kinit("app", &keytab, &[])?;

@@ -4,10 +4,12 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::thread;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use rustix::net::sockopt::{Timeout, set_socket_timeout};
 
-use crate::tls_support::{NEW_KEY, PASSWORD, Pki, wait_for_log, word};
+use crate::tls_support::{LOCALHOST, NEW_KEY, PASSWORD, Pki, issue_and_revoke, wait_for_log, word};
 
 /// C-061
 #[test]
@@ -69,14 +71,26 @@ fn tls_stores_of_keytool_and_openssl_work() -> Result<()> {
     Ok(())
 }
 
-/// Issues `good` and `revoked` with `extensions`, and writes the CA's database, `index`.
-fn issue_and_revoke(pki: &Pki, extensions: &str) -> Result<()> {
-    let config = "[ca]\ndefault_ca=ca\ndatabase=index\ncertificate=ca.crt\nprivate_key=ca.key\n\
-                  default_md=sha256\ndefault_crl_days=1\n";
-    fs::write(pki.path("ca.cnf"), config)?;
-    pki.issue("good", "ca", extensions)?;
-    pki.issue("revoked", "ca", extensions)?;
-    pki.run("touch index; openssl ca -config ca.cnf -valid good.crt; openssl ca -config ca.cnf -revoke revoked.crt")
+#[test]
+fn tls_p521_keys_work_in_both_protocols() -> Result<()> {
+    let pki = Pki::new()?;
+    let key = NEW_KEY.replace("P-256", "P-521");
+    pki.run(&format!(
+        "openssl req -x509 {key} -sha512 -subj /CN=large -keyout large.key -out large.crt
+         openssl req {key} -subj /CN=leaf -keyout leaf.key -out leaf.csr"
+    ))?;
+    pki.sign("leaf", "large", LOCALHOST, 30)?;
+    let (server, address) = pki.serve(
+        "ssl.keyStore.location=leaf.pem ssl.trustStore.location=large.crt \
+         ssl.enabledProtocols=TLSv1.2,TLSv1.3",
+    )?;
+    for protocol in ["TLSv1.3", "TLSv1.2"] {
+        let stores = "keyStore.location=@leaf.pem trustStore.location=@large.crt";
+        let client = pki.load(&format!("{stores} enabledProtocols={protocol}"))?;
+        let answer = word(&client, address, "ruok");
+        ensure!(answer.with_context(|| format!("{protocol}\n{}", server.log()))? == "imok");
+    }
+    Ok(())
 }
 
 #[test]
@@ -102,6 +116,38 @@ fn tls_crls_refuse_revoked_and_undetermined_certificates() -> Result<()> {
     Ok(())
 }
 
+/// Binds a mock HTTP server. A server that never asks it must fail the test, not hang it.
+fn listen() -> Result<TcpListener> {
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    set_socket_timeout(&listener, Timeout::Recv, Some(Duration::from_secs(30)))?;
+    Ok(listener)
+}
+
+#[test]
+fn tls_a_crl_is_downloaded_and_reused() -> Result<()> {
+    let (pki, web) = (Pki::new()?, listen()?);
+    let point = format!("crlDistributionPoints=URI:http://{}/pki/ca.crl", web.local_addr()?);
+    issue_and_revoke(&pki, &point)?;
+    pki.run("openssl ca -config ca.cnf -gencrl | openssl crl -outform DER -out ca.crl")?;
+    let (server, address) = pki.serve("ssl.crl=true")?;
+    for status in ["404 Not Found", "200 OK"] {
+        let client = pki.client("good")?;
+        let asking = thread::spawn(move || word(&client, address, "ruok").is_ok());
+        let (mut socket, _) = web.accept()?;
+        let lines = BufReader::new(&socket).lines().map_while(Result::ok);
+        let request: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+        ensure!(request[0] == "GET /pki/ca.crl HTTP/1.0", "{request:?}");
+        let head = format!("HTTP/1.1 {status}\r\n\r\n").into_bytes();
+        socket.write_all(&[head, fs::read(pki.path("ca.crl"))?].concat())?;
+        drop(socket);
+        ensure!(asking.join().ok() == Some(status == "200 OK"), "{status}\n{}", server.log());
+    }
+    wait_for_log(&server, "status is not 200")?;
+    drop(web);
+    ensure!(word(&pki.client("revoked")?, address, "ruok").is_err());
+    wait_for_log(&server, "is revoked").map(drop)
+}
+
 /// Answers one OCSP request with `openssl ocsp`, signed by `signer`.
 fn answer_ocsp(pki: &Pki, listener: &TcpListener, signer: &str) -> Result<()> {
     let mut socket = BufReader::new(listener.accept()?.0);
@@ -122,7 +168,7 @@ fn answer_ocsp(pki: &Pki, listener: &TcpListener, signer: &str) -> Result<()> {
 
 #[test]
 fn tls_ocsp_is_believed_only_from_the_issuer_and_blocks_no_other_client() -> Result<()> {
-    let (pki, responder) = (Pki::new()?, TcpListener::bind("127.0.0.1:0")?);
+    let (pki, responder) = (Pki::new()?, listen()?);
     let url = format!("http://{}/", responder.local_addr()?);
     issue_and_revoke(&pki, &format!("authorityInfoAccess=OCSP;URI:{url}"))?;
     pki.issue("delegate", "ca", "extendedKeyUsage=OCSPSigning")?;
@@ -133,12 +179,6 @@ fn tls_ocsp_is_believed_only_from_the_issuer_and_blocks_no_other_client() -> Res
         let client = pki.client(name)?;
         anyhow::Ok(thread::spawn(move || word(&client, address, "ruok").is_ok()))
     };
-    // A server that never asks must fail the test, not hang it.
-    rustix::net::sockopt::set_socket_timeout(
-        &responder,
-        rustix::net::sockopt::Timeout::Recv,
-        Some(std::time::Duration::from_secs(30)),
-    )?;
     for (name, signer, cause) in [
         ("good", "ca", None),
         ("good", "delegate", None),

@@ -112,6 +112,16 @@ impl Pki {
     }
 }
 
+/// Issues `good` and `revoked` with `extensions`, and writes the CA's database, `index`.
+pub fn issue_and_revoke(pki: &Pki, extensions: &str) -> Result<()> {
+    let config = "[ca]\ndefault_ca=ca\ndatabase=index\ncertificate=ca.crt\nprivate_key=ca.key\n\
+                  default_md=sha256\ndefault_crl_days=1\n";
+    fs::write(pki.path("ca.cnf"), config)?;
+    pki.issue("good", "ca", extensions)?;
+    pki.issue("revoked", "ca", extensions)?;
+    pki.run("touch index; openssl ca -config ca.cnf -valid good.crt; openssl ca -config ca.cnf -revoke revoked.crt")
+}
+
 pub type Stream = StreamOwned<ClientConnection, TcpStream>;
 
 pub fn connect(client: &Context, address: SocketAddr) -> Result<Stream> {
