@@ -188,7 +188,8 @@ fn command_section(command: &Command, is_shared: impl Fn(&Arg) -> bool) -> Strin
     }
     let shared: Vec<_> = shared.into_iter().filter_map(Arg::get_long).collect();
     if !shared.is_empty() {
-        text += &format!("\n[Shared options](#shared-options): `--{}`.\n", shared.join("`, `--"));
+        let line = format!("[Shared options](#shared-options): `--{}`.", shared.join("`, `--"));
+        text += &format!("\n{}\n", wrap(&line));
     }
     text
 }
