@@ -54,6 +54,9 @@ struct Arguments {
     /// Publish the recorded results in docs/benchmarks.md without measuring.
     #[arg(long)]
     page: bool,
+    /// Measure only the TLS rows, and publish only their section.
+    #[arg(long, conflicts_with_all = ["rows", "list", "clients"])]
+    tls: bool,
 }
 
 fn main() -> ExitCode {
@@ -79,14 +82,17 @@ fn run() -> Result<()> {
         return Ok(());
     }
     if arguments.page {
-        return publish();
+        return publish(arguments.tls);
     }
     if arguments.clients {
         fetch()?;
         workspace::build_release()?;
         return clients::compare();
     }
-    let plan = Plan { rows: arguments.rows, rounds: arguments.rounds, smoke: arguments.smoke };
+    let is_published = arguments.rows.is_empty();
+    let tls_rows = ROWS.iter().filter(|row| row.setup.uses_tls).map(|row| row.id.to_owned());
+    let rows = if arguments.tls { tls_rows.collect() } else { arguments.rows };
+    let plan = Plan { rows, rounds: arguments.rounds, smoke: arguments.smoke };
     // Report an unknown row before anything is built.
     plan.setups()?;
     fetch()?;
@@ -98,11 +104,12 @@ fn run() -> Result<()> {
         return plan.smoke();
     }
     plan.run()?;
-    if plan.rows.is_empty() { publish() } else { Ok(()) }
+    if is_published { publish(arguments.tls) } else { Ok(()) }
 }
 
-fn publish() -> Result<()> {
-    page::write(&workspace::root().join("docs"), &RecordStore::open(record::path())?)?;
+fn publish(is_tls_only: bool) -> Result<()> {
+    let write = if is_tls_only { page::write_tls } else { page::write };
+    write(&workspace::root().join("docs"), &RecordStore::open(record::path())?)?;
     println!("wrote docs/benchmarks.md");
     Ok(())
 }

@@ -30,6 +30,8 @@ pub struct Setup {
     pub heap: &'static str,
     /// Delay injected into each fsync and fdatasync, in microseconds.
     pub sync_delay_us: u32,
+    /// True if the load uses TLS, with a certificate on both sides. Only for a standalone server.
+    pub uses_tls: bool,
     /// Number of servers. One means standalone.
     pub members: usize,
     /// The servers to measure, in order.

@@ -17,6 +17,7 @@ const EMPTY: Setup = Setup {
     lines: &[],
     heap: "4g",
     sync_delay_us: 0,
+    uses_tls: false,
     members: 1,
     subjects: BOTH,
     rounds: 5,
@@ -72,6 +73,15 @@ static SIZE: Setup = Setup { name: "installed files", rounds: 1, ..EMPTY };
 static THREADS: Setup = Setup { name: "I/O threads", subjects: &[Rookeeper], rounds: 9, ..EMPTY };
 static STEADY: Setup =
     Setup { name: "100k znodes of 100 B", tree: flat(100_000, 100), rounds: 1, ..EMPTY };
+
+static TLS: Setup = Setup {
+    name: "TLS, 100k znodes of 100 B",
+    tree: flat(100_000, 100),
+    uses_tls: true,
+    rounds: 3,
+    ..EMPTY
+};
+static TLS_IDLE: Setup = Setup { name: "idle TLS sessions", tree: None, lines: LONG_QUEUE, ..TLS };
 
 static THREE: Setup = Setup {
     name: "three servers, 100k znodes of 100 B",
@@ -149,6 +159,7 @@ const LOAD: &[Metric] = &[THROUGHPUT, P50, P99, P99_9];
 const CPU: &[Metric] = &[metric("cpu_s_per_million", "CPU time per 1M operations", Seconds)];
 const INTERFERENCE: &[Metric] =
     &[THROUGHPUT, P50, metric("others_p99_us", "p99 latency of another client", Microseconds)];
+const PER_SESSION: &[Metric] = &[metric("bytes_each", "memory per session", Bytes)];
 const PER_WATCH: &[Metric] = &[metric("bytes_each", "memory per watch", Bytes)];
 const CATCH_UP: &[Metric] = &[REJOIN, BASELINE_P99, P99];
 const GROWTH_AND_SNAPSHOT: &[Metric] = &[
@@ -226,13 +237,7 @@ pub static ROWS: &[Row] = &[
         Work::Interference(traffic("multi-set=100", 1, 1)),
         INTERFERENCE,
     ),
-    row(
-        "M3",
-        "18k idle sessions",
-        &IDLE,
-        Work::IdleSessions(18_000),
-        &[metric("bytes_each", "memory per session", Bytes)],
-    ),
+    row("M3", "18k idle sessions", &IDLE, Work::IdleSessions(18_000), PER_SESSION),
     row(
         "M4-sparse",
         "1M watches on distinct znodes",
@@ -375,6 +380,9 @@ pub static ROWS: &[Row] = &[
             metric("memory_growth", "memory, end relative to first minute", Share),
         ],
     ),
+    load("R4-TLS", "get 32×16, TLS", &TLS, traffic(GET, 32, 16)),
+    load("W3-TLS", "set 32×16, TLS", &TLS, traffic(SET, 32, 16)),
+    row("M3-TLS", "2k idle TLS sessions", &TLS_IDLE, Work::IdleSessions(2000), PER_SESSION),
     load("Q1-leader", "set 32×16, ensemble", &THREE, traffic(SET, 32, 16)),
     row(
         "Q1-follower",

@@ -32,6 +32,15 @@ const MEMORY_AND_TIME: &[(&str, &str)] = &[
     ("N1-20M", "start_s"),
 ];
 
+/// The figures of the last section, which can be published by itself.
+const TLS: &[(&str, &str)] = &[
+    ("R4-TLS", "ops_per_s"),
+    ("R4-TLS", "p99_us"),
+    ("W3-TLS", "ops_per_s"),
+    ("W3-TLS", "p99_us"),
+    ("M3-TLS", "bytes_each"),
+];
+
 /// Writes the page and its plots below `docs`.
 ///
 /// # Errors
@@ -42,13 +51,8 @@ pub fn write(docs: &Path, store: &RecordStore) -> Result<()> {
     let latency = summarize(LOADS.iter().map(|&id| (id, "p99_us")), store)?;
     let others = summarize(MEMORY_AND_TIME.iter().copied(), store)?;
     let all = [&throughput[..], &others[..]].concat();
-    let missing: BTreeSet<&str> =
-        all.iter().filter(|it| !is_measured(it)).map(|it| it.row.id).collect();
-    ensure!(
-        missing.is_empty(),
-        "the page is unchanged, because some of its rows have no records; run `cargo xtask bench {}`",
-        Vec::from_iter(missing).join(" ")
-    );
+    let tls = summarize(TLS.iter().copied(), store)?;
+    ensure_measured(&[&all[..], &tls[..]].concat())?;
     let steady = throughput.iter().find(|it| it.row.id == "STEADY").context("no steady load")?;
     // The p99.9 latency is neither memory nor the duration of an event.
     let costs = others.iter().filter(|it| it.metric.key != "p99_9_us");
@@ -71,8 +75,37 @@ pub fn write(docs: &Path, store: &RecordStore) -> Result<()> {
     for (name, svg) in plots {
         fs::write(docs.join(format!("benchmarks/{name}.svg")), svg)?;
     }
-    let page = include_str!("template.md").replace("{table}", &summary::table(&all));
-    Ok(fs::write(docs.join("benchmarks.md"), page.replace("{hardware}", &hardware(&all)))?)
+    let page = fill(include_str!("template.md"), &all) + "\n" + &fill(include_str!("tls.md"), &tls);
+    Ok(fs::write(docs.join("benchmarks.md"), page)?)
+}
+
+/// Adds or replaces the TLS section of the page below `docs`, and keeps the rest.
+///
+/// # Errors
+/// Returns an error, and writes nothing, if the records lack a figure of that section.
+pub fn write_tls(docs: &Path, store: &RecordStore) -> Result<()> {
+    let tls = summarize(TLS.iter().copied(), store)?;
+    ensure_measured(&tls)?;
+    let path = docs.join("benchmarks.md");
+    let page = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
+    let before = page.split_once("\n## TLS\n").map_or(&*page, |(before, _)| before);
+    Ok(fs::write(path, format!("{before}\n{}", fill(include_str!("tls.md"), &tls)))?)
+}
+
+fn fill(template: &str, summaries: &[Summary]) -> String {
+    let text = template.replace("{table}", &summary::table(summaries));
+    text.replace("{hardware}", &hardware(summaries))
+}
+
+fn ensure_measured(summaries: &[Summary]) -> Result<()> {
+    let missing: BTreeSet<&str> =
+        summaries.iter().filter(|it| !is_measured(it)).map(|it| it.row.id).collect();
+    ensure!(
+        missing.is_empty(),
+        "the page is unchanged, because some of its rows have no records; run `cargo xtask bench {}`",
+        Vec::from_iter(missing).join(" ")
+    );
+    Ok(())
 }
 
 fn summarize<'a>(
@@ -159,6 +192,24 @@ mod tests {
             assert!(read("benchmarks.md").contains(line), "{line}");
         }
         assert!(read("benchmarks/throughput.svg").contains("8.0×"));
+    }
+
+    #[test]
+    fn the_tls_section_is_published_by_itself() {
+        let [whole, docs, partial] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+        let read = |docs: &Path| fs::read_to_string(docs.join("benchmarks.md")).unwrap();
+        write(whole.path(), &store(whole.path(), "")).unwrap();
+        let page = read(whole.path());
+        let section = &page[page.find("\n## TLS\n").unwrap()..];
+        assert!(section.contains("| get 32×16, TLS | throughput | 100,001/s | 800,001/s |"));
+        let (docs, without_r4) = (docs.path(), store(docs.path(), "R4"));
+        for old in ["kept\n", "kept\n\n## TLS\n\nreplaced\n"] {
+            fs::write(docs.join("benchmarks.md"), old).unwrap();
+            write_tls(docs, &without_r4).unwrap();
+            assert_eq!(read(docs), format!("kept\n{section}"));
+        }
+        assert!(write_tls(docs, &store(partial.path(), "M3-TLS")).is_err());
+        assert_eq!(read(docs), format!("kept\n{section}"));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Implements each benchmark workload.
 
 mod running;
+mod secure_port;
 mod tool;
 
 mod failover;
@@ -21,6 +22,7 @@ use compat::{ForeignClient, Kind, Server, bad_clients};
 use serde_json::Value;
 
 use self::running::RunningServer;
+use self::secure_port::SecurePort;
 use self::tool::{RunLength, Tool};
 use crate::machine;
 use crate::record::Measurements;
@@ -70,6 +72,7 @@ pub struct Fixture<'a> {
     /// Holds all files that the fixture's servers write.
     folder: PathBuf,
     running: RunningServer,
+    secure: Option<SecurePort>,
     /// The tree's path and the measurements of its fill.
     filled: Option<(String, Measurements)>,
 }
@@ -86,8 +89,9 @@ impl<'a> Fixture<'a> {
         folder: &Path,
     ) -> Result<Self> {
         let folder = folder.to_path_buf();
-        let running = RunningServer::start(subject, setup, &folder)?;
-        let mut fixture = Self { setup, subject, scale, folder, running, filled: None };
+        let secure = setup.uses_tls.then(|| SecurePort::new(&folder)).transpose()?;
+        let running = RunningServer::start(subject, setup, &folder, secure.as_ref())?;
+        let mut fixture = Self { setup, subject, scale, folder, running, secure, filled: None };
         if let (Some(tree), true) = (setup.tree, subject != Subject::Null) {
             fixture.filled = Some(fixture.fill(tree)?);
         }
@@ -95,8 +99,8 @@ impl<'a> Fixture<'a> {
     }
 
     fn tool(&self) -> Tool {
-        let value_bytes = self.setup.value_bytes();
-        Tool { address: self.running.address(), subject: self.subject, value_bytes }
+        let (value_bytes, secure) = (self.setup.value_bytes(), self.secure.clone());
+        Tool { address: self.running.address(), secure, subject: self.subject, value_bytes }
     }
 
     fn length(&self) -> RunLength {
@@ -210,7 +214,7 @@ impl<'a> Fixture<'a> {
                 .property(format!("zookeeper.nio.numSelectorThreads={threads}"));
             let kind = self.subject.kind().context("the null server has one thread")?;
             let running = RunningServer::Standalone(Server::start(kind, &settings)?);
-            let mut fixture = Fixture { running, folder, filled: None, ..*self };
+            let mut fixture = Fixture { running, folder, secure: None, filled: None, ..*self };
             let tree = TreeSpec { keys: 100_000, shape: "flat", value_bytes: Some(100) };
             fixture.filled = Some(fixture.fill(tree)?);
             let seconds = fixture.cpu_s_per_million(traffic, operations)?;
@@ -254,7 +258,9 @@ impl<'a> Fixture<'a> {
         let tool = self.tool();
         tool.run("sessions", &["--count", "100"])?;
         let before = self.running.usage()?.rss_bytes;
-        let held = tool.hold("sessions", &["--count", &count.to_string()])?;
+        // Each TLS handshake in progress takes more memory than the session that it opens.
+        let limit = if self.setup.uses_tls { &["--in-flight", "16"][..] } else { &[] };
+        let held = tool.hold("sessions", &[&["--count", &count.to_string()], limit].concat())?;
         let after = self.running.usage()?.rss_bytes;
         held.release()?;
         Ok(figures([("bytes_each", bytes_each(before, after, count))]))

@@ -31,7 +31,12 @@ fn log_of(count: u32) -> Result<PathBuf> {
     cached_dir(&format!("log-{count}"), |folder| {
         let settings = Settings::new(folder).line("snapCount=1000000000");
         let mut server = Server::start(Kind::rookeeper(), &settings)?;
-        let tool = Tool { address: server.addr(), subject: Subject::Rookeeper, value_bytes: 100 };
+        let tool = Tool {
+            address: server.addr(),
+            secure: None,
+            subject: Subject::Rookeeper,
+            value_bytes: 100,
+        };
         tool.fill(TreeSpec { keys: count, shape: "flat", value_bytes: Some(100) })?;
         server.terminate()?;
         Ok(())

@@ -13,6 +13,7 @@ use compat::slow_disk::with_fsync_delay;
 use compat::workspace;
 use compat::{Server, Settings};
 
+use super::secure_port::SecurePort;
 use crate::row::Setup;
 use crate::subject::Subject;
 
@@ -46,11 +47,16 @@ pub struct NullServer {
 }
 
 impl RunningServer {
-    /// Starts the server or ensemble for `setup`.
+    /// Starts the server or ensemble for `setup`. A standalone server also gets the port `secure`.
     ///
     /// # Errors
     /// Returns an error if it does not start serving.
-    pub fn start(subject: Subject, setup: &Setup, folder: &Path) -> Result<Self> {
+    pub fn start(
+        subject: Subject,
+        setup: &Setup,
+        folder: &Path,
+        secure: Option<&SecurePort>,
+    ) -> Result<Self> {
         match subject.kind() {
             Some(kind) if setup.members > 1 => {
                 let kinds = vec![kind; setup.members];
@@ -60,7 +66,11 @@ impl RunningServer {
                 let leader = ensemble.leader()?;
                 Ok(Self::Replicated(ensemble, leader))
             }
-            Some(kind) => Ok(Self::Standalone(Server::start(kind, &settings(setup, folder))?)),
+            Some(kind) => {
+                let mut settings = settings(setup, folder);
+                settings.lines.extend(secure.iter().flat_map(|port| port.server_lines()));
+                Ok(Self::Standalone(Server::start(kind, &settings)?))
+            }
             None => Ok(Self::Null(NullServer::start(setup, folder)?)),
         }
     }

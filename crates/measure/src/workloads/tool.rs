@@ -9,6 +9,7 @@ use anyhow::{Context, Result, ensure};
 use compat::workspace;
 use serde_json::Value;
 
+use super::secure_port::SecurePort;
 use crate::row::{Traffic, TreeSpec};
 use crate::subject::Subject;
 
@@ -16,10 +17,12 @@ use crate::subject::Subject;
 const TIMEOUT_S: &str = "120";
 
 /// The benchmark tool, configured for one server.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct Tool {
     /// The server's address.
     pub address: SocketAddr,
+    /// The server's TLS port, which the tool then uses in place of `address`.
+    pub secure: Option<SecurePort>,
     /// The kind of server. The null server's values cannot be checked.
     pub subject: Subject,
     /// Value size in bytes for the null server. For other servers the tree determines it.
@@ -44,7 +47,9 @@ impl Tool {
     fn command(&self, name: &str) -> Command {
         let mut command = Command::new(workspace::binary());
         command.args(["bench", name, "--json", "--timeout", TIMEOUT_S]);
-        command.args(["--server", &self.address.to_string()]);
+        let address = self.secure.as_ref().map_or(self.address, |port| port.address);
+        command.args(["--server", &address.to_string()]);
+        command.args(self.secure.iter().flat_map(SecurePort::client_options));
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command
     }

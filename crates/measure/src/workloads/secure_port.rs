@@ -1,0 +1,56 @@
+//! The TLS port of a measured server, with certificates from `rookeeper certs`.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::Result;
+use compat::{ports, process, workspace};
+
+const DEADLINE: Duration = Duration::from_secs(60);
+
+/// A `secureClientPort` that requires a client certificate.
+#[derive(Debug, Clone)]
+pub struct SecurePort {
+    /// The address to connect to.
+    pub address: SocketAddr,
+    certificates: PathBuf,
+}
+
+impl SecurePort {
+    /// Reserves a port, and creates the certificates of both sides below `folder`.
+    ///
+    /// # Errors
+    /// Returns an error if `rookeeper certs` fails.
+    pub fn new(folder: &Path) -> Result<Self> {
+        let certificates = folder.join("certs");
+        let mut command = Command::new(workspace::binary());
+        command.args(["certs", "--member", "127.0.0.1", "--client", "bench", "--dir"]);
+        process::run_quiet(command.arg(&certificates), DEADLINE)?;
+        Ok(Self { address: (Ipv4Addr::LOCALHOST, ports::free(1)).into(), certificates })
+    }
+
+    /// Returns the lines of `zoo.cfg`, for both kinds of server.
+    pub fn server_lines(&self) -> [String; 5] {
+        [
+            "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory".to_owned(),
+            format!("secureClientPort={}", self.address.port()),
+            format!("secureClientPortAddress={}", self.address.ip()),
+            format!("ssl.keyStore.location={}", self.file("member-127.0.0.1.pem")),
+            format!("ssl.trustStore.location={}", self.file("client-ca.pem")),
+        ]
+    }
+
+    /// Returns the options with which `rookeeper bench` connects.
+    pub fn client_options(&self) -> [String; 2] {
+        [
+            format!("--trust-store={}", self.file("ca.pem")),
+            format!("--key-store={}", self.file("client-bench.pem")),
+        ]
+    }
+
+    fn file(&self, name: &str) -> String {
+        self.certificates.join(name).display().to_string()
+    }
+}
