@@ -43,6 +43,9 @@ pub enum AddressError {
         /// Why the path is invalid.
         reason: PathError,
     },
+    /// A new server list names another chroot than the session has.
+    #[error("the chroot of a session cannot change")]
+    ChrootChanged,
 }
 
 /// Parses `host:port,host:port/chroot`. An IPv6 address needs brackets if a port follows.

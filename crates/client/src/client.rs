@@ -22,11 +22,17 @@ use crate::status::{State, Status, StatusWatch};
 #[derive(Clone)]
 pub struct Client(Arc<Handle>);
 
-struct Handle(Arc<Shared>);
+struct Handle {
+    shared: Arc<Shared>,
+    /// False for the client's own background task, which must not keep the session open.
+    owns_session: bool,
+}
 
 impl Drop for Handle {
     fn drop(&mut self) {
-        self.0.handle_and_wake(Input::Closed);
+        if self.owns_session {
+            self.shared.handle_and_wake(Input::Closed);
+        }
     }
 }
 
@@ -53,11 +59,16 @@ impl Client {
     }
 
     pub(crate) fn new(shared: Arc<Shared>) -> Client {
-        Client(Arc::new(Handle(shared)))
+        Client(Arc::new(Handle { shared, owns_session: true }))
+    }
+
+    /// Returns a handle that neither keeps the session open nor closes it.
+    pub(crate) fn unowned(&self) -> Client {
+        Client(Arc::new(Handle { shared: self.0.shared.clone(), owns_session: false }))
     }
 
     pub(crate) fn shared(&self) -> &Shared {
-        &self.0.0
+        &self.0.shared
     }
 
     /// Returns the current status of the session.

@@ -12,6 +12,7 @@ use wire::Limits;
 use crate::address::{self, AddressError, Server};
 use crate::client::Client;
 use crate::driver::Driver;
+use crate::ensemble::tracker::{self, LastServers};
 use crate::error::{RequestError, SessionEnd};
 use crate::runtime::{BoxFuture, Runtime, Tokio};
 use crate::security::Security;
@@ -78,6 +79,8 @@ pub struct ClientBuilder {
     credentials: Vec<(String, Vec<u8>)>,
     security: Security,
     runtime: Arc<dyn Runtime>,
+    /// Set if the client follows the ensemble's configuration.
+    followed: Option<LastServers>,
 }
 
 impl ClientBuilder {
@@ -92,6 +95,7 @@ impl ClientBuilder {
             credentials: Vec::new(),
             security: Security::default(),
             runtime: Arc::new(Tokio::default()),
+            followed: None,
         }
     }
 
@@ -122,6 +126,19 @@ impl ClientBuilder {
     /// may serve stale data.
     pub fn allow_read_only(mut self) -> ClientBuilder {
         self.allow_read_only = true;
+        self
+    }
+
+    /// Keeps the server list equal to the ensemble's members, like Curator's `EnsembleTracker`.
+    ///
+    /// The client watches `/zookeeper/config`, whatever its chroot, and passes the members' client
+    /// addresses to [`Client::update_servers`]. It keeps its list if a member has no client
+    /// address, or if it would have to move and no listed server is reachable and serving.
+    ///
+    /// Clones of this builder share the last list, so a session that replaces an expired one finds
+    /// the ensemble even if every server of the connect string is gone.
+    pub fn follow_config(mut self) -> ClientBuilder {
+        self.followed.get_or_insert_default();
         self
     }
 
@@ -180,7 +197,10 @@ impl ClientBuilder {
     /// # Errors
     /// Returns an error if the connect string is invalid.
     pub fn start(self) -> Result<Client, AddressError> {
-        let (servers, chroot) = address::parse(&self.servers)?;
+        let (mut servers, chroot) = address::parse(&self.servers)?;
+        if let Some(last) = &self.followed {
+            last.add_to(&mut servers);
+        }
         let settings = Settings {
             servers: servers.len(),
             timeout_ms: i32::try_from(self.session_timeout.as_millis()).unwrap_or(i32::MAX),
@@ -204,7 +224,11 @@ impl ClientBuilder {
             Shared::new(runtime, (servers, chroot), session, self.requests_max, self.security);
         let shared = Arc::new(shared);
         shared.runtime.spawn(Box::pin(Driver::new(shared.clone())));
-        Ok(Client::new(shared))
+        let client = Client::new(shared);
+        if let Some(last) = self.followed {
+            client.runtime().spawn(Box::pin(tracker::run(client.unowned(), last)));
+        }
+        Ok(client)
     }
 
     async fn connect(self) -> Result<Client, ConnectError> {

@@ -12,8 +12,10 @@ use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use session::Input;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use crate::address::Server;
+use crate::probe;
 use crate::runtime::{BoxFuture, Transport};
 use crate::security::{Exchange, OpenError, Opened};
 use crate::shared::{Command, Shared};
@@ -22,9 +24,6 @@ use crate::shared::{Command, Shared};
 /// small.
 const READ_BYTES_MIN: usize = 4 << 10;
 const READ_BYTES_MAX: usize = 256 << 10;
-
-/// Timeout of an `isro` probe.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 enum Link {
     None,
@@ -40,8 +39,8 @@ pub(crate) struct Driver {
     link: Link,
     /// The SASL exchange of `link`, until it ends.
     exchange: Option<Exchange>,
-    /// Index of the server that `link` connects to.
-    server: usize,
+    /// The server that `link` connects to, or last connected to.
+    server: Option<Server>,
     /// Bytes to send, of which the first `sent` are already written.
     output: Vec<u8>,
     sent: usize,
@@ -58,7 +57,7 @@ impl Driver {
             shared,
             link: Link::None,
             exchange: None,
-            server: 0,
+            server: None,
             output,
             sent: 0,
             input,
@@ -71,27 +70,25 @@ impl Driver {
         match command {
             Command::Connect(server) => {
                 self.disconnect();
-                self.server = server;
-                self.link = Link::Opening(self.open(server));
+                self.link = Link::Opening(self.open(server.clone()));
+                self.server = Some(server);
             }
             Command::Disconnect => {
                 self.record_handshake_timeout();
                 self.disconnect();
             }
-            Command::Probe(server) => {
-                self.shared.runtime.spawn(Box::pin(probe(self.shared.clone(), server)))
+            Command::Probe(number, server) => {
+                self.shared.runtime.spawn(Box::pin(probe(self.shared.clone(), number, server)))
             }
         }
     }
 
-    fn open(&self, server: usize) -> BoxFuture<'static, Result<Opened, OpenError>> {
+    fn open(&self, server: Server) -> BoxFuture<'static, Result<Opened, OpenError>> {
         let shared = self.shared.clone();
         if shared.security.has_tls() || shared.security.has_sasl() {
-            return Box::pin(async move {
-                shared.security.open(&*shared.runtime, &shared.servers[server]).await
-            });
+            return Box::pin(async move { shared.security.open(&*shared.runtime, &server).await });
         }
-        let connecting = shared.runtime.connect(&shared.servers[server]);
+        let connecting = shared.runtime.connect(&server);
         Box::pin(async move { Ok(Opened { transport: connecting.await?, exchange: None }) })
     }
 
@@ -110,7 +107,7 @@ impl Driver {
     }
 
     fn record_error(&self, reason: &dyn fmt::Display) {
-        let server = &self.shared.servers[self.server];
+        let Some(server) = &self.server else { return };
         self.shared.core().last_connect_error = Some(format!("{server}: {reason}"));
     }
 
@@ -268,20 +265,8 @@ impl Future for Driver {
 }
 
 /// Sends `isro` to a server, and notifies the session if the server accepts writes.
-async fn probe(shared: Arc<Shared>, server: usize) {
-    tokio::select! {
-        biased;
-        () = query_isro(&shared, server) => {}
-        () = shared.runtime.sleep(PROBE_TIMEOUT) => {}
-    }
-}
-
-async fn query_isro(shared: &Shared, server: usize) {
-    let opening = shared.security.open_without_sasl(&*shared.runtime, &shared.servers[server]);
-    let Ok(mut transport) = opening.await else { return };
-    let mut response = [0; 2];
-    let written = transport.write_all(b"isro").await.and(transport.flush().await);
-    if written.is_ok() && transport.read_exact(&mut response).await.is_ok() && response == *b"rw" {
-        shared.handle_and_wake(Input::Writable(server));
+async fn probe(shared: Arc<Shared>, number: usize, server: Server) {
+    if probe::is_writable(&shared, &server).await {
+        shared.handle_and_wake(Input::Writable(number));
     }
 }

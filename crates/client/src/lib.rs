@@ -33,6 +33,11 @@
 //! Dropping a future withdraws its request if it has not been sent. A request that was sent still
 //! runs, and its reply is discarded. Dropping a watch removes it from the server.
 //!
+//! # Changing ensembles
+//! [`Client::reconfigure`] changes the members, and [`EnsembleConfig`] is their parsed list.
+//! [`Client::update_servers`] gives a session a new server list, and with
+//! [`ClientBuilder::follow_config`] the client does so by itself.
+//!
 //! # TLS and SASL
 //! The cargo features `tls` and `sasl` add the types `Tls` and `Sasl`, and the methods of
 //! [`ClientBuilder`] that take them. [`Security`] reads both from the Java client's properties.
@@ -46,11 +51,14 @@ mod client;
 mod connect;
 mod deprecated;
 mod driver;
+mod ensemble;
 mod error;
 mod operations;
+mod probe;
 mod retry;
 mod runtime;
 mod security;
+mod server_list;
 mod shared;
 mod status;
 mod watch;
@@ -59,6 +67,7 @@ pub use address::{AddressError, Server};
 pub use base::{SessionId, Zxid};
 pub use client::Client;
 pub use connect::{ClientBuilder, ConnectError};
+pub use ensemble::{EnsembleConfig, Member, ParseConfigError, PeerAddress, Role};
 pub use error::{
     AccessError, CreateError, DeleteError, MultiError, ReadError, ReconfigError, RequestError,
     SessionEnd, SetAclError, SetError,

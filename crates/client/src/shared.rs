@@ -22,6 +22,7 @@ use crate::address::Server;
 use crate::error::{RequestError, SessionEnd};
 use crate::runtime::Runtime;
 use crate::security::Security;
+use crate::server_list::ServerList;
 use crate::status::Status;
 use crate::watch::{Unwatched, Watchers};
 
@@ -34,11 +35,12 @@ pub(crate) struct Response {
 }
 
 /// A connection action that the session requests from the driver.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Command {
-    Connect(usize),
+    Connect(Server),
     Disconnect,
-    Probe(usize),
+    /// The server's number in the session, and its address.
+    Probe(usize, Server),
 }
 
 #[derive(Debug)]
@@ -60,6 +62,7 @@ struct Slot {
 #[derive(Debug)]
 pub(crate) struct Core {
     pub(crate) session: Session,
+    pub(crate) servers: ServerList,
     slots: Slab<Slot>,
     pub(crate) watchers: Watchers,
     driver: Option<Waker>,
@@ -69,7 +72,6 @@ pub(crate) struct Core {
 
 pub(crate) struct Shared {
     pub(crate) runtime: Arc<dyn Runtime>,
-    pub(crate) servers: Vec<Server>,
     pub(crate) chroot: Chroot,
     pub(crate) security: Security,
     pub(crate) status: watch::Sender<Status>,
@@ -88,6 +90,7 @@ impl Shared {
     ) -> Shared {
         let core = Core {
             session,
+            servers: ServerList::new(servers),
             slots: Slab::new(),
             watchers: Watchers::default(),
             driver: None,
@@ -95,7 +98,6 @@ impl Shared {
         };
         Shared {
             runtime,
-            servers,
             chroot,
             security,
             status: watch::Sender::new(Status::NEW),
@@ -123,6 +125,15 @@ impl Shared {
     pub(crate) fn handle_and_wake(&self, input: Input<'_>) {
         self.handle_input(input);
         unlock_and_wake(self.core());
+    }
+
+    /// Replaces the server list, which may move the session.
+    pub(crate) fn update_servers(&self, servers: &[Server]) {
+        let now_ms = self.now_ms();
+        let mut core = self.core();
+        let numbers = core.servers.replace(servers);
+        core.session.update_servers(now_ms, &numbers);
+        unlock_and_wake(core);
     }
 
     /// Waits for a permit, sends the request, and waits for the response. On success, arms
@@ -188,9 +199,14 @@ impl Shared {
         core.remove_unused_watches(now_ms);
         while let Some(effect) = core.session.poll_effect() {
             match effect {
-                Effect::Connect(server) => commands.push(Command::Connect(server)),
+                // If the server has been removed since, a `Disconnect` follows.
+                Effect::Connect(number) => {
+                    commands.extend(core.servers.get(number).map(Command::Connect));
+                }
                 Effect::Disconnect => commands.push(Command::Disconnect),
-                Effect::Probe(server) => commands.push(Command::Probe(server)),
+                Effect::Probe(number) => {
+                    commands.extend(core.servers.get(number).map(|it| Command::Probe(number, it)));
+                }
                 Effect::Done(id, outcome) => {
                     let has_permit = core.complete(id, outcome, &mut woken);
                     self.permits.add_permits(usize::from(has_permit));

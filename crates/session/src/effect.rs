@@ -52,9 +52,9 @@ pub struct WatchEvent {
 /// An action for the shell to perform, or an event for it to deliver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Open a connection to the server with this index.
+    /// Open a connection to the server with this number.
     Connect(usize),
-    /// Ask the server with this index, on a separate connection, whether it accepts writes. If so,
+    /// Ask the server with this number, on a separate connection, whether it accepts writes. If so,
     /// report [`Input::Writable`](crate::Input).
     Probe(usize),
     /// Close the connection or abort the attempt. Report no further input from it.

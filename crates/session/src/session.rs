@@ -9,6 +9,7 @@
 //!   events therefore pass the ACL check, and arrive before any reply that reflects them.
 //! - If SASL is required, its exchange precedes all of these, and the session counts as connected
 //!   only after it.
+//! - A move to another server first waits for the replies in flight, and sends no new requests.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -37,10 +38,13 @@ const HANDSHAKE_MS_MIN: i64 = 5000;
 const PROBE_MS_MIN: i64 = 100;
 const PROBE_MS_MAX: i64 = 60_000;
 
+/// Maximum time for which a move to another server waits for the replies in flight.
+const DRAIN_MS_MAX: i64 = 1000;
+
 /// The configuration of a session.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
-    /// Number of servers; at least one.
+    /// Initial number of servers; at least one. They are numbered from 0.
     pub servers: usize,
     /// The session timeout to request, in milliseconds.
     pub timeout_ms: i32,
@@ -113,7 +117,11 @@ pub struct Session {
     settings: Settings,
     prng: Prng,
     servers: Servers,
+    /// The server of the current or last connection.
+    server: usize,
     link: Link,
+    /// The deadline of a pending move to another server. Set only while the link is up.
+    move_by_ms: Option<i64>,
     state: State,
     id: SessionId,
     password: [u8; PASSWORD_LEN],
@@ -159,7 +167,9 @@ impl Session {
             settings,
             servers: Servers::new(settings.servers.max(1), &mut prng),
             prng,
+            server: 0,
             link: Link::Down { retry_ms: now_ms },
+            move_by_ms: None,
             state: State::New,
             id: SessionId::NONE,
             password: [0; PASSWORD_LEN],
@@ -201,6 +211,40 @@ impl Session {
         self.zxid
     }
 
+    /// Returns the server that the session is connected to.
+    #[must_use]
+    pub fn server(&self) -> Option<usize> {
+        (self.link == Link::Up).then_some(self.server)
+    }
+
+    /// Replaces the server list with `servers`, a set of numbers. An empty one changes nothing.
+    ///
+    /// The session moves if its server is removed. If the list grows, it moves with the probability
+    /// that evens out the load.
+    pub fn update_servers(&mut self, now_ms: i64, servers: &[usize]) {
+        if servers.is_empty() || self.is_closing || self.link == Link::Finished {
+            return;
+        }
+        let is_down = matches!(self.link, Link::Down { .. });
+        let is_leaving = is_down || self.move_by_ms.is_some();
+        let home = if is_leaving { self.servers.peek() } else { self.server };
+        self.servers.replace(servers, home, &mut self.prng);
+        if is_down {
+            return;
+        }
+        if self.servers.peek() == self.server {
+            self.servers.skip();
+            if self.move_by_ms.take().is_some() {
+                self.send_waiting(now_ms);
+            }
+        } else if self.link == Link::Up && !self.sent.is_empty() {
+            let drain_ms = DRAIN_MS_MAX.min(self.timeout_ms / 3);
+            self.move_by_ms.get_or_insert(now_ms + drain_ms);
+        } else {
+            self.disconnect(now_ms);
+        }
+    }
+
     /// Returns the size limits for replies.
     #[must_use]
     pub fn limits(&self) -> Limits {
@@ -237,7 +281,7 @@ impl Session {
         }
         let until_ms = now_ms.saturating_add(self.settings.connect_timeout_ms);
         self.waiting.push_back((request_id, request, until_ms));
-        if self.link == Link::Up {
+        if self.link == Link::Up && self.move_by_ms.is_none() {
             self.send_waiting(now_ms);
         }
         Ok(())
@@ -301,7 +345,7 @@ impl Session {
             Input::Closed => self.close(now_ms),
             Input::TimePassed => self.handle_timeouts(now_ms),
             Input::Writable(server) => {
-                if self.is_read_only() {
+                if self.is_read_only() && self.servers.contains(server) {
                     self.servers.prefer(server);
                     self.disconnect(now_ms);
                 }
@@ -345,7 +389,7 @@ impl Session {
         let waits_ms = self.waiting.front().map_or(i64::MAX, |(.., until_ms)| *until_ms);
         let is_suspended = self.state == State::Suspended;
         let ends_ms = if is_suspended { self.session_deadline_ms() } else { i64::MAX };
-        Some(link_ms.min(waits_ms).min(ends_ms))
+        Some(link_ms.min(waits_ms).min(ends_ms).min(self.move_by_ms.unwrap_or(i64::MAX)))
     }
 
     fn is_read_only(&self) -> bool {
@@ -392,6 +436,9 @@ impl Session {
                 self.disconnect(now_ms);
             }
             Link::Up if now_ms >= self.read_deadline_ms() => self.disconnect(now_ms),
+            Link::Up if self.move_by_ms.is_some_and(|by_ms| now_ms >= by_ms) => {
+                self.disconnect(now_ms);
+            }
             Link::Up if now_ms >= self.ping_due_ms() => {
                 self.send(now_ms, ReplyHeader::PING_XID, OpCode::Ping, &[]);
             }
@@ -426,7 +473,8 @@ impl Session {
         let limit_ms = self.connect_timeout_per_server_ms().max(OPENING_MS_MIN);
         self.link =
             Link::Opening { until_ms: now_ms + self.session_timeout_per_server_ms().min(limit_ms) };
-        self.effects.push_back(Effect::Connect(self.servers.next()));
+        self.server = self.servers.next();
+        self.effects.push_back(Effect::Connect(self.server));
     }
 
     /// Returns one server's share of the session timeout, so that all can be tried before expiry.
@@ -479,6 +527,7 @@ impl Session {
         self.output.clear();
         self.unnumbered_ms.clear();
         self.sasl_event = None;
+        self.move_by_ms = None;
         for sent in core::mem::take(&mut self.sent) {
             self.forget_removed(&sent.watching);
             if let Some(request_id) = sent.request_id {
@@ -521,6 +570,9 @@ impl Session {
         self.is_closing = true;
         match self.link {
             Link::Up => {
+                // Requests that a move held back precede the close.
+                self.move_by_ms = None;
+                self.send_waiting(now_ms);
                 let xid = self.next_xid();
                 let op = OpCode::CloseSession;
                 self.send(now_ms, xid, op, &[]);
@@ -608,6 +660,9 @@ impl Session {
         let consumed = frames.consumed();
         input.drain(..consumed);
         self.input = input;
+        if self.move_by_ms.is_some() && self.sent.is_empty() {
+            self.disconnect(now_ms);
+        }
     }
 
     /// Fails the oldest request in flight, which the oversized frame answers. A retry would not

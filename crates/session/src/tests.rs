@@ -457,3 +457,92 @@ fn sasl_precedes_everything_on_each_connection() {
     assert!(fixture.effects().contains(&Effect::Disconnect));
     assert_eq!(fixture.session.poll_sasl(), None);
 }
+
+/// Returns a session on server 0 that has request 1 in flight and request 2 held back by a move to
+/// server 1.
+fn moving() -> Fixture {
+    let mut fixture = Fixture::connected();
+    fixture.submit(1, OpCode::Delete, Watching::Unchanged).unwrap();
+    fixture.session.update_servers(0, &[1]);
+    fixture.submit(2, OpCode::Create, Watching::Unchanged).unwrap();
+    assert_eq!((fixture.sent(), fixture.effects()), (vec![(1, OpCode::Delete)], vec![]));
+    fixture
+}
+
+#[test]
+fn move_waits_for_replies_and_keeps_the_session() {
+    let mut fixture = moving();
+    fixture.reply(1, 7, 0);
+    fixture.wait();
+    assert_eq!(
+        fixture.effects(),
+        [
+            Effect::Done(RequestId(1), answered(7, 0)),
+            Effect::Disconnect,
+            Effect::Changed(State::Suspended),
+            Effect::Connect(1)
+        ]
+    );
+    fixture.handle(Input::Connected);
+    let payload = fixture.frames().remove(0);
+    assert_eq!(ConnectRequest::decode(&payload, Limits::default()).unwrap().session, ID);
+    fixture.grant(ID, 3000);
+    assert_eq!((fixture.sent(), fixture.session.server()), (vec![(2, OpCode::Create)], Some(1)));
+}
+
+#[test]
+fn move_gives_up_on_a_silent_server() {
+    let mut fixture = moving();
+    fixture.wait();
+    assert_eq!(fixture.now_ms, 1000);
+    assert!(fixture.effects().contains(&Effect::Done(RequestId(1), Outcome::ConnectionLost)));
+}
+
+#[test]
+fn move_is_canceled_if_the_server_returns_to_the_list() {
+    let mut fixture = moving();
+    fixture.session.update_servers(0, &[0]);
+    assert_eq!((fixture.sent(), fixture.effects()), (vec![(2, OpCode::Create)], vec![]));
+}
+
+#[test]
+fn close_during_a_move_sends_the_held_requests_first() {
+    let mut fixture = moving();
+    fixture.handle(Input::Closed);
+    assert_eq!(fixture.sent(), [(2, OpCode::Create), (3, OpCode::CloseSession)]);
+}
+
+#[test]
+fn empty_or_unchanged_server_list_keeps_the_connection() {
+    let mut fixture = Fixture::connected();
+    fixture.session.update_servers(0, &[]);
+    fixture.session.update_servers(0, &[0]);
+    assert_eq!((fixture.effects(), fixture.session.server()), (vec![], Some(0)));
+}
+
+#[test]
+fn session_uses_only_listed_servers_whenever_the_list_changes() {
+    for seed in 0..300 {
+        let mut prng = base::Prng::new(seed);
+        let session = Session::new(Fixture::settings(3), seed, 0);
+        let (mut fixture, mut list) = (Fixture { now_ms: 0, session }, vec![0, 1, 2]);
+        fixture.effects();
+        for _ in 0..60 {
+            match prng.pick(5) {
+                0 => {
+                    let bits = 1 + prng.pick(63);
+                    list = (0..6).filter(|server| bits >> server & 1 == 1).collect();
+                    fixture.session.update_servers(fixture.now_ms, &list);
+                }
+                1 => fixture.handle(Input::Connected),
+                2 => fixture.grant(ID, 3000),
+                3 => fixture.handle(Input::Disconnected),
+                _ => fixture.wait(),
+            }
+            let is_listed = |server: usize| list.contains(&server);
+            assert!(fixture.session.server().is_none_or(is_listed), "seed {seed}");
+            let strays = |it: &Effect| matches!(it, Effect::Connect(to) if !is_listed(*to));
+            assert!(!fixture.effects().iter().any(strays), "seed {seed}");
+        }
+    }
+}

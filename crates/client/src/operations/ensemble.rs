@@ -76,6 +76,7 @@ impl Client {
     /// Reads the ensemble's configuration.
     ///
     /// The data is text: one `server.N=...` line per server, and a `version=` line in hexadecimal.
+    /// [`EnsembleConfig`](crate::EnsembleConfig) parses it.
     ///
     /// # Examples
     /// ```no_run
@@ -111,7 +112,9 @@ impl Client {
     /// Changes the ensemble's membership and returns the new configuration, in the format of
     /// [`Client::config`].
     ///
-    /// Apache ZooKeeper requires `reconfigEnabled` on the servers.
+    /// The servers need `reconfigEnabled`, and the session needs the right to write
+    /// `/zookeeper/config`. If the leader changes, the reply may be lost although the change is
+    /// committed. A request with a [`version`](Reconfigure::version) is safe to send again.
     ///
     /// # Examples
     /// ```no_run
