@@ -1,12 +1,15 @@
 //! The `config` and `reconfig` commands.
 
 use std::fs;
+use std::path::Path;
 
+use rookeeper_client::Member;
 use serde_json::json;
 
 use super::Command;
 use crate::error::{PathContext, ShellError};
 use crate::output::CommandOutput;
+use crate::recipes::settings_file::{self, Format};
 use crate::shell::Shell;
 use tools::options::{ParsedArgs, flag, value};
 
@@ -47,20 +50,11 @@ fn config(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-/// Formats the configuration version and the connect string, for `config -c`.
+/// Formats the configuration version and the connect string, for `config -c`. Each address is one
+/// that a client can use (C-090).
 fn client_config(text: &str) -> String {
     let version = text.lines().find_map(|line| line.strip_prefix("version=")).unwrap_or_default();
-    let address = |line: &str| {
-        let (_, rest) = line.strip_prefix("server.")?.split_once('=')?;
-        let (peer, client) = rest.split_once(';')?;
-        let host = peer.split(':').next().unwrap_or_default();
-        // A bare port or a wildcard address means the host of the quorum address.
-        Some(match client.rsplit_once(':') {
-            Some(("0.0.0.0", port)) => format!("{host}:{port}"),
-            Some(_) => client.to_owned(),
-            None => format!("{host}:{client}"),
-        })
-    };
+    let address = |line: &str| Some(line.parse::<Member>().ok()?.client_address()?.to_string());
     let addresses: Vec<String> = text.lines().filter_map(address).collect();
     format!("{version} {}", addresses.join(","))
 }
@@ -112,23 +106,44 @@ fn reconfig(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-/// Returns the `server.N=` lines of a file.
 fn read_members_file(file: &str) -> Result<String, ShellError> {
-    let text = fs::read_to_string(file)
-        .map_err(|error| ShellError::new(format!("Error processing {file}{error}")))?;
-    let lines = text.lines().map(str::trim).filter(|line| line.starts_with("server."));
-    Ok(lines.collect::<Vec<_>>().join("\n"))
+    let bytes = fs::read(file).map_err(|error| error.to_string());
+    let members = bytes.and_then(|bytes| parse_members(&bytes));
+    members.map_err(|error| ShellError::new(format!("Error processing {file}{error}")))
+}
+
+/// Returns the server, group and weight lines of a properties file. Any other key but `version` is
+/// an error, because skipping a misspelled line would remove that member.
+fn parse_members(bytes: &[u8]) -> Result<String, String> {
+    let file = settings_file::parse(Path::new(""), bytes, Some(Format::Properties))?;
+    let mut lines = Vec::new();
+    for (key, value) in file.settings.iter().filter(|(key, _)| key != "version") {
+        if !["server.", "group", "weight"].iter().any(|prefix| key.starts_with(prefix)) {
+            return Err(format!("Unrecognised parameter: {key}"));
+        }
+        lines.push(format!("{key}={}", value.trim()));
+    }
+    Ok(lines.join("\n"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    // C-090
     #[test]
     fn client_config_lists_version_and_addresses() {
         let config =
             "server.1=a:2888:3888:participant;0.0.0.0:2181\nserver.2=b:1:2;c:7\nversion=1f";
         assert_eq!(client_config(config), "1f a:2181,c:7");
         assert_eq!(client_config(""), " ");
+        assert_eq!(client_config("server.1=[::1]:1:2;[::]:3\nversion=0"), "0 [::1]:3");
+    }
+
+    #[test]
+    fn members_file_keeps_groups_and_rejects_unknown_keys() {
+        let file = b"# list\nserver.1 = a\\:1\\:2 \ngroup.1=1\nweight.1=2\nversion=5\n";
+        assert_eq!(parse_members(file).unwrap(), "server.1=a:1:2\ngroup.1=1\nweight.1=2");
+        assert_eq!(parse_members(b"sever.1=a:1:2").unwrap_err(), "Unrecognised parameter: sever.1");
     }
 }

@@ -14,7 +14,7 @@ mod naming;
 mod output;
 mod queues;
 mod services;
-mod settings_file;
+pub(crate) mod settings_file;
 
 use std::fmt::Display;
 use std::time::Duration;

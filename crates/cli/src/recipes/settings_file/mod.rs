@@ -11,7 +11,7 @@ use std::path::Path;
 pub(super) use properties::format_line;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(super) enum Format {
+pub(crate) enum Format {
     Properties,
     Yaml,
     Json,
@@ -19,9 +19,9 @@ pub(super) enum Format {
 
 /// The contents of a settings file.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct SettingsFile {
+pub(crate) struct SettingsFile {
     /// Keys and values in file order. If a key appears twice, the last value wins.
-    pub(super) settings: Vec<(String, String)>,
+    pub(crate) settings: Vec<(String, String)>,
     /// Warnings about text that may not be parsed as its author intended.
     pub(super) warnings: Vec<String>,
 }
@@ -30,7 +30,7 @@ pub(super) struct SettingsFile {
 ///
 /// # Errors
 /// A message that names the cause, and the line where there is one.
-pub(super) fn parse(
+pub(crate) fn parse(
     path: &Path,
     bytes: &[u8],
     format: Option<Format>,
