@@ -71,6 +71,16 @@ impl CommandOutput {
     }
 }
 
+/// Formats each row as a line, with every column as wide as its widest cell.
+pub(crate) fn align_columns<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
+    let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
+    let line = |row: &[String; N]| {
+        let cells = row.iter().enumerate().map(|(n, cell)| format!("{cell:0$}", width(n)));
+        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
+    };
+    rows.iter().map(line).collect()
+}
+
 /// A path and its data: as text, or as base64 if it is not text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

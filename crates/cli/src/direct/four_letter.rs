@@ -122,6 +122,11 @@ impl std::fmt::Display for WordError {
     }
 }
 
+/// The value of a `Name: value` line of `srvr`.
+pub(super) fn field<'a>(srvr: &'a str, name: &str) -> Option<&'a str> {
+    srvr.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
+}
+
 /// Sends a four-letter word and returns the whole response.
 pub(super) async fn send(
     server: &Server,

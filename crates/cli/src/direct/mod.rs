@@ -2,6 +2,7 @@
 //!
 //! Stdout carries only the result. Errors and notices go to stderr.
 
+mod cluster;
 mod error;
 mod four_letter;
 mod membership;
@@ -80,6 +81,17 @@ pub enum Command {
     #[command(after_help = "Example:\n  rookeeper status --server zoo1:2181")]
     Status(status::Status),
 
+    /// List, add, remove and promote the members of a running ensemble.
+    ///
+    /// Changes need reconfigEnabled=true on the servers, and the right to write /zookeeper/config.
+    /// The steps are printed to stderr. The exit code is 1 if a change is refused or a wait times
+    /// out, and 125 if no server responds or the outcome is unknown.
+    #[command(subcommand)]
+    #[command(
+        after_help = "Examples:\n  rookeeper cluster list\n  rookeeper cluster add --auth digest:super:PASSWORD 'server.4=zoo4:2888:3888;2181'"
+    )]
+    Cluster(cluster::Cluster),
+
     /// Send a four-letter word, such as ruok, srvr or mntr, to each server.
     ///
     /// The exit code is 1 if a server rejects the word or is not serving, and 125 if a server does
@@ -128,6 +140,7 @@ pub fn run(command: Command, settings: ClientSettings) -> u8 {
             Command::Stat(stat) => run_operation(stat, settings).await,
             Command::Watch(watch) => run_operation(watch, settings).await,
             Command::Status(status) => status.run(settings).await,
+            Command::Cluster(cluster) => cluster.run(settings).await,
             Command::FourLetterWord(word) => word.run(&settings.security).await,
         }
     };
@@ -154,17 +167,18 @@ async fn run_operation(
     let mut options = operation.options().connection.clone();
     options.settings = settings;
     let client = open_session(&options).await?;
-    let result = operation.run(&client).await.map_err(|error| {
-        if client.status().state == State::AuthFailed {
-            let cause = client.last_connect_error();
-            return Error::rejected(
-                cause.as_deref().unwrap_or("the server rejected the credentials"),
-            );
-        }
-        explain_oversized_reply(&client).map_or(error, Error::unavailable)
-    });
+    let result = operation.run(&client).await.map_err(|it| explain_session_error(&client, it));
     close_session(&client).await;
     result.map(|()| 0)
+}
+
+/// Replaces the error of a request with its cause, if that lies in the session.
+fn explain_session_error(client: &Client, error: Error) -> Error {
+    if client.status().state == State::AuthFailed {
+        let cause = client.last_connect_error();
+        return Error::rejected(cause.as_deref().unwrap_or("the server rejected the credentials"));
+    }
+    explain_oversized_reply(client).map_or(error, Error::unavailable)
 }
 
 /// Fails at once if no server accepts a connection. Otherwise waits, since an election may be

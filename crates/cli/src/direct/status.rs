@@ -8,16 +8,16 @@ use std::io;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use rookeeper_client::Server;
+use rookeeper_client::{Member, Server};
 use serde::{Serialize, Serializer};
 use serde_json::json;
 use tools::{Color, escape_field, write_output};
 
 use super::error::{Error, UNAVAILABLE};
-use super::four_letter::{WordError, send};
-use super::membership::{self, Member};
+use super::four_letter::{WordError, field, send};
+use super::membership::{self, guess_client};
 use super::{Options, close_session};
-use crate::output::CommandOutput;
+use crate::output::{CommandOutput, align_columns};
 use crate::security::ClientSettings;
 
 /// How long one server may take for one request, unless `--timeout` is given.
@@ -130,12 +130,12 @@ impl Status {
         // The configuration names no TLS port, unless `clientPort` serves both.
         let is_plain = self.options.connection.settings.security.tls().is_none();
         let is_unified =
-            known.and_then(|it| it.client.as_ref()).is_some_and(|it| it.port == source.port);
-        let listed = member.client.as_ref().filter(|_| is_plain || is_unified);
-        if let Some(server) = seed.map(|(seed, _)| seed).or(listed) {
-            return Target { id, server: Some(server.clone()), is_guess: false };
+            known.and_then(Member::client_address).is_some_and(|it| it.port == source.port);
+        let listed = member.client_address().filter(|_| is_plain || is_unified);
+        if let Some(server) = seed.map(|(seed, _)| seed.clone()).or(listed) {
+            return Target { id, server: Some(server), is_guess: false };
         }
-        let mut server = known.and_then(|known| member.guess_client(known, source.port));
+        let mut server = known.and_then(|known| guess_client(member, known, source.port));
         if let Some(guess) = &server
             && self.identify(guess).await.is_some_and(|found| found.id != member.id)
         {
@@ -252,11 +252,6 @@ impl Row {
     }
 }
 
-/// The value of a `Name: value` line of `srvr`.
-fn field<'a>(srvr: &'a str, name: &str) -> Option<&'a str> {
-    srvr.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
-}
-
 /// Zxids are strings in JSON, because many readers lose precision above 2^53.
 fn serialize_zxid<S: Serializer>(zxid: &Option<u64>, serializer: S) -> Result<S::Ok, S::Error> {
     zxid.map(|zxid| format!("{zxid:#x}")).serialize(serializer)
@@ -293,11 +288,8 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
     let paint = |color: Color, text: &str| tools::paint(color, text, &io::stdout());
     let lines: Vec<_> =
         [HEADER.map(String::from)].into_iter().chain(rows.iter().map(Row::cells)).collect();
-    let width = |column: usize| lines.iter().map(|line| line[column].len()).max().unwrap_or(0);
     let mut text = String::new();
-    for (number, line) in lines.iter().enumerate() {
-        let cells = line.iter().enumerate().map(|(n, cell)| format!("{cell:0$}", width(n)));
-        let line = cells.collect::<Vec<_>>().join("  ").trim_end().to_owned();
+    for (number, line) in align_columns(&lines).into_iter().enumerate() {
         let has_failed = number > 0 && !rows[number - 1].is_serving();
         text += &if has_failed { paint(Color::Red, &line) } else { line };
         text += "\n";

@@ -1,0 +1,240 @@
+//! The session through which the configuration is read and changed.
+
+use std::time::Duration;
+
+use rookeeper_client::{
+    Client, EnsembleConfig, ErrorCode, Member, ReadError, ReconfigError, SetError, State, Zxid,
+};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tools::eprint_line;
+
+use super::rules;
+use super::survey::{Report, Surveyor};
+use crate::connection::ConnectionOptions;
+use crate::direct::error::Error;
+use crate::direct::{TIMEOUT, close_session, explain_session_error, open_session};
+use crate::security::ClientSettings;
+
+const CONFIG: &str = "/zookeeper/config";
+
+/// The delay between two looks at a state that is waited for.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+const NO_PERMISSION: &str = "no permission to write /zookeeper/config; authenticate as the super \
+    user (DigestAuthenticationProvider.superDigest on the servers, and --auth \
+    digest:super:PASSWORD), or as a user to whom the super user has granted the right with setAcl";
+
+/// One incremental reconfiguration.
+#[derive(Clone, Copy)]
+pub(super) enum Edit<'a> {
+    /// Adds a member, or replaces the one with its id.
+    Join(&'a Member),
+    Leave(i64),
+}
+
+impl Edit<'_> {
+    fn is_in(self, config: &EnsembleConfig) -> bool {
+        match self {
+            Edit::Join(member) => rules::has_member(config, member),
+            Edit::Leave(id) => config.member(id).is_none(),
+        }
+    }
+}
+
+pub(super) struct Admin {
+    connection: ConnectionOptions,
+    client: Client,
+    surveyor: Surveyor,
+}
+
+impl Admin {
+    pub(super) async fn connect(
+        options: &ConnectionOptions,
+        settings: ClientSettings,
+    ) -> Result<Admin, Error> {
+        let mut connection = options.clone();
+        connection.settings = settings;
+        let seeds = connection.connect_to(&connection.server).servers()?;
+        // The configuration is outside every chroot.
+        connection.server.truncate(options.server.find('/').unwrap_or(options.server.len()));
+        let client = open_session(&connection).await?;
+        Ok(Admin { surveyor: Surveyor::new(connection.clone(), seeds), connection, client })
+    }
+
+    pub(super) async fn close(&self) {
+        close_session(&self.client).await;
+    }
+
+    /// The time limit of one request.
+    pub(super) fn timeout(&self) -> Duration {
+        self.connection.timeout_or(TIMEOUT)
+    }
+
+    /// A zxid that is at least as new as the last [`read_config`](Self::read_config).
+    pub(super) fn last_zxid(&self) -> Zxid {
+        self.client.last_zxid()
+    }
+
+    pub(super) async fn survey(
+        &mut self,
+        config: &EnsembleConfig,
+        members: &[Member],
+    ) -> Vec<Report> {
+        self.surveyor.survey(config, members).await
+    }
+
+    /// Reads the committed configuration. While there is no leader, it waits up to `limit`, but at
+    /// least for the time limit of one request.
+    pub(super) async fn read_config(&mut self, limit: Duration) -> Result<EnsembleConfig, Error> {
+        let limit = limit.max(self.timeout());
+        let deadline = Instant::now() + limit;
+        let node = loop {
+            let reading = async {
+                self.client.sync("/").await.map_err(|error| (error.code(), error.to_string()))?;
+                let failed = |error: ReadError| (error.code(), error.to_string());
+                self.client.config().await.map_err(failed)
+            };
+            match timeout_at(deadline, reading).await {
+                Ok(Ok(node)) => break node,
+                Ok(Err((Some(ErrorCode::ConnectionLoss), _))) => sleep(POLL_INTERVAL).await,
+                Ok(Err(_)) if self.client.status().state == State::Expired => {
+                    self.client = open_session(&self.connection).await?;
+                }
+                Ok(Err((code, text))) => {
+                    let error = Error::request(CONFIG, code, &text);
+                    return Err(explain_session_error(&self.client, error));
+                }
+                Err(_) => {
+                    return Err(Error::unavailable(format!(
+                        "cannot read the configuration from {} within {} s; see rookeeper status",
+                        self.connection.server,
+                        limit.as_secs()
+                    )));
+                }
+            }
+        };
+        match EnsembleConfig::try_from(&node) {
+            Ok(config) if config.members.is_empty() => Err(Error::rejected(
+                "the server runs standalone and has no members; to grow it, restart it with its \
+                 own server line, standaloneEnabled=false and reconfigEnabled=true",
+            )),
+            Ok(config) => Ok(config),
+            Err(error) => Err(Error::rejected(format!("{CONFIG}: {error}"))),
+        }
+    }
+
+    /// Checks that the servers allow reconfiguration, and that this session has the right to it.
+    ///
+    /// Both requests name a version that cannot match, so they change nothing. The second is needed
+    /// because a `reconfig` checks the right last.
+    pub(super) async fn check_access(&self) -> Result<(), Error> {
+        let checks = async {
+            match self.client.reconfigure().version(i64::MAX).await {
+                Ok(_) | Err(ReconfigError::BadVersion | ReconfigError::ReconfigInProgress) => {}
+                Err(error) => return Err(explain(&error)),
+            }
+            match self.client.set(CONFIG, b"").version(i32::MAX).await {
+                Err(SetError::NoAuth) => Err(Error::rejected(NO_PERMISSION)),
+                _ => Ok(()),
+            }
+        };
+        let silent = |_| Err(Error::unavailable("the ensemble does not respond; nothing changed"));
+        timeout(self.timeout(), checks).await.unwrap_or_else(silent)
+    }
+
+    /// Applies `edit` if the configuration still has `version`, and returns the new configuration.
+    ///
+    /// A change of the leader or of the server's role loses the reply. The configuration then shows
+    /// the outcome. If it is unchanged, the request is sent again: the version lets at most one of
+    /// the copies succeed.
+    pub(super) async fn commit(
+        &mut self,
+        edit: Edit<'_>,
+        version: i64,
+        limit: Duration,
+    ) -> Result<EnsembleConfig, Error> {
+        let deadline = Instant::now() + limit;
+        let unknown = |error: Error| {
+            error.advise("the change may still be committed, so check rookeeper cluster list")
+        };
+        let mut may_be_pending = false;
+        loop {
+            let cause = match timeout(self.timeout(), self.send(edit, version)).await {
+                Ok(Ok(Some(config))) => return Ok(config),
+                Ok(Err(ReconfigError::BadVersion)) => "the version does not match",
+                Ok(Err(ReconfigError::ReconfigInProgress)) => "another change is pending",
+                // A follower that has just caught up may not be counted yet.
+                Ok(Err(ReconfigError::NewConfigNoQuorum)) => {
+                    "the leader has no quorum of the new voters in sync"
+                }
+                Ok(Err(error)) if !is_reply_lost(&error) => return Err(explain(&error)),
+                Ok(_) | Err(_) => {
+                    eprint_line("the reply was lost; reading the configuration for the outcome");
+                    may_be_pending = true;
+                    "no reply arrived"
+                }
+            };
+            let config = self.read_config(limit).await.map_err(unknown)?;
+            if config.version != version {
+                return if edit.is_in(&config) {
+                    Ok(config)
+                } else {
+                    Err(outdated(version, &config))
+                };
+            }
+            if Instant::now() >= deadline {
+                let text = format!("not committed within {} s: {cause}", limit.as_secs());
+                return Err(match may_be_pending {
+                    true => unknown(Error::unavailable(text)),
+                    false => Error::rejected(text),
+                });
+            }
+            eprint_line(&format!("{cause}; retrying"));
+            sleep(5 * POLL_INTERVAL).await;
+        }
+    }
+
+    /// Returns `None` if the reply cannot be parsed.
+    async fn send(
+        &self,
+        edit: Edit<'_>,
+        version: i64,
+    ) -> Result<Option<EnsembleConfig>, ReconfigError> {
+        let request = self.client.reconfigure().version(version);
+        let node = match edit {
+            Edit::Join(member) => request.joining(&member.to_string()).await?,
+            Edit::Leave(id) => request.leaving(&id.to_string()).await?,
+        };
+        Ok(EnsembleConfig::try_from(&node).ok())
+    }
+}
+
+/// The error for a configuration that someone else has changed.
+pub(super) fn outdated(expected: i64, config: &EnsembleConfig) -> Error {
+    Error::rejected(format!(
+        "the configuration has version {:x}, not {expected:x}, so someone else has changed it; \
+         check rookeeper cluster list",
+        config.version
+    ))
+}
+
+fn is_reply_lost(error: &ReconfigError) -> bool {
+    matches!(error.code(), Some(ErrorCode::ConnectionLoss | ErrorCode::SessionExpired))
+}
+
+fn explain(error: &ReconfigError) -> Error {
+    Error::rejected(match error.code() {
+        Some(ErrorCode::NoAuth) => NO_PERMISSION,
+        Some(ErrorCode::ReconfigDisabled) => {
+            "reconfiguration is disabled; set reconfigEnabled=true on every member, with a rolling \
+             restart"
+        }
+        Some(ErrorCode::Unimplemented) => "the leader does not support reconfiguration",
+        Some(ErrorCode::BadArguments) => {
+            "the leader rejected the new configuration, and its log has the reason; members need \
+             distinct addresses, a single voter needs standaloneEnabled=false, and several \
+             addresses need multiAddress.enabled"
+        }
+        code => return Error::request(CONFIG, code, error),
+    })
+}

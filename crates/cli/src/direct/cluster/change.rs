@@ -1,0 +1,374 @@
+//! The steps of `add`, `remove` and `promote`.
+
+use std::slice;
+use std::time::Duration;
+
+use rookeeper_client::{EnsembleConfig, Member, Role};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+use tools::eprint_line;
+
+use super::ChangeOptions;
+use super::admin::{Admin, Edit, POLL_INTERVAL, outdated};
+use super::rules::{self, Ids};
+use super::survey::{Report, State};
+use crate::direct::error::Error;
+use crate::output::CommandOutput;
+
+/// How often a wait reports an unchanged cause.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+
+/// What a server must be before the next step.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Goal {
+    /// Caught up, in any role.
+    Serving,
+    /// Caught up as a follower or the leader, so that its vote counts.
+    AbleToVote,
+    Observing,
+}
+
+impl Goal {
+    fn is_met_by(self, state: &State) -> bool {
+        match self {
+            Goal::Serving => state.problem().is_none(),
+            Goal::AbleToVote => state.can_vote(),
+            Goal::Observing => *state == State::Observer,
+        }
+    }
+}
+
+/// One run of a command that changes the members.
+pub(super) struct Change<'a> {
+    admin: &'a mut Admin,
+    options: &'a ChangeOptions,
+    /// The configuration that the checks apply to.
+    config: EnsembleConfig,
+    first_version: i64,
+    /// The steps so far, for `--json`.
+    steps: Vec<String>,
+}
+
+impl<'a> Change<'a> {
+    pub(super) async fn begin(
+        admin: &'a mut Admin,
+        options: &'a ChangeOptions,
+    ) -> Result<Change<'a>, Error> {
+        let config = admin.read_config(admin.timeout()).await?;
+        Ok(Change { admin, options, first_version: config.version, config, steps: Vec::new() })
+    }
+
+    pub(super) async fn add(mut self, member: &Member) -> Result<(), Error> {
+        let (id, role) = (member.id, role_name(member.role));
+        if let Some(existing) = self.config.member(id) {
+            if rules::has_member(&self.config, member) {
+                return self.finish(&format!("server {id} is already {role}"));
+            }
+            let is_promotion =
+                existing.role == Role::Observer && rules::has_same_addresses(existing, member);
+            return Err(Error::rejected(format!(
+                "server {id} is already a member, as {existing}; {}",
+                match is_promotion {
+                    true => format!("to give it the vote, run rookeeper cluster promote {id}"),
+                    false => "remove it first, or change its line with the shell's reconfig".into(),
+                }
+            )));
+        }
+        self.check_preconditions().await?;
+        self.join(member).await?;
+        self.finish_change(&format!("server {id} is now {role}"))
+    }
+
+    pub(super) async fn remove(mut self, id: i64) -> Result<(), Error> {
+        let Some(role) = self.config.member(id).map(|member| member.role) else {
+            return self.finish(&format!("server {id} is not a member"));
+        };
+        let mut voters = rules::voters(&self.config);
+        voters.remove(&id);
+        if voters.is_empty() {
+            return Err(Error::rejected(format!(
+                "server {id} is the only voter; add another first"
+            )));
+        }
+        self.check_preconditions().await?;
+        let mut is_leader = false;
+        if role == Role::Participant {
+            let reports = self.survey_voters().await;
+            self.check_quorum(&voters, &reports, None)?;
+            is_leader = reports.iter().any(|it| it.id == id && it.state == State::Leader);
+        }
+        if is_leader {
+            self.step(format!("server {id} leads; all clients reconnect when another takes over"));
+        }
+        self.commit(Edit::Leave(id), &format!("remove server {id}")).await?;
+        if is_leader && !self.options.dry_run {
+            self.wait_for_quorum().await.map_err(committed)?;
+        }
+        self.finish_change(&format!("server {id} is removed and can be stopped"))
+    }
+
+    pub(super) async fn promote(mut self, id: i64) -> Result<(), Error> {
+        let Some(mut member) = self.config.member(id).cloned() else {
+            let text = format!("server {id} is not a member; add it with rookeeper cluster add");
+            return Err(Error::rejected(text));
+        };
+        if member.role == Role::Participant {
+            return self.finish(&format!("server {id} is already a voter"));
+        }
+        member.role = Role::Participant;
+        self.check_preconditions().await?;
+        self.wait_for(&member, Goal::Serving, "catch up").await?;
+        let mut voters = rules::voters(&self.config);
+        voters.insert(id);
+        let reports = self.survey_voters().await;
+        self.check_quorum(&voters, &reports, Some(id))?;
+        if rules::spare_voters(&voters, &able_to_vote(&reports)).is_some() {
+            self.commit_member(&member).await?;
+        } else {
+            // The leader counts no observer for the new quorum, but it counts a removed one.
+            let resume = format!("to finish, run rookeeper cluster add '{member}'");
+            self.step(format!("the new quorum needs server {id}, so it must first be a follower"));
+            self.step(format!("if this command is interrupted, then {resume}"));
+            self.commit(Edit::Leave(id), &format!("remove server {id} as an observer")).await?;
+            self.join(&member).await.map_err(|error| error.advise(&resume))?;
+        }
+        self.finish_change(&format!("server {id} is now a voter"))
+    }
+
+    /// Adds a server that is not a member, once it has caught up.
+    async fn join(&mut self, member: &Member) -> Result<(), Error> {
+        if member.role == Role::Observer {
+            self.wait_for(member, Goal::Serving, "catch up").await?;
+        } else {
+            self.wait_for(member, Goal::AbleToVote, "catch up as a follower without a vote")
+                .await?;
+            let mut voters = rules::voters(&self.config);
+            voters.insert(member.id);
+            let reports = self.survey_voters().await;
+            self.check_quorum(&voters, &reports, Some(member.id))?;
+        }
+        self.commit_member(member).await
+    }
+
+    /// Commits a member's line, and waits until the server has taken that role.
+    async fn commit_member(&mut self, member: &Member) -> Result<(), Error> {
+        let (id, role) = (member.id, role_name(member.role));
+        self.commit(Edit::Join(member), &format!("make server {id} {role}: {member}")).await?;
+        if self.options.dry_run {
+            return Ok(());
+        }
+        let goal = if member.role == Role::Observer { Goal::Observing } else { Goal::AbleToVote };
+        self.wait_for(member, goal, &format!("serve as {role}")).await.map_err(committed)
+    }
+
+    async fn check_preconditions(&mut self) -> Result<(), Error> {
+        if let Some(version) = self.options.version.filter(|it| *it != self.config.version) {
+            return Err(outdated(version, &self.config));
+        }
+        self.admin.check_access().await?;
+        if !self.config.groups.is_empty() {
+            return Err(Error::rejected(
+                "the quorum is hierarchical, so its members cannot change one at a time; give the \
+                 whole list, with groups and weights, to the shell's reconfig -file",
+            ));
+        }
+        let (version, voters) = (self.config.version, list(&rules::voters(&self.config)));
+        self.step(format!("configuration version {version:x}: voters {voters}"));
+        Ok(())
+    }
+
+    async fn survey_voters(&mut self) -> Vec<Report> {
+        let voters: Vec<Member> = self.config.voters().cloned().collect();
+        self.admin.survey(&self.config, &voters).await
+    }
+
+    /// Refuses unless a quorum of `voters` is up. `joiner` is known to be up.
+    fn check_quorum(
+        &mut self,
+        voters: &Ids,
+        reports: &[Report],
+        joiner: Option<i64>,
+    ) -> Result<(), Error> {
+        let mut up = able_to_vote(reports);
+        up.extend(joiner);
+        up.retain(|id| voters.contains(id));
+        let missing = reports.iter().filter(|it| voters.contains(&it.id) && !up.contains(&it.id));
+        let causes: String = missing.map(|it| format!("; {}", it.describe())).collect();
+        let counts = format!(
+            "new voters {}: a quorum is {}, with {} up{}",
+            list(voters),
+            rules::quorum_size(voters),
+            up.len(),
+            if joiner.is_some() && self.options.dry_run { " after the wait" } else { "" }
+        );
+        match rules::spare_voters(voters, &up) {
+            None => {
+                let text = format!("refused, because the quorum would be lost: {counts}{causes}");
+                return Err(Error::rejected(text));
+            }
+            Some(0) => self.step(format!("{counts}, so none may fail{causes}")),
+            Some(spare) => self.step(format!("{counts}, so {spare} may fail{causes}")),
+        }
+        Ok(())
+    }
+
+    async fn commit(&mut self, edit: Edit<'_>, action: &str) -> Result<(), Error> {
+        if self.options.dry_run {
+            self.step(format!("would {action}"));
+            return Ok(());
+        }
+        self.step(format!("asking the leader to {action}"));
+        self.config = self.admin.commit(edit, self.config.version, self.limit()).await?;
+        self.step(format!("committed version {:x}", self.config.version));
+        Ok(())
+    }
+
+    /// Waits until a server meets `goal`. A dry run looks only once.
+    async fn wait_for(&mut self, member: &Member, goal: Goal, action: &str) -> Result<(), Error> {
+        let action = format!("server {} to {action}", member.id);
+        if self.options.dry_run {
+            let obstacle = self.find_obstacle(member, goal).await?;
+            let now = obstacle.unwrap_or_else(|| "it is ready".to_owned());
+            self.step(format!("would wait for {action}; now {now}"));
+            return Ok(());
+        }
+        self.step(format!("waiting for {action}"));
+        let mut wait = Wait::new(action, self.limit());
+        while let Some(obstacle) = self.find_obstacle(member, goal).await? {
+            wait.pause(obstacle).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns why a server does not meet `goal` yet.
+    async fn find_obstacle(
+        &mut self,
+        member: &Member,
+        goal: Goal,
+    ) -> Result<Option<String>, Error> {
+        self.check_version().await?;
+        let before = self.admin.last_zxid();
+        let reports = self.admin.survey(&self.config, slice::from_ref(member)).await;
+        if let Some(report) = reports.iter().find(|report| !goal.is_met_by(&report.state)) {
+            return Ok(Some(report.describe()));
+        }
+        // A zxid between two of the ensemble's own is evidence of the same history.
+        self.check_version().await?;
+        let current = before..=self.admin.last_zxid();
+        let zxid = reports.iter().filter_map(|it| it.zxid).find(|zxid| !current.contains(zxid));
+        Ok(zxid.map(|zxid| {
+            format!(
+                "server {} is at zxid {:#x}, the ensemble at {:#x}",
+                member.id, zxid.0, before.0
+            )
+        }))
+    }
+
+    async fn check_version(&mut self) -> Result<(), Error> {
+        match self.admin.read_config(self.limit()).await? {
+            config if config.version == self.config.version => Ok(()),
+            config => Err(outdated(self.config.version, &config)),
+        }
+    }
+
+    /// Waits until a quorum of the voters serves under a new leader.
+    async fn wait_for_quorum(&mut self) -> Result<(), Error> {
+        let action = "a quorum to serve under a new leader";
+        self.step(format!("waiting for {action}"));
+        let mut wait = Wait::new(action.to_owned(), self.limit());
+        loop {
+            let reports = self.survey_voters().await;
+            if rules::spare_voters(&rules::voters(&self.config), &able_to_vote(&reports)).is_some()
+            {
+                return Ok(());
+            }
+            let missing = reports.iter().filter(|report| !report.state.can_vote());
+            wait.pause(missing.map(Report::describe).collect::<Vec<_>>().join("; ")).await?;
+        }
+    }
+
+    fn limit(&self) -> Duration {
+        Duration::from_secs(self.options.wait.into())
+    }
+
+    fn step(&mut self, text: String) {
+        eprint_line(&tools::escape_field(&text));
+        self.steps.push(text);
+    }
+
+    fn finish_change(self, result: &str) -> Result<(), Error> {
+        let is_dry_run = self.options.dry_run;
+        self.finish(if is_dry_run { "dry run: the checks passed" } else { result })
+    }
+
+    fn finish(self, result: &str) -> Result<(), Error> {
+        let version = format!("{:x}", self.config.version);
+        let has_changed = self.config.version != self.first_version;
+        let text = match has_changed {
+            true => format!("{result}; the configuration has version {version}"),
+            false => format!("{result}; nothing changed"),
+        };
+        let lines: Vec<String> = self.config.members.iter().map(Member::to_string).collect();
+        let value = json!({
+            "changed": has_changed,
+            "version": version,
+            "lines": lines,
+            "steps": self.steps,
+        });
+        CommandOutput::new(text, value).print(self.options.options.json);
+        Ok(())
+    }
+}
+
+/// The deadline and the progress lines of one wait.
+struct Wait {
+    action: String,
+    start: Instant,
+    limit: Duration,
+    /// The obstacle that was printed last, and when.
+    printed: Option<(String, Instant)>,
+}
+
+impl Wait {
+    fn new(action: String, limit: Duration) -> Wait {
+        Wait { action, start: Instant::now(), limit, printed: None }
+    }
+
+    /// Reports `obstacle` and sleeps until the next look, or fails after the deadline.
+    async fn pause(&mut self, obstacle: String) -> Result<(), Error> {
+        let elapsed = self.start.elapsed();
+        if elapsed >= self.limit {
+            let (seconds, action) = (self.limit.as_secs(), &self.action);
+            return Err(Error::rejected(format!(
+                "waited {seconds} s for {action}, but {obstacle}"
+            )));
+        }
+        let is_due =
+            |(last, at): &(String, Instant)| *last != obstacle || at.elapsed() >= PROGRESS_INTERVAL;
+        if self.printed.as_ref().is_none_or(is_due) {
+            eprint_line(&format!("  {} s: {}", elapsed.as_secs(), tools::escape_field(&obstacle)));
+            self.printed = Some((obstacle, Instant::now()));
+        }
+        sleep((elapsed / 10).clamp(POLL_INTERVAL, 10 * POLL_INTERVAL)).await;
+        Ok(())
+    }
+}
+
+fn committed(error: Error) -> Error {
+    error.advise("the change itself is committed")
+}
+
+fn able_to_vote(reports: &[Report]) -> Ids {
+    reports.iter().filter(|report| report.state.can_vote()).map(|report| report.id).collect()
+}
+
+fn role_name(role: Role) -> &'static str {
+    match role {
+        Role::Participant => "a voter",
+        Role::Observer => "an observer",
+    }
+}
+
+fn list(ids: &Ids) -> String {
+    ids.iter().map(i64::to_string).collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,151 @@
+//! `rookeeper cluster`: lists and changes the members of a running ensemble.
+//!
+//! # Invariants
+//! - Each request is conditional on the configuration version that was checked.
+//! - The voters change only if members that are known to be up form a quorum of the new voters.
+//! - A command whose result is already in place succeeds and changes nothing.
+
+mod admin;
+mod change;
+mod list;
+mod rules;
+mod survey;
+
+use std::net::IpAddr;
+
+use rookeeper_client::Member;
+
+use super::Options;
+use super::error::Error;
+use crate::security::ClientSettings;
+use admin::Admin;
+use change::Change;
+
+#[derive(clap::Subcommand)]
+pub enum Cluster {
+    /// Print the configuration's version, and each member's role, addresses and state.
+    #[command(after_help = "Example:\n  rookeeper cluster list --server zoo1")]
+    List(List),
+
+    /// Add a member, once it has caught up with the leader.
+    ///
+    /// Start the new server first, with the lines of the current members and its own line. It then
+    /// follows the leader without a vote. It becomes a voter, unless its line says observer.
+    #[command(
+        after_help = "Examples:\n  rookeeper cluster add 'server.4=zoo4:2888:3888;2181'\n  rookeeper cluster add 'server.5=zoo5:2888:3888:observer;2181'"
+    )]
+    Add(Add),
+
+    /// Remove a member, unless the remaining voters that are up would be no quorum.
+    ///
+    /// The member may be the leader, or be down. A removed server keeps serving clients without a
+    /// vote until it is stopped.
+    #[command(after_help = "Example:\n  rookeeper cluster remove --dry-run 2")]
+    Remove(ById),
+
+    /// Turn an observer into a voter.
+    ///
+    /// If the new quorum needs the observer's own vote, the observer is removed first, and added
+    /// again once it follows the leader.
+    #[command(after_help = "Example:\n  rookeeper cluster promote 5")]
+    Promote(ById),
+}
+
+#[derive(clap::Args)]
+pub struct List {
+    #[command(flatten)]
+    options: Options,
+}
+
+#[derive(clap::Args)]
+pub struct Add {
+    /// The server line: server.ID=HOST:QUORUM_PORT:ELECTION_PORT, then optionally :observer, and
+    /// ;CLIENT_PORT.
+    #[arg(value_name = "LINE", value_parser = parse_line)]
+    member: Member,
+
+    #[command(flatten)]
+    change: ChangeOptions,
+}
+
+#[derive(clap::Args)]
+pub struct ById {
+    /// The member's server id.
+    id: i64,
+
+    #[command(flatten)]
+    change: ChangeOptions,
+}
+
+#[derive(clap::Args)]
+struct ChangeOptions {
+    /// Run the checks and print the steps, but change nothing.
+    #[arg(long)]
+    dry_run: bool,
+
+    /// Refuse unless the configuration has this version, as cluster list prints it.
+    #[arg(long, value_name = "HEX", value_parser = parse_version)]
+    version: Option<i64>,
+
+    /// Seconds to wait at each step, such as for a new member to catch up.
+    #[arg(long, default_value_t = 120, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
+    wait: u32,
+
+    #[command(flatten)]
+    options: Options,
+}
+
+impl Cluster {
+    pub(super) async fn run(self, settings: ClientSettings) -> Result<u8, Error> {
+        let options = match &self {
+            Cluster::List(List { options }) => options,
+            Cluster::Add(Add { change, .. })
+            | Cluster::Remove(ById { change, .. })
+            | Cluster::Promote(ById { change, .. }) => &change.options,
+        };
+        let mut admin = Admin::connect(&options.connection, settings).await?;
+        let result = self.run_with(&mut admin).await;
+        admin.close().await;
+        result.map(|()| 0)
+    }
+
+    async fn run_with(&self, admin: &mut Admin) -> Result<(), Error> {
+        match self {
+            Cluster::List(List { options }) => list::run(admin, options.json).await,
+            Cluster::Add(it) => Change::begin(admin, &it.change).await?.add(&it.member).await,
+            Cluster::Remove(it) => Change::begin(admin, &it.change).await?.remove(it.id).await,
+            Cluster::Promote(it) => Change::begin(admin, &it.change).await?.promote(it.id).await,
+        }
+    }
+}
+
+fn parse_line(text: &str) -> Result<Member, String> {
+    let member = text.parse::<Member>().map_err(|error| error.to_string())?;
+    for peer in &member.peer_addresses {
+        if peer.host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()) {
+            return Err(format!("the other members cannot reach {}; name the host", peer.host));
+        }
+        if peer.quorum_port == peer.election_port {
+            return Err("the quorum port and the election port must differ".to_owned());
+        }
+    }
+    Ok(member)
+}
+
+fn parse_version(text: &str) -> Result<i64, &'static str> {
+    let version = i64::from_str_radix(text.strip_prefix("0x").unwrap_or(text), 16);
+    version.ok().filter(|version| *version >= 0).ok_or("expected a hexadecimal number")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_that_cannot_work_are_rejected() {
+        assert!(parse_line("server.4=d:1:2;0.0.0.0:3").is_ok());
+        for line in ["server.4=0.0.0.0:1:2;3", "server.4=[::]:1:2", "server.4=d:1:1", "d:1:2"] {
+            assert!(parse_line(line).is_err(), "{line}");
+        }
+    }
+}
