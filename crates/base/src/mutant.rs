@@ -132,6 +132,14 @@ mutants! {
     SyncSkipsProposals "a `sync` does not wait for earlier proposals"
     AheadMemberDeposes "a member that is ahead of a restored quorum makes its leader step down"
 
+    // Reconfiguration.
+    CommitIgnoresNewQuorum "a change commits without a quorum of the new configuration"
+    CommitIgnoresOldQuorum "a change commits without a quorum of the old configuration"
+    ElectionIgnoresPending "a leader is established without a quorum of the pending configuration"
+    ActivatedWhenProposed "the leader activates a configuration as soon as it proposes it"
+    PendingNotSaved "a pending configuration is lost in a restart"
+    ForeignListIgnored "a new leader ignores the different member lists that its voters report"
+
     // Authentication.
     UnauthenticatedReadsServed "the read fast path ignores the required authentication"
     ClaimedNameTrusted "an auth packet of the `sasl` scheme authenticates the name in it"

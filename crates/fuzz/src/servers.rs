@@ -3,8 +3,8 @@
 
 use base::{Epoch, ServerId, SessionId, Zxid};
 use bytes::Bytes;
-use node::zab::{Input, Notification, Packet, State, Vote};
-use node::{Entry, ForwardedRequest, PeerIdentity, PeerInput, PeerMessage, decode_notification};
+use node::zab::{Input, LearnerInfo, Notification, Packet, State, Vote};
+use node::{Entry, ForwardedRequest, PeerInput, PeerMessage};
 use sim::{MemberHarness, create_txn};
 use wire::{
     ElectionGreeting, ElectionNotification, Frames, Limits, NOTIFICATION_BYTES_MAX, OpCode,
@@ -20,10 +20,7 @@ pub fn election(bytes: &[u8]) {
     let mut frames = Frames::new(&bytes[consumed..], Limits::new(NOTIFICATION_BYTES_MAX, 0));
     while let Ok(Some(payload)) = frames.next_frame() {
         let Ok(message) = ElectionNotification::read(payload) else { continue };
-        server.receive(PeerInput::Zab(Input::Notified(
-            greeting.server,
-            decode_notification(&message),
-        )));
+        server.receive(PeerInput::Notified(greeting.server, Box::new(message)));
     }
 }
 
@@ -40,6 +37,7 @@ pub fn elections() -> Vec<Vec<u8>> {
                 round: 1,
                 peer_epoch: 1,
                 config: Some("version=0".into()),
+                pending_config: None,
             }
             .write(&mut out);
             end_frame(&mut out, start);
@@ -79,7 +77,7 @@ pub fn quorum(bytes: &[u8]) {
 pub fn quorums() -> Vec<Vec<u8>> {
     let encode = |role: u8, id: i64, all: &[PeerMessage]| {
         let mut out = vec![role];
-        let me = PeerIdentity { server: ServerId(id), votes: true, config_version: Zxid::ZERO };
+        let me = ServerId(id);
         all.iter().for_each(|message| message.write(me, &mut out));
         out
     };
@@ -89,7 +87,7 @@ pub fn quorums() -> Vec<Vec<u8>> {
         let packets = [
             Packet::LeaderInfo(Epoch(1)),
             history,
-            Packet::NewLeader(Epoch(1)),
+            Packet::NewLeader(Epoch(1), None),
             Packet::UpToDate,
             proposal(),
             Packet::Commit(first),
@@ -111,7 +109,7 @@ pub fn quorums() -> Vec<Vec<u8>> {
     };
     let touch = SessionTouch { session, timeout_ms: 6000 };
     let learner_messages = [
-        PeerMessage::Zab(Packet::LearnerInfo { accepted: Epoch::ZERO }),
+        PeerMessage::Zab(Packet::LearnerInfo(LearnerInfo::follower(Epoch::ZERO))),
         PeerMessage::Zab(Packet::AckEpoch { current: Some(Epoch::ZERO), last: Zxid::ZERO }),
         PeerMessage::Zab(Packet::Ack(epoch)),
         forwarded(OpCode::CreateSession, 6000_i32.to_be_bytes().to_vec()),

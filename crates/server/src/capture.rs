@@ -308,7 +308,7 @@ fn fmt_peer_message(peer_message: &PeerMessage, f: &mut fmt::Formatter<'_>) -> f
 
 fn fmt_packet(packet: &Packet<node::Entry>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     match packet {
-        Packet::LearnerInfo { accepted } => write!(f, "FOLLOWERINFO acceptedEpoch={accepted}"),
+        Packet::LearnerInfo(info) => write!(f, "FOLLOWERINFO acceptedEpoch={}", info.accepted),
         Packet::LeaderInfo(epoch) => write!(f, "LEADERINFO epoch={epoch}"),
         Packet::AckEpoch { current: Some(current), last } => {
             write!(f, "ACKEPOCH currentEpoch={current} lastZxid={last}")
@@ -319,13 +319,19 @@ fn fmt_packet(packet: &Packet<node::Entry>, f: &mut fmt::Formatter<'_>) -> fmt::
         Packet::Diff(zxid) => write!(f, "DIFF {zxid}"),
         Packet::Trunc(zxid) => write!(f, "TRUNC {zxid}"),
         Packet::Snap(zxid) => write!(f, "SNAP {zxid}"),
-        Packet::NewLeader(epoch) => write!(f, "NEWLEADER epoch={epoch}"),
+        Packet::NewLeader(epoch, _) => write!(f, "NEWLEADER epoch={epoch}"),
         Packet::Rejected(end) => write!(f, "REJECTED, ahead of {end}"),
         Packet::UpToDate => write!(f, "UPTODATE"),
         Packet::Proposal(zxid, entry) => write!(f, "PROPOSAL {zxid} {}", TxnSummary(entry)),
         Packet::Inform(zxid, entry) => write!(f, "INFORM {zxid} {}", TxnSummary(entry)),
         Packet::Ack(zxid) => write!(f, "ACK {zxid}"),
         Packet::Commit(zxid) => write!(f, "COMMIT {zxid}"),
+        Packet::CommitAndActivate(zxid, leader) => {
+            write!(f, "COMMITANDACTIVATE {zxid} leader={}", leader.0)
+        }
+        Packet::InformAndActivate(zxid, leader, _) => {
+            write!(f, "INFORMANDACTIVATE {zxid} leader={}", leader.0)
+        }
         Packet::Ping(_) | Packet::Pong(_) => write!(f, "PING"),
     }
 }

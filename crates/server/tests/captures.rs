@@ -9,7 +9,7 @@ use node::zab::{
     Effect, ElectionTimeouts, Epochs, History, Input, Notification, Packet, Peer, Quorum,
     QuorumConfig, Retention, State, Timing, Vote,
 };
-use node::{Entry, PeerIdentity, PeerMessage};
+use node::{Entry, PeerMessage};
 use server::capture::{Chunk, Message, MessageBody, messages};
 
 const JAVA: &str = include_str!("captures/java.txt");
@@ -27,11 +27,7 @@ fn fault_19_4787_java_messages_round_trip() {
     assert!(all.len() > 150, "{} messages", all.len());
     let mut written = 0;
     for message in &all {
-        let me = PeerIdentity {
-            server: ServerId(message.from),
-            votes: true,
-            config_version: Zxid::ZERO,
-        };
+        let me = ServerId(message.from);
         let mut bytes = Vec::new();
         match &message.body {
             MessageBody::Handshake(greeting) => greeting.write(&mut bytes),
@@ -41,10 +37,8 @@ fn fault_19_4787_java_messages_round_trip() {
                 bytes.extend(u32::try_from(payload.len()).expect("it is short").to_be_bytes());
                 bytes.extend(payload);
             }
-            // Rookeeper's NEWLEADER omits the member list, which is not read. Snapshots are not
-            // re-encoded.
-            MessageBody::FromLeader(PeerMessage::Zab(Packet::NewLeader(_)))
-            | MessageBody::Snapshot(_) => continue,
+            // Snapshots are not re-encoded.
+            MessageBody::Snapshot(_) => continue,
             MessageBody::FromLearner(sent) | MessageBody::FromLeader(sent) => {
                 sent.write(me, &mut bytes);
                 bytes = without_extensions(&bytes);
@@ -168,7 +162,7 @@ fn learner_sends_the_same_packets_as_java() {
         let (mut epochs, mut last) = (Epochs::default(), Zxid::ZERO);
         for packet in &java {
             match packet {
-                Packet::LearnerInfo { accepted } => {
+                Packet::LearnerInfo(node::zab::LearnerInfo { accepted, .. }) => {
                     epochs = Epochs { accepted: *accepted, current: *accepted }
                 }
                 Packet::AckEpoch { last: held, .. } => last = *held,

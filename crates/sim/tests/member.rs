@@ -35,7 +35,7 @@ fn begin_sync(server: &mut MemberHarness, epoch: Epoch, sync: Packet<Entry>) {
 
 fn join(server: &mut MemberHarness, epoch: Epoch, sync: Packet<Entry>) {
     begin_sync(server, epoch, sync);
-    send(server, Packet::NewLeader(epoch));
+    send(server, Packet::NewLeader(epoch, None));
     send(server, Packet::UpToDate);
 }
 

@@ -133,7 +133,11 @@ fn new_tree_matches_java() {
 #[test]
 fn config_node_is_not_in_the_digest() {
     let mut tree = Tree::new(Options::default());
-    tree.set_config_node("server.1=a:2888:3888:participant\nversion=0", 1_700_000_000_000);
+    tree.set_config_node(
+        "server.1=a:2888:3888:participant\nversion=0",
+        Zxid::ZERO,
+        1_700_000_000_000,
+    );
     let node = tree.node("/zookeeper/config").unwrap();
     assert!(node.data().is_some_and(|list| list.starts_with(b"server.1=a")));
     assert_eq!((node.stat().version, node.stat().mtime), (-1, 1_700_000_000_000));

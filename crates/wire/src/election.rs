@@ -88,6 +88,9 @@ pub struct ElectionNotification {
     pub peer_epoch: i64,
     /// The sender's ensemble configuration, as text. `None` for old servers.
     pub config: Option<String>,
+    /// The sender's pending configuration, as text. An extension of the protocol: it follows the
+    /// last field, where other servers ignore it.
+    pub pending_config: Option<String>,
 }
 
 impl ElectionNotification {
@@ -103,6 +106,9 @@ impl ElectionNotification {
         self.peer_epoch.write(out);
         Self::VERSION.write(out);
         Some(self.config.as_deref().unwrap_or_default().as_bytes()).write(out);
+        if let Some(pending) = &self.pending_config {
+            Some(pending.as_bytes()).write(out);
+        }
     }
 
     /// Reads a notification of any version.
@@ -125,6 +131,7 @@ impl ElectionNotification {
             round,
             peer_epoch: i64::from(zxid.epoch().0),
             config: None,
+            pending_config: None,
         };
         if !input.rest().is_empty() {
             notification.peer_epoch = input.read()?;
@@ -134,6 +141,8 @@ impl ElectionNotification {
             if version >= Self::VERSION {
                 let config = input.buffer()?.ok_or(DecodeError::UnreasonableLength(-1))?;
                 notification.config = Some(text(config).into_owned());
+                let pending = input.buffer().ok().flatten();
+                notification.pending_config = pending.map(|it| text(it).into_owned());
             }
         }
         Ok(notification)
@@ -195,8 +204,16 @@ mod tests {
             round: 4,
             peer_epoch: 6,
             config: Some("version=0".into()),
+            pending_config: None,
         };
         let mut bytes = Vec::new();
+        let pending = ElectionNotification {
+            pending_config: Some("version=1".into()),
+            ..notification.clone()
+        };
+        pending.write(&mut bytes);
+        assert_eq!(ElectionNotification::read(&bytes), Ok(pending));
+        bytes.clear();
         notification.write(&mut bytes);
         assert_eq!(bytes.len(), 44 + 9);
         assert_eq!(ElectionNotification::read(&bytes), Ok(notification.clone()));

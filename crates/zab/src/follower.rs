@@ -6,7 +6,9 @@
 use base::mutant;
 
 use crate::history::History;
-use crate::link::{LeaderLink, LeaderLostReason, PendingAcks, commit_upto, log_proposal};
+use crate::link::{
+    LeaderLink, LeaderLostReason, PendingAcks, activate_upto, commit_upto, log_proposal,
+};
 use crate::packet::Packet;
 use crate::peer::Context;
 
@@ -43,9 +45,16 @@ impl Follower {
                 mutant!(AckedBeforeLogged, ctx.send(self.link.leader, Packet::Ack(zxid)));
                 log_proposal(zxid, txn, history, ctx)
             }
-            Packet::Commit(zxid) => commit_upto(zxid, history, ctx),
-            // During a rolling membership change, the leader may still list this server as an
-            // observer.
+            Packet::Commit(zxid) => {
+                commit_upto(zxid, history, ctx)?;
+                activate_upto(zxid, None, &self.link, ctx)
+            }
+            Packet::CommitAndActivate(zxid, successor) => {
+                commit_upto(zxid, history, ctx)?;
+                activate_upto(zxid, Some(successor), &self.link, ctx)
+            }
+            // A leader of release f674c75 sends INFORM to each learner that it does not list as a
+            // voter.
             Packet::Inform(zxid, txn) => {
                 log_proposal(zxid, txn, history, ctx)?;
                 commit_upto(zxid, history, ctx)
@@ -62,7 +71,8 @@ impl Follower {
             | Packet::Diff(_)
             | Packet::Trunc(_)
             | Packet::Snap(_)
-            | Packet::NewLeader(_)
+            | Packet::InformAndActivate(..)
+            | Packet::NewLeader(..)
             | Packet::Rejected(_)
             | Packet::UpToDate => Err(LeaderLostReason::ProtocolViolation),
         }

@@ -5,16 +5,23 @@
 //! - The history is durable before `currentEpoch`, and both are durable before NEWLEADER is
 //!   acknowledged (ZOOKEEPER-4643, 4646).
 //! - NEWLEADER is acknowledged before any later proposal (ZOOKEEPER-4685).
+//! - The leader's configuration is durable before `currentEpoch`, and is activated only at UPTODATE.
 //! - A voter never joins an epoch older than its `acceptedEpoch`.
+
+use alloc::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
 use crate::ahead::is_ahead;
+use crate::config::QuorumConfig;
 use crate::follower::Follower;
 use crate::history::{History, LogPosition};
-use crate::link::{LeaderLink, LeaderLostReason, PendingAcks, commit_upto, log_proposal};
+use crate::link::{
+    LeaderLink, LeaderLostReason, PendingAcks, activate_upto, check_accepted_epoch, check_role,
+    commit_upto, log_proposal,
+};
 use crate::observer::Observer;
-use crate::packet::Packet;
+use crate::packet::{LearnerInfo, Packet};
 use crate::peer::{Context, Effect};
 use crate::role::Role;
 
@@ -77,7 +84,7 @@ pub(crate) struct Learner {
     phase: Phase,
     /// The leader's commit point. It is applied once the epoch is established.
     committed: Zxid,
-    /// The proposals to acknowledge once the epoch is established, if this server votes.
+    /// The proposals to acknowledge once the epoch is established, unless this server observes.
     pending_acks: PendingAcks,
     /// The epoch in which this server's data is unusable, so that it asks for a snapshot.
     needs_snapshot_in: Option<Epoch>,
@@ -90,11 +97,15 @@ impl Learner {
         needs_snapshot_in: Option<Epoch>,
         ctx: &mut Context<'_, P>,
     ) -> Learner {
-        ctx.send(leader, Packet::LearnerInfo { accepted: ctx.epochs.accepted });
+        let (accepted, is_observer) = (ctx.epochs.accepted, ctx.config.is_observer(ctx.me));
+        let config_version = ctx.config.committed().version;
+        let info = LearnerInfo { accepted, is_observer, config_version };
+        ctx.send(leader, Packet::LearnerInfo(info));
         Learner {
             link: LeaderLink {
                 leader,
                 epoch: Epoch::ZERO,
+                is_observer,
                 due_ms: ctx.now_ms + ctx.timing.init_ms,
             },
             phase: Phase::AwaitingLeaderInfo,
@@ -160,37 +171,96 @@ impl Learner {
                 history.discard_tree();
                 ctx.effects.push_back(Effect::ReceiveSnapshot(position));
             }
-            (Phase::ReceivingDiff, Packet::NewLeader(epoch))
+            (Phase::ReceivingDiff, Packet::NewLeader(epoch, config))
                 if epoch == self.link.epoch && self.committed <= history.last() =>
             {
-                self.enter(Phase::PersistingHistory(history.last()));
-                mutant!(HistoryAckedEarly, ctx.send(self.link.leader, self.new_leader_ack()));
-                self.handle_persisted(history, ctx);
+                self.handle_new_leader(config, history, ctx)?;
             }
             (Phase::AwaitingUpToDate, Packet::UpToDate) => {
                 return self.finish_sync(history, ctx).map(Some);
             }
-            (Phase::ReceivingDiff, Packet::Proposal(zxid, _))
-                if !history.contains(zxid) && !history.continues_with(zxid) =>
-            {
-                return Err(LeaderLostReason::Gap);
-            }
-            (phase, Packet::Proposal(zxid, txn)) if phase.accepts_transactions() => {
-                self.pending_acks.add(zxid);
-                log_proposal(zxid, txn, history, ctx)?;
-            }
-            (phase, Packet::Commit(zxid)) if phase.accepts_transactions() => {
-                self.record_commit(zxid, history)?;
-                mutant!(UncommittedApplied, commit_upto(self.committed, history, ctx)?);
-            }
-            (phase, Packet::Inform(zxid, txn)) if phase.accepts_transactions() => {
-                log_proposal(zxid, txn, history, ctx)?;
-                self.record_commit(zxid, history)?;
-                mutant!(UncommittedApplied, commit_upto(self.committed, history, ctx)?);
+            (phase, packet) if phase.accepts_transactions() => {
+                self.receive_transaction(packet, history, ctx)?;
             }
             _ => return Err(LeaderLostReason::ProtocolViolation),
         }
         Ok(None)
+    }
+
+    /// Handles a proposal or a commit. The leader may have named its successor by now
+    /// (ZOOKEEPER-2172).
+    fn receive_transaction<P: Clone>(
+        &mut self,
+        packet: Packet<P>,
+        history: &mut History<P>,
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), LeaderLostReason> {
+        let (zxid, txn, successor) = match packet {
+            Packet::Proposal(zxid, txn) => {
+                let is_gap = !history.contains(zxid) && !history.continues_with(zxid);
+                if is_gap && self.phase == Phase::ReceivingDiff {
+                    return Err(LeaderLostReason::Gap);
+                }
+                self.pending_acks.add(zxid);
+                return log_proposal(zxid, txn, history, ctx);
+            }
+            Packet::Commit(zxid) => (zxid, None, None),
+            Packet::CommitAndActivate(zxid, successor) => (zxid, None, Some(successor)),
+            Packet::Inform(zxid, txn) => (zxid, Some(txn), None),
+            Packet::InformAndActivate(zxid, successor, txn) => (zxid, Some(txn), Some(successor)),
+            Packet::LearnerInfo(_)
+            | Packet::AckEpoch { .. }
+            | Packet::Ack(_)
+            | Packet::Pong(_)
+            | Packet::LeaderInfo(_)
+            | Packet::Diff(_)
+            | Packet::Trunc(_)
+            | Packet::Snap(_)
+            | Packet::NewLeader(..)
+            | Packet::UpToDate
+            | Packet::Ping(_)
+            | Packet::Rejected(_) => return Err(LeaderLostReason::ProtocolViolation),
+        };
+        if let Some(txn) = txn {
+            log_proposal(zxid, txn, history, ctx)?;
+        }
+        self.record_commit(zxid, history)?;
+        mutant!(UncommittedApplied, commit_upto(self.committed, history, ctx)?);
+        // A plain COMMIT activates nothing yet, because its leader may not be established.
+        let is_pending = ctx.config.pending().is_some_and(|pending| pending.version == zxid);
+        if successor.is_some() && is_pending {
+            activate_upto(zxid, successor, &self.link, ctx)?;
+        }
+        Ok(())
+    }
+
+    /// Handles NEWLEADER. Its configuration replaces a change that an earlier leader left pending.
+    fn handle_new_leader<P: Clone>(
+        &mut self,
+        config: Option<Arc<QuorumConfig>>,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), LeaderLostReason> {
+        // A Java leader can queue a proposal between formatting NEWLEADER and sending it.
+        let is_overtaken = ctx.config.pending().is_some_and(|pending| {
+            let version = pending.version;
+            version > self.link.epoch.start_zxid()
+                && version <= history.last()
+                && config.as_ref().is_some_and(|config| config.version < version)
+        });
+        if !is_overtaken {
+            ctx.save_pending(config);
+        }
+        check_accepted_epoch(&self.link, ctx)?;
+        self.enter(Phase::PersistingHistory(history.last()));
+        mutant!(HistoryAckedEarly, ctx.send(self.link.leader, self.new_leader_ack()));
+        self.handle_persisted(history, ctx);
+        Ok(())
+    }
+
+    /// True once NEWLEADER has arrived.
+    pub(crate) fn has_new_leader(&self) -> bool {
+        self.phase.accepts_transactions() && self.phase != Phase::ReceivingDiff
     }
 
     fn handle_trunc<P: Clone>(
@@ -223,9 +293,9 @@ impl Learner {
     ) -> Result<(), LeaderLostReason> {
         let accepted = ctx.epochs.accepted;
         mutant!(OldEpochJoined, let accepted = Epoch::ZERO);
-        // An observer's `acceptedEpoch` counts toward no quorum, so it may join an older epoch.
+        // A non-voter's `acceptedEpoch` counts toward no quorum, so it may join an older epoch.
         // An epoch above the maximum is negative on the wire, and so older than any other.
-        if epoch < accepted && ctx.is_voter() || epoch > Epoch::MAX {
+        if epoch < accepted && ctx.config.committed().is_voter(ctx.me) || epoch > Epoch::MAX {
             return Err(LeaderLostReason::OldEpoch(epoch));
         }
         self.link.epoch = epoch;
@@ -349,12 +419,15 @@ impl Learner {
         let epoch = self.link.epoch;
         assert!(ctx.epochs.current >= epoch, "epoch {epoch} is served before it is durable");
         commit_upto(self.committed, history, ctx)?;
+        // A Java leader names a change in NEWLEADER even while that is only proposed.
+        ctx.activate_upto(self.committed.max(epoch.start_zxid()));
+        check_role(self.link.leader, &self.link, ctx)?;
         ctx.effects.push_back(Effect::Established(epoch));
         let link = LeaderLink { due_ms: ctx.now_ms + ctx.timing.sync_ms, ..self.link };
         let pending_acks = core::mem::take(&mut self.pending_acks);
-        Ok(match ctx.is_voter() {
-            true => Role::Following(Follower::new(link, pending_acks, history, ctx)),
-            false => Role::Observing(Observer { link }),
+        Ok(match link.is_observer {
+            true => Role::Observing(Observer { link }),
+            false => Role::Following(Follower::new(link, pending_acks, history, ctx)),
         })
     }
 }

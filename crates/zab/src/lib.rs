@@ -33,12 +33,15 @@ mod role;
 mod tests;
 mod vote;
 
-pub use config::{MemberAddress, QuorumConfig};
+pub use config::{
+    ClientAddress, ConfigChange, ConfigError, ConfigState, MemberAddress, Membership, PeerAddress,
+    QuorumConfig, ReconfigError, ReconfigRules,
+};
 pub use election::ElectionTimeouts;
 pub use history::{History, LogPosition, Retention};
-pub use leader::StepDownReason;
+pub use leader::{LearnerStatus, StepDownReason};
 pub use link::LeaderLostReason;
-pub use packet::{Packet, PingSeq};
+pub use packet::{LearnerInfo, Packet, PingSeq};
 pub use peer::{Effect, ElectionCause, Epochs, Input, Peer, PeerFault, Timing};
 pub use quorum::{Quorum, WeightedVoter};
 pub use vote::{Notification, State, Vote};

@@ -1,5 +1,5 @@
 //! What all learners share, whether they are synchronizing, following or observing: the link to the
-//! leader, pending acknowledgments, logging and committing.
+//! leader, pending acknowledgments, logging, committing and activating configurations.
 
 use alloc::collections::VecDeque;
 
@@ -29,6 +29,9 @@ pub enum LeaderLostReason {
     /// The leader's DIFF skips a transaction, as Java's can before 3.9.4 (ZOOKEEPER-4925). The next
     /// attempt asks for a snapshot.
     Gap,
+    /// A reconfiguration has changed the leader to this one, or has changed this server's role. The
+    /// next role begins without an election.
+    Reconfigured(ServerId),
     /// The leader sent a packet that is invalid in the current phase, or contradicts the log.
     ProtocolViolation,
 }
@@ -39,6 +42,8 @@ pub(crate) struct LeaderLink {
     pub(crate) leader: ServerId,
     /// The leader's epoch; 0 until LEADERINFO has arrived.
     pub(crate) epoch: Epoch,
+    /// True if this server has connected as an observer.
+    pub(crate) is_observer: bool,
     /// When the leader times out, on the monotonic clock, in milliseconds.
     pub(crate) due_ms: i64,
 }
@@ -104,4 +109,37 @@ pub(crate) fn commit_upto<P: Clone>(
         ctx.effects.push_back(Effect::Commit(upto));
     }
     Ok(())
+}
+
+/// Activates the pending configuration if `committed` covers it. `successor` is the leader that a
+/// COMMITANDACTIVATE or INFORMANDACTIVATE names.
+pub(crate) fn activate_upto<P>(
+    committed: Zxid,
+    successor: Option<ServerId>,
+    link: &LeaderLink,
+    ctx: &mut Context<'_, P>,
+) -> Result<(), LeaderLostReason> {
+    let is_changed = ctx.activate_upto(committed) || successor.is_some() && ctx.config.is_dynamic();
+    if is_changed { check_role(successor.unwrap_or(link.leader), link, ctx) } else { Ok(()) }
+}
+
+/// Ends the link unless the committed configuration leaves this server's role as it is, and
+/// `leader` is the link's leader.
+pub(crate) fn check_role<P>(
+    leader: ServerId,
+    link: &LeaderLink,
+    ctx: &Context<'_, P>,
+) -> Result<(), LeaderLostReason> {
+    let is_same = leader == link.leader && ctx.config.is_observer(ctx.me) == link.is_observer;
+    if is_same { Ok(()) } else { Err(LeaderLostReason::Reconfigured(leader)) }
+}
+
+/// Ends the link if a change gives this server a vote in an epoch older than its `acceptedEpoch`.
+/// Only a server without a vote may take part in such an epoch.
+pub(crate) fn check_accepted_epoch<P>(
+    link: &LeaderLink,
+    ctx: &Context<'_, P>,
+) -> Result<(), LeaderLostReason> {
+    let is_old = ctx.config.is_dynamic() && ctx.is_voter() && link.epoch < ctx.epochs.accepted;
+    if is_old { Err(LeaderLostReason::OldEpoch(link.epoch)) } else { Ok(()) }
 }

@@ -2,7 +2,7 @@
 //! for its disk.
 
 use crate::history::History;
-use crate::link::{LeaderLink, LeaderLostReason, commit_upto, log_proposal};
+use crate::link::{LeaderLink, LeaderLostReason, activate_upto, commit_upto, log_proposal};
 use crate::packet::Packet;
 use crate::peer::Context;
 
@@ -22,14 +22,20 @@ impl Observer {
         match packet {
             Packet::Inform(zxid, txn) => {
                 log_proposal(zxid, txn, history, ctx)?;
-                commit_upto(zxid, history, ctx)
+                commit_upto(zxid, history, ctx)?;
+                activate_upto(zxid, None, &self.link, ctx)
+            }
+            Packet::InformAndActivate(zxid, successor, txn) => {
+                log_proposal(zxid, txn, history, ctx)?;
+                commit_upto(zxid, history, ctx)?;
+                activate_upto(zxid, Some(successor), &self.link, ctx)
             }
             Packet::Ping(ping_seq) => {
                 ctx.send(self.link.leader, Packet::Pong(ping_seq));
                 Ok(())
             }
             // These are meant for voters. Java observers ignore them too.
-            Packet::Proposal(..) | Packet::Commit(_) => Ok(()),
+            Packet::Proposal(..) | Packet::Commit(_) | Packet::CommitAndActivate(..) => Ok(()),
             Packet::LearnerInfo { .. }
             | Packet::AckEpoch { .. }
             | Packet::Ack(_)
@@ -38,7 +44,7 @@ impl Observer {
             | Packet::Diff(_)
             | Packet::Trunc(_)
             | Packet::Snap(_)
-            | Packet::NewLeader(_)
+            | Packet::NewLeader(..)
             | Packet::Rejected(_)
             | Packet::UpToDate => Err(LeaderLostReason::ProtocolViolation),
         }

@@ -1,11 +1,33 @@
 //! The messages of ZAB's discovery, synchronization and broadcast phases.
 
+use alloc::sync::Arc;
 use core::iter;
 
-use base::{Epoch, Zxid};
+use base::{Epoch, ServerId, Zxid};
+
+use crate::config::QuorumConfig;
 
 /// The sequence number of a leader's ping round. Heartbeats repeat the latest number.
 pub type PingSeq = i64;
+
+/// What a learner tells a leader about itself.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct LearnerInfo {
+    /// The learner's `acceptedEpoch`.
+    pub accepted: Epoch,
+    /// True for an observer, which acknowledges no proposals.
+    pub is_observer: bool,
+    /// The version of the learner's committed configuration.
+    pub config_version: Zxid,
+}
+
+impl LearnerInfo {
+    /// A follower whose configuration has no version.
+    #[must_use]
+    pub fn follower(accepted: Epoch) -> LearnerInfo {
+        LearnerInfo { accepted, is_observer: false, config_version: Zxid::ZERO }
+    }
+}
 
 /// A message between a leader and a learner. Each link is FIFO.
 ///
@@ -14,11 +36,8 @@ pub type PingSeq = i64;
 pub enum Packet<P> {
     // Learner to leader.
     /// FOLLOWERINFO or OBSERVERINFO, learner to leader. The first packet on a link. During
-    /// discovery the leader picks an epoch higher than `accepted`.
-    LearnerInfo {
-        /// The learner's `acceptedEpoch`.
-        accepted: Epoch,
-    },
+    /// discovery the leader picks an epoch higher than the accepted one.
+    LearnerInfo(LearnerInfo),
     /// ACKEPOCH, learner to leader. Sent once `acceptedEpoch` is durable: a voter will reject older
     /// epochs. The leader picks DIFF, TRUNC or SNAP from `last`.
     AckEpoch {
@@ -55,9 +74,16 @@ pub enum Packet<P> {
     Commit(Zxid),
     /// INFORM, leader to observer. A committed transaction.
     Inform(Zxid, P),
+    /// COMMITANDACTIVATE, leader to follower. Commits a change of the configuration, and names the
+    /// leader of the new one.
+    CommitAndActivate(Zxid, ServerId),
+    /// INFORMANDACTIVATE, leader to observer. A committed change of the configuration, with the
+    /// leader of the new one.
+    InformAndActivate(Zxid, ServerId, P),
     /// NEWLEADER, leader to learner. The history of this epoch has been sent. The learner
-    /// acknowledges once that history and `currentEpoch` are durable.
-    NewLeader(Epoch),
+    /// acknowledges once that history and `currentEpoch` are durable. Carries the configuration of
+    /// the epoch, which the learner activates at UPTODATE.
+    NewLeader(Epoch, Option<Arc<QuorumConfig>>),
     /// UPTODATE, leader to learner. A quorum has acknowledged NEWLEADER, so the learner may serve
     /// clients.
     UpToDate,

@@ -69,6 +69,12 @@ impl Role {
         self.link().filter(|_| matches!(self, Role::Following(_) | Role::Observing(_)))
     }
 
+    /// True if this server may adopt a configuration from a notification. A learner with a link
+    /// gets changes from its leader instead, in order with the transactions.
+    pub(crate) fn is_open_to_configs(&self) -> bool {
+        self.epoch().is_none() && !matches!(self, Role::Learning(_))
+    }
+
     /// The leader state, once its epoch is established.
     pub(crate) fn leader(&self) -> Option<&Leader> {
         let Role::Leading(leader) = self else { return None };

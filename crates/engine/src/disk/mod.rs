@@ -13,6 +13,7 @@ mod ops;
 use std::sync::Arc;
 
 use base::{Prng, Zxid};
+use node::zab::Membership;
 use node::{LogPosition, PeerInput};
 use storage::{
     Error, LogOptions, LogWriter, OldFiles, Origin, RecoveryOptions, SnapshotFile, SnapshotPolicy,
@@ -51,6 +52,9 @@ pub trait DiskHost {
 
     /// Tells the core the result of a disk operation.
     fn report(&mut self, input: PeerInput);
+
+    /// Stores the membership, durably on return.
+    fn save_membership(&mut self, membership: &Membership);
 
     /// Begins to write a snapshot, concurrently with the worker.
     fn spawn_snapshot(&mut self, snapshot: LiveSnapshot);

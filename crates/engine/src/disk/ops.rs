@@ -58,13 +58,7 @@ impl DiskWorker {
                 directory.quarantine(&reason)?;
                 tracing::error!("{}", quarantine_notice(&reason));
             }
-            DiskOp::Halt => {
-                return Err(Error::Directory {
-                    path: directory.layout().snap_dir.clone(),
-                    what: "the ensemble's membership differs from the server.N lines".to_owned(),
-                    remedy: "write the new list into the configuration of this server, and start it again",
-                });
-            }
+            DiskOp::SaveMembership(membership) => host.save_membership(&membership),
         }
         Ok(())
     }

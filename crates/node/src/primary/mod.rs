@@ -104,6 +104,22 @@ impl Preparer {
         });
     }
 
+    /// Prepares the transaction that sets the configuration. Returns false if it has become an
+    /// error transaction.
+    pub(crate) fn prepare_reconfig(
+        &mut self,
+        tree: &Tree,
+        now: Now,
+        caller: Caller<'_>,
+        text: &str,
+    ) -> bool {
+        let (origin, mut is_accepted) = (self.assign_zxid(now, caller), false);
+        self.batch.add(origin.zxid, |out| {
+            is_accepted = self.overlay.prepare_reconfig(tree, &self.rules, &origin, text, out);
+        });
+        is_accepted
+    }
+
     /// Deletes the expired containers and TTL nodes that are due.
     pub(crate) fn reap(&mut self, tree: &Tree, now: Now) {
         while let Some(path) = self.reaper.next(tree, &self.overlay, now) {

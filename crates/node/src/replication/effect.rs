@@ -1,10 +1,12 @@
 //! What replication exchanges with the shell: inputs from peers and the disk, and effects.
 
 use alloc::boxed::Box;
+use alloc::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid};
 use tree::{Tree, View};
-use zab::{ElectionCause, LogPosition, Notification, PeerFault};
+use wire::ElectionNotification;
+use zab::{ElectionCause, LogPosition, Membership, Notification, PeerFault, QuorumConfig};
 
 use super::message::{Entry, PeerMessage};
 use crate::primary::AppendBatch;
@@ -13,6 +15,8 @@ use crate::primary::AppendBatch;
 pub enum PeerInput {
     /// An input that concerns only ZAB.
     Zab(zab::Input<Entry>),
+    /// A notification has arrived on the election port.
+    Notified(ServerId, Box<ElectionNotification>),
     /// A message has arrived on a quorum link.
     Message(ServerId, PeerMessage),
     /// The snapshot that [`Effect::ReceiveSnapshot`] asked for has arrived, and is staged
@@ -35,9 +39,9 @@ pub enum ServerMode {
     ReadOnly,
     /// The server is the leader.
     Leading,
-    /// The server follows a leader, and votes.
+    /// The server follows a leader. It votes if the configuration lists it.
     Following,
-    /// The server follows a leader, and does not vote.
+    /// The server is an observer: it receives only committed transactions.
     Observing,
 }
 
@@ -48,6 +52,10 @@ pub struct LeaderStats {
     pub learners: usize,
     /// The number of voters that are synchronized with the leader.
     pub synced_followers: usize,
+    /// The number of synchronized followers that the configuration gives no vote.
+    pub synced_non_voting_followers: usize,
+    /// The number of synchronized observers.
+    pub synced_observers: usize,
     /// The number of unanswered `sync` requests.
     pub pending_syncs: usize,
     /// When leadership began, on the monotonic clock, in milliseconds.
@@ -89,6 +97,15 @@ pub enum Effect {
     StartElection(Option<ElectionCause>),
     /// Announces that this server now serves clients in this mode and epoch.
     StartServing(ServerMode, Epoch),
+    /// The membership has changed. Later effects may use its addresses.
+    MembershipChanged(Membership),
+    /// For the log: a new leader also needs a quorum of this configuration.
+    AwaitingQuorum {
+        /// The pending configuration, or an unversioned list that differs from this server's.
+        config: Arc<QuorumConfig>,
+        /// The voter that has reported the list; `None` for the pending configuration.
+        reported_by: Option<ServerId>,
+    },
     /// Frees a tree that is no longer needed, off the request path.
     DropTree(Box<Tree>),
 }
@@ -123,9 +140,8 @@ pub enum DiskOp {
     /// Replaces the current files with the staged ones, atomically with saving `currentEpoch`, and
     /// reports it.
     InstallSnapshot(Epoch),
-    /// Stops the server, because the ensemble's member list differs from its own. Two servers with
-    /// the old list could form a separate quorum.
-    Halt,
+    /// Makes the membership durable. It is not reported.
+    SaveMembership(Membership),
     /// Records durably that this server is ahead of its ensemble and must stay out of it.
     Quarantine {
         /// This server's last zxid.

@@ -8,12 +8,16 @@
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::mem;
 
 use base::{Epoch, Now, ServerId, Zxid};
 use tree::Tree;
-use zab::{ElectionCause, Input, LogPosition, Packet, Peer, PingSeq};
+use zab::{
+    ConfigState, ElectionCause, Input, LogPosition, Membership, Packet, Peer, PingSeq,
+    QuorumConfig, ReconfigRules,
+};
 
 use super::digests::DigestMonitor;
 use super::effect::{DiskOp, Effect};
@@ -69,6 +73,8 @@ pub(crate) struct QuorumMember {
     pub(crate) epoch_start: Zxid,
     pub(crate) leader_serves: bool,
     pub(crate) local_sessions: LocalSessions,
+    /// `None` if the membership never changes.
+    pub(crate) reconfig: Option<ReconfigRules>,
     read_only_after_ms: Option<i64>,
 }
 
@@ -79,9 +85,16 @@ pub(crate) enum ReloadState {
 
 impl QuorumMember {
     pub(crate) fn new(settings: QuorumSettings, state: DurableState, now: Now) -> QuorumMember {
-        let QuorumSettings { me, ensemble, timing, .. } = settings;
+        let QuorumSettings { me, ensemble, pending, reconfig, timing, .. } = settings;
+        let config = match reconfig {
+            None => ensemble.into(),
+            Some(_) => ConfigState::dynamic(Membership {
+                committed: Arc::new(ensemble),
+                pending: pending.map(Arc::new),
+            }),
+        };
         let mut member = QuorumMember {
-            peer: Peer::new(me, ensemble, timing, state.epochs, state.history, now.mono_ms),
+            peer: Peer::new(me, config, timing, state.epochs, state.history, now.mono_ms),
             queue: VecDeque::new(),
             effects: VecDeque::new(),
             appends: Default::default(),
@@ -93,6 +106,7 @@ impl QuorumMember {
             epoch_start: Zxid::ZERO,
             leader_serves: settings.leader_serves,
             local_sessions: settings.local_sessions,
+            reconfig,
             read_only_after_ms: settings.read_only_after_ms,
         };
         if state.is_quarantined {
@@ -160,6 +174,25 @@ impl QuorumMember {
         self.collect_effects(role);
     }
 
+    /// Proposes a prepared change of the configuration, unless this server no longer leads.
+    pub(crate) fn propose_reconfig(
+        &mut self,
+        role: &mut Role,
+        now: Now,
+        entry: Entry,
+        next: QuorumConfig,
+    ) {
+        self.peer.propose_reconfig(now.mono_ms, entry, next);
+        self.collect_effects(role);
+    }
+
+    /// Writes the committed configuration to `/zookeeper/config`. A configuration can take effect
+    /// without its transaction, and a static one ignores the transactions of others.
+    pub(crate) fn publish_config(&self, tree: &mut Tree, now: Now) {
+        let config = self.peer.config();
+        tree.set_config_node(&config.to_text(), config.version, now.wall_ms);
+    }
+
     /// Starts a ping round that confirms leadership, if a `sync` waits for one.
     pub(crate) fn confirm_leadership(&mut self, role: &mut Role, now: Now) {
         if let Some(leader) = role.leader_mut().filter(|leader| leader.needs_ping()) {
@@ -173,14 +206,14 @@ impl QuorumMember {
     /// True if `server` is a synchronized learner of this one. No other server may forward requests
     /// or report sessions.
     pub(crate) fn is_followed_by(&self, server: ServerId) -> bool {
-        self.peer.learners().any(|learner| learner == (server, true))
+        self.peer.learners().any(|learner| learner.server == server && learner.is_synced)
     }
 
     /// Moves ZAB's effects into the queue, and dispatches those that need not wait.
     fn collect_effects(&mut self, role: &mut Role) {
         use zab::Effect as Zab;
         while let Some(effect) = self.peer.poll_effect() {
-            self.queue.push_back(match effect {
+            let queued = match effect {
                 Zab::Commit(zxid) => Queued::Apply(ApplyStep::Commit(zxid)),
                 Zab::SendSnapshot { to, since, .. } => {
                     Queued::Apply(ApplyStep::SendSnapshot(to, since))
@@ -196,10 +229,19 @@ impl QuorumMember {
                 Zab::Notify(to, vote) => Queued::Shell(Effect::Notify(to, vote)),
                 Zab::Connect(leader) => Queued::Shell(Effect::Connect(leader)),
                 Zab::Disconnect(peer, fault) => Queued::Shell(Effect::Disconnect(peer, fault)),
+                Zab::SaveMembership(membership) => {
+                    let changed = Effect::MembershipChanged(membership.clone());
+                    self.queue.push_back(Queued::Shell(changed));
+                    Queued::Shell(Effect::Disk(DiskOp::SaveMembership(membership)))
+                }
+                Zab::AwaitingQuorum { config, reported_by } => {
+                    Queued::Shell(Effect::AwaitingQuorum { config, reported_by })
+                }
                 Zab::SaveAcceptedEpoch(epoch) => {
                     Queued::Shell(Effect::Disk(DiskOp::SaveAcceptedEpoch(epoch)))
                 }
-            });
+            };
+            self.queue.push_back(queued);
         }
         if let Some(step) = self.dispatch_until_step(role) {
             self.queue.push_front(Queued::Apply(step));
@@ -231,7 +273,10 @@ impl QuorumMember {
         }
         // A commit proves that a quorum still followed after each earlier `sync` arrived. The
         // replies must come before the COMMIT, to keep the order of the clients' requests.
-        if let Packet::Commit(zxid) | Packet::Inform(zxid, _) = &packet
+        if let Packet::Commit(zxid)
+        | Packet::Inform(zxid, _)
+        | Packet::CommitAndActivate(zxid, _)
+        | Packet::InformAndActivate(zxid, ..) = &packet
             && let Some(leader) = role.leader_mut()
         {
             while leader.pop_before(*zxid, |waiter| *waiter == SyncWaiter::Learner(to)).is_some() {
@@ -274,7 +319,7 @@ impl QuorumMember {
 
     /// Puts another tree in the place of `current`.
     pub(crate) fn replace_tree(&mut self, current: &mut Tree, mut tree: Box<Tree>, now: Now) {
-        tree.set_config_node(&self.peer.config().to_text(), now.wall_ms);
+        self.publish_config(&mut tree, now);
         mem::swap(current, &mut *tree);
         self.unloaded = None;
         self.push_effect(Effect::DropTree(tree));
@@ -318,7 +363,7 @@ impl QuorumMember {
 #[cfg(test)]
 mod tests {
     use zab::{
-        ElectionTimeouts, Epochs, History, Notification, Quorum, QuorumConfig, Retention, State,
+        ElectionTimeouts, Epochs, History, LearnerInfo, Notification, Quorum, Retention, State,
         Timing, Vote,
     };
 
@@ -335,6 +380,8 @@ mod tests {
         let settings = QuorumSettings {
             me: ME,
             ensemble: QuorumConfig::new(quorum, [].into()),
+            pending: None,
+            reconfig: None,
             timing: Timing { tick_ms, init_ms, sync_ms, backoff_ms_max, election, epoch_txns_max },
             leader_serves: true,
             local_sessions: LocalSessions::Disabled,
@@ -373,15 +420,18 @@ mod tests {
         let vote = Vote { epoch: Epoch::ZERO, zxid: Zxid::ZERO, leader: ME };
         let discovery = [
             Input::Notified(OTHER, Notification { state: State::Looking, vote, round: 1 }),
-            message(Packet::LearnerInfo { accepted: Epoch::ZERO }),
+            message(Packet::LearnerInfo(LearnerInfo::follower(Epoch::ZERO))),
             Input::AcceptedEpochSaved(Epoch(1)),
             message(Packet::AckEpoch { current: Some(Epoch::ZERO), last: Zxid::ZERO }),
             Input::CurrentEpochSaved(Epoch(1)),
         ];
-        assert_eq!(sent_packets(&mut member, discovery).last(), Some(&Packet::NewLeader(Epoch(1))));
-        let reconnect =
-            [Packet::Ack(Epoch(1).start_zxid()), Packet::LearnerInfo { accepted: Epoch(1) }]
-                .map(message);
+        let sent = sent_packets(&mut member, discovery);
+        assert!(matches!(sent.last(), Some(Packet::NewLeader(Epoch(1), _))), "{sent:?}");
+        let reconnect = [
+            Packet::Ack(Epoch(1).start_zxid()),
+            Packet::LearnerInfo(LearnerInfo::follower(Epoch(1))),
+        ]
+        .map(message);
         assert_eq!(sent_packets(&mut member, reconnect), [Packet::LeaderInfo(Epoch(1))]);
     }
 }

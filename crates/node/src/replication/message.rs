@@ -3,7 +3,7 @@
 //! ZAB's own messages are [`Packet`]s. Forwarded requests, session revalidation and digest reports
 //! share the same links.
 
-use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use base::{Epoch, ServerId, SessionId, Zxid};
@@ -12,31 +12,12 @@ use wire::{
     DecodeError, EXTENSIONS, ElectionNotification, Id, LearnerInfo, Limits, OpCode, PacketKind,
     QuorumPacket, Reader, Record, SessionTouch,
 };
-use zab::{Notification, Packet, QuorumConfig, State, Vote};
+use zab::{Membership, Notification, Packet, QuorumConfig, State, Vote};
 
 use super::digests::{DigestReport, DigestStatus};
 
 /// A serialized transaction, as it is replicated and logged.
 pub type Entry = Bytes;
-
-/// How a server identifies itself to a leader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PeerIdentity {
-    /// The server's id.
-    pub server: ServerId,
-    /// True for a voter, false for an observer.
-    pub votes: bool,
-    /// The version of the server's configuration.
-    pub config_version: Zxid,
-}
-
-impl PeerIdentity {
-    /// The identity of `server` in `config`.
-    #[must_use]
-    pub fn new(server: ServerId, config: &QuorumConfig) -> PeerIdentity {
-        PeerIdentity { server, votes: config.is_voter(server), config_version: config.version }
-    }
-}
 
 /// A client request that a learner forwards to its leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -102,7 +83,7 @@ impl PeerMessage {
     }
 
     /// Appends the encoded message to `out`, with `me` as the sender.
-    pub fn write(&self, me: PeerIdentity, out: &mut Vec<u8>) {
+    pub fn write(&self, me: ServerId, out: &mut Vec<u8>) {
         match self {
             PeerMessage::Zab(packet) => write_packet(packet, me, out),
             PeerMessage::Pong(ping_seq, touched) => write_pong(*ping_seq, touched, out),
@@ -147,8 +128,13 @@ impl PeerMessage {
         let zxid = packet.zxid;
         let mut data = Reader::new(packet.data.unwrap_or_default(), Limits::default());
         Ok(match kind(packet)? {
-            PacketKind::FollowerInfo | PacketKind::ObserverInfo => {
-                PeerMessage::Zab(Packet::LearnerInfo { accepted: zxid.epoch() })
+            kind @ (PacketKind::FollowerInfo | PacketKind::ObserverInfo) => {
+                let info = LearnerInfo::read_any(data.rest())?;
+                PeerMessage::Zab(Packet::LearnerInfo(zab::LearnerInfo {
+                    accepted: zxid.epoch(),
+                    is_observer: kind == PacketKind::ObserverInfo,
+                    config_version: Zxid(info.config_version),
+                }))
             }
             PacketKind::AckEpoch => {
                 // -1 means that the learner had already accepted the epoch.
@@ -213,20 +199,21 @@ impl PeerMessage {
             PacketKind::Proposal => {
                 PeerMessage::Zab(Packet::Proposal(zxid, Bytes::copy_from_slice(data)))
             }
-            // COMMITANDACTIVATE is treated as a plain COMMIT: the new configuration was checked
-            // when it was proposed.
-            PacketKind::Commit | PacketKind::CommitAndActivate => {
-                PeerMessage::Zab(Packet::Commit(zxid))
+            PacketKind::Commit => PeerMessage::Zab(Packet::Commit(zxid)),
+            PacketKind::CommitAndActivate => {
+                PeerMessage::Zab(Packet::CommitAndActivate(zxid, split_successor(packet)?.0))
             }
             PacketKind::Inform => {
                 PeerMessage::Zab(Packet::Inform(zxid, Bytes::copy_from_slice(data)))
             }
             PacketKind::InformAndActivate => {
-                // Skip the id of the suggested leader.
-                let txn = data.get(8..).ok_or_else(|| unexpected(packet))?;
-                PeerMessage::Zab(Packet::Inform(zxid, Bytes::copy_from_slice(txn)))
+                let (successor, txn) = split_successor(packet)?;
+                let txn = Bytes::copy_from_slice(txn);
+                PeerMessage::Zab(Packet::InformAndActivate(zxid, successor, txn))
             }
-            PacketKind::NewLeader => PeerMessage::Zab(Packet::NewLeader(zxid.epoch())),
+            PacketKind::NewLeader => {
+                PeerMessage::Zab(Packet::NewLeader(zxid.epoch(), parse_config(data)))
+            }
             PacketKind::UpToDate => PeerMessage::Zab(Packet::UpToDate),
             PacketKind::Ping => PeerMessage::Zab(Packet::Ping(zxid.0)),
             PacketKind::Rejected => PeerMessage::Zab(Packet::Rejected(zxid)),
@@ -247,7 +234,32 @@ impl PeerMessage {
     }
 }
 
-/// Converts a notification from the election port into ZAB's form.
+/// Splits the data of COMMITANDACTIVATE or INFORMANDACTIVATE into the next leader and the rest.
+fn split_successor<'a>(packet: &QuorumPacket<'a>) -> Result<(ServerId, &'a [u8]), DecodeError> {
+    let split = packet.data.and_then(<[u8]>::split_first_chunk).ok_or_else(|| unexpected(packet));
+    split.map(|(id, rest)| (ServerId(i64::from_be_bytes(*id)), rest))
+}
+
+/// Parses a configuration from another server. Old servers send none.
+pub(crate) fn parse_config(text: &[u8]) -> Option<Arc<QuorumConfig>> {
+    QuorumConfig::parse(core::str::from_utf8(text).ok()?).ok().map(Arc::new)
+}
+
+/// Converts a notification from the election port into ZAB's input.
+pub(crate) fn notification_input(
+    from: ServerId,
+    message: &ElectionNotification,
+) -> zab::Input<Entry> {
+    let parse = |text: Option<&str>| parse_config(text?.as_bytes());
+    let notification = decode_notification(message);
+    let Some(committed) = parse(message.config.as_deref()) else {
+        return zab::Input::Notified(from, notification);
+    };
+    let pending = parse(message.pending_config.as_deref());
+    zab::Input::NotifiedWithConfig(from, notification, Membership { committed, pending })
+}
+
+/// Converts a notification from the election port into ZAB's form, without its configurations.
 #[must_use]
 pub fn decode_notification(message: &ElectionNotification) -> Notification {
     let state = match message.state {
@@ -261,10 +273,12 @@ pub fn decode_notification(message: &ElectionNotification) -> Notification {
     Notification { state, vote, round: message.round }
 }
 
-/// Converts a notification into the election port's form. `config` is the sender's
-/// [configuration](QuorumConfig::to_text).
+/// Converts a notification into the election port's form, with the sender's membership.
 #[must_use]
-pub fn encode_notification(notification: Notification, config: String) -> ElectionNotification {
+pub fn encode_notification(
+    notification: Notification,
+    membership: &Membership,
+) -> ElectionNotification {
     let Notification { state, vote, round } = notification;
     // A Java observer's empty vote has the minimum in every field.
     let peer_epoch = if vote == Vote::NONE { i64::MIN } else { vote.epoch.into() };
@@ -275,7 +289,8 @@ pub fn encode_notification(notification: Notification, config: String) -> Electi
         zxid,
         round,
         peer_epoch,
-        config: Some(config),
+        config: Some(membership.committed.to_text()),
+        pending_config: membership.pending.as_deref().map(QuorumConfig::to_text),
     }
 }
 
@@ -291,18 +306,19 @@ fn owned(identities: &[Id<'_>]) -> Vec<Id<'static>> {
     identities.iter().cloned().map(Id::into_owned).collect()
 }
 
-fn write_packet(packet: &Packet<Entry>, me: PeerIdentity, out: &mut Vec<u8>) {
+fn write_packet(packet: &Packet<Entry>, me: ServerId, out: &mut Vec<u8>) {
     match packet {
-        Packet::LearnerInfo { accepted } => {
+        Packet::LearnerInfo(zab::LearnerInfo { accepted, is_observer, config_version }) => {
             let info = LearnerInfo {
-                server: me.server,
+                server: me,
                 protocol: LearnerInfo::PROTOCOL,
-                config_version: me.config_version.0,
+                config_version: config_version.0,
             };
             let mut data = Vec::with_capacity(20);
             info.write(&mut data);
             data.extend_from_slice(EXTENSIONS);
-            let kind = if me.votes { PacketKind::FollowerInfo } else { PacketKind::ObserverInfo };
+            let kind =
+                if *is_observer { PacketKind::ObserverInfo } else { PacketKind::FollowerInfo };
             write(out, kind, accepted.start_zxid(), Some(&data));
         }
         Packet::AckEpoch { current, last } => {
@@ -321,7 +337,18 @@ fn write_packet(packet: &Packet<Entry>, me: PeerIdentity, out: &mut Vec<u8>) {
         Packet::Proposal(zxid, entry) => write(out, PacketKind::Proposal, *zxid, Some(entry)),
         Packet::Commit(zxid) => write(out, PacketKind::Commit, *zxid, None),
         Packet::Inform(zxid, entry) => write(out, PacketKind::Inform, *zxid, Some(entry)),
-        Packet::NewLeader(epoch) => write(out, PacketKind::NewLeader, epoch.start_zxid(), None),
+        Packet::CommitAndActivate(zxid, successor) => {
+            write(out, PacketKind::CommitAndActivate, *zxid, Some(&successor.0.to_be_bytes()));
+        }
+        Packet::InformAndActivate(zxid, successor, entry) => {
+            let data = [&successor.0.to_be_bytes()[..], entry].concat();
+            write(out, PacketKind::InformAndActivate, *zxid, Some(&data));
+        }
+        Packet::NewLeader(epoch, config) => {
+            let text = config.as_deref().map(QuorumConfig::to_text);
+            let data = text.as_ref().map(|text| text.as_bytes());
+            write(out, PacketKind::NewLeader, epoch.start_zxid(), data);
+        }
         Packet::UpToDate => write(out, PacketKind::UpToDate, Zxid::NONE, None),
         Packet::Rejected(end) => write(out, PacketKind::Rejected, *end, None),
         Packet::Ping(ping_seq) => write(out, PacketKind::Ping, Zxid(*ping_seq), None),
@@ -366,8 +393,8 @@ mod tests {
     use std::vec;
     use wire::Packets;
 
-    const ME: PeerIdentity =
-        PeerIdentity { server: ServerId(3), votes: true, config_version: Zxid::ZERO };
+    const ME: ServerId = ServerId(3);
+    const CONFIG: &[u8] = b"server.1=a:1:2\nversion=5";
 
     fn round_trip(
         message: &PeerMessage,
@@ -391,7 +418,11 @@ mod tests {
             identities: vec![Id::new("ip", "10.0.0.1")],
         };
         for message in [
-            PeerMessage::Zab(Packet::LearnerInfo { accepted: Epoch(4) }),
+            PeerMessage::Zab(Packet::LearnerInfo(zab::LearnerInfo {
+                accepted: Epoch(4),
+                is_observer: true,
+                config_version: Zxid(5),
+            })),
             PeerMessage::Zab(Packet::AckEpoch { current: Some(Epoch(3)), last: Zxid(3 << 32 | 9) }),
             PeerMessage::Zab(Packet::AckEpoch { current: None, last: Zxid::ZERO }),
             PeerMessage::Zab(Packet::Ack(Epoch(5).start_zxid())),
@@ -422,8 +453,11 @@ mod tests {
             PeerMessage::Zab(Packet::Snap(zxid)),
             PeerMessage::Zab(Packet::Proposal(zxid, entry.clone())),
             PeerMessage::Zab(Packet::Commit(zxid)),
-            PeerMessage::Zab(Packet::Inform(zxid, entry)),
-            PeerMessage::Zab(Packet::NewLeader(Epoch(6))),
+            PeerMessage::Zab(Packet::Inform(zxid, entry.clone())),
+            PeerMessage::Zab(Packet::CommitAndActivate(zxid, ME)),
+            PeerMessage::Zab(Packet::InformAndActivate(zxid, ME, entry)),
+            PeerMessage::Zab(Packet::NewLeader(Epoch(6), None)),
+            PeerMessage::Zab(Packet::NewLeader(Epoch(6), parse_config(CONFIG))),
             PeerMessage::Zab(Packet::UpToDate),
             PeerMessage::Zab(Packet::Ping(3)),
             PeerMessage::Zab(Packet::Rejected(zxid)),
@@ -439,7 +473,8 @@ mod tests {
     #[test]
     fn an_observers_empty_vote_is_encoded_as_in_java() {
         let notification = Notification { state: State::Looking, vote: Vote::NONE, round: 1 };
-        let message = encode_notification(notification, String::new());
+        let membership = Membership { committed: parse_config(CONFIG).unwrap(), pending: None };
+        let message = encode_notification(notification, &membership);
         assert_eq!((message.peer_epoch, decode_notification(&message)), (i64::MIN, notification));
     }
 

@@ -27,8 +27,9 @@ pub(crate) use self::leader_state::{LeaderState, SyncWaiter};
 pub(crate) use self::learner_state::{LearnerState, LearnerSyncWaiter, Revalidation};
 pub(crate) use self::member::{ApplyStep, QuorumMember, ReloadState};
 pub use self::message::{
-    Entry, ForwardedRequest, PeerIdentity, PeerMessage, decode_notification, encode_notification,
+    Entry, ForwardedRequest, PeerMessage, decode_notification, encode_notification,
 };
+pub(crate) use self::message::{notification_input, parse_config};
 pub(crate) use self::role::Role;
 pub use self::settings::{DurableState, LocalSessions, QuorumSettings};
 pub(crate) use self::standalone::Standalone;

@@ -1,7 +1,7 @@
 //! What an ensemble member starts with.
 
 use base::ServerId;
-use zab::{Epochs, History, QuorumConfig, Timing};
+use zab::{Epochs, History, QuorumConfig, ReconfigRules, Timing};
 
 use super::message::Entry;
 
@@ -10,8 +10,12 @@ use super::message::Entry;
 pub struct QuorumSettings {
     /// This server's id (`myid`).
     pub me: ServerId,
-    /// The ensemble's membership. The core's [`Peer`](zab::Peer) takes ownership of it.
+    /// The committed configuration. The core's [`Peer`](zab::Peer) takes ownership of it.
     pub ensemble: QuorumConfig,
+    /// A configuration that was proposed and is not known to be committed.
+    pub pending: Option<QuorumConfig>,
+    /// `None` if the membership never changes (`reconfigEnabled=false`).
+    pub reconfig: Option<ReconfigRules>,
     /// The protocol's timeouts.
     pub timing: Timing,
     /// Whether this server accepts clients while it leads (`leaderServes`).

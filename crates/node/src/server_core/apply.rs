@@ -79,6 +79,11 @@ impl ServerCore {
                 sink.on_digest_mismatch(zxid, is_first);
             }
         }
+        if header.op == OpCode::Reconfig.code()
+            && let Some(member) = self.replication.member().filter(|it| it.reconfig.is_none())
+        {
+            member.publish_config(tree, cx.now);
+        }
         let (cx, waiter) = (&mut cx.shared(), self.connections.find_waiter(&header));
         if header.op == OpCode::CloseSession.code() {
             self.handle_session_closed(cx, header.session, waiter);

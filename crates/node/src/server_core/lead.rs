@@ -52,9 +52,12 @@ impl ServerCore {
                         (!is_local).then_some(ErrorCode::SessionExpired)
                     }
                 };
-                match rejection {
-                    Some(code) => preparer.prepare_error(now, caller, code),
-                    None => preparer.prepare_request(tree, now, caller, write),
+                match (rejection, write) {
+                    (Some(code), _) => preparer.prepare_error(now, caller, code),
+                    (None, Some(WriteRequest::Reconfig(reconfig))) => {
+                        self.start_reconfig(tree, now, caller, reconfig.clone());
+                    }
+                    (None, _) => preparer.prepare_request(tree, now, caller, write),
                 }
             }
             Some(_) | None => preparer.prepare_error(now, caller, ErrorCode::Unimplemented),

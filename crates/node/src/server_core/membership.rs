@@ -1,6 +1,8 @@
 //! The core's ensemble logic: handles peer messages, and applies ZAB's effects to the tree and the
 //! sessions.
 
+use alloc::sync::Arc;
+
 use base::{Epoch, Now, ServerId, Zxid, mutant};
 use tree::{SessionTracker, Tree};
 use wire::{LogEntry, Txn};
@@ -8,8 +10,8 @@ use zab::{ElectionCause, Input, LeaderLostReason, Packet, PeerFault, QuorumConfi
 
 use super::{ApplyContext, Context, ServerCore};
 use crate::replication::{
-    ApplyStep, DiskOp, Effect, Entry, LeaderState, LearnerState, PeerInput, PeerMessage, Reload,
-    ReloadState, Role, ServerMode,
+    ApplyStep, DiskOp, Effect, Entry, LeaderState, LearnerState, PeerInput, PeerMessage,
+    QuorumMember, Reload, ReloadState, Role, ServerMode, notification_input, parse_config,
 };
 
 impl ServerCore {
@@ -17,6 +19,9 @@ impl ServerCore {
         let Some(member) = self.replication.member_mut() else { return };
         match input {
             PeerInput::Zab(input) => member.handle_zab_input(&mut self.role, cx.now, input),
+            PeerInput::Notified(from, message) => {
+                member.handle_zab_input(&mut self.role, cx.now, notification_input(from, &message));
+            }
             PeerInput::Message(from, message) => self.handle_message(cx, from, message),
             PeerInput::SnapshotReceived(position, tree) => {
                 member.handle_zab_input(&mut self.role, cx.now, Input::SnapshotReceived(position));
@@ -50,21 +55,19 @@ impl ServerCore {
         let Some(member) = self.replication.member_mut() else { return };
         let role = &mut self.role;
         match message {
-            PeerMessage::Zab(packet) => {
-                match check_packet(&cx.replica.tree, member.peer.config(), &packet) {
-                    PacketCheck::Valid => {
-                        member.handle_zab_input(role, now, Input::Received(from, packet))
-                    }
-                    PacketCheck::Malformed => {
-                        member.push_effect(Effect::Disconnect(
-                            from,
-                            Some(PeerFault::InvalidProposal),
-                        ));
-                        member.handle_zab_input(role, now, Input::Disconnected(from));
-                    }
-                    PacketCheck::MembershipChanged => member.push_disk_op(DiskOp::Halt),
+            PeerMessage::Zab(packet) => match check_packet(&cx.replica.tree, member, &packet) {
+                PacketCheck::Valid => {
+                    member.handle_zab_input(role, now, Input::Received(from, packet))
                 }
-            }
+                PacketCheck::Malformed => {
+                    member.push_effect(Effect::Disconnect(from, Some(PeerFault::InvalidProposal)));
+                    member.handle_zab_input(role, now, Input::Disconnected(from));
+                }
+                PacketCheck::Reconfig(next) => {
+                    member.handle_zab_input(role, now, Input::ReconfigProposed(from, next));
+                    member.handle_zab_input(role, now, Input::Received(from, packet));
+                }
+            },
             PeerMessage::Pong(ping_seq, touched) => {
                 if !member.is_followed_by(from) {
                     // A sync heartbeat is an empty PING on the wire.
@@ -180,16 +183,18 @@ impl ServerCore {
     }
 
     /// Starts serving clients in a newly established epoch.
-    fn start_serving(&mut self, tree: &Tree, now: Now, epoch: Epoch) {
+    fn start_serving(&mut self, tree: &mut Tree, now: Now, epoch: Epoch) {
         let Some(member) = self.replication.member_mut() else { return };
         assert!(member.unloaded.is_none(), "epoch {epoch} is established without a tree");
         member.epoch_start = epoch.start_zxid();
         member.digests.handle_epoch_established();
-        let is_voter = member.peer.is_voter();
+        if member.reconfig.is_some() {
+            member.publish_config(tree, now);
+        }
         let mode = match (member.peer.next_zxid(), member.peer.followed_leader()) {
             (Some(_), _) => ServerMode::Leading,
-            (None, Some(_)) if is_voter => ServerMode::Following,
-            (None, Some(_)) => ServerMode::Observing,
+            (None, Some(_)) if member.peer.is_observer() => ServerMode::Observing,
+            (None, Some(_)) => ServerMode::Following,
             // The role has already ended.
             (None, None) => return,
         };
@@ -224,36 +229,26 @@ enum PacketCheck {
     /// The packet carries a transaction that cannot be applied. Once logged, it could never be
     /// skipped.
     Malformed,
-    /// The packet reconfigures the ensemble to a member list that differs from this server's.
-    MembershipChanged,
+    /// The packet carries a change of the configuration that this server must follow.
+    Reconfig(Arc<QuorumConfig>),
 }
 
-fn check_packet(tree: &Tree, ensemble: &QuorumConfig, packet: &Packet<Entry>) -> PacketCheck {
-    match packet {
-        Packet::Proposal(zxid, entry) | Packet::Inform(zxid, entry) => {
-            match LogEntry::decode(entry, tree.options().limits) {
-                Ok(entry) if entry.header.zxid != *zxid => PacketCheck::Malformed,
-                Ok(LogEntry { txn: Txn::Reconfig(config), .. })
-                    if !ensemble.has_same_members(config.data.unwrap_or_default()) =>
-                {
-                    PacketCheck::MembershipChanged
-                }
-                Ok(_) => PacketCheck::Valid,
-                Err(_) => PacketCheck::Malformed,
-            }
+fn check_packet(tree: &Tree, member: &QuorumMember, packet: &Packet<Entry>) -> PacketCheck {
+    let (Packet::Proposal(zxid, entry)
+    | Packet::Inform(zxid, entry)
+    | Packet::InformAndActivate(zxid, _, entry)) = packet
+    else {
+        return PacketCheck::Valid;
+    };
+    match LogEntry::decode(entry, tree.options().limits) {
+        Ok(entry) if entry.header.zxid != *zxid => PacketCheck::Malformed,
+        Ok(LogEntry { txn: Txn::Reconfig(set), .. })
+            if member.reconfig.is_some() && *zxid > member.peer.config().version =>
+        {
+            let next = set.data.and_then(parse_config).filter(|next| next.version == *zxid);
+            next.map_or(PacketCheck::Malformed, PacketCheck::Reconfig)
         }
-        Packet::LearnerInfo { .. }
-        | Packet::AckEpoch { .. }
-        | Packet::Ack(_)
-        | Packet::Pong(_)
-        | Packet::LeaderInfo(_)
-        | Packet::Diff(_)
-        | Packet::Trunc(_)
-        | Packet::Snap(_)
-        | Packet::Commit(_)
-        | Packet::NewLeader(_)
-        | Packet::UpToDate
-        | Packet::Rejected(_)
-        | Packet::Ping(_) => PacketCheck::Valid,
+        Ok(_) => PacketCheck::Valid,
+        Err(_) => PacketCheck::Malformed,
     }
 }

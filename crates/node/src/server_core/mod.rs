@@ -20,6 +20,7 @@ mod lead;
 mod learn;
 mod local;
 mod membership;
+mod reconfig;
 mod resync;
 mod status;
 
@@ -113,8 +114,8 @@ impl ServerCore {
         quorum: QuorumSettings,
         state: DurableState,
     ) -> ServerCore {
-        tree.set_config_node(&quorum.ensemble.to_text(), now.wall_ms);
         let member = Box::new(QuorumMember::new(quorum, state, now));
+        member.publish_config(tree, now);
         ServerCore::new(settings, tree, now, Replication::Quorum(member))
     }
 

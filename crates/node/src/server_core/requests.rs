@@ -140,6 +140,11 @@ impl ServerCore {
             return self.forward(request);
         };
         connection.requests.push(PendingRequest::Write(meta), totals);
+        if let Some(WriteRequest::Reconfig(reconfig)) = write {
+            let identities = &connection.identities.to_vec();
+            let caller = Caller { session, cxid: meta.xid, identities };
+            return self.start_reconfig(&cx.replica.tree, cx.now, caller, reconfig.clone());
+        }
         let caller = Caller { session, cxid: meta.xid, identities: &connection.identities };
         preparer.prepare_request(&cx.replica.tree, cx.now, caller, write);
         if let Some(path) = preparer.overlay.take_exceeded_quota() {

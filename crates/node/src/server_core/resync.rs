@@ -33,7 +33,8 @@ impl ServerCore {
         if !report.requests_resync {
             return;
         }
-        let learners: Vec<(ServerId, bool)> = member.peer.learners().collect();
+        let learners: Vec<(ServerId, bool)> =
+            member.peer.learners().map(|it| (it.server, it.is_synced)).collect();
         let (quorum, ids) = (&member.peer.config().quorum, learners.iter().map(|(id, _)| *id));
         if leader_state.arbiter.grant(from, member.peer.id(), quorum, ids) {
             return member.push_effect(Effect::Send(from, PeerMessage::Resync));

@@ -2,6 +2,7 @@
 
 use base::{ServerId, SessionId, Zxid};
 use tree::{ConnId, SessionTracker, Tree};
+use zab::{LearnerStatus, Membership};
 
 use super::ServerCore;
 use crate::client::Load;
@@ -16,8 +17,8 @@ impl ServerCore {
             Role::Looking { .. } => ServerMode::Looking,
             Role::ReadOnly => ServerMode::ReadOnly,
             Role::Leading(..) => ServerMode::Leading,
-            Role::Learning(_) if member.peer.is_voter() => ServerMode::Following,
-            Role::Learning(_) => ServerMode::Observing,
+            Role::Learning(_) if member.peer.is_observer() => ServerMode::Observing,
+            Role::Learning(_) => ServerMode::Following,
         }
     }
 
@@ -80,22 +81,24 @@ impl ServerCore {
     pub fn leader_stats(&self) -> Option<LeaderStats> {
         let Role::Leading(_, leader) = &self.role else { return None };
         let peer = &self.replication.member()?.peer;
-        let is_synced_voter = |(id, is_synced): &_| *is_synced && peer.config().is_voter(*id);
+        let synced = || peer.learners().filter(|learner| learner.is_synced);
+        let followers = || synced().filter(|learner| !learner.is_observer);
+        let is_voter = |learner: &LearnerStatus| peer.config().is_voter(learner.server);
         Some(LeaderStats {
             learners: peer.learners().count(),
-            synced_followers: peer.learners().filter(is_synced_voter).count(),
+            synced_followers: followers().filter(is_voter).count(),
+            synced_non_voting_followers: followers().filter(|it| !is_voter(it)).count(),
+            synced_observers: synced().filter(|learner| learner.is_observer).count(),
             pending_syncs: leader.pending_syncs(),
             since_ms: leader.since_ms,
             proposal_bytes: leader.proposal_bytes,
         })
     }
 
-    /// The non-voting learners that are synchronized with this leader.
-    pub fn synced_non_voters(&self) -> impl Iterator<Item = ServerId> {
-        self.replication.member().into_iter().flat_map(|member| {
-            let synced = member.peer.learners().filter(|(_, is_synced)| *is_synced);
-            synced.map(|(id, _)| id).filter(|id| !member.peer.config().is_voter(*id))
-        })
+    /// The committed and the pending configuration; `None` on a standalone server.
+    #[must_use]
+    pub fn membership(&self) -> Option<&Membership> {
+        self.replication.member().map(|member| member.peer.membership())
     }
 
     /// The leader that this server follows or observes.

@@ -340,14 +340,12 @@ pub(crate) fn quorum_conf(ensemble: &Ensemble) -> Option<four_letter::QuorumConf
 }
 
 fn quorum_gauges(driver: &Driver, state: &DriverState, now_ms: i64) -> Option<QuorumGauges> {
-    let links = driver.links.as_ref()?;
-    let (followers, observers): (Vec<_>, Vec<_>) =
-        state.engine.core.synced_non_voters().partition(|learner| links.is_follower(*learner));
+    driver.links.as_ref()?;
     let leader = state.engine.core.leader_stats().map(|leadership| LeaderGauges {
         learners: leadership.learners as u64,
         synced_followers: leadership.synced_followers as u64,
-        synced_non_voting_followers: followers.len() as u64,
-        synced_observers: observers.len() as u64,
+        synced_non_voting_followers: leadership.synced_non_voting_followers as u64,
+        synced_observers: leadership.synced_observers as u64,
         pending_syncs: leadership.pending_syncs as u64,
         uptime_ms: u64::try_from(now_ms - leadership.since_ms).unwrap_or(0),
         proposal_bytes: leadership.proposal_bytes.map(|bytes| bytes.map(|bytes| bytes as u64)),

@@ -172,11 +172,13 @@ impl Ensemble {
         };
         let addresses = self.servers.iter().map(|(id, server)| {
             let PeerAddress { host, quorum_port, election_port } = &server.address;
-            let peer = format!("{}:{quorum_port}:{election_port}", java_host(host));
-            let client = server.client.as_ref().map(|(host, port)| {
-                format!("{}:{port}", java_host(host.as_deref().unwrap_or("0.0.0.0")))
+            let (quorum_port, election_port) = (*quorum_port, *election_port);
+            let peer = node::zab::PeerAddress { host: java_host(host), quorum_port, election_port };
+            let client = server.client.as_ref().map(|(host, port)| node::zab::ClientAddress {
+                host: java_host(host.as_deref().unwrap_or("0.0.0.0")),
+                port: *port,
             });
-            (ServerId(*id), MemberAddress { peer, client })
+            (ServerId(*id), MemberAddress { peers: vec![peer], client })
         });
         QuorumConfig { addresses: addresses.collect(), ..QuorumConfig::new(quorum, ids(false)) }
     }

@@ -145,6 +145,10 @@ impl DiskHost for DiskThread {
         self.driver.on_persisted(position);
     }
 
+    fn save_membership(&mut self, _: &node::zab::Membership) {
+        unreachable!("a static membership never changes");
+    }
+
     fn report(&mut self, input: PeerInput) {
         self.driver.submit([input.into()]);
     }

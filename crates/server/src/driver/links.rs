@@ -8,7 +8,7 @@ use std::time::Duration;
 use base::{ServerId, Zxid};
 use engine::{Attempt, Inbox, LinkTable};
 use node::zab::{ElectionCause, Input, Notification, Packet, PeerFault};
-use node::{Effect, PeerIdentity, PeerInput, PeerMessage};
+use node::{Effect, PeerInput, PeerMessage};
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::{mpsc, watch};
 use tree::{Tree, View};
@@ -33,7 +33,7 @@ pub(crate) enum BackgroundJob {
 
 /// The connections to other members.
 pub(crate) struct PeerLinks {
-    pub(crate) me: PeerIdentity,
+    pub(crate) me: ServerId,
     table: Mutex<LinkTable<Arc<Link>>>,
     /// Notified when the server has left the ensemble.
     left: Condvar,
@@ -48,7 +48,7 @@ pub(crate) struct PeerLinks {
 
 impl PeerLinks {
     pub(crate) fn new(
-        me: PeerIdentity,
+        me: ServerId,
         votes: BTreeMap<ServerId, watch::Sender<Option<Notification>>>,
         jobs: mpsc::UnboundedSender<BackgroundJob>,
     ) -> PeerLinks {
@@ -79,11 +79,6 @@ impl PeerLinks {
     /// The number of links, admitted or not, to the servers that `is_counted` selects.
     pub(crate) fn count(&self, is_counted: impl Fn(ServerId) -> bool) -> usize {
         self.table.lock().iter().filter(|(server, _)| is_counted(*server)).count()
-    }
-
-    /// True if the server has connected to this leader as a follower, not as an observer.
-    pub(crate) fn is_follower(&self, server: ServerId) -> bool {
-        self.link_to(server).is_some_and(|link| link.is_to_follower())
     }
 
     /// Changes the table, and closes the links that have left it.
@@ -126,7 +121,11 @@ impl PeerLinks {
             Effect::StartElection(Some(ElectionCause::Shutdown)) => self.leave(),
             Effect::StartElection(_) => self.update(LinkTable::disconnect_all),
             Effect::DropTree(tree) => self.spawn_job(BackgroundJob::DropTree(tree)),
-            Effect::StartServing(..) | Effect::Append(_) | Effect::Disk(_) => {}
+            Effect::MembershipChanged(_)
+            | Effect::AwaitingQuorum { .. }
+            | Effect::StartServing(..)
+            | Effect::Append(_)
+            | Effect::Disk(_) => {}
         }
     }
 
@@ -151,14 +150,7 @@ impl PeerLinks {
         if let Some(link) =
             self.link_to(to).filter(|link| !peer_message.is_extension() || link.has_extensions())
         {
-            link.append(|out| match peer_message {
-                // A Java follower does not know INFORM, even if this leader gives it no vote.
-                PeerMessage::Zab(Packet::Inform(zxid, entry)) if link.is_to_follower() => {
-                    PeerMessage::Zab(Packet::Proposal(*zxid, entry.clone())).write(self.me, out);
-                    PeerMessage::Zab(Packet::Commit(*zxid)).write(self.me, out);
-                }
-                _ => peer_message.write(self.me, out),
-            });
+            link.append(|out| peer_message.write(self.me, out));
         }
     }
 
@@ -266,6 +258,7 @@ fn describe_fault(fault: PeerFault) -> &'static str {
     match fault {
         PeerFault::DuplicateId => "it has this server's id",
         PeerFault::ImplausibleEpoch => "its acceptedEpoch is implausible for this ensemble",
+        PeerFault::ConfigMismatch => "its configuration has another version",
         PeerFault::UnexpectedPacket => "unexpected packet",
         PeerFault::InvalidProposal => "invalid proposal",
         PeerFault::Timeout => "timed out (syncLimit, or initLimit while joining)",

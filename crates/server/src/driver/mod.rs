@@ -186,7 +186,7 @@ impl Driver {
 
     /// The server's id, for the log; `None` if standalone.
     pub(crate) fn myid(&self) -> Option<i64> {
-        self.links.as_ref().map(|links| links.me.server.0)
+        self.links.as_ref().map(|links| links.me.0)
     }
 
     /// The monotonic time at which the core next needs a tick.

@@ -63,7 +63,7 @@ impl Shell for DriverShell<'_> {
             if matches!(effect, Effect::StartElection(_) | Effect::StartServing(..)) {
                 driver.is_looking.store(core.mode() == ServerMode::Looking, Ordering::Relaxed);
             }
-            self.state_log.record(&effect, links.me.server, core, now_ms);
+            self.state_log.record(&effect, links.me, core, now_ms);
             self.quorum_metrics.record_effect(&effect, now_ms, self.recorder);
         }
         match (effect, &driver.links) {

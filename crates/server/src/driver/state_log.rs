@@ -106,6 +106,7 @@ fn log_sync(me: ServerId, learner: ServerId, mode: &str, zxid: Zxid) {
 fn describe_election_cause(cause: ElectionCause) -> String {
     match cause {
         ElectionCause::Shutdown => "shutting down".into(),
+        ElectionCause::NewConfig => "new configuration".into(),
         ElectionCause::SteppedDown(reason) => match reason {
             StepDownReason::QuorumLost => "quorum lost".into(),
             StepDownReason::LogBehind(id) => format!("server {} has a newer history", id.0),
@@ -113,6 +114,7 @@ fn describe_election_cause(cause: ElectionCause) -> String {
                 format!("server {} has accepted a newer epoch", id.0)
             }
             StepDownReason::ZxidRollover => "zxid rollover".into(),
+            StepDownReason::Reconfigured(id) => format!("reconfiguration; server {} leads", id.0),
             StepDownReason::NoDatabase => "elected without a database".into(),
             StepDownReason::DiskStalled => "disk stalled".into(),
         },
@@ -123,6 +125,7 @@ fn describe_election_cause(cause: ElectionCause) -> String {
             LeaderLostReason::NeedsSnapshot => "TRUNC goes too far back; snapshot needed".into(),
             LeaderLostReason::Ahead(zxid) => format!("ahead of the leader, which is at {zxid}"),
             LeaderLostReason::Resync => "leader requested a resync".into(),
+            LeaderLostReason::Reconfigured(id) => format!("reconfiguration; server {} leads", id.0),
             LeaderLostReason::Gap => "leader's DIFF skips a transaction".into(),
             LeaderLostReason::ProtocolViolation => "protocol violation by the leader".into(),
         },

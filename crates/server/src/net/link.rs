@@ -38,8 +38,6 @@ pub(crate) struct Link {
     pub(crate) transport: Transport,
     /// True once the peer has announced support for the extension packets.
     has_extensions: AtomicBool,
-    /// True if the peer identified itself with FOLLOWERINFO.
-    is_to_follower: AtomicBool,
     outbox: Mutex<Outbox>,
     /// Notified when the socket is full and data remains, or the link closes.
     blocked: Notify,
@@ -111,7 +109,6 @@ impl Link {
             peer,
             transport,
             has_extensions: AtomicBool::new(false),
-            is_to_follower: AtomicBool::new(false),
             outbox: Mutex::default(),
             blocked: Notify::new(),
             close_requested: Notify::new(),
@@ -123,14 +120,6 @@ impl Link {
 
     pub(crate) fn enable_extensions(&self) {
         self.has_extensions.store(true, Ordering::Release);
-    }
-
-    pub(crate) fn mark_follower(&self) {
-        self.is_to_follower.store(true, Ordering::Release);
-    }
-
-    pub(crate) fn is_to_follower(&self) -> bool {
-        self.is_to_follower.load(Ordering::Acquire)
     }
 
     pub(crate) fn has_extensions(&self) -> bool {

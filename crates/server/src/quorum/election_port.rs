@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use base::ServerId;
 use bytes::{Buf, BytesMut};
 use node::zab::{Input, Notification};
-use node::{PeerInput, WrongProtocol, decode_notification, encode_notification};
+use node::{PeerInput, WrongProtocol, encode_notification};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
@@ -77,7 +77,7 @@ pub(super) struct ElectionPort {
     pub(super) me: ServerId,
     pub(super) own_address: String,
     /// The ensemble configuration as text, sent with each vote.
-    pub(super) config: String,
+    pub(super) config: node::zab::Membership,
     /// True if servers that no `server.N` line names are refused.
     pub(super) is_strict: bool,
     pub(super) connect_timeout: Duration,
@@ -369,7 +369,7 @@ impl ElectionLink {
 
     async fn send_vote(&mut self, transport: &Transport) -> io::Result<()> {
         let Some(message) = *self.vote.borrow_and_update() else { return Ok(()) };
-        let notification = encode_notification(message, self.port.config.clone());
+        let notification = encode_notification(message, &self.port.config);
         let mut frame = Vec::new();
         let start = begin_frame(&mut frame);
         notification.write(&mut frame);
@@ -388,7 +388,9 @@ impl ElectionLink {
         while let Some(payload) = frames.next_frame().map_err(unreadable)? {
             match ElectionNotification::read(payload) {
                 Ok(message) => {
-                    self.submit(Input::Notified(self.peer, decode_notification(&message)))
+                    self.port
+                        .driver
+                        .submit([PeerInput::Notified(self.peer, Box::new(message)).into()]);
                 }
                 Err(error) => {
                     tracing::warn!(server = self.peer.0, %error, "election notification dropped");

@@ -141,9 +141,6 @@ async fn read_handshake(
             if packet.announces_extensions() {
                 link.enable_extensions();
             }
-            if is_follower {
-                link.mark_follower();
-            }
             return Ok((link, message, BytesMut::from(&run[packets.consumed()..])));
         }
         if received.len() > READ_BYTES {

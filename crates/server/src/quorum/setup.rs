@@ -8,8 +8,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use base::ServerId;
+use node::QuorumSettings;
 use node::zab::{ElectionTimeouts, Notification, Timing};
-use node::{PeerIdentity, QuorumSettings};
 use tokio::net::{TcpListener, lookup_host};
 use tokio::sync::{mpsc, watch};
 use wire::Limits;
@@ -101,6 +101,8 @@ pub(crate) fn quorum_settings(ensemble: &Ensemble, config: &ServerConfig) -> Quo
     QuorumSettings {
         me: ServerId(ensemble.my_id),
         ensemble: ensemble.quorum_config(),
+        pending: None,
+        reconfig: None,
         timing: Timing {
             tick_ms,
             init_ms: ticks(ensemble.init_limit),
@@ -130,7 +132,6 @@ impl QuorumTasks {
     /// Creates the channels, and returns the driver's ends and the tasks' ends.
     pub(crate) fn new(ensemble: &Ensemble, ports: Ports) -> (PeerLinks, QuorumTasks) {
         let me = ServerId(ensemble.my_id);
-        let identity = PeerIdentity::new(me, &ensemble.quorum_config());
         let others = ensemble.servers.keys().map(|id| ServerId(*id)).filter(|id| *id != me);
         let (mut senders, mut receivers) = (BTreeMap::new(), BTreeMap::new());
         for other in others {
@@ -139,7 +140,7 @@ impl QuorumTasks {
             receivers.insert(other, receiver);
         }
         let (jobs, job_receiver) = mpsc::unbounded_channel();
-        let links = PeerLinks::new(identity, senders, jobs);
+        let links = PeerLinks::new(me, senders, jobs);
         (
             links,
             QuorumTasks { ensemble: ensemble.clone(), ports, votes: receivers, jobs: job_receiver },
@@ -161,7 +162,7 @@ impl QuorumTasks {
             driver: driver.clone(),
             me,
             own_address: own.unwrap_or_default(),
-            config: self.ensemble.quorum_config().to_text(),
+            config: self.ensemble.quorum_config().into(),
             is_strict: self.ensemble.strict_membership,
             connect_timeout: self.ensemble.connect_timeout(),
             stage: stage.clone(),

@@ -8,7 +8,7 @@ use base::Zxid;
 use bytes::Bytes;
 use engine::LiveSnapshot;
 use node::zab::{Input, Packet};
-use node::{PeerIdentity, PeerInput, PeerMessage};
+use node::{PeerInput, PeerMessage};
 use storage::{LogRange, SnapshotSource, send_snapshot};
 
 use super::snapshot::REPORT_INTERVAL;
@@ -124,7 +124,7 @@ impl SyncSource<'_> {
 /// everything.
 struct ProgressWriter<'h> {
     driver: &'h Driver,
-    me: PeerIdentity,
+    me: base::ServerId,
     writer: SyncWriter,
     reported: Instant,
 }

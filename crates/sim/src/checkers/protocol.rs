@@ -91,11 +91,11 @@ mod tests {
 
     fn packets() -> Vec<Packet<()>> {
         vec![
-            Packet::LearnerInfo { accepted: Epoch::ZERO },
+            Packet::LearnerInfo(node::zab::LearnerInfo::follower(Epoch::ZERO)),
             Packet::LeaderInfo(Epoch(1)),
             Packet::AckEpoch { current: Some(Epoch::ZERO), last: Zxid::ZERO },
             Packet::Diff(Zxid::ZERO),
-            Packet::NewLeader(Epoch(1)),
+            Packet::NewLeader(Epoch(1), None),
             Packet::Ack(Epoch(1).start_zxid()),
             Packet::Ack(FIRST),
         ]

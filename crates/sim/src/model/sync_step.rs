@@ -39,10 +39,14 @@ impl SyncStep {
             Packet::LeaderInfo(_) => Ok(SyncStep::LeaderInfo),
             Packet::AckEpoch { .. } => Ok(SyncStep::AckEpoch),
             Packet::Diff(_) | Packet::Trunc(_) | Packet::Snap(_) => Ok(SyncStep::History),
-            Packet::NewLeader(_) => Ok(SyncStep::NewLeader),
+            Packet::NewLeader(..) => Ok(SyncStep::NewLeader),
             Packet::Ack(zxid) if zxid.counter() == 0 => Ok(SyncStep::NewLeaderAck),
             Packet::UpToDate => Ok(SyncStep::UpToDate),
-            Packet::Proposal(..) | Packet::Commit(_) | Packet::Inform(..) => Err(SyncStep::History),
+            Packet::Proposal(..)
+            | Packet::Commit(_)
+            | Packet::Inform(..)
+            | Packet::CommitAndActivate(..)
+            | Packet::InformAndActivate(..) => Err(SyncStep::History),
             Packet::Rejected(_) => Err(SyncStep::LearnerInfo),
             Packet::Ping(_) => Err(SyncStep::NewLeader),
             Packet::Ack(_) | Packet::Pong(_) => Err(SyncStep::NewLeaderAck),

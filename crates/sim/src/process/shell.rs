@@ -129,7 +129,7 @@ impl Shell for SimShell {
             Effect::Notify(..) | Effect::StartServing(..) => {
                 self.effects.push_back(HostEffect::Core(effect))
             }
-            Effect::DropTree(_) => {}
+            Effect::DropTree(_) | Effect::MembershipChanged(_) | Effect::AwaitingQuorum { .. } => {}
         }
     }
 }
@@ -164,6 +164,10 @@ impl DiskHost for SimShell {
 
     fn report_persisted(&mut self, position: LogPosition) {
         self.inbox.put([Message::Core(Input::Persisted(position))]);
+    }
+
+    fn save_membership(&mut self, _: &node::zab::Membership) {
+        unreachable!("a static membership never changes");
     }
 
     fn report(&mut self, input: PeerInput) {

@@ -47,6 +47,8 @@ impl Topology {
         QuorumSettings {
             me: self.me,
             ensemble: QuorumConfig::new(self.quorum(), observers.collect()),
+            pending: None,
+            reconfig: None,
             timing: Timing {
                 tick_ms: 1000,
                 init_ms: 5000,

@@ -9,7 +9,7 @@ use engine::{Attempt, LiveSnapshot};
 use node::zab::{
     ElectionCause, Input as ZabInput, LeaderLostReason, Notification, Packet, StepDownReason,
 };
-use node::{Effect, PeerIdentity, PeerInput, PeerMessage, ServerMode};
+use node::{Effect, PeerInput, PeerMessage, ServerMode};
 use storage::{SnapshotSource, send_snapshot};
 use wire::{Limits, Packets};
 
@@ -131,8 +131,8 @@ impl Simulation {
 
     /// Encodes and decodes a message, as the two ends of a real link do.
     fn transmit(&self, from: usize, link: PeerLink, message: &PeerMessage) -> PeerMessage {
-        let (server, votes, mut bytes) = (id(from), self.hosts[from].is_voter(), Vec::new());
-        message.write(PeerIdentity { server, votes, config_version: Zxid::ZERO }, &mut bytes);
+        let (server, mut bytes) = (id(from), Vec::new());
+        message.write(server, &mut bytes);
         let packet = Packets::new(&bytes, Limits::default()).next_packet().ok().flatten();
         let decode = match link.leader == server {
             true => PeerMessage::decode_from_leader,

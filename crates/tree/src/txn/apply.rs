@@ -378,11 +378,11 @@ impl Tree {
 
     /// Publishes the ensemble's members in `/zookeeper/config`. Each server does this locally,
     /// without a transaction, and the node is not part of the digest.
-    pub fn set_config_node(&mut self, list: &str, wall_ms: i64) {
+    pub fn set_config_node(&mut self, list: &str, version: Zxid, wall_ms: i64) {
         let header = TxnHeader {
             session: SessionId::NONE,
             cxid: 0,
-            zxid: Zxid::ZERO,
+            zxid: version,
             time_ms: wall_ms,
             op: OpCode::Reconfig.code(),
         };

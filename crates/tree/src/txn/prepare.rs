@@ -22,7 +22,7 @@ use crate::acl::table::AclList;
 use crate::state::digest;
 use crate::state::owner::{Owner, TTL_MS_MAX};
 use crate::state::quota;
-use crate::state::tree::{PROTECTED, Tree, length};
+use crate::state::tree::{CONFIG, PROTECTED, Tree, length};
 use crate::store::PREFETCH_MAX;
 use crate::txn::overlay::{Overlay, PendingNode};
 
@@ -129,6 +129,31 @@ impl Overlay {
     pub fn prepare_error(context: &TxnContext<'_>, code: ErrorCode, out: &mut Vec<u8>) {
         context.header(OpCode::Error).write(out);
         Txn::Error(code.code()).write(out);
+    }
+
+    /// Appends the log entry that sets the ensemble's configuration to `text`. Returns false, and
+    /// appends an error transaction instead, if the sender may not write `/zookeeper/config`.
+    pub fn prepare_reconfig(
+        &mut self,
+        tree: &Tree,
+        rules: &Rules,
+        context: &TxnContext<'_>,
+        text: &str,
+        out: &mut Vec<u8>,
+    ) -> bool {
+        let preparer = Preparer { tree, rules, context, acl_cache: AclCache::default() };
+        self.begin();
+        let prepared = preparer.reconfig(self, text.as_bytes());
+        match &prepared {
+            Ok(txn) => {
+                context.header(OpCode::Reconfig).write(out);
+                txn.write(out);
+                self.write_digest(tree, out);
+            }
+            Err(code) => Self::prepare_error(context, *code, out),
+        }
+        self.clear_undo();
+        prepared.is_ok()
     }
 
     /// Appends the log entry that creates a session with the given timeout in milliseconds.
@@ -396,6 +421,21 @@ impl Preparer<'_> {
         node.digest_prefix = self.digest_prefix(&set.path, set.data);
         overlay.change(self.tree, &set.path, self.context.zxid, node);
         Ok(Txn::SetData(SetDataTxn { path: set.path.clone(), data: set.data, version }))
+    }
+
+    fn reconfig<'a>(&self, overlay: &mut Overlay, text: &'a [u8]) -> Result<Txn<'a>, ErrorCode> {
+        let mut node = overlay.node(self.tree, CONFIG)?;
+        self.check_permission(Perms::WRITE, &node.acl)?;
+        // The header, the path and the digest of the entry take less than this.
+        let entry_bytes = text.len() + 128;
+        if (1..entry_bytes).contains(&self.rules.entry_bytes_max) {
+            return Err(ErrorCode::BadArguments);
+        }
+        (node.stat.version, node.data_len) = (-1, length(text));
+        (node.stat.mzxid, node.stat.mtime) = (self.context.zxid, self.context.wall_ms);
+        node.digest_prefix = self.digest_prefix(CONFIG, Some(text));
+        overlay.change(self.tree, CONFIG, self.context.zxid, node);
+        Ok(Txn::Reconfig(SetDataTxn { path: CONFIG.into(), data: Some(text), version: -1 }))
     }
 
     fn set_acl<'a>(

@@ -17,7 +17,7 @@ use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
-use crate::config::QuorumConfig;
+use crate::config::ConfigState;
 use crate::vote::{Notification, State, Vote};
 
 /// The timeouts of an election, in milliseconds.
@@ -44,8 +44,8 @@ impl Default for ElectionTimeouts {
 pub enum Effect {
     /// Sends a notification. It supersedes any unsent notification for the same server.
     Notify(ServerId, Notification),
-    /// The election has chosen this leader, which may be this server.
-    Elected(ServerId),
+    /// The election has chosen this candidate, which may be this server.
+    Elected(Vote),
     /// The elected leader cannot establish an epoch: it is looking again, or too many voters are.
     Abandoned,
 }
@@ -54,7 +54,7 @@ pub enum Effect {
 #[derive(Clone, Copy)]
 pub struct ElectionContext<'a> {
     pub now_ms: i64,
-    pub config: &'a QuorumConfig,
+    pub config: &'a ConfigState,
 }
 
 /// One server's election state. [`Election::start`] starts an election. After the decision, it
@@ -129,14 +129,21 @@ impl Election {
         Election { me, timeouts, round: 0, stage: Stage::Idle, lost, effects }
     }
 
-    /// Starts an election. `own` is this server's vote for itself, or [`Vote::NONE`] for an
-    /// observer.
+    /// Starts an election. `own` is this server's vote for itself, or [`Vote::NONE`] if it
+    /// is not a candidate.
     pub fn start(&mut self, own: Vote, ctx: ElectionContext<'_>) {
         // A peer may have claimed the maximum round. Saturating still lets the voters agree in it.
         self.round = self.round.saturating_add(1);
         let mut search = Search::new(own, ctx.now_ms, &self.timeouts);
         self.propose(&mut search, own, ctx);
         self.try_decide(search, ctx);
+    }
+
+    /// Takes a leader without an election, because a reconfiguration has named it.
+    pub fn skip(&mut self, vote: Vote, ctx: ElectionContext<'_>) {
+        let notification =
+            Notification { state: self.state_under(vote, ctx), vote, round: self.round };
+        self.stage = Stage::Found(Found { notification, defectors: Some(BTreeSet::new()) });
     }
 
     /// Handles a notification from another server.
@@ -153,12 +160,12 @@ impl Election {
         let Some(search) = self.take_search() else {
             return self.receive_after_decision(from, notification, ctx);
         };
-        let quorum = &ctx.config.quorum;
-        // Only voters correct a stale vote: otherwise a non-voter and its peer could reply to each
+        // A server replies only if the sender counts its vote. Otherwise the two could reply to each
         // other forever.
-        let is_behind =
-            quorum.is_voter(self.me) && self.needs_our_vote(search.vote, notification, ctx);
-        if notification.state == State::Looking && (is_behind || !quorum.is_voter(from)) {
+        let is_counted = ctx.config.config_of(from).is_voter(self.me);
+        let needs_reply =
+            !ctx.config.is_voter(from) || self.needs_our_vote(search.vote, notification, ctx);
+        if notification.state == State::Looking && is_counted && needs_reply {
             let mine = self.looking(search.vote);
             self.effects.push_back(Effect::Notify(from, mine));
         }
@@ -286,7 +293,7 @@ impl Election {
         };
         let supports = |server| !defectors.contains(&server) && !self.lost.contains(&server);
         let is_futile = match notification.vote.leader == self.me {
-            true => !defectors.is_empty() && !ctx.config.quorum.is_met(supports),
+            true => !defectors.is_empty() && !ctx.config.is_election_quorum(supports),
             false => defectors.contains(&notification.vote.leader),
         };
         if is_futile {
@@ -302,8 +309,11 @@ impl Election {
         notification: Notification,
         ctx: ElectionContext<'_>,
     ) {
-        let quorum = &ctx.config.quorum;
-        let counts = quorum.is_voter(from) && quorum.is_voter(notification.vote.leader);
+        // A joiner's empty vote counts for its round, which the voters must catch up with.
+        let is_empty =
+            notification.state == State::Looking && notification.vote.leader == Vote::NONE.leader;
+        let counts = ctx.config.is_voter(from)
+            && (is_empty || ctx.config.is_voter(notification.vote.leader));
         // During the final wait, only a better candidate opens another round.
         let is_late = search.decide_at_ms.is_some()
             && notification.round != self.round
@@ -349,7 +359,7 @@ impl Election {
 
     /// Handles a notification from a server that has a leader. Returns true if a quorum follows
     /// that leader and the leader itself reports LEADING. This server counts toward the quorum only
-    /// in the same round.
+    /// in the same round. Joining is always safe, so a quorum of the leader's own list is enough.
     fn should_join(
         &self,
         search: &mut Search,
@@ -358,6 +368,7 @@ impl Election {
         ctx: ElectionContext<'_>,
     ) -> bool {
         let Notification { vote, round, .. } = notification;
+        let quorum = &ctx.config.config_of(vote.leader).quorum;
         let leads = |votes: &BTreeMap<ServerId, Notification>| match vote.leader == self.me {
             true => round == self.round,
             false => votes.get(&vote.leader).is_some_and(|leader| leader.state == State::Leading),
@@ -374,7 +385,7 @@ impl Election {
             let supports = |server| {
                 server == self.me && votes || search.received.get(&server).is_some_and(follows)
             };
-            if ctx.config.quorum.is_met(supports) && leads(&search.received) {
+            if quorum.is_met(supports) && leads(&search.received) {
                 return true;
             }
         }
@@ -382,7 +393,17 @@ impl Election {
         let follows = |other: &Notification| {
             (other.vote.leader, other.vote.epoch) == (vote.leader, vote.epoch)
         };
-        is_quorum(&search.out_of_election, follows, ctx) && leads(&search.out_of_election)
+        let supports = |server| search.out_of_election.get(&server).is_some_and(follows);
+        quorum.is_met(supports) && leads(&search.out_of_election)
+    }
+
+    /// This server's state once the vote has won.
+    fn state_under(&self, vote: Vote, ctx: ElectionContext<'_>) -> State {
+        match vote.leader {
+            leader if leader == self.me => State::Leading,
+            _ if ctx.config.is_observer(self.me) => State::Observing,
+            _ => State::Following,
+        }
     }
 
     fn looking(&self, vote: Vote) -> Notification {
@@ -401,7 +422,7 @@ impl Election {
 
     fn broadcast(&mut self, vote: Vote, ctx: ElectionContext<'_>) {
         let mine = self.looking(vote);
-        let others = ctx.config.quorum.voters().filter(|voter| *voter != self.me);
+        let others = ctx.config.voters().filter(|voter| *voter != self.me);
         self.effects.extend(others.map(|voter| Effect::Notify(voter, mine)));
     }
 
@@ -410,9 +431,9 @@ impl Election {
     fn try_decide(&mut self, mut search: Search, ctx: ElectionContext<'_>) {
         let mine = (search.vote, self.round);
         let agrees = |notification: &Notification| (notification.vote, notification.round) == mine;
-        if is_quorum(&search.received, agrees, ctx) {
-            let has_agreed = |voter| search.received.get(&voter).is_some_and(agrees);
-            let mut voters = ctx.config.quorum.voters();
+        let has_agreed = |voter| search.received.get(&voter).is_some_and(agrees);
+        if search.vote != Vote::NONE && ctx.config.is_election_quorum(has_agreed) {
+            let mut voters = ctx.config.voters();
             if voters.all(|voter| has_agreed(voter) || self.lost.contains(&voter)) {
                 return self.decide(&search, search.vote, self.round, ctx);
             }
@@ -427,21 +448,16 @@ impl Election {
     /// may have been ignored and they would otherwise have to resend.
     fn decide(&mut self, search: &Search, vote: Vote, round: i64, ctx: ElectionContext<'_>) {
         assert!(ctx.config.is_voter(vote.leader), "{vote:?} has won, but is not for a voter");
-        let state = match vote.leader {
-            leader if leader == self.me => State::Leading,
-            _ if ctx.config.is_voter(self.me) => State::Following,
-            _ => State::Observing,
-        };
         self.round = round;
-        let found = Notification { state, vote, round };
+        let found = Notification { state: self.state_under(vote, ctx), vote, round };
         let knows = |voter| {
             search.received.get(&voter).is_some_and(|notification| notification.vote == vote)
         };
-        let others = ctx.config.quorum.voters().filter(|voter| *voter != self.me);
+        let others = ctx.config.voters().filter(|voter| *voter != self.me);
         let unaware = others.filter(|voter| !knows(*voter));
         self.effects.extend(unaware.map(|voter| Effect::Notify(voter, found)));
         self.stage = Stage::Found(Found { notification: found, defectors: Some(BTreeSet::new()) });
-        self.effects.push_back(Effect::Elected(vote.leader));
+        self.effects.push_back(Effect::Elected(vote));
     }
 }
 
@@ -451,17 +467,9 @@ fn has_no_database(vote: Vote) -> bool {
     vote.zxid == Zxid::NONE
 }
 
-fn is_quorum(
-    votes: &BTreeMap<ServerId, Notification>,
-    agrees: impl Fn(&Notification) -> bool,
-    ctx: ElectionContext<'_>,
-) -> bool {
-    ctx.config.quorum.is_met(|server| votes.get(&server).is_some_and(&agrees))
-}
-
 fn is_better(new: Vote, old: Vote, ctx: ElectionContext<'_>) -> bool {
     let is_newer = new > old;
     mutant!(GreatestIdWins, let is_newer = new.leader > old.leader);
-    let may_lead = |vote: Vote| ctx.config.quorum.may_lead(vote.leader);
+    let may_lead = |vote: Vote| ctx.config.may_lead(vote.leader);
     may_lead(new) && (is_newer || !may_lead(old))
 }

@@ -6,16 +6,18 @@ use std::vec::Vec;
 use base::{Prng, ServerId, Zxid};
 
 use super::*;
+use crate::config::QuorumConfig;
 use crate::quorum::{Quorum, WeightedVoter};
 
-fn ensemble(voters: i64, observers: i64) -> QuorumConfig {
+fn ensemble(voters: i64, observers: i64) -> ConfigState {
     QuorumConfig::new(
         Quorum::Majority((1..=voters).map(ServerId).collect()),
         (voters + 1..=voters + observers).map(ServerId).collect(),
     )
+    .into()
 }
 
-fn at(now_ms: i64, config: &QuorumConfig) -> ElectionContext<'_> {
+fn at(now_ms: i64, config: &ConfigState) -> ElectionContext<'_> {
     ElectionContext { now_ms, config }
 }
 
@@ -28,7 +30,7 @@ fn vote(epoch: u32, zxid: i64, leader: i64) -> Vote {
 struct Net {
     now_ms: i64,
     prng: Prng,
-    config: QuorumConfig,
+    config: ConfigState,
     servers: BTreeMap<ServerId, Election>,
     in_flight: BTreeMap<(ServerId, ServerId), Notification>,
     elected: BTreeMap<ServerId, ServerId>,
@@ -60,7 +62,7 @@ impl Net {
                 Effect::Notify(to, notification) => {
                     self.in_flight.insert((me, to), notification);
                 }
-                Effect::Elected(leader) => drop(self.elected.insert(me, leader)),
+                Effect::Elected(vote) => drop(self.elected.insert(me, vote.leader)),
                 Effect::Abandoned => {}
             }
         }
@@ -204,7 +206,8 @@ fn zero_weight_voter_does_not_delay_the_election() {
         let mut net = Net::new(seed);
         let members =
             (1..=4).map(|id| (ServerId(id), WeightedVoter { group: 1, weight: u32::from(id < 4) }));
-        net.config = QuorumConfig::new(Quorum::Hierarchical(members.collect()), BTreeSet::new());
+        net.config =
+            QuorumConfig::new(Quorum::Hierarchical(members.collect()), BTreeSet::new()).into();
         (1..=4).for_each(|me| net.start(vote(1, 5, me), me));
         net.run();
         assert_eq!((net.leader(), net.now_ms), (3, 0), "seed {seed}");

@@ -7,11 +7,15 @@
 //! - Proposals are committed in zxid order, each once a quorum has logged it. ACKs are cumulative.
 //! - The leader counts toward a quorum like any other voter: only for what it has made durable.
 
+use alloc::sync::Arc;
+
 use base::{ServerId, Zxid, mutant};
 
 use super::discovery::is_standalone_zxid;
 use super::learners::AckKind;
-use super::{Leader, Phase, StepDownReason, has_quorum};
+use super::reconfig::keeps_leader;
+use super::{Leader, Phase, StepDownReason, with_leader};
+use crate::config::QuorumConfig;
 use crate::history::History;
 use crate::peer::{Context, Effect, ElectionCause, PeerFault, Timing};
 
@@ -20,10 +24,12 @@ use crate::peer::{Context, Effect, ElectionCause, PeerFault, Timing};
 const HAND_OVER_MS: i64 = 50;
 
 impl Leader {
-    /// Proposes a transaction, and returns its zxid. Returns `None` during a hand-over.
+    /// Proposes a transaction, and returns its zxid. `next` is the configuration that it sets, if
+    /// any. Returns `None` during a hand-over.
     pub(crate) fn propose<P: Clone>(
         &mut self,
         txn: P,
+        next: Option<Arc<QuorumConfig>>,
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Option<Zxid> {
@@ -37,10 +43,17 @@ impl Leader {
             let cause = ElectionCause::SteppedDown(StepDownReason::ZxidRollover);
             self.hand_over(cause, ctx.now_ms, ctx.timing);
         }
-        if self.handing_over.is_some() {
+        if self.handing_over.is_some() || self.is_displaced {
             return None;
         }
         let zxid = last.next();
+        if let Some(next) = next {
+            assert!(ctx.config.pending().is_none(), "a second change is proposed");
+            assert_eq!(next.version, zxid, "a configuration's version is its zxid");
+            self.is_displaced = !keeps_leader(&next, ctx);
+            ctx.save_pending(Some(next));
+            mutant!(ActivatedWhenProposed, ctx.activate_upto(zxid));
+        }
         history.push(zxid, txn.clone());
         ctx.effects.push_back(Effect::Append(history.position(zxid), txn.clone()));
         self.learners.send_proposal(zxid, &txn, ctx);
@@ -92,11 +105,15 @@ impl Leader {
     }
 
     /// Commits the proposals that a quorum has logged. Each gets its own COMMIT or INFORM.
-    fn commit_acked<P: Clone>(&self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
+    fn commit_acked<P: Clone>(&mut self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
         while let Some(&(zxid, ref txn)) = history.first_uncommitted()
             && self.is_logged_by_quorum(zxid, history, ctx)
         {
-            self.learners.send_commit(zxid, txn, ctx);
+            let successor = self.successor(zxid, ctx);
+            self.learners.send_commit(zxid, txn, successor, ctx);
+            if let Some(successor) = successor {
+                self.activate(zxid, successor, ctx);
+            }
             history.commit(zxid);
             ctx.effects.push_back(Effect::Commit(zxid));
         }
@@ -117,8 +134,10 @@ impl Leader {
                 return true;
             }
         );
-        mutant!(AnyAckCounts, let zxid = Zxid::ZERO);
-        has_quorum(is_durable, self.learners.select(|learner| learner.has_acked(zxid)), ctx)
+        let awaited = zxid;
+        mutant!(AnyAckCounts, let awaited = Zxid::ZERO);
+        let has_acked = self.learners.select(|learner| learner.has_acked(awaited));
+        ctx.config.is_commit_quorum(zxid, with_leader(is_durable, has_acked, ctx))
     }
 
     /// Starts a hand-over, unless one is in progress.

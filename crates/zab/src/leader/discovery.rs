@@ -6,21 +6,24 @@
 //! 2. A quorum accepts the new epoch, and none of its members has a newer history than the leader.
 //! 3. A quorum makes the leader's history durable, which commits all of it.
 //!
-//! A learner that connects later takes the same steps alone.
+//! Each step needs a quorum of every configuration that may be in force
+//! ([`ConfigState`](crate::ConfigState)). A learner that connects later takes the same steps alone.
 //!
 //! # Invariants
 //! - The leader announces an epoch only after its own `acceptedEpoch` is durable, and sends its
 //!   history only after its `currentEpoch` is.
 //! - The leader's log does not change until the epoch is established.
 
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
 use super::learners::LearnerProgress;
-use super::{Leader, Phase, StepDownReason, has_quorum};
+use super::{Leader, Phase, StepDownReason, with_leader};
+use crate::config::QuorumConfig;
 use crate::history::History;
-use crate::packet::Packet;
+use crate::packet::{LearnerInfo, Packet};
 use crate::peer::{Context, Effect, PeerFault};
 
 /// A learner cannot plausibly be further ahead, because each accepted epoch needed a quorum.
@@ -33,15 +36,47 @@ pub(super) fn is_standalone_zxid(zxid: Zxid) -> bool {
     zxid.epoch() == Epoch::ZERO && zxid > Zxid::ZERO
 }
 
+/// True if the servers that agree can establish an epoch.
+fn has_epoch_quorum<P>(
+    leader_agrees: bool,
+    learner_agrees: impl Fn(ServerId) -> bool,
+    ctx: &Context<'_, P>,
+) -> bool {
+    ctx.config.is_epoch_quorum(with_leader(leader_agrees, learner_agrees, ctx))
+}
+
 impl Leader {
+    /// Takes the next step, if its quorum is complete.
+    pub(crate) fn advance_discovery<P: Clone>(
+        &mut self,
+        history: &mut History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        match self.phase {
+            Phase::AwaitingLearners => self.choose_epoch(ctx),
+            Phase::AwaitingEpochAcks => self.check_epoch_quorum(ctx),
+            Phase::Synchronizing => self.try_establish(history, ctx),
+            Phase::SavingAcceptedEpoch | Phase::SavingCurrentEpoch | Phase::Leading => {}
+        }
+    }
+
+    /// True if a learner with this committed version may join. One that is sent a pending
+    /// configuration must also know the configuration that it replaces.
+    fn accepts_config<P>(&self, version: Zxid, ctx: &Context<'_, P>) -> bool {
+        let own = ctx.config.committed().version;
+        let may_be_older = self.is_leading() || ctx.config.pending().is_none();
+        !ctx.config.is_dynamic() || version == own || version < own && may_be_older
+    }
+
     /// Handles FOLLOWERINFO or OBSERVERINFO.
     pub(super) fn handle_learner_info<P: Clone>(
         &mut self,
         from: ServerId,
-        accepted: Epoch,
+        info: LearnerInfo,
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), StepDownReason> {
+        let accepted = info.accepted;
         if from == ctx.me {
             self.drop_learner(from, Some(PeerFault::DuplicateId), ctx);
             return Ok(());
@@ -50,13 +85,17 @@ impl Leader {
             self.drop_learner(from, Some(PeerFault::ImplausibleEpoch), ctx);
             return Ok(());
         }
+        if !self.accepts_config(info.config_version, ctx) {
+            self.drop_learner(from, Some(PeerFault::ConfigMismatch), ctx);
+            return Ok(());
+        }
         self.ahead.release(from);
         let vote = self.ahead.take_vote(from);
         let has_higher_epoch = accepted > self.epoch && ctx.config.is_voter(from);
         if has_higher_epoch && self.is_leading() {
             return self.handle_higher_epoch(from, vote, history, ctx);
         }
-        self.learners.insert(from, accepted, ctx.now_ms);
+        self.learners.insert(from, info, ctx);
         match self.phase {
             Phase::AwaitingLearners => self.choose_epoch(ctx),
             _ if has_higher_epoch => return Err(StepDownReason::HigherEpoch(from)),
@@ -70,12 +109,17 @@ impl Leader {
     }
 
     /// Once a quorum has connected, picks an epoch higher than any that its members have accepted.
-    pub(crate) fn choose_epoch<P>(&mut self, ctx: &mut Context<'_, P>) {
+    fn choose_epoch<P>(&mut self, ctx: &mut Context<'_, P>) {
         if self.phase == Phase::AwaitingLearners
-            && has_quorum(true, |server| self.learners.contains(server), ctx)
+            && has_epoch_quorum(true, |server| self.learners.contains(server), ctx)
         {
             let accepted = self.learners.iter().map(|(_, learner)| learner.accepted());
-            let highest = accepted.fold(self.epoch, Epoch::max);
+            let mut highest = accepted.fold(self.epoch, Epoch::max);
+            if ctx.config.is_dynamic() {
+                // Versions are zxids and must rise, even if the data is older than the
+                // configuration files.
+                highest = highest.max(ctx.config.latest_version().epoch());
+            }
             self.epoch = highest.next();
             mutant!(EpochUsedAgain, self.epoch = highest);
             mutant!(OldEpochJoined, self.epoch = self.initial.epoch().next());
@@ -123,7 +167,7 @@ impl Leader {
         }
         let was_standalone = is_standalone_zxid(last) && !self.joined.contains(&from);
         self.learners.record_position(from, last, was_standalone);
-        if self.phase <= Phase::AwaitingEpochAcks && ctx.config.is_voter(from) {
+        if self.phase <= Phase::AwaitingEpochAcks && ctx.config.is_epoch_voter(from) {
             self.count_epoch_ack(from, current, last, ctx)?;
         }
         match self.phase {
@@ -150,9 +194,14 @@ impl Leader {
             // A voter without a database may have lost committed transactions, so it does not
             // count.
             _ if last == Zxid::NONE => {}
-            // The voter is eligible and has a newer history.
-            Some(epoch) if (epoch, last) > mine && ctx.config.quorum.may_lead(voter) => {
-                return Err(StepDownReason::LogBehind(voter));
+            // A voter with a newer history does not count, and should lead if it can. A joiner can
+            // only if it knows of the pending change.
+            Some(epoch) if (epoch, last) > mine => {
+                let version = ctx.config.latest_version();
+                let is_candidate = ctx.config.committed().is_voter(voter) || last >= version;
+                if is_candidate && ctx.config.may_lead(voter) {
+                    return Err(StepDownReason::LogBehind(voter));
+                }
             }
             Some(_) => drop(self.epoch_acks.insert(voter)),
             // The voter may have accepted this epoch from another leader, so a new epoch is needed.
@@ -165,8 +214,14 @@ impl Leader {
     }
 
     fn check_epoch_quorum<P>(&mut self, ctx: &mut Context<'_, P>) {
-        if has_quorum(true, |server| self.epoch_acks.contains(&server), ctx) {
+        if has_epoch_quorum(true, |server| self.epoch_acks.contains(&server), ctx) {
             self.enter(Phase::SavingCurrentEpoch, ctx);
+            if ctx.config.latest_version() == Zxid::ZERO {
+                // The first leader gives the configuration a version.
+                let config = QuorumConfig::clone(ctx.config.committed());
+                let version = self.epoch.start_zxid();
+                ctx.save_pending(Some(Arc::new(QuorumConfig { version, ..config })));
+            }
             ctx.save_current_epoch(self.epoch);
         }
     }
@@ -202,9 +257,12 @@ impl Leader {
         );
         // Before the epoch is established, its whole initial history is sent as committed.
         let commit_point = if self.is_leading() { history.committed() } else { self.initial };
-        if self.learners.send_history(server, commit_point, history, ctx) {
-            ctx.send(server, Packet::NewLeader(self.epoch));
-        }
+        // Java learners activate this configuration at UPTODATE, so it is never a change that is
+        // proposed in this epoch and not yet committed.
+        let pending = ctx.config.pending().filter(|_| !self.is_leading());
+        let config = pending.unwrap_or(ctx.config.committed()).clone();
+        let new_leader = Packet::NewLeader(self.epoch, Some(config));
+        self.learners.send_history(server, (commit_point, new_leader), history, ctx);
     }
 
     /// Records that a learner's synchronization has advanced. Extends the phase deadline if a
@@ -213,7 +271,7 @@ impl Leader {
         self.learners.record_activity(server, ctx.now_ms);
         let since_ms = ctx.now_ms - ctx.timing.init_ms;
         let progresses = self.learners.select(|it| it.is_synced() || it.was_seen_since(since_ms));
-        if self.phase == Phase::Synchronizing && has_quorum(true, progresses, ctx) {
+        if self.phase == Phase::Synchronizing && has_epoch_quorum(true, progresses, ctx) {
             self.phase_deadline_ms = ctx.now_ms + ctx.timing.init_ms;
         }
     }
@@ -225,7 +283,7 @@ impl Leader {
         ctx: &mut Context<'_, P>,
     ) {
         let is_durable = history.persisted() >= self.initial;
-        if !has_quorum(is_durable, self.learners.select(LearnerProgress::is_synced), ctx) {
+        if !has_epoch_quorum(is_durable, self.learners.select(LearnerProgress::is_synced), ctx) {
             return;
         }
         assert_eq!(
@@ -235,6 +293,7 @@ impl Leader {
         );
         self.enter(Phase::Leading, ctx);
         self.schedule_tick(ctx);
+        self.complete_pending_change(ctx);
         history.commit(self.initial);
         ctx.effects.push_back(Effect::Commit(self.initial));
         ctx.effects.push_back(Effect::Established(self.epoch));

@@ -5,33 +5,61 @@
 //! passes in its history, epoch and commit point.
 //!
 //! # Invariants
-//! - A learner is sent its history once per link. From then on a voter is sent every proposal, and
-//!   an observer every commit, in order.
-//! - A voter is sent no COMMIT between NEWLEADER and UPTODATE. Java followers before 3.9.3 crash on
+//! - A learner is sent its history once per link. From then on a follower is sent every proposal,
+//!   and an observer every commit, in order.
+//! - A follower is sent no COMMIT between NEWLEADER and UPTODATE. Java followers before 3.9.3 crash on
 //!   one (ZOOKEEPER-4394).
 //! - A learner's acknowledged zxid and ping only rise.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
 use crate::history::{History, SyncMode};
-use crate::packet::{Packet, PingSeq};
+use crate::packet::{LearnerInfo, Packet, PingSeq};
 use crate::peer::{Context, Effect, PeerFault};
 
 /// The connected learners.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct LearnerSet {
     learners: BTreeMap<ServerId, LearnerProgress>,
+    /// The changes of the configuration whose COMMITANDACTIVATE is withheld from a follower until
+    /// UPTODATE.
+    withheld_activations: BTreeSet<(ServerId, Zxid)>,
     /// The number of the last ping sent.
     last_ping: PingSeq,
+}
+
+/// A connected learner, for monitoring.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LearnerStatus {
+    /// The learner's id.
+    pub server: ServerId,
+    /// True if it has connected as an observer.
+    pub is_observer: bool,
+    /// True once it has acknowledged NEWLEADER.
+    pub is_synced: bool,
+}
+
+/// When and how a learner is sent each transaction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+enum Feed {
+    /// PROPOSAL at once, and COMMIT later.
+    #[default]
+    Proposals,
+    /// PROPOSAL only once it is committed, for a follower that a static list gives no vote. It so
+    /// never has a newer history than the voters, which could not elect it.
+    Commits,
+    /// INFORM, for an observer.
+    Informs,
 }
 
 /// The record of one learner, for the life of its link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct LearnerProgress {
     accepted: Epoch,
+    feed: Feed,
     /// The last zxid from the learner's ACKEPOCH; `None` before that.
     last: Option<Zxid>,
     /// True if the learner's zxids come from its own standalone run.
@@ -88,6 +116,10 @@ impl LearnerProgress {
         self.accepted
     }
 
+    pub(crate) fn is_observer(&self) -> bool {
+        self.feed == Feed::Informs
+    }
+
     /// True once the learner has acknowledged NEWLEADER.
     pub(crate) fn is_synced(&self) -> bool {
         self.acked.is_some()
@@ -108,15 +140,27 @@ impl LearnerProgress {
     }
 }
 
+fn commit_packet<P>(zxid: Zxid, successor: Option<ServerId>) -> Packet<P> {
+    successor.map_or(Packet::Commit(zxid), |leader| Packet::CommitAndActivate(zxid, leader))
+}
+
 impl LearnerSet {
     /// Adds a learner that has connected, in place of its record from an earlier link.
-    pub(crate) fn insert(&mut self, server: ServerId, accepted: Epoch, now_ms: i64) {
-        let learner = LearnerProgress { accepted, last_seen_ms: now_ms, ..Default::default() };
+    pub(crate) fn insert<P>(&mut self, server: ServerId, info: LearnerInfo, ctx: &Context<'_, P>) {
+        self.remove(server);
+        let feed = match info.is_observer {
+            true => Feed::Informs,
+            false if ctx.config.is_dynamic() || ctx.config.is_voter(server) => Feed::Proposals,
+            false => Feed::Commits,
+        };
+        let (accepted, last_seen_ms) = (info.accepted, ctx.now_ms);
+        let learner = LearnerProgress { accepted, feed, last_seen_ms, ..Default::default() };
         self.learners.insert(server, learner);
     }
 
     pub(crate) fn remove(&mut self, server: ServerId) {
         self.learners.remove(&server);
+        self.withheld_activations.retain(|(learner, _)| *learner != server);
     }
 
     pub(crate) fn contains(&self, server: ServerId) -> bool {
@@ -126,6 +170,14 @@ impl LearnerSet {
     /// The learners, in order of id.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (ServerId, &LearnerProgress)> {
         self.learners.iter().map(|(server, learner)| (*server, learner))
+    }
+
+    pub(crate) fn statuses(&self) -> impl Iterator<Item = LearnerStatus> {
+        self.iter().map(|(server, learner)| LearnerStatus {
+            server,
+            is_observer: learner.is_observer(),
+            is_synced: learner.is_synced(),
+        })
     }
 
     /// Returns a test of whether a server is a learner that meets the condition.
@@ -152,18 +204,18 @@ impl LearnerSet {
         }
     }
 
-    /// Sends DIFF, TRUNC or SNAP and the missing transactions, as committed up to `commit_point`.
-    /// Returns false, and sends nothing, if the learner's position is unknown or it has been sent
-    /// its history already.
+    /// Sends DIFF, TRUNC or SNAP and the missing transactions, as committed up to `commit_point`,
+    /// and `new_leader`. Sends nothing if the learner's position is unknown or it has been sent its
+    /// history already.
     pub(crate) fn send_history<P: Clone>(
         &mut self,
         server: ServerId,
-        commit_point: Zxid,
+        (commit_point, new_leader): (Zxid, Packet<P>),
         history: &History<P>,
         ctx: &mut Context<'_, P>,
-    ) -> bool {
-        let Some(learner) = self.learners.get_mut(&server) else { return false };
-        let (Some(last), None) = (learner.last, learner.sent_upto) else { return false };
+    ) {
+        let Some(learner) = self.learners.get_mut(&server) else { return };
+        let (Some(last), None) = (learner.last, learner.sent_upto) else { return };
         learner.sent_upto = Some(commit_point);
         let mode = if learner.was_standalone {
             SyncMode::Snap
@@ -193,16 +245,23 @@ impl LearnerSet {
             }
         };
         mutant!(DiffHasGap, let from = history.after(from).next().map_or(from, |it| it.0));
-        let votes = ctx.config.is_voter(server);
+        let (mut new_leader, change) =
+            (Some(new_leader), ctx.config.pending().map(|it| it.version));
         for (zxid, txn) in history.after(from) {
             if *zxid <= commit_point {
                 ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
                 ctx.send(server, Packet::Commit(*zxid));
-            } else if votes {
+            } else if learner.feed == Feed::Proposals {
+                // NEWLEADER replaces the learner's pending configuration, so it must come first.
+                if let Some(new_leader) = new_leader.take_if(|_| change == Some(*zxid)) {
+                    ctx.send(server, new_leader);
+                }
                 ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
             }
         }
-        true
+        if let Some(new_leader) = new_leader {
+            ctx.send(server, new_leader);
+        }
     }
 
     /// Records an ACK. The start zxid of `epoch` acknowledges NEWLEADER.
@@ -236,7 +295,7 @@ impl LearnerSet {
     /// Sends UPTODATE to a learner that joins an established epoch, and then the commits that were
     /// withheld during its synchronization.
     pub(crate) fn activate<P>(
-        &self,
+        &mut self,
         server: ServerId,
         epoch: Epoch,
         committed: Zxid,
@@ -246,10 +305,11 @@ impl LearnerSet {
         let sent_upto = synced.and_then(|learner| learner.sent_upto);
         let sent_upto = sent_upto.expect("UPTODATE follows the ACK of NEWLEADER");
         ctx.send(server, Packet::UpToDate);
-        if ctx.config.is_voter(server) {
+        if synced.is_some_and(|learner| !learner.is_observer()) {
             let mut next = sent_upto.max(epoch.start_zxid()).next();
             while next <= committed {
-                ctx.send(server, Packet::Commit(next));
+                let successor = self.withheld_activations.remove(&(server, next)).then_some(ctx.me);
+                ctx.send(server, commit_packet(next, successor));
                 next = next.next();
             }
         }
@@ -262,23 +322,40 @@ impl LearnerSet {
         self.iter().filter(|(_, learner)| learner.sent_upto.is_some())
     }
 
-    /// Sends PROPOSAL to the voters.
+    /// Sends PROPOSAL to the followers that may have to acknowledge it.
     pub(crate) fn send_proposal<P: Clone>(&self, zxid: Zxid, txn: &P, ctx: &mut Context<'_, P>) {
-        for (server, _) in self.receivers() {
-            if ctx.config.is_voter(server) {
+        for (server, learner) in self.receivers() {
+            if learner.feed == Feed::Proposals {
                 ctx.send(server, Packet::Proposal(zxid, txn.clone()));
             }
         }
     }
 
-    /// Sends COMMIT to the synchronized voters, and INFORM to the learners that do not vote.
-    pub(crate) fn send_commit<P: Clone>(&self, zxid: Zxid, txn: &P, ctx: &mut Context<'_, P>) {
-        for (server, learner) in self.receivers() {
-            if !ctx.config.is_voter(server) {
-                ctx.send(server, Packet::Inform(zxid, txn.clone()));
-            } else if learner.is_synced() {
-                ctx.send(server, Packet::Commit(zxid));
+    /// Sends COMMIT to the synchronized followers, and INFORM to the observers. If the transaction
+    /// changes the configuration, `successor` is the leader of the new one.
+    pub(crate) fn send_commit<P: Clone>(
+        &mut self,
+        zxid: Zxid,
+        txn: &P,
+        successor: Option<ServerId>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        for (&server, learner) in self.learners.iter().filter(|(_, it)| it.sent_upto.is_some()) {
+            if learner.feed == Feed::Commits {
+                ctx.send(server, Packet::Proposal(zxid, txn.clone()));
             }
+            let packet = match successor {
+                None if learner.is_observer() => Packet::Inform(zxid, txn.clone()),
+                Some(leader) if learner.is_observer() => {
+                    Packet::InformAndActivate(zxid, leader, txn.clone())
+                }
+                _ if learner.is_synced() => commit_packet(zxid, successor),
+                _ => {
+                    self.withheld_activations.extend(successor.map(|_| (server, zxid)));
+                    continue;
+                }
+            };
+            ctx.send(server, packet);
         }
     }
 
@@ -331,7 +408,10 @@ impl LearnerSet {
             let timeout_ms = if learner.is_synced() { timing.sync_ms } else { timing.init_ms };
             if !learner.was_seen_since(now_ms - timeout_ms) {
                 faults.push((*server, PeerFault::Timeout));
-            } else if learner.ack_timer.is_overdue(ctx) && ctx.config.is_voter(*server) {
+            } else if learner.ack_timer.is_overdue(ctx)
+                && !learner.is_observer()
+                && ctx.config.is_voter(*server)
+            {
                 faults.push((*server, PeerFault::NotAcking));
             }
         }

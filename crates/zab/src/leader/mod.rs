@@ -5,22 +5,25 @@
 //!    which commits all of it.
 //! 2. [`broadcast`]: a proposal is committed, in order, once a quorum has logged it.
 //! 3. [`confirm`]: ping rounds prove that the leader still leads.
+//! 4. [`reconfig`]: a committed change of the configuration is activated.
 //!
 //! The leader decides, and [`learners`] tracks and feeds the individual learners.
 //!
 //! # Invariants
 //! - The leader passes through each [`Phase`] once, in order.
-//! - Every quorum decision is made by [`has_quorum`].
+//! - Every quorum decision is made by the rules of [`ConfigState`](crate::ConfigState).
 
 mod broadcast;
 mod confirm;
 mod discovery;
 mod learners;
+mod reconfig;
 
 use alloc::collections::BTreeSet;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
+pub use self::learners::LearnerStatus;
 use self::learners::{AckTimer, LearnerSet};
 use crate::ahead::AheadLearners;
 use crate::history::History;
@@ -65,6 +68,8 @@ pub(crate) struct Leader {
     disk_timer: AckTimer,
     /// The cause of the hand-over, if one is in progress.
     handing_over: Option<ElectionCause>,
+    /// True once this server has proposed a configuration that it cannot lead.
+    is_displaced: bool,
     /// The deadline of the current phase or, while leading, of the hand-over.
     phase_deadline_ms: i64,
     /// When the next tick is due.
@@ -83,6 +88,8 @@ pub enum StepDownReason {
     HigherEpoch(ServerId),
     /// The epoch has run out of zxids.
     ZxidRollover,
+    /// A reconfiguration has named this server as the next leader. No election follows.
+    Reconfigured(ServerId),
     /// The elected server has no database.
     NoDatabase,
     /// The leader's disk has stalled, either during discovery or while the others form a quorum
@@ -96,9 +103,17 @@ fn has_quorum<P>(
     learner_agrees: impl Fn(ServerId) -> bool,
     ctx: &Context<'_, P>,
 ) -> bool {
-    ctx.config
-        .quorum
-        .is_met(|voter| if voter == ctx.me { leader_agrees } else { learner_agrees(voter) })
+    ctx.config.is_quorum(with_leader(leader_agrees, learner_agrees, ctx))
+}
+
+/// Extends a test of the learners to all servers, with this result for the leader.
+fn with_leader<P, F: Fn(ServerId) -> bool>(
+    leader_agrees: bool,
+    learner_agrees: F,
+    ctx: &Context<'_, P>,
+) -> impl Fn(ServerId) -> bool + use<P, F> {
+    let me = ctx.me;
+    move |server| if server == me { leader_agrees } else { learner_agrees(server) }
 }
 
 impl Leader {
@@ -115,6 +130,7 @@ impl Leader {
             confirmed: 0,
             disk_timer: AckTimer::default(),
             handing_over: None,
+            is_displaced: false,
             phase_deadline_ms: due_ms,
             due_ms,
         }
@@ -128,9 +144,9 @@ impl Leader {
         self.epoch
     }
 
-    /// The connected learners, each with whether it has acknowledged NEWLEADER.
-    pub(crate) fn learners(&self) -> impl Iterator<Item = (ServerId, bool)> {
-        self.learners.iter().map(|(server, learner)| (server, learner.is_synced()))
+    /// The connected learners.
+    pub(crate) fn learners(&self) -> impl Iterator<Item = LearnerStatus> {
+        self.learners.statuses()
     }
 
     pub(crate) fn due_ms(&self) -> i64 {
@@ -169,9 +185,7 @@ impl Leader {
     ) -> Result<(), StepDownReason> {
         self.learners.record_activity(from, ctx.now_ms);
         match packet {
-            Packet::LearnerInfo { accepted } => {
-                self.handle_learner_info(from, accepted, history, ctx)?
-            }
+            Packet::LearnerInfo(info) => self.handle_learner_info(from, info, history, ctx)?,
             Packet::AckEpoch { current, last } => {
                 self.handle_ack_epoch(from, (current, last), history, ctx)?;
             }
@@ -185,7 +199,9 @@ impl Leader {
             | Packet::Proposal(..)
             | Packet::Commit(_)
             | Packet::Inform(..)
-            | Packet::NewLeader(_)
+            | Packet::CommitAndActivate(..)
+            | Packet::InformAndActivate(..)
+            | Packet::NewLeader(..)
             | Packet::UpToDate
             | Packet::Rejected(_)
             | Packet::Ping(_) => self.drop_learner(from, Some(PeerFault::UnexpectedPacket), ctx),
@@ -249,7 +265,9 @@ impl Leader {
         ctx: &Context<'_, P>,
     ) -> Result<(), StepDownReason> {
         let since_ms = ctx.now_ms - ctx.timing.sync_ms;
-        let responds = self.learners.select(|it| it.is_synced() && it.was_seen_since(since_ms));
+        let responds = self
+            .learners
+            .select(|it| it.is_synced() && !it.is_observer() && it.was_seen_since(since_ms));
         let is_followed = has_quorum(true, &responds, ctx);
         mutant!(LeaderIgnoresQuorumLoss, let is_followed = true);
         if !is_followed {

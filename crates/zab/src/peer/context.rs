@@ -1,16 +1,18 @@
 //! What a peer lends to its current role: the configuration, the timeouts, the epochs and the
-//! effect queue. A role keeps no copy of them, and changes an epoch only through its [`Context`].
+//! effect queue. A role keeps no copy of them, and changes an epoch or the membership only through
+//! its [`Context`].
 //!
 //! # Invariants
 //! - `acceptedEpoch` never falls, and `currentEpoch` never passes it.
 //! - A voter takes part only in the epoch that it has accepted last.
 
 use alloc::collections::VecDeque;
+use alloc::sync::Arc;
 
-use base::{Epoch, ServerId};
+use base::{Epoch, ServerId, Zxid, mutant};
 
 use super::{Effect, Peer, PeerFault};
-use crate::config::QuorumConfig;
+use crate::config::{ConfigState, QuorumConfig};
 use crate::election::ElectionTimeouts;
 use crate::history::History;
 use crate::packet::Packet;
@@ -57,7 +59,7 @@ pub(crate) struct Context<'a, P> {
     pub(crate) me: ServerId,
     pub(crate) now_ms: i64,
     pub(crate) timing: &'a Timing,
-    pub(crate) config: &'a QuorumConfig,
+    pub(crate) config: &'a mut ConfigState,
     pub(crate) epochs: &'a mut Epochs,
     generations: &'a mut u64,
     replaced: &'a mut Option<History<P>>,
@@ -75,6 +77,25 @@ impl<P> Context<'_, P> {
 
     pub(crate) fn disconnect(&mut self, on: ServerId, cause: Option<PeerFault>) {
         self.effects.push_back(Effect::Disconnect(on, cause));
+    }
+
+    /// Replaces the pending configuration, and requests that it be made durable.
+    pub(crate) fn save_pending(&mut self, next: Option<Arc<QuorumConfig>>) {
+        if self.config.set_pending(next) {
+            mutant!(PendingNotSaved, return);
+            self.effects.push_back(Effect::SaveMembership(self.config.membership().clone()));
+        }
+    }
+
+    /// Activates the pending configuration if its version is at most `committed`. Returns true if
+    /// it did.
+    pub(crate) fn activate_upto(&mut self, committed: Zxid) -> bool {
+        let Some(pending) = self.config.pending().filter(|it| it.version <= committed) else {
+            return false;
+        };
+        self.config.activate(pending.clone());
+        self.effects.push_back(Effect::SaveMembership(self.config.membership().clone()));
+        true
     }
 
     /// Allocates the generation for a truncated or replaced log.
@@ -115,7 +136,7 @@ impl<P: Clone> Peer<P> {
             me: self.me,
             now_ms,
             timing: &self.timing,
-            config: &self.config,
+            config: &mut self.config,
             epochs: &mut self.epochs,
             generations: &mut self.generations,
             replaced: &mut self.replaced,

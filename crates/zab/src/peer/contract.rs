@@ -11,8 +11,11 @@
 //! - [`Effect::Looking`]: the server must not answer clients on behalf of the ensemble until the
 //!   next [`Effect::Established`].
 
+use alloc::sync::Arc;
+
 use base::{Epoch, ServerId, Zxid};
 
+use crate::config::{Membership, QuorumConfig};
 use crate::history::LogPosition;
 use crate::leader::StepDownReason;
 use crate::link::LeaderLostReason;
@@ -24,6 +27,11 @@ use crate::vote::Notification;
 pub enum Input<P> {
     /// An election notification has arrived.
     Notified(ServerId, Notification),
+    /// An election notification has arrived, with the sender's configurations.
+    NotifiedWithConfig(ServerId, Notification, Membership),
+    /// The next packet from this server is a PROPOSAL or INFORM that changes the configuration to
+    /// this one. Transactions are opaque to the peer, so the caller must report that.
+    ReconfigProposed(ServerId, Arc<QuorumConfig>),
     /// A server is unreachable on the election port.
     Unreachable(ServerId),
     /// The link to a leader, which [`Effect::Connect`] asked for, is open.
@@ -95,6 +103,16 @@ pub enum Effect<P> {
     /// Makes `currentEpoch` durable and, atomically with that, installs the staged snapshot if
     /// there is one. An epoch's data must never be on disk without its number.
     SaveCurrentEpoch(Epoch),
+    /// Makes the changed membership durable, before any later disk effect, and uses its addresses.
+    /// It is not reported.
+    SaveMembership(Membership),
+    /// For the log: a new leader also needs a quorum of this configuration.
+    AwaitingQuorum {
+        /// The pending configuration, or an unversioned list that differs from this server's.
+        config: Arc<QuorumConfig>,
+        /// The voter that has reported the list; `None` for the pending configuration.
+        reported_by: Option<ServerId>,
+    },
     /// Applies all transactions up to this zxid.
     Commit(Zxid),
     /// A quorum has confirmed that this server still led when
@@ -103,7 +121,7 @@ pub enum Effect<P> {
     /// The epoch is established, and this server may serve clients.
     Established(Epoch),
     /// An election starts, with its cause if the server had a role. The caller closes all links and
-    /// drops any staged snapshot.
+    /// drops any staged snapshot. After a reconfiguration, the next role may begin at once.
     Looking(Option<ElectionCause>),
 }
 
@@ -114,6 +132,9 @@ pub enum PeerFault {
     DuplicateId,
     /// The peer reports an impossible `acceptedEpoch`.
     ImplausibleEpoch,
+    /// The peer's configuration is newer, or is older while this server completes a change. The
+    /// next election brings both to the same version.
+    ConfigMismatch,
     /// The peer sent a packet that is invalid for its role or phase.
     UnexpectedPacket,
     /// The peer proposed data that is not a valid transaction.
@@ -131,6 +152,8 @@ pub enum ElectionCause {
     SteppedDown(StepDownReason),
     /// The server was a learner, and lost its leader.
     LeaderLost(LeaderLostReason),
+    /// The server has activated a configuration under which its role cannot go on.
+    NewConfig,
     /// The server is [shutting down](Input::Shutdown), and notifies the others that it abstains.
     Shutdown,
 }

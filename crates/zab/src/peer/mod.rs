@@ -3,7 +3,8 @@
 //!
 //! This file holds the state, the public methods and the dispatch of inputs. [`contract`] defines
 //! the inputs and effects, [`transitions`] changes the role, [`disk`] handles completed disk
-//! operations, and [`context`] lends the state to the current role.
+//! operations, [`reconfig`] changes the membership, and [`context`] lends the state to the current
+//! role.
 //!
 //! # Invariant
 //! The peer alone owns what outlives a role: the configuration, the epochs and the history.
@@ -11,6 +12,7 @@
 mod context;
 mod contract;
 mod disk;
+mod reconfig;
 mod transitions;
 
 use alloc::collections::{BTreeMap, VecDeque};
@@ -21,12 +23,12 @@ pub(crate) use self::context::Context;
 pub use self::context::{Epochs, Timing};
 pub use self::contract::{Effect, ElectionCause, Input, PeerFault};
 use self::disk::DiskHealth;
-use crate::config::QuorumConfig;
+use crate::config::{ConfigState, Membership, QuorumConfig};
 use crate::election::{Election, ElectionContext};
 use crate::history::History;
-use crate::leader::Leader;
+use crate::leader::{Leader, LearnerStatus};
 use crate::link::LeaderLostReason;
-use crate::packet::{Packet, PingSeq};
+use crate::packet::{LearnerInfo, Packet, PingSeq};
 use crate::role::Role;
 use crate::vote::{Notification, State};
 
@@ -34,7 +36,7 @@ use crate::vote::{Notification, State};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Peer<P> {
     me: ServerId,
-    config: QuorumConfig,
+    config: ConfigState,
     timing: Timing,
     epochs: Epochs,
     history: History<P>,
@@ -44,9 +46,11 @@ pub struct Peer<P> {
     generations: u64,
     election: Election,
     role: Role,
-    /// Learners that connected while this server was still looking, with their `acceptedEpoch`.
-    /// They may finish the election first.
-    early_learners: BTreeMap<ServerId, Epoch>,
+    /// Learners that connected while this server was still looking. They may finish the election
+    /// first.
+    early_learners: BTreeMap<ServerId, LearnerInfo>,
+    /// True if the last elected leader was this server, or had an older history.
+    outranks_leader: bool,
     /// The number of consecutive failed attempts to lead or learn.
     failures: u32,
     /// The epoch in which this server cannot synchronize from its own data, and asks for a
@@ -64,7 +68,7 @@ impl<P: Clone> Peer<P> {
     #[must_use]
     pub fn new(
         me: ServerId,
-        config: QuorumConfig,
+        config: impl Into<ConfigState>,
         timing: Timing,
         epochs: Epochs,
         history: History<P>,
@@ -82,9 +86,10 @@ impl<P: Clone> Peer<P> {
             replaced: None,
             generations: 0,
             election: Election::new(me, timing.election),
-            config,
+            config: config.into(),
             role: Role::Looking,
             early_learners: BTreeMap::new(),
+            outranks_leader: false,
             failures: 0,
             needs_snapshot_in: None,
             disk: DiskHealth::Healthy,
@@ -153,20 +158,27 @@ impl<P: Clone> Peer<P> {
         self.me
     }
 
-    /// True if this server is a voter in its configuration.
+    /// True if the committed configuration lists this server as an observer. A server that it does
+    /// not list at all is a follower without a vote.
     #[must_use]
-    pub fn is_voter(&self) -> bool {
-        self.config.is_voter(self.me)
+    pub fn is_observer(&self) -> bool {
+        self.config.is_observer(self.me)
     }
 
-    /// The ensemble's membership, as configured on this server.
+    /// The committed configuration.
     #[must_use]
     pub fn config(&self) -> &QuorumConfig {
-        &self.config
+        self.config.committed()
     }
 
-    /// The connected learners, each with whether it has acknowledged NEWLEADER.
-    pub fn learners(&self) -> impl Iterator<Item = (ServerId, bool)> {
+    /// The committed and the pending configuration.
+    #[must_use]
+    pub fn membership(&self) -> &Membership {
+        self.config.membership()
+    }
+
+    /// The connected learners.
+    pub fn learners(&self) -> impl Iterator<Item = LearnerStatus> {
         let leader = if let Role::Leading(leader) = &self.role { Some(leader) } else { None };
         leader.into_iter().flat_map(Leader::learners)
     }
@@ -190,8 +202,9 @@ impl<P: Clone> Peer<P> {
     /// Proposes a transaction, and returns its zxid. Returns `None` if this server does not lead or
     /// is handing over.
     pub fn propose(&mut self, now_ms: i64, txn: P) -> Option<Zxid> {
-        let proposed = self
-            .with_role(now_ms, |role, history, ctx| role.leader_mut()?.propose(txn, history, ctx));
+        let proposed = self.with_role(now_ms, |role, history, ctx| {
+            role.leader_mut()?.propose(txn, None, history, ctx)
+        });
         self.end_hand_over(now_ms);
         proposed
     }
@@ -219,9 +232,16 @@ impl<P: Clone> Peer<P> {
     pub fn handle(&mut self, now_ms: i64, input: Input<P>) {
         match input {
             // Following a leader would revoke the abstention.
-            Input::Notified(..) if self.abstains() => {}
+            Input::Notified(..) | Input::NotifiedWithConfig(..) if self.abstains() => {}
             Input::Notified(from, notification) => {
                 self.handle_notification(now_ms, from, notification)
+            }
+            Input::NotifiedWithConfig(from, notification, report) => {
+                self.handle_report(now_ms, from, notification, report);
+                self.handle_notification(now_ms, from, notification);
+            }
+            Input::ReconfigProposed(from, next) => {
+                self.handle_reconfig_proposed(now_ms, from, next)
             }
             Input::Unreachable(server) => self.handle_unreachable(now_ms, server),
             Input::Connected(leader) => self.handle_connected(now_ms, leader),
@@ -263,6 +283,8 @@ impl<P: Clone> Peer<P> {
         if let Some(leader) = self.role.leader_mut() {
             leader.record_vote(server, None);
         }
+        self.config.forget_list(server);
+        self.advance_discovery(now_ms);
         self.election.handle_unreachable(server, ElectionContext { now_ms, config: &self.config });
         // The elected leader failed before this server could connect.
         if matches!(self.role, Role::Connecting(link) if link.leader == server) {
@@ -274,13 +296,13 @@ impl<P: Clone> Peer<P> {
     }
 
     fn handle_packet(&mut self, now_ms: i64, from: ServerId, packet: Packet<P>) {
-        if let (Role::Looking | Role::Backoff(..), Packet::LearnerInfo { accepted }) =
+        if let (Role::Looking | Role::Backoff(..), Packet::LearnerInfo(info)) =
             (&self.role, &packet)
             && !self.history.is_lost()
             && self.disk != DiskHealth::Stalled
             && !self.abstains()
         {
-            self.early_learners.insert(from, *accepted);
+            self.early_learners.insert(from, *info);
             return;
         }
         if let (Role::Leading(_), Packet::LearnerInfo { .. }) = (&self.role, &packet) {
@@ -295,6 +317,9 @@ impl<P: Clone> Peer<P> {
     }
 
     fn tick(&mut self, now_ms: i64) {
+        if matches!(self.role, Role::Looking) {
+            self.expire_foreign_lists(now_ms);
+        }
         self.election.tick(ElectionContext { now_ms, config: &self.config });
         if let Role::Backoff(leader, due_ms) = self.role
             && due_ms <= now_ms

@@ -2,7 +2,7 @@
 //! attempt failed, to leading or learning, and back to the next election.
 //!
 //! # Invariants
-//! - Every role ends in [`Peer::start_election`], which drops a staged snapshot and emits
+//! - Every role ends in [`Peer::end_role`], which drops a staged snapshot and emits
 //!   [`Effect::Looking`]. The exception is a learner that reconnects to ask for a snapshot.
 //! - A server that is shutting down, quarantined or stalled abstains.
 
@@ -27,8 +27,26 @@ const BACKOFF_MS: i64 = 25;
 const BACKOFF_DOUBLINGS: u32 = 10;
 
 impl<P: Clone> Peer<P> {
-    /// Ends the current role, and votes for this server unless it abstains.
+    /// Ends the current role. An election follows, unless a reconfiguration has named the leader.
     pub(super) fn start_election(&mut self, now_ms: i64, cause: Option<ElectionCause>) {
+        self.end_role(cause);
+        if let Some(
+            ElectionCause::SteppedDown(StepDownReason::Reconfigured(leader))
+            | ElectionCause::LeaderLost(LeaderLostReason::Reconfigured(leader)),
+        ) = cause
+            && self.config.may_lead(leader)
+            && !self.abstains()
+        {
+            let vote = Vote { epoch: self.epochs.current, zxid: self.config().version, leader };
+            self.election.skip(vote, ElectionContext { now_ms, config: &self.config });
+            return self.enter_role(now_ms, leader);
+        }
+        self.expire_foreign_lists(now_ms);
+        self.report_awaited_quorums();
+        self.cast_vote(now_ms);
+    }
+
+    fn end_role(&mut self, cause: Option<ElectionCause>) {
         self.is_quarantined |=
             matches!(cause, Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(_))));
         let cause = if self.is_shutting_down { Some(ElectionCause::Shutdown) } else { cause };
@@ -43,10 +61,20 @@ impl<P: Clone> Peer<P> {
             self.history = history;
         }
         self.effects.push_back(Effect::Looking(cause));
+    }
+
+    /// Starts an election round, in which this server votes for itself if it is a candidate.
+    pub(super) fn cast_vote(&mut self, now_ms: i64) {
+        // Servers that have missed a pending change ignore votes for its joiners. So a joiner
+        // becomes a candidate only after a leader with an older history has failed.
+        let is_candidate = self.config().is_voter(self.me)
+            || self.outranks_leader && self.failures > 0
+            || self.history.is_lost();
         let vote = |zxid| Vote { epoch: self.epochs.current, zxid, leader: self.me };
         let own = match self.disk {
-            _ if !self.is_voter() => Vote::NONE,
+            _ if !self.config.is_voter(self.me) => Vote::NONE,
             _ if self.abstains() => vote(Zxid::NONE),
+            _ if !is_candidate => Vote::NONE,
             DiskHealth::Healthy => vote(self.history.last()),
             DiskHealth::Lagging => vote(self.history.persisted()),
             DiskHealth::Stalled => vote(Zxid::NONE),
@@ -62,16 +90,7 @@ impl<P: Clone> Peer<P> {
                 election::Effect::Notify(to, notification) => {
                     self.effects.push_back(Effect::Notify(to, notification));
                 }
-                election::Effect::Elected(leader) if self.failures == 0 => {
-                    self.enter_role(now_ms, leader);
-                }
-                election::Effect::Elected(leader) => {
-                    let backoff_ms = BACKOFF_MS << self.failures.min(BACKOFF_DOUBLINGS);
-                    self.role.change_to(Role::Backoff(
-                        leader,
-                        now_ms + backoff_ms.min(self.timing.backoff_ms_max),
-                    ));
-                }
+                election::Effect::Elected(vote) => self.handle_elected(now_ms, vote),
                 election::Effect::Abandoned => {
                     let cause = match matches!(self.role, Role::Leading(_)) {
                         true => ElectionCause::SteppedDown(StepDownReason::QuorumLost),
@@ -81,6 +100,17 @@ impl<P: Clone> Peer<P> {
                 }
             }
         }
+    }
+
+    fn handle_elected(&mut self, now_ms: i64, Vote { epoch, zxid, leader }: Vote) {
+        let own = (self.epochs.current, self.history.last());
+        self.outranks_leader = leader == self.me || own > (epoch, zxid);
+        if self.failures == 0 {
+            return self.enter_role(now_ms, leader);
+        }
+        let backoff_ms = BACKOFF_MS << self.failures.min(BACKOFF_DOUBLINGS);
+        let due_ms = now_ms + backoff_ms.min(self.timing.backoff_ms_max);
+        self.role.change_to(Role::Backoff(leader, due_ms));
     }
 
     /// Starts to lead, or connects to the elected leader.
@@ -97,13 +127,14 @@ impl<P: Clone> Peer<P> {
         self.role.change_to(Role::Connecting(LeaderLink {
             leader,
             epoch: Epoch::ZERO,
+            is_observer: self.is_observer(),
             due_ms: now_ms + self.timing.init_ms,
         }));
         self.effects.push_back(Effect::Connect(leader));
     }
 
     fn start_leading(&mut self, now_ms: i64) {
-        assert!(self.is_voter(), "a server without a vote was elected");
+        assert!(self.config.is_voter(self.me), "a server without a vote was elected");
         if self.history.is_lost() {
             // Others may have elected this server based on an earlier vote.
             return self.start_election(
@@ -114,15 +145,11 @@ impl<P: Clone> Peer<P> {
         let due_ms = now_ms + self.timing.init_ms;
         let initial = self.history.last();
         self.role.change_to(Role::Leading(Leader::new(self.epochs, initial, due_ms)));
-        for (server, accepted) in core::mem::take(&mut self.early_learners) {
-            self.handle_packet(now_ms, server, Packet::LearnerInfo { accepted });
+        for (server, info) in core::mem::take(&mut self.early_learners) {
+            self.handle_packet(now_ms, server, Packet::LearnerInfo(info));
         }
         // This server alone may be a quorum.
-        self.with_role(now_ms, |role, _, ctx| {
-            if let Role::Leading(leader) = role {
-                leader.choose_epoch(ctx);
-            }
-        });
+        self.advance_discovery(now_ms);
     }
 
     /// Runs a closure on the current role. If the role ends, starts an election, or reconnects to

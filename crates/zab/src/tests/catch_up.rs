@@ -19,7 +19,7 @@ fn leader() -> Peer<u32> {
     let received = |packet| Input::Received(FOLLOWER, packet);
     for input in [
         Input::Notified(FOLLOWER, Notification { state: State::Looking, vote, round: 1 }),
-        received(Packet::LearnerInfo { accepted: Epoch::ZERO }),
+        received(Packet::LearnerInfo(LearnerInfo::follower(Epoch::ZERO))),
         Input::AcceptedEpochSaved(Epoch(2)),
         received(Packet::AckEpoch { current: Some(Epoch::ZERO), last: Zxid::ZERO }),
         Input::CurrentEpochSaved(Epoch(2)),

@@ -2,6 +2,7 @@
 //! committed transactions, and checks that no server contradicts them.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::vec::Vec;
 
 use base::{Epoch, ServerId, Zxid};
@@ -24,6 +25,7 @@ enum DiskOp {
     Stage(LogPosition, Log),
     AppendStaged(LogPosition, u32),
     InstallSnapshot(Epoch),
+    Membership(Membership),
 }
 
 impl DiskOp {
@@ -47,6 +49,8 @@ pub(super) struct Server {
     pub(super) is_lost: bool,
     /// Durable, like the log.
     pub(super) is_quarantined: bool,
+    /// The durable membership, if it is not the cluster's static one.
+    pub(super) config: Option<ConfigState>,
     staged: Log,
     epochs: Epochs,
     pub(super) peer: Option<Peer<u32>>,
@@ -125,6 +129,8 @@ pub(super) struct Cluster {
     /// The leader of each epoch.
     pub(super) leaders: BTreeMap<Epoch, ServerId>,
     proposed: u32,
+    /// The configuration in each transaction that has one.
+    pub(super) changes: BTreeMap<Zxid, Arc<QuorumConfig>>,
     /// True if an operator has put old data on a quorum.
     pub(super) was_restored: bool,
 }
@@ -164,6 +170,7 @@ impl Cluster {
             committed: Vec::new(),
             leaders: BTreeMap::new(),
             proposed: 0,
+            changes: BTreeMap::new(),
             was_restored: false,
         }
     }
@@ -236,11 +243,7 @@ impl Cluster {
             Action::CutLinks(id) => self.cut_links(id),
             Action::Write(id) => self.write(id),
             Action::Deliver(from, to) => self.deliver(from, to),
-            Action::Notify(from, to) => {
-                if let Some(notification) = self.notified.remove(&(from, to)) {
-                    self.handle(to, Input::Notified(from, notification));
-                }
-            }
+            Action::Notify(from, to) => self.notify(from, to),
             Action::LoseVote(from, to) => drop(self.notified.remove(&(from, to))),
             Action::PassTime(id) => self.handle(id, Input::Tick),
             Action::Propose(id) => self.propose(id),
@@ -264,7 +267,8 @@ impl Cluster {
             true => History::lost(limits),
             false => History::recovered(base, entries, Zxid::ZERO, limits),
         };
-        let mut peer = Peer::new(id, ensemble, timing, server.epochs, history, now_ms);
+        let config = server.config.clone().unwrap_or_else(|| ensemble.into());
+        let mut peer = Peer::new(id, config, timing, server.epochs, history, now_ms);
         if server.is_quarantined {
             peer.restore_quarantine(now_ms);
         }
@@ -279,7 +283,9 @@ impl Cluster {
         };
         let (log, epochs) = (std::mem::take(&mut server.log), server.epochs);
         let Server { link, is_lost, is_quarantined, .. } = **server;
-        **server = Server { log, is_lost, is_quarantined, epochs, link, ..Server::default() };
+        let config = server.config.take();
+        **server =
+            Server { log, config, is_lost, is_quarantined, epochs, link, ..Server::default() };
         self.notified.retain(|(from, to), _| *from != id && *to != id);
         self.last_sent.retain(|(from, _), _| *from != id);
         self.cut_links(id);
@@ -313,7 +319,13 @@ impl Cluster {
         };
         server.link = None;
         self.links.remove(&(learner, leader));
-        self.links.remove(&(leader, learner));
+        let unread = self.links.remove(&(leader, learner)).unwrap_or_default();
+        // A leader flushes the link that names its successor.
+        let names_successor = |frame: &Frame| matches!(frame, Frame::Packet(Packet::CommitAndActivate(_, next)) if *next != leader);
+        if by == Some(leader) && unread.iter().any(names_successor) {
+            let packets = unread.into_iter().take_while(|it| matches!(it, Frame::Packet(_)));
+            packets.for_each(|frame| self.receive(leader, learner, frame));
+        }
         for (end, other) in [(learner, leader), (leader, learner)] {
             if by != Some(end) {
                 self.handle(end, Input::Disconnected(other));
@@ -380,7 +392,8 @@ impl Cluster {
                     });
                 }
                 Effect::Commit(upto) => self.commit(id, upto),
-                Effect::Confirmed(_) => {}
+                Effect::Confirmed(_) | Effect::AwaitingQuorum { .. } => {}
+                Effect::SaveMembership(next) => server.disk_ops.push_back(DiskOp::Membership(next)),
                 Effect::Established(epoch) => self.established(id, epoch),
                 Effect::Looking(cause) => {
                     assert_no_protocol_violation(id, cause);
@@ -473,6 +486,7 @@ impl Cluster {
                 server.epochs.current = epoch;
                 Input::CurrentEpochSaved(epoch)
             }
+            DiskOp::Membership(next) => return server.config = Some(ConfigState::dynamic(next)),
             DiskOp::Accepted(epoch) => {
                 assert!(epoch > server.epochs.accepted, "{id:?} does not raise its acceptedEpoch");
                 server.epochs.accepted = epoch;
@@ -486,11 +500,35 @@ impl Cluster {
         self.handle(id, done);
     }
 
+    fn notify(&mut self, from: ServerId, to: ServerId) {
+        let Some(notification) = self.notified.remove(&(from, to)) else { return };
+        let sender = &self.servers[&from];
+        let input = match sender.config.as_ref().and(sender.peer.as_ref()) {
+            Some(peer) => Input::NotifiedWithConfig(from, notification, peer.membership().clone()),
+            None => Input::Notified(from, notification),
+        };
+        self.handle(to, input);
+    }
+
     fn deliver(&mut self, from: ServerId, to: ServerId) {
-        match self.links.get_mut(&(from, to)).and_then(VecDeque::pop_front) {
-            None => {}
-            Some(Frame::Packet(packet)) => self.handle(to, Input::Received(from, packet)),
-            Some(Frame::Snapshot(at, log)) => {
+        if let Some(frame) = self.links.get_mut(&(from, to)).and_then(VecDeque::pop_front) {
+            self.receive(from, to, frame);
+        }
+    }
+
+    fn receive(&mut self, from: ServerId, to: ServerId, frame: Frame) {
+        match frame {
+            Frame::Packet(packet) => {
+                if let Packet::Proposal(zxid, _)
+                | Packet::Inform(zxid, _)
+                | Packet::InformAndActivate(zxid, ..) = &packet
+                    && let Some(next) = self.changes.get(zxid)
+                {
+                    self.handle(to, Input::ReconfigProposed(from, next.clone()));
+                }
+                self.handle(to, Input::Received(from, packet));
+            }
+            Frame::Snapshot(at, log) => {
                 let server = self.servers.get_mut(&to).unwrap();
                 if let Some(state) = server.awaited_snapshot.take_if(|state| state.zxid == at) {
                     let written = std::mem::replace(&mut server.written, log.clone());
@@ -500,6 +538,23 @@ impl Cluster {
                 }
             }
         }
+    }
+
+    /// Asks a server for a change of the configuration.
+    pub(super) fn reconfigure(
+        &mut self,
+        id: ServerId,
+        change: &ConfigChange<'_>,
+    ) -> Result<(), ReconfigError> {
+        let peer = self.servers.get_mut(&id).and_then(|server| server.peer.as_mut());
+        let peer = peer.ok_or(ReconfigError::NoQuorum)?;
+        let rules = ReconfigRules { voters_min: 1, allows_multi_address: false };
+        let next = peer.check_reconfig(change, rules)?;
+        if peer.propose_reconfig(self.now_ms, u32::MAX, next.clone()).is_some() {
+            self.changes.insert(next.version, Arc::new(next));
+        }
+        self.drain_effects(id);
+        Ok(())
     }
 
     fn propose(&mut self, id: ServerId) {

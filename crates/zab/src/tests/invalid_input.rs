@@ -28,7 +28,7 @@ fn network_input(prng: &mut Prng, peer: &Peer<u32>, epoch: Epoch) -> Input<u32> 
             return Input::Notified(from, Notification { state, vote, round });
         }
         4 => return pick(prng, &[Input::Unreachable as fn(_) -> _, Input::Disconnected])(from),
-        5 | 6 => Packet::LearnerInfo { accepted: epoch },
+        5 | 6 => Packet::LearnerInfo(LearnerInfo::follower(epoch)),
         7 | 8 => Packet::AckEpoch { current: pick(prng, &[None, Some(Epoch::ZERO)]), last: zxid },
         9 | 10 => Packet::Ack(zxid),
         11 => pick(prng, &[Packet::Pong as fn(_) -> _, Packet::Ping])(zxid.0),
@@ -39,7 +39,7 @@ fn network_input(prng: &mut Prng, peer: &Peer<u32>, epoch: Epoch) -> Input<u32> 
         16 | 17 => Packet::Proposal(zxid, 7),
         18 | 19 => Packet::Commit(zxid),
         20 => Packet::Inform(zxid, 7),
-        21 => Packet::NewLeader(epoch),
+        21 => Packet::NewLeader(epoch, None),
         22 => Packet::UpToDate,
         _ => Packet::Rejected(zxid),
     };

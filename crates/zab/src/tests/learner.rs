@@ -71,7 +71,7 @@ fn a_leader_that_is_idle_can_be_joined() {
         for zxid in (1..=missing).map(|more| Zxid(last + more)) {
             packets.extend([Packet::Proposal(zxid, 7), Packet::Commit(zxid)]);
         }
-        packets.extend([Packet::NewLeader(Epoch(6)), Packet::UpToDate]);
+        packets.extend([Packet::NewLeader(Epoch(6), None), Packet::UpToDate]);
         for packet in packets {
             let effects = receive(&mut peer, packet);
             persist(&mut peer, &effects);
@@ -106,7 +106,7 @@ fn a_learner_need_not_catch_up_with_the_load() {
     receive(&mut peer, Packet::Diff(Zxid(last + 1)));
     let missing = propose(&mut peer, 1);
     receive(&mut peer, Packet::Commit(Zxid(last + 1)));
-    receive(&mut peer, Packet::NewLeader(Epoch(6)));
+    receive(&mut peer, Packet::NewLeader(Epoch(6), None));
     let load = propose(&mut peer, 2);
     let effects = persist(&mut peer, &missing);
     let ack = Packet::Ack(Epoch(6).start_zxid());
@@ -124,8 +124,10 @@ fn sends_ack(effects: &[Effect<u32>]) -> bool {
 /// The two servers have different election results, which is not a protocol violation.
 #[test]
 fn servers_that_follow_each_other_restart_the_election() {
-    let effects =
-        receive(&mut learner(Zxid(5 << 32 | 1)), Packet::LearnerInfo { accepted: Epoch(5) });
+    let effects = receive(
+        &mut learner(Zxid(5 << 32 | 1)),
+        Packet::LearnerInfo(LearnerInfo::follower(Epoch(5))),
+    );
     assert!(
         effects.contains(&Effect::Looking(Some(ElectionCause::LeaderLost(
             LeaderLostReason::Disconnected

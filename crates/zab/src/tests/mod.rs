@@ -12,4 +12,5 @@ mod invalid_input;
 mod known_faults;
 mod learner;
 mod random;
+mod reconfig;
 mod restores;

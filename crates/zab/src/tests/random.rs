@@ -35,7 +35,7 @@ impl Run {
         Run { cluster: Cluster::new(3, 0, timing), voters: 3, prng: Prng::new(seed) }
     }
 
-    fn any_server(&mut self) -> ServerId {
+    pub(super) fn any_server(&mut self) -> ServerId {
         ServerId(1 + i64::try_from(self.prng.below(self.cluster.servers.len() as u64)).unwrap())
     }
 
@@ -68,10 +68,12 @@ impl Run {
 
     /// True if any one server can lose its log without the loss of a committed transaction.
     fn can_lose_a_log(&self) -> bool {
-        self.voters > 2 && self.cluster.servers.values().all(|server| !server.is_lost)
+        self.voters > 2
+            && self.cluster.changes.is_empty()
+            && self.cluster.servers.values().all(|server| !server.is_lost)
     }
 
-    fn run_with_faults(&mut self, steps: usize, damages: bool) {
+    pub(super) fn run_with_faults(&mut self, steps: usize, damages: bool) {
         for _ in 0..steps {
             let id = self.any_server();
             match self.prng.below(1000) {

@@ -1,0 +1,57 @@
+//! The leader's handling of `reconfig` requests.
+
+use base::{Now, Zxid};
+use tree::Tree;
+use wire::{ErrorCode, ReconfigRequest, WriteRequest};
+use zab::{ConfigChange, ReconfigError};
+
+use super::ServerCore;
+use crate::primary::Caller;
+use crate::replication::Role;
+
+impl ServerCore {
+    /// Prepares a `reconfig` request and proposes it at once, so that the next request finds the
+    /// change in progress. A server that cannot reconfigure rejects it like any other write.
+    pub(super) fn start_reconfig(
+        &mut self,
+        tree: &Tree,
+        now: Now,
+        caller: Caller<'_>,
+        request: ReconfigRequest<'_>,
+    ) {
+        // The new version is the next zxid, so the earlier transactions must be proposed.
+        self.propose(now);
+        let Role::Leading(preparer, leader) = &mut self.role else { return };
+        let member = self.replication.member_mut();
+        let Some((rules, member)) = member.and_then(|it| Some((it.reconfig?, it))) else {
+            let request = WriteRequest::Reconfig(request);
+            return preparer.prepare_request(tree, now, caller, Some(&request));
+        };
+        let change = ConfigChange {
+            joining: request.joining_servers.as_deref().unwrap_or_default(),
+            leaving: request.leaving_servers.as_deref().unwrap_or_default(),
+            members: request.new_members.as_deref(),
+            expected_version: (request.config_id != -1).then_some(Zxid(request.config_id)),
+        };
+        let next = match member.peer.check_reconfig(&change, rules) {
+            Ok(next) => next,
+            Err(error) => return preparer.prepare_error(now, caller, error_code(error)),
+        };
+        if preparer.prepare_reconfig(tree, now, caller, &next.to_text())
+            && let Some(batch) = preparer.batch.take(0)
+        {
+            leader.proposed_bytes += batch.bytes.len();
+            member.propose_reconfig(&mut self.role, now, batch.bytes, next);
+        }
+    }
+}
+
+fn error_code(error: ReconfigError) -> ErrorCode {
+    match error {
+        ReconfigError::InProgress => ErrorCode::ReconfigInProgress,
+        ReconfigError::BadVersion => ErrorCode::BadVersion,
+        ReconfigError::BadId => ErrorCode::MarshallingError,
+        ReconfigError::BadArguments => ErrorCode::BadArguments,
+        ReconfigError::NoQuorum => ErrorCode::NewConfigNoQuorum,
+    }
+}

@@ -1,0 +1,114 @@
+//! Computes the configuration that a `reconfig` request asks for. The checks run in ZooKeeper's
+//! order, so clients get the same error codes.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+
+use base::{ServerId, Zxid};
+
+use super::parse::{TEXT_BYTES_MAX, number};
+use super::{MemberAddress, QuorumConfig};
+use crate::quorum::Quorum;
+
+/// The limits on the configurations that a request may ask for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReconfigRules {
+    /// The minimum number of voters: 2 with `standaloneEnabled`, otherwise 1.
+    pub voters_min: usize,
+    /// Whether a member may have several addresses (`multiAddress.enabled`).
+    pub allows_multi_address: bool,
+}
+
+/// A request to change the configuration. Each text is a comma-separated list.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ConfigChange<'a> {
+    /// Server lines to add, or to put in the place of members with the same id.
+    pub joining: &'a str,
+    /// The ids of the servers to remove.
+    pub leaving: &'a str,
+    /// The lines of a whole configuration. They override `joining` and `leaving`.
+    pub members: Option<&'a str>,
+    /// The version that the current configuration must have.
+    pub expected_version: Option<Zxid>,
+}
+
+/// Why a leader refuses to change the configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReconfigError {
+    /// An earlier change is not committed yet.
+    InProgress,
+    /// The configuration does not have the expected version.
+    BadVersion,
+    /// A server id is not a number.
+    BadId,
+    /// The request is malformed, or its result is not a valid configuration.
+    BadArguments,
+    /// The leader and its synchronized followers are no quorum of the new configuration.
+    NoQuorum,
+}
+
+impl QuorumConfig {
+    /// Returns the configuration after a change, which gets this version.
+    pub(crate) fn changed(
+        &self,
+        change: &ConfigChange<'_>,
+        rules: ReconfigRules,
+        version: Zxid,
+    ) -> Result<QuorumConfig, ReconfigError> {
+        if change.expected_version.is_some_and(|expected| expected != self.version) {
+            return Err(ReconfigError::BadVersion);
+        }
+        let next = match change.members {
+            Some(members) => QuorumConfig::parse(&members.replace(',', "\n"))
+                .map_err(|_| ReconfigError::BadArguments)?,
+            None => self.changed_incrementally(change)?,
+        };
+        let next = QuorumConfig { version, ..next };
+        let has_multi_address = next.addresses.values().any(|address| address.peers.len() > 1);
+        let is_valid = next.quorum.voters().count() >= rules.voters_min.max(1)
+            && (rules.allows_multi_address || !has_multi_address)
+            && next.to_text().len() <= TEXT_BYTES_MAX;
+        if is_valid { Ok(next) } else { Err(ReconfigError::BadArguments) }
+    }
+
+    fn changed_incrementally(
+        &self,
+        change: &ConfigChange<'_>,
+    ) -> Result<QuorumConfig, ReconfigError> {
+        if matches!(self.quorum, Quorum::Hierarchical(_)) || change.joining.len() > TEXT_BYTES_MAX {
+            return Err(ReconfigError::BadArguments);
+        }
+        let id = |text| number(text).map(ServerId).map_err(|_| ReconfigError::BadId);
+        let member = |(id, address): (&ServerId, &MemberAddress)| {
+            (*id, (address.clone(), self.observers.contains(id)))
+        };
+        let mut members: BTreeMap<_, _> = self.addresses.iter().map(member).collect();
+        for leaving in entries(change.leaving) {
+            members.remove(&id(leaving)?);
+        }
+        let mut joiners = BTreeSet::new();
+        for line in entries(change.joining) {
+            let (key, value) = line.split_once('=').ok_or(ReconfigError::BadArguments)?;
+            let server = id(key.rsplit('.').next().unwrap_or(key))?;
+            let joiner = MemberAddress::parse(value).ok().filter(|(it, _)| it.client.is_some());
+            members.insert(server, joiner.ok_or(ReconfigError::BadArguments)?);
+            joiners.insert(server);
+        }
+        let next = QuorumConfig::from_members(members);
+        if next.shares_port(&joiners) { Err(ReconfigError::BadArguments) } else { Ok(next) }
+    }
+
+    /// True if one of the joiners has the same host and port as another member.
+    fn shares_port(&self, joiners: &BTreeSet<ServerId>) -> bool {
+        let mut owners = BTreeMap::new();
+        self.addresses.iter().any(|(server, address)| {
+            address.exclusive_ports().any(|port| {
+                let owner = *owners.entry(port).or_insert(server);
+                owner != server && (joiners.contains(owner) || joiners.contains(server))
+            })
+        })
+    }
+}
+
+fn entries(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim).filter(|entry| !entry.is_empty())
+}

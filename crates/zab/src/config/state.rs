@@ -1,0 +1,209 @@
+//! The configurations that one server knows, and the quorum rules that follow from them.
+//!
+//! A change takes effect through a *joint quorum* (Shraer, Reed, Malkhi, Junqueira: "Dynamic
+//! reconfiguration of primary/backup clusters", 2012). While it is pending, every decision needs a
+//! quorum of the old and of the new configuration, because either may be in force elsewhere.
+//!
+//! # Invariants
+//! - The committed version only rises, and a pending version is higher.
+//! - A static membership never changes.
+
+use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
+
+use base::{ServerId, Zxid, mutant};
+
+use super::QuorumConfig;
+
+/// The configurations that a server keeps durably.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Membership {
+    /// The last configuration that this server knows to be committed.
+    pub committed: Arc<QuorumConfig>,
+    /// A newer one that has been proposed (Java's "last seen" configuration).
+    pub pending: Option<Arc<QuorumConfig>>,
+}
+
+impl From<QuorumConfig> for Membership {
+    fn from(committed: QuorumConfig) -> Membership {
+        Membership { committed: Arc::new(committed), pending: None }
+    }
+}
+
+/// A server's membership, and the unversioned member lists that differ from it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct ConfigState {
+    membership: Membership,
+    is_dynamic: bool,
+    /// The different list that each voter has reported, and when. During a rolling restart that
+    /// changes the list, a quorum of either list could elect a leader, and no version orders them.
+    foreign: BTreeMap<ServerId, (Arc<QuorumConfig>, i64)>,
+}
+
+impl From<QuorumConfig> for ConfigState {
+    /// A membership that never changes (`reconfigEnabled=false`).
+    fn from(config: QuorumConfig) -> ConfigState {
+        ConfigState { membership: config.into(), is_dynamic: false, foreign: BTreeMap::new() }
+    }
+}
+
+impl ConfigState {
+    /// A membership that follows reconfigurations (`reconfigEnabled=true`).
+    #[must_use]
+    pub fn dynamic(Membership { committed, pending }: Membership) -> ConfigState {
+        let pending = pending.filter(|pending| pending.version > committed.version);
+        let membership = Membership { committed, pending };
+        ConfigState { membership, is_dynamic: true, foreign: BTreeMap::new() }
+    }
+
+    pub(crate) fn is_dynamic(&self) -> bool {
+        self.is_dynamic
+    }
+
+    pub(crate) fn membership(&self) -> &Membership {
+        &self.membership
+    }
+
+    pub(crate) fn committed(&self) -> &Arc<QuorumConfig> {
+        &self.membership.committed
+    }
+
+    pub(crate) fn pending(&self) -> Option<&Arc<QuorumConfig>> {
+        self.membership.pending.as_ref()
+    }
+
+    /// The version of the pending configuration, or else of the committed one.
+    pub(crate) fn latest_version(&self) -> Zxid {
+        self.pending().unwrap_or(self.committed()).version
+    }
+
+    // --- changes
+
+    /// Replaces the pending configuration. One that is not newer than the committed configuration
+    /// counts as none. Returns true if anything has changed.
+    pub(crate) fn set_pending(&mut self, next: Option<Arc<QuorumConfig>>) -> bool {
+        let next = next.filter(|next| self.is_newer(next));
+        core::mem::replace(&mut self.membership.pending, next) != self.membership.pending
+    }
+
+    /// Commits a configuration. Returns false, and ignores it, unless it is newer.
+    pub(crate) fn activate(&mut self, config: Arc<QuorumConfig>) -> bool {
+        if !self.is_newer(&config) {
+            return false;
+        }
+        self.membership.pending.take_if(|pending| pending.version <= config.version);
+        self.membership.committed = config;
+        self.foreign.clear();
+        true
+    }
+
+    /// True if this server would replace its committed configuration with `config`.
+    pub(crate) fn is_newer(&self, config: &QuorumConfig) -> bool {
+        self.is_dynamic && config.version > self.committed().version
+    }
+
+    // --- quorums
+
+    /// True if the server is a voter in the committed or the pending configuration.
+    pub(crate) fn is_voter(&self, server: ServerId) -> bool {
+        self.committed().is_voter(server) || self.pending().is_some_and(|it| it.is_voter(server))
+    }
+
+    /// True if the committed configuration lists the server as an observer. A server that it does
+    /// not list at all is a follower without a vote.
+    pub(crate) fn is_observer(&self, server: ServerId) -> bool {
+        self.committed().observers.contains(&server)
+    }
+
+    /// The voters of the committed and the pending configuration, each once.
+    pub(crate) fn voters(&self) -> impl Iterator<Item = ServerId> + '_ {
+        let pending = self.pending().into_iter().flat_map(|pending| pending.quorum.voters());
+        let joiners = pending.filter(|voter| !self.committed().is_voter(*voter));
+        self.committed().quorum.voters().chain(joiners)
+    }
+
+    /// True if the server may be elected. It must also be eligible in each foreign list, because
+    /// servers ignore votes for a candidate that they do not know.
+    pub(crate) fn may_lead(&self, server: ServerId) -> bool {
+        let may_lead = |config: &Arc<QuorumConfig>| config.quorum.may_lead(server);
+        (may_lead(self.committed()) || self.pending().is_some_and(may_lead))
+            && self.foreign_lists().all(|(_, list)| may_lead(list))
+    }
+
+    /// True if a quorum of the committed configuration agrees, and one of the pending.
+    pub(crate) fn is_quorum(&self, agrees: impl Fn(ServerId) -> bool) -> bool {
+        self.committed().quorum.is_met(&agrees)
+            && self.pending().is_none_or(|pending| pending.quorum.is_met(&agrees))
+    }
+
+    /// True if the servers that agree can elect a leader.
+    pub(crate) fn is_election_quorum(&self, agrees: impl Fn(ServerId) -> bool) -> bool {
+        mutant!(ElectionIgnoresPending, return self.committed().quorum.is_met(agrees));
+        self.is_quorum(agrees)
+    }
+
+    /// True if the servers that agree can establish an epoch. That also takes a quorum of each
+    /// foreign list, which then cannot have a leader of its own.
+    pub(crate) fn is_epoch_quorum(&self, agrees: impl Fn(ServerId) -> bool) -> bool {
+        self.is_election_quorum(&agrees)
+            && self.foreign_lists().all(|(_, list)| list.quorum.is_met(&agrees))
+    }
+
+    /// True if the server counts toward [`ConfigState::is_epoch_quorum`].
+    pub(crate) fn is_epoch_voter(&self, server: ServerId) -> bool {
+        self.is_voter(server) || self.foreign_lists().any(|(_, list)| list.is_voter(server))
+    }
+
+    /// True if the servers that have logged a proposal commit it. A change, and each proposal after
+    /// it, needs the joint quorum.
+    pub(crate) fn is_commit_quorum(&self, zxid: Zxid, logged: impl Fn(ServerId) -> bool) -> bool {
+        let Some(pending) = self.pending().filter(|pending| pending.version <= zxid) else {
+            return self.committed().quorum.is_met(logged);
+        };
+        mutant!(CommitIgnoresNewQuorum, return self.committed().quorum.is_met(logged));
+        mutant!(CommitIgnoresOldQuorum, return pending.quorum.is_met(logged));
+        self.committed().quorum.is_met(&logged) && pending.quorum.is_met(&logged)
+    }
+
+    // --- foreign lists
+
+    /// The foreign lists, each with the voter that reports it.
+    pub(crate) fn foreign_lists(&self) -> impl Iterator<Item = (ServerId, &Arc<QuorumConfig>)> {
+        self.foreign.iter().map(|(server, (list, _))| (*server, list))
+    }
+
+    /// The configuration that a server goes by: its foreign list, or else the committed one.
+    pub(crate) fn config_of(&self, server: ServerId) -> &QuorumConfig {
+        self.foreign.get(&server).map_or(self.committed(), |(list, _)| list)
+    }
+
+    /// Records the list that a server reports. Returns true if no voter has reported it before.
+    pub(crate) fn record_list(
+        &mut self,
+        from: ServerId,
+        list: Arc<QuorumConfig>,
+        now_ms: i64,
+    ) -> bool {
+        let own = self.committed();
+        let is_ordered = self.is_dynamic && own.version.max(list.version) > Zxid::ZERO;
+        let is_foreign = !is_ordered && own.is_voter(from) && list.quorum != own.quorum;
+        mutant!(ForeignListIgnored, let is_foreign = false);
+        if !is_foreign {
+            self.forget_list(from);
+            return false;
+        }
+        let is_new = self.foreign_lists().all(|(_, known)| known.quorum != list.quorum);
+        self.foreign.insert(from, (list, now_ms));
+        is_new
+    }
+
+    /// Forgets the list of a voter that is unreachable.
+    pub(crate) fn forget_list(&mut self, server: ServerId) {
+        self.foreign.remove(&server);
+    }
+
+    /// Forgets the lists that were last reported before this time.
+    pub(crate) fn expire_lists(&mut self, before_ms: i64) {
+        self.foreign.retain(|_, (_, reported_ms)| *reported_ms >= before_ms);
+    }
+}

@@ -1,0 +1,209 @@
+//! Changes of the membership: by reconfiguration, and by rolling restart.
+
+use std::format;
+use std::string::String;
+use std::vec::Vec;
+
+use base::ServerId;
+
+use super::cluster::{Action, Cluster};
+use super::random::{Run, TIMING};
+use crate::{ConfigChange, ConfigState, Peer, QuorumConfig, ReconfigError};
+
+fn line(id: i64, role: &str) -> String {
+    format!("server.{id}=h{id}:1:2:{role};3")
+}
+
+fn members(ids: impl IntoIterator<Item = i64>) -> String {
+    ids.into_iter().map(|id| line(id, "participant")).collect::<Vec<_>>().join(",")
+}
+
+fn list(ids: impl IntoIterator<Item = i64>) -> QuorumConfig {
+    QuorumConfig::parse(&members(ids).replace(',', "\n")).unwrap()
+}
+
+impl Run {
+    /// Voters 1 to 3 with a leader, and joiners up to `servers` that follow without a vote.
+    fn with_joiners(seed: u64, servers: i64) -> Run {
+        let mut run = Run::of_three(seed, TIMING);
+        run.cluster = Cluster::new(servers, 0, TIMING);
+        for id in 1..=servers {
+            run.restart(id, ConfigState::dynamic(list([1, 2, 3, id]).into()));
+            if id >= 3 {
+                run.converge();
+            }
+        }
+        run
+    }
+
+    fn restart(&mut self, id: i64, config: ConfigState) {
+        self.cluster.act(Action::Crash(ServerId(id)));
+        self.cluster.servers.get_mut(&ServerId(id)).unwrap().config = Some(config);
+        self.cluster.act(Action::Start(ServerId(id)));
+    }
+
+    fn converge(&mut self) {
+        for _ in 0..150 {
+            self.settle();
+            self.pass_time();
+        }
+        self.settle();
+    }
+
+    fn peers(&self) -> impl Iterator<Item = &Peer<u32>> {
+        self.cluster.servers.values().filter_map(|server| server.peer.as_ref())
+    }
+
+    fn leaders(&self) -> Vec<i64> {
+        self.peers().filter(|peer| peer.leading_epoch().is_some()).map(|peer| peer.id().0).collect()
+    }
+
+    fn change_to(&mut self, members: &str) -> Result<(), ReconfigError> {
+        let change = ConfigChange { members: Some(members), ..ConfigChange::default() };
+        self.cluster.reconfigure(ServerId(self.leaders()[0]), &change)
+    }
+
+    /// Asserts that all running servers follow one leader, and get its next transaction.
+    fn assert_one_history(&mut self, seed: u64) {
+        let [leader] = self.leaders()[..] else { panic!("seed {seed}: {:#?}", self.cluster) };
+        let committed = self.cluster.committed.len();
+        self.cluster.act(Action::Propose(ServerId(leader)));
+        self.settle();
+        assert_eq!(self.cluster.committed.len(), committed + 1, "seed {seed}");
+        for (id, server) in self.cluster.servers.iter().filter(|(_, it)| it.peer.is_some()) {
+            let is_current = server.state == self.cluster.committed;
+            assert!(is_current, "seed {seed}: {id:?} lags: {:#?}", self.cluster);
+        }
+    }
+
+    fn assert_voters(&self, ids: impl IntoIterator<Item = i64>) {
+        let expected = list(ids).quorum;
+        for peer in self.peers() {
+            assert_eq!((&peer.config().quorum, &peer.membership().pending), (&expected, &None));
+        }
+    }
+}
+
+#[test]
+fn the_first_leader_gives_the_configuration_a_version() {
+    let run = Run::with_joiners(1, 4);
+    run.assert_voters(1..=3);
+    assert!(run.peers().all(|peer| peer.config().version.0 == 1 << 32));
+}
+
+#[test]
+fn adding_and_removing_followers_keeps_the_epoch() {
+    let mut run = Run::with_joiners(1, 5);
+    let leader = run.leaders()[0];
+    for voters in [Vec::from([1, 2, 3, 4, 5]), Vec::from([leader, 4, 5])] {
+        run.change_to(&members(voters.clone())).unwrap();
+        assert_eq!(run.change_to(&members(1..=3)), Err(ReconfigError::InProgress));
+        run.settle();
+        run.assert_voters(voters);
+    }
+    run.assert_one_history(1);
+    assert_eq!(run.cluster.leaders.len(), 1);
+}
+
+#[test]
+fn a_change_needs_a_synchronized_quorum_of_followers() {
+    let mut run = Run::with_joiners(1, 4);
+    run.change_to(&format!("{},{}", members(1..=3), line(4, "observer"))).unwrap();
+    run.settle();
+    let leader = run.leaders()[0];
+    for voters in [[leader, 4], [leader, 9]] {
+        assert_eq!(run.change_to(&members(voters)), Err(ReconfigError::NoQuorum));
+    }
+}
+
+#[test]
+fn a_removed_leader_names_a_successor_that_leads_without_an_election() {
+    let mut run = Run::with_joiners(1, 4);
+    let start_ms = run.cluster.now_ms;
+    run.change_to(&members([4])).unwrap();
+    run.settle();
+    assert_eq!((run.leaders(), run.cluster.now_ms), ([4].into(), start_ms));
+    run.converge();
+    run.assert_voters([4]);
+    run.assert_one_history(1);
+}
+
+#[test]
+fn the_old_quorum_alone_does_not_serve_while_a_change_is_pending() {
+    let mut run = Run::with_joiners(1, 6);
+    run.change_to(&members(4..=6)).unwrap();
+    (4..=6).for_each(|id| run.cluster.act(Action::Crash(ServerId(id))));
+    run.converge();
+    assert_eq!(run.leaders(), []);
+    (4..=5).for_each(|id| run.cluster.act(Action::Start(ServerId(id))));
+    run.converge();
+    run.assert_voters(4..=6);
+    run.assert_one_history(1);
+}
+
+#[test]
+fn random_changes_among_faults_keep_one_history() {
+    let mut changes = 0;
+    for seed in 0..150 {
+        let mut run = Run::with_joiners(seed, 6);
+        for _ in 0..40 {
+            let roles = ["participant", "participant", "observer"];
+            let lines = (1..=6).filter_map(|id| {
+                Some(line(id, roles.get(usize::try_from(run.prng.below(5)).unwrap())?))
+            });
+            let members = lines.collect::<Vec<_>>().join(",");
+            if !run.leaders().is_empty() {
+                changes += usize::from(run.change_to(&members).is_ok());
+            }
+            let steps = run.prng.below(400);
+            run.run_with_faults(usize::try_from(steps).unwrap(), false);
+            let id = run.any_server();
+            run.cluster.act(Action::Start(id));
+        }
+        (1..=6).for_each(|id| run.cluster.act(Action::Start(ServerId(id))));
+        (0..4).for_each(|_| run.converge());
+        run.assert_one_history(seed);
+        let first = run.peers().next().unwrap().membership();
+        assert!(run.peers().all(|peer| peer.membership() == first), "seed {seed}");
+    }
+    assert!(changes > 1000, "{changes} changes");
+}
+
+/// A leader that restarts first has a quorum of the new list with the two new servers, while the
+/// two other old servers have a quorum of the old list.
+#[test]
+fn growth_by_rolling_restart_never_has_two_leaders() {
+    for seed in 0..60 {
+        let mut run = Run::of_three(seed, TIMING);
+        run.cluster = Cluster::new(5, 0, TIMING);
+        (1..=3).for_each(|id| run.restart(id, list(1..=3).into()));
+        run.converge();
+        let mut order = Vec::from([4, 5, 3, 2, 1]);
+        while !order.is_empty() {
+            let next = if seed == 0 { 0 } else { run.prng.below(order.len() as u64) };
+            run.restart(order.remove(usize::try_from(next).unwrap()), list(1..=5).into());
+            run.converge();
+            let leaders = run.leaders();
+            assert!(leaders.len() <= 1, "seed {seed}: {leaders:?} lead");
+            // The new list needs three running servers that count each other's votes.
+            if !order.contains(&4) && !order.contains(&5) {
+                run.assert_one_history(seed);
+            }
+        }
+    }
+}
+
+#[test]
+fn shrinking_to_the_survivors_works_once_each_has_the_new_list() {
+    let mut run = Run::of_three(1, TIMING);
+    run.cluster = Cluster::new(5, 0, TIMING);
+    (1..=5).for_each(|id| run.restart(id, list(1..=5).into()));
+    run.converge();
+    (3..=5).for_each(|id| run.cluster.act(Action::Crash(ServerId(id))));
+    run.restart(2, list(1..=2).into());
+    run.converge();
+    assert_eq!(run.leaders(), []);
+    run.restart(1, list(1..=2).into());
+    run.converge();
+    run.assert_one_history(1);
+}
