@@ -142,16 +142,12 @@ impl<P: Clone> History<P> {
     /// another generation (ZOOKEEPER-4712).
     ///
     /// # Panics
-    /// Panics if the position is a transaction after the end of the log.
+    /// Panics if the position is after the end of the log.
     pub fn persist(&mut self, position: LogPosition) -> bool {
         let is_mine = position.generation == self.generation;
         if is_mine {
             let (zxid, last) = (position.zxid, self.last());
-            // A truncation may name the start of an epoch that the log has not reached.
-            assert!(
-                zxid <= last || zxid.counter() == 0,
-                "{zxid} is durable, but the log ends at {last}"
-            );
+            assert!(zxid <= last, "{zxid} is durable, but the log ends at {last}");
             self.persisted = self.persisted.max(zxid);
         }
         is_mine
@@ -275,8 +271,8 @@ impl<P: Clone> History<P> {
         self.entries.truncate(self.count_upto(zxid));
         // A commit point between two epochs names no transaction, and may now be after the end.
         self.committed = self.committed.min(self.last());
-        self.applied = self.applied.min(zxid);
-        self.persisted = self.persisted.min(zxid);
+        self.applied = self.applied.min(self.last());
+        self.persisted = self.persisted.min(self.last());
         // The next `compact` recomputes the size.
         (self.bytes, self.sized_upto) = (0, self.base);
     }

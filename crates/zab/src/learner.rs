@@ -279,9 +279,10 @@ impl Learner {
             return Err(LeaderLostReason::NeedsSnapshot);
         }
         self.enter(Phase::ReceivingDiff);
-        self.committed = to.min(history.last());
         history.truncate(to, ctx.next_generation());
-        ctx.effects.push_back(Effect::Truncate(history.position(to)));
+        // The log now ends before `to` if that is the start of an epoch.
+        self.committed = history.last();
+        ctx.effects.push_back(Effect::Truncate(history.position(self.committed)));
         Ok(())
     }
 

@@ -94,7 +94,6 @@ impl DiskWorker {
         self.log.roll()?;
         let removed = self.shared.directory.truncate(to.zxid)?;
         self.reopen_log(to.zxid);
-        // The start of an epoch is a valid target, even if it is beyond the end of the log.
         self.durable = self.durable.min(to.zxid);
         host.report_persisted(to);
         let removed: Vec<_> = removed.iter().map(|path| path.display().to_string()).collect();

@@ -153,3 +153,16 @@ fn a_learner_leaves_a_leader_that_sends_a_negative_epoch_or_snapshot() {
         assert!(effects.contains(&looking), "{effects:?}");
     }
 }
+
+/// The log is durable only up to its last entry, whatever epoch start the TRUNC has named.
+#[test]
+fn a_proposal_below_the_target_of_a_trunc_is_acknowledged_only_once_durable() {
+    let (last, next) = (Zxid(5 << 32 | 1), Zxid(5 << 32 | 2));
+    let mut peer = learner(last);
+    receive(&mut peer, Packet::LeaderInfo(Epoch(6)));
+    let effects = receive(&mut peer, Packet::Trunc(Epoch(6).start_zxid()));
+    let [Effect::Truncate(position)] = effects[..] else { panic!("{effects:?}") };
+    handle(&mut peer, Input::Persisted(position));
+    receive(&mut peer, Packet::Proposal(next, 0));
+    assert_eq!((position.zxid, peer.history().persisted()), (last, last));
+}
