@@ -50,7 +50,7 @@ fn error_code(error: ReconfigError) -> ErrorCode {
     match error {
         ReconfigError::InProgress => ErrorCode::ReconfigInProgress,
         ReconfigError::BadVersion => ErrorCode::BadVersion,
-        ReconfigError::BadId => ErrorCode::MarshallingError,
+        ReconfigError::Undecodable => ErrorCode::MarshallingError,
         ReconfigError::BadArguments => ErrorCode::BadArguments,
         ReconfigError::NoQuorum => ErrorCode::NewConfigNoQuorum,
     }

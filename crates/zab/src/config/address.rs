@@ -152,5 +152,6 @@ fn canonical_host(host: &str) -> String {
 }
 
 fn parse_port(text: &str) -> Result<u16, ConfigError> {
-    text.parse().map_err(|_| ConfigError::Port)
+    let port: i32 = text.parse().map_err(|_| ConfigError::Port)?;
+    u16::try_from(port).map_err(|_| ConfigError::PortRange)
 }

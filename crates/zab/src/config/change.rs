@@ -5,7 +5,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 
 use base::{ServerId, Zxid};
 
-use super::parse::{TEXT_BYTES_MAX, number};
+use super::parse::{ConfigError, TEXT_BYTES_MAX, number};
 use super::{MemberAddress, QuorumConfig};
 use crate::quorum::Quorum;
 
@@ -38,12 +38,20 @@ pub enum ReconfigError {
     InProgress,
     /// The configuration does not have the expected version.
     BadVersion,
-    /// A server id is not a number.
-    BadId,
+    /// A number is invalid, or a whole list has no voter. Java reports these as undecodable.
+    Undecodable,
     /// The request is malformed, or its result is not a valid configuration.
     BadArguments,
     /// The leader and its synchronized followers are no quorum of the new configuration.
     NoQuorum,
+}
+
+impl From<ConfigError> for ReconfigError {
+    fn from(error: ConfigError) -> ReconfigError {
+        use ConfigError::{NoVoters, Number, PortRange};
+        let is_undecodable = matches!(error, Number | PortRange | NoVoters);
+        if is_undecodable { ReconfigError::Undecodable } else { ReconfigError::BadArguments }
+    }
 }
 
 impl QuorumConfig {
@@ -58,8 +66,7 @@ impl QuorumConfig {
             return Err(ReconfigError::BadVersion);
         }
         let next = match change.members {
-            Some(members) => QuorumConfig::parse(&members.replace(',', "\n"))
-                .map_err(|_| ReconfigError::BadArguments)?,
+            Some(members) => QuorumConfig::parse(&members.replace(',', "\n"))?,
             None => self.changed_incrementally(change)?,
         };
         let next = QuorumConfig { version, ..next };
@@ -77,7 +84,7 @@ impl QuorumConfig {
         if matches!(self.quorum, Quorum::Hierarchical(_)) || change.joining.len() > TEXT_BYTES_MAX {
             return Err(ReconfigError::BadArguments);
         }
-        let id = |text| number(text).map(ServerId).map_err(|_| ReconfigError::BadId);
+        let id = |text| number(text).map(ServerId);
         let member = |(id, address): (&ServerId, &MemberAddress)| {
             (*id, (address.clone(), self.observers.contains(id)))
         };
@@ -89,8 +96,11 @@ impl QuorumConfig {
         for line in entries(change.joining) {
             let (key, value) = line.split_once('=').ok_or(ReconfigError::BadArguments)?;
             let server = id(key.rsplit('.').next().unwrap_or(key))?;
-            let joiner = MemberAddress::parse(value).ok().filter(|(it, _)| it.client.is_some());
-            members.insert(server, joiner.ok_or(ReconfigError::BadArguments)?);
+            let (address, is_observer) = MemberAddress::parse(value)?;
+            if address.client.is_none() {
+                return Err(ReconfigError::BadArguments);
+            }
+            members.insert(server, (address, is_observer));
             joiners.insert(server);
         }
         let next = QuorumConfig::from_members(members);

@@ -23,8 +23,10 @@ pub enum ConfigError {
     Number,
     /// A server line has the wrong form.
     Address,
-    /// A port is not a number from 0 to 65535.
+    /// A port is not a number.
     Port,
+    /// A port is not in the range from 0 to 65535.
+    PortRange,
     /// A server has one port for both the quorum and the election.
     EqualPorts,
     /// A role is unknown, or one line has both roles.
@@ -45,7 +47,7 @@ impl fmt::Display for ConfigError {
             ConfigError::Address => {
                 "write host:quorumPort:electionPort[:participant|observer][;[clientHost:]clientPort]"
             }
-            ConfigError::Port => "a port must be a number up to 65535",
+            ConfigError::Port | ConfigError::PortRange => "a port must be a number up to 65535",
             ConfigError::EqualPorts => "quorum port and election port must differ",
             ConfigError::Role => "the role must be participant or observer",
             ConfigError::Groups => "each participant must be in exactly one group",

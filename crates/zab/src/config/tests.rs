@@ -47,7 +47,7 @@ fn malformed_text_is_rejected_with_its_cause() {
         ("server.1=h:1", ConfigError::Address),
         ("server.1=h\\:1:2", ConfigError::Address),
         ("server.1=h:1:2;3;4", ConfigError::Address),
-        ("server.1=h:1:65536", ConfigError::Port),
+        ("server.1=h:1:65536", ConfigError::PortRange),
         ("server.1=h:1:1", ConfigError::EqualPorts),
         ("server.1=h:1:2:king", ConfigError::Role),
         ("server.1=h:1:2:observer|i:1:2:participant", ConfigError::Role),
@@ -68,9 +68,10 @@ fn incremental_change_removes_before_it_adds() {
 
 #[test]
 fn invalid_changes_get_javas_errors() {
-    use ReconfigError::{BadArguments, BadId, BadVersion};
+    use ReconfigError::{BadArguments, BadVersion, Undecodable};
     for (joining, leaving, error) in [
-        ("", "x", BadId),
+        ("", "x", Undecodable),
+        ("server.4=d:1:70000;3", "", Undecodable),
         ("", "2,3", BadArguments),
         ("server.4=d:1:2", "", BadArguments),
         ("server.4=a:1:9;3", "", BadArguments),
