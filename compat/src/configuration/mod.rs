@@ -174,7 +174,8 @@ pub fn read(case: &Case) -> Result<(String, Vec<String>)> {
         Ok(config) => {
             let notices = config.notices.iter().map(|notice| values.unfill(&notice.to_string()));
             // A member of a larger ensemble needs its peers before it serves.
-            let waits = config.ensemble.as_ref().is_some_and(|ensemble| ensemble.servers.len() > 1);
+            let waits =
+                config.ensemble.as_ref().is_some_and(|ensemble| ensemble.member_count() > 1);
             let outcome = match waits {
                 true => "waits for an ensemble".to_owned(),
                 false => values.unfill(&format!("starts: {}", conf(&config))),

@@ -4,6 +4,7 @@
 //! expectations against Apache ZooKeeper.
 
 mod harness;
+mod multi_address;
 
 use compat::{Kind, Release};
 

@@ -71,8 +71,14 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 fn print_configuration(config: &ServerConfig) {
     outln!("configuration");
     match &config.ensemble {
-        Some(ensemble) => outln!("  server {} of {}", ensemble.my_id, ensemble.servers.len()),
+        Some(ensemble) => outln!("  server {} of {}", ensemble.my_id, ensemble.member_count()),
         None => outln!("  standalone"),
+    }
+    if let Some(ensemble) = config.ensemble.as_ref().filter(|it| it.files.is_some()) {
+        outln!("  configuration version {}", ensemble.membership.committed.version);
+        if let Some(pending) = &ensemble.membership.pending {
+            outln!("  ! version {} is pending; an election needs its quorum too", pending.version);
+        }
     }
     if config.listen.has_plain_port {
         outln!("  client port {}", config.listen.port);

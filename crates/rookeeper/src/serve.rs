@@ -159,7 +159,7 @@ fn start(words: &[String]) -> Result<Server, Failure> {
         Some(ensemble) => tracing::info!(
             "Rookeeper {version} is server {} of {}, for clients on {address}, data in {data_dir}",
             ensemble.my_id,
-            ensemble.servers.len(),
+            ensemble.member_count(),
         ),
     }
     Ok(server)

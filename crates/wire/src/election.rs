@@ -31,7 +31,15 @@ impl ElectionGreeting {
     /// Appends the greeting to `out`. Send it in one write, because Java reads the addresses with a
     /// single call.
     pub fn write(&self, out: &mut Vec<u8>) {
-        let version = if self.addresses.len() > 1 { ADDRESSES } else { ONE_ADDRESS };
+        self.write_as(if self.addresses.len() > 1 { ADDRESSES } else { ONE_ADDRESS }, out);
+    }
+
+    /// Appends the greeting in version 2 even for one address, as with `multiAddress.enabled`.
+    pub fn write_v2(&self, out: &mut Vec<u8>) {
+        self.write_as(ADDRESSES, out);
+    }
+
+    fn write_as(&self, version: i64, out: &mut Vec<u8>) {
         version.write(out);
         self.server.0.write(out);
         Some(self.addresses.join("|").as_bytes()).write(out);

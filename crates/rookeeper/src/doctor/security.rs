@@ -23,16 +23,16 @@ impl SecurityReport {
     pub(super) fn collect(config: &ServerConfig) -> Self {
         let mut report = Self::default();
         let ensemble = config.ensemble.as_ref();
-        let own = ensemble.and_then(|ensemble| ensemble.servers.get(&ensemble.my_id));
-        let host = own.map(|own| own.address.host.trim_matches(['[', ']']));
+        let own = ensemble.iter().flat_map(|ensemble| &ensemble.address.peers);
+        let hosts: Vec<_> = own.map(|own| own.host.trim_matches(['[', ']'])).collect();
         if let Some(client) = &config.tls.client {
-            report.check_tls("TLS for clients", &client.settings, host);
+            report.check_tls("TLS for clients", &client.settings, &hosts);
         }
         if let Some(login) = &config.access.sasl.login {
             report.lines.push(format!("SASL for clients: {}", login.mechanism()));
         }
         if let Some(quorum) = &config.tls.quorum {
-            report.check_tls("TLS between servers", &quorum.settings, host);
+            report.check_tls("TLS between servers", &quorum.settings, &hosts);
             if quorum.is_unified {
                 report.add(false, "plaintext is accepted too, until portUnification is false");
             }
@@ -48,7 +48,7 @@ impl SecurityReport {
         self.lines.push(format!("  {} {text}", if is_error { "error:" } else { "!" }));
     }
 
-    fn check_tls(&mut self, title: &str, settings: &Settings, host: Option<&str>) {
+    fn check_tls(&mut self, title: &str, settings: &Settings, hosts: &[&str]) {
         let Ok(context) = Context::load(settings.clone()) else { return };
         let now = crate::certs::now_secs().cast_signed();
         let (chains, trusted) = (context.key_chains(), context.trusted_certificates());
@@ -82,14 +82,13 @@ impl SecurityReport {
                 &format!("a member with this trust store refuses this one: {cause}"),
             );
         }
-        if let Some(host) = host.filter(|host| !matches!(*host, "0.0.0.0" | "::"))
-            && (!is_quorum || settings.checks_server_name())
-            && !leaves.iter().any(|leaf| leaf.matches_host(host))
-        {
-            self.add(
-                false,
-                &format!("no certificate names {host}, so peers that check it may fail"),
-            );
+        for host in hosts.iter().filter(|host| !matches!(**host, "0.0.0.0" | "0:0:0:0:0:0:0:0")) {
+            if (!is_quorum || settings.checks_server_name())
+                && !leaves.iter().any(|leaf| leaf.matches_host(host))
+            {
+                let text = format!("no certificate names {host}, so peers that check it may fail");
+                self.add(false, &text);
+            }
         }
     }
 
@@ -111,8 +110,10 @@ impl SecurityReport {
             self.add(false, "not required; any host can join until serverRequireSasl is true");
         }
         let Some(learner) = &sasl.learner else { return };
-        for (id, peer) in ensemble.servers.iter().filter(|(id, _)| **id != ensemble.my_id) {
-            let principal = sasl.principal_of(&peer.address.host);
+        let members = ensemble.membership.committed.addresses.iter();
+        let others = members.filter(|(id, _)| **id != ensemble.me());
+        for (id, peer) in others.flat_map(|(id, it)| it.peers.iter().map(|peer| (id.0, peer))) {
+            let principal = sasl.principal_of(&peer.host);
             if let Err(error) = learner.renew(Some(&principal)) {
                 self.add(true, &format!("no ticket for {principal} (server {id}): {error}"));
                 if error.is_transient() {

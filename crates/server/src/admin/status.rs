@@ -3,15 +3,15 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI32, AtomicI64, Ordering};
 
-use base::{Now, SessionId, Zxid};
+use base::{Now, ServerId, SessionId, Zxid};
 use node::ServerMode;
 use storage::DataDirectory;
 use tree::{ConnId, SessionTracker};
 
 use crate::admin::four_letter::{self, BoundedText, Whitelist, Word};
-use crate::config::Ensemble;
+use crate::driver::membership::MembershipView;
 use crate::driver::{Driver, DriverState};
 use crate::metrics::{
     ConnectionGauges, FileDescriptors, GaugeValues, LeaderGauges, NamespaceQuota, QuorumGauges,
@@ -30,7 +30,10 @@ const WRITE: u32 = 4;
 /// Answers four-letter words. Holds their static data; the rest is read from the driver.
 pub(crate) struct StatusCollector {
     pub(crate) whitelist: Whitelist,
+    /// The settings at the start.
     pub(crate) conf: four_letter::ConfView,
+    /// The plaintext client port that is open now; -1 if there is none.
+    pub(crate) client_port: AtomicI32,
     pub(crate) environment: four_letter::Environment,
     pub(crate) directory: Arc<DataDirectory>,
     /// The timeout of a connection without a session, and the width of the connection buckets in
@@ -95,10 +98,7 @@ impl StatusCollector {
                 four_letter::stat(out, &server, connections(driver, requester))
             }
             Word::Cons => four_letter::cons(out, connections(driver, requester)),
-            Word::Conf => {
-                let sizes = self.sizes();
-                four_letter::conf(out, &four_letter::ConfView { sizes, ..self.conf.clone() })
-            }
+            Word::Conf => four_letter::conf(out, &self.current_conf(driver)),
             Word::Dirs => four_letter::dirs(out, self.sizes()),
             Word::Mntr => {
                 let entries = driver.metrics.snapshot().entries(&self.gauges(driver));
@@ -116,6 +116,15 @@ impl StatusCollector {
             Word::Wchp => four_letter::wchp(out, watches_by_path(driver)),
             _ => Ok(()),
         }
+    }
+
+    fn current_conf(&self, driver: &Driver) -> four_letter::ConfView {
+        let quorum = self.conf.quorum.as_ref().zip(driver.links.as_ref());
+        let quorum = quorum.and_then(|(start, links)| {
+            quorum_conf(links.me, &links.view(), (start.init_limit, start.sync_limit))
+        });
+        let client_port = self.client_port.load(Ordering::Relaxed);
+        four_letter::ConfView { client_port, sizes: self.sizes(), quorum, ..self.conf.clone() }
     }
 
     fn sizes(&self) -> four_letter::DirsView {
@@ -327,15 +336,19 @@ fn quota_gauge(
 }
 
 /// The ensemble settings for `conf`.
-pub(crate) fn quorum_conf(ensemble: &Ensemble) -> Option<four_letter::QuorumConf> {
-    let me = ensemble.servers.get(&ensemble.my_id)?;
+pub(crate) fn quorum_conf(
+    me: ServerId,
+    view: &MembershipView,
+    (init_limit, sync_limit): (u32, u32),
+) -> Option<four_letter::QuorumConf> {
+    let (own, committed) = (view.own.peers.first()?, &view.membership.committed);
     Some(four_letter::QuorumConf {
-        init_limit: ensemble.init_limit,
-        sync_limit: ensemble.sync_limit,
-        election_port: me.address.election_port,
-        quorum_port: me.address.quorum_port,
-        votes: me.votes,
-        membership: ensemble.quorum_config().to_text(),
+        init_limit,
+        sync_limit,
+        election_port: own.election_port,
+        quorum_port: own.quorum_port,
+        votes: !committed.observers.contains(&me),
+        membership: committed.to_text(),
     })
 }
 

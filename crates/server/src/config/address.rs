@@ -2,18 +2,25 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 
+use node::zab::{ClientAddress, Membership};
+
+use super::dynamic::{ConfigFiles, read_committed, read_pending};
 use super::ensemble::Ensemble;
 use super::error::ConfigError;
-use super::host_env::{HostEnv, read_file};
-use super::members::{Member, Mode, members, mode, multi_address};
+use super::host_env::HostEnv;
+use super::members::{Member, Mode, members, mode, multi_address, quorum_config};
 use super::myid::read_myid;
 use super::notice::Notice;
 use super::quorum_sasl::QuorumSasl;
 use super::server_config::{Dirs, Listen, SecureAddress};
 use super::settings::{Setting, Settings};
-use super::system::SystemProperties;
 
 const PORT: &str = "write a port from 1 to 65535";
+const MYID: &str =
+    "write N, the number of this server's line server.N, into the file myid in dataDir";
+const WILDCARD: &str = "with reconfigEnabled, one server's lines become those of all, and the \
+    others cannot connect to this address; write this server's name, and set \
+    quorumListenOnAllIPs=true";
 
 /// Returns the client address, and the ensemble if the server lines describe one.
 ///
@@ -134,23 +141,32 @@ fn read_server_lines(
     notices: &mut Vec<Notice>,
 ) -> Result<ServerLines, ConfigError> {
     QuorumSasl::check_switches(settings)?;
-    let entries = membership_entries(settings, env)?;
-    let members = members(&entries, multi_address(settings))?;
-    let several = members.iter().filter(|member| member.setting.value.contains('|'));
-    notices.extend(several.map(|member| member.setting.warning("only its first address is used")));
+    let lines = read_committed(settings, env)?;
+    let listed = members(&lines.entries, multi_address(settings))?;
     let my_id = read_myid(&dirs.data_dir, env, notices)?;
-    let ensemble = match mode(&members, settings)? {
-        Mode::Ensemble => Some(Ensemble::read(settings, &members, my_id, &entries)?),
-        Mode::Standalone => None,
-    };
-    if let (None, Some(member)) = (&ensemble, members.first()) {
-        notices.push(
-            member
-                .setting
-                .warning("a single server line is not an ensemble; this server runs standalone"),
-        );
+    let find_mine = |all: &[Member]| all.iter().find(|it| Some(it.id) == my_id).cloned();
+    let (mut mine, mut ensemble) = (find_mine(&listed), None);
+    if mode(&listed, settings)? == Mode::Ensemble {
+        let my_id = my_id.ok_or_else(|| settings.missing("myid", MYID))?;
+        let files = ConfigFiles::locate(settings, env);
+        let next = files.as_ref().map(|files| read_pending(files, lines.version, env));
+        let mut pending = None;
+        if let Some(next) = next.transpose()?.flatten() {
+            let listed = members(&next.entries, multi_address(settings))?;
+            // The pending change may need this server's vote, so a joiner starts too (C-097).
+            mine = mine.or_else(|| find_mine(&listed));
+            pending = Some(quorum_config(&listed, &next)?.into());
+        }
+        let own = mine.as_ref().ok_or_else(|| unlisted_error(settings, my_id, files.as_ref()))?;
+        if files.is_some() && own.has_wildcard_host() {
+            notices.push(own.setting.warning(WILDCARD));
+        }
+        let membership = Membership { committed: quorum_config(&listed, &lines)?.into(), pending };
+        ensemble = Some(Ensemble::read(settings, my_id, own.address.clone(), membership, files)?);
+    } else if let Some(member) = listed.first() {
+        let text = "a single server line is not an ensemble; this server runs standalone";
+        notices.push(member.setting.warning(text));
     }
-    let mine = members.into_iter().find(|member| Some(member.id) == my_id);
     if let Some((setting, member)) = settings.in_file("peerType").zip(mine.as_ref())
         && setting.value.eq_ignore_ascii_case("observer") == member.votes
     {
@@ -162,41 +178,23 @@ fn read_server_lines(
     Ok(ServerLines { address, ensemble })
 }
 
+fn unlisted_error(settings: &Settings, id: i64, files: Option<&ConfigFiles>) -> ConfigError {
+    match files.and(settings.in_file("dynamicConfigFile")) {
+        Some(setting) => ConfigError::NotAMember { id, path: setting.value.into() },
+        None => settings.missing(
+            &format!("server.{id}"),
+            &format!("myid says {id}, and there is no such line; add it, or change myid"),
+        ),
+    }
+}
+
 fn client_address(
     member: Member,
     env: &impl HostEnv,
 ) -> Result<Option<(Address, Setting)>, ConfigError> {
-    let Some((host, port)) = member.client else {
+    let Some(ClientAddress { host, port }) = member.address.client else {
         return Ok(None);
     };
-    let ip = host.map(|host| resolve(&member.setting, &host, env)).transpose()?;
-    Ok(Some(((ip.filter(|(ip, _)| !ip.is_unspecified()), port), member.setting)))
-}
-
-/// Returns the membership entries of `zoo.cfg`, or of its `dynamicConfigFile`.
-fn membership_entries(
-    settings: &Settings,
-    env: &impl HostEnv,
-) -> Result<Vec<Setting>, ConfigError> {
-    let mut entries: Vec<Setting> = settings.file_entries().collect();
-    entries.retain(|setting| is_membership_key(&setting.key));
-    let Some(dynamic) = settings.in_file("dynamicConfigFile") else { return Ok(entries) };
-    if let Some(setting) = entries.first() {
-        return Err(
-            setting.invalid(format!("it belongs in the dynamicConfigFile {}", dynamic.value))
-        );
-    }
-    let path = env.working_dir().join(&dynamic.value);
-    let file = Settings::from_file(&path, &read_file(env, &path)?, SystemProperties::default())?;
-    let entries: Vec<Setting> = file.file_entries().collect();
-    match entries.iter().find(|setting| !is_membership_key(&setting.key)) {
-        Some(setting) => {
-            Err(setting.invalid("a dynamic file may have only server, group and weight lines"))
-        }
-        None => Ok(entries),
-    }
-}
-
-fn is_membership_key(key: &str) -> bool {
-    key.starts_with("server.") || key.starts_with("group") || key.starts_with("weight")
+    let ip = Some(resolve(&member.setting, &host, env)?).filter(|(ip, _)| !ip.is_unspecified());
+    Ok(Some(((ip, port), member.setting)))
 }

@@ -3,8 +3,9 @@
 use storage::Compression;
 use tree::DigestAlgorithm;
 
-use super::ensemble::Ensemble;
+use super::ensemble::{Ensemble, MultiAddress};
 use super::error::ConfigError;
+use super::members::multi_address;
 use super::pitfalls::check_whitelist;
 use super::server_config::{
     Access, ConnectionThrottle, ConnectionWeights, Features, Limits, Listen, Reaper,
@@ -35,11 +36,11 @@ impl ServerConfig {
         if let Some(ensemble) = &mut self.ensemble {
             ensemble.apply(settings);
             // Each follower forwards to the leader, so Java divides the limit among them (C-050).
-            let is_voter = |id| ensemble.servers.get(id).is_some_and(|peer| peer.votes);
+            let members = &ensemble.membership.committed;
             if settings.property("zookeeper.globalOutstandingLimit").is_some()
-                && is_voter(&ensemble.my_id)
+                && members.is_voter(ensemble.me())
             {
-                let followers = ensemble.servers.keys().filter(|id| is_voter(id)).count() - 1;
+                let followers = members.quorum.voters().count() - 1;
                 let limit = &mut self.limits.global_outstanding_limit;
                 *limit = (*limit / u32::try_from(followers.max(1)).unwrap_or(u32::MAX)).max(1);
             }
@@ -55,6 +56,7 @@ impl Ensemble {
             settings.at_least(0, "zookeeper.electionPortBindRetry", self.bind_attempts);
         self.connect_timeout_ms =
             settings.at_least(1, "zookeeper.cnxTimeout", self.connect_timeout_ms);
+        self.multi_address = MultiAddress::from_settings(settings);
         self.strict_membership = settings.flag("zookeeper.rookeeper.strictMembership", false);
         self.leader_serves =
             settings.property("zookeeper.leaderServes").is_none_or(|setting| setting.value != "no");
@@ -67,6 +69,28 @@ impl Ensemble {
         let factor = |text: &str| text.trim().parse::<f64>().ok().filter(|it| *it <= 1.0);
         let factor = settings.read("zookeeper.snapshotSizeFactor", "a number up to 1", factor);
         self.diff_limit_permille = factor.map_or(self.diff_limit_permille, to_permille);
+    }
+}
+
+impl MultiAddress {
+    /// A key in `zoo.cfg` takes precedence over its property.
+    fn from_settings(settings: &mut Settings) -> Self {
+        const TIMEOUT: &str = "multiAddress.reachabilityCheckTimeoutMs";
+        let mut flag = |key: &str, default| {
+            let default = settings.flag(&format!("zookeeper.{key}"), default);
+            settings.flag_in_file(key, default)
+        };
+        let is_enabled = flag("multiAddress.enabled", false);
+        let checks = flag("multiAddress.reachabilityCheckEnabled", true);
+        let mut timeout_ms = settings.at_least(1, &format!("zookeeper.{TIMEOUT}"), 1000);
+        if let Some((number, setting)) = settings.number_in_file(TIMEOUT) {
+            timeout_ms = u32::try_from(number).unwrap_or(0).max(1);
+            if number < 1 {
+                settings.add_notice(setting.warning("1 is used, which is the minimum"));
+            }
+        }
+        let allows_lines = multi_address(settings);
+        Self { is_enabled, allows_lines, check_timeout_ms: checks.then_some(timeout_ms) }
     }
 }
 
@@ -342,10 +366,6 @@ impl Features {
             settings.flag("zookeeper.emulate353TTLNodes", self.emulate_353_ttl_nodes);
         self.enforce_quota = settings.flag("zookeeper.enforceQuota", self.enforce_quota);
         self.reconfig = settings.flag_in_file("reconfigEnabled", self.reconfig);
-        if let Some(setting) = settings.in_file("reconfigEnabled").filter(|_| self.reconfig) {
-            let what = "reconfig is not implemented; change the server lines and restart";
-            settings.add_notice(setting.warning(what));
-        }
         self.read_only_mode = settings.flag("readonlymode.enabled", self.read_only_mode);
     }
 }

@@ -1,18 +1,16 @@
 //! The ensemble configuration, from the `server.N` lines and related keys.
 
-use std::collections::BTreeMap;
-use std::net::Ipv6Addr;
 use std::time::Duration;
 
 use base::ServerId;
 use node::LocalSessions;
-use node::zab::{MemberAddress, Quorum, QuorumConfig, WeightedVoter};
+use node::zab::{MemberAddress, Membership};
 
+use super::dynamic::ConfigFiles;
 use super::error::ConfigError;
-use super::members::{ClientPart, Member, PeerAddress};
 use super::number::is_true;
 use super::quorum_sasl::QuorumSasl;
-use super::settings::{Setting, Settings};
+use super::settings::Settings;
 
 /// Default `commitLogCount`. Java keeps 500 and then reads its log; this default must cover a
 /// restart under load.
@@ -30,10 +28,16 @@ const TYPED_ID_MAX: i64 = 254;
 pub struct Ensemble {
     /// `myid`.
     pub my_id: i64,
-    /// All members, by id.
-    pub servers: BTreeMap<i64, Peer>,
-    /// The voters' groups and weights (`group.G`, `weight.N`). `None` means a simple majority.
-    pub groups: Option<BTreeMap<i64, GroupWeight>>,
+    /// The members at the start.
+    pub membership: Membership,
+    /// This server's addresses at the start.
+    pub address: MemberAddress,
+    /// The files that store the membership. `None` unless `reconfigEnabled` is set.
+    pub files: Option<ConfigFiles>,
+    /// `standaloneEnabled`. If set, a reconfiguration must leave at least two voters.
+    pub standalone_enabled: bool,
+    /// `multiAddress.*`.
+    pub multi_address: MultiAddress,
     /// `initLimit`, in ticks: timeout for connecting to and syncing with a leader, and for each
     /// startup phase of a leader.
     pub init_limit: u32,
@@ -66,24 +70,16 @@ pub struct Ensemble {
     pub strict_membership: bool,
 }
 
-/// One member of the ensemble, possibly this server.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Peer {
-    /// The member's host, quorum port and election port.
-    pub address: PeerAddress,
-    /// True for a participant, false for an observer.
-    pub votes: bool,
-    /// The client address, if the server line has one.
-    pub client: Option<ClientPart>,
-}
-
-/// A voter's group and weight in a hierarchical quorum.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct GroupWeight {
-    /// The group id.
-    pub group: i64,
-    /// The voter's weight within the group.
-    pub weight: u32,
+/// The settings for members with several addresses.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct MultiAddress {
+    /// `multiAddress.enabled`, as a key or a property: greet with protocol version 2.
+    pub is_enabled: bool,
+    /// The property alone, as in Java: a server line may have several addresses.
+    pub allows_lines: bool,
+    /// `reachabilityCheckTimeoutMs`: how long a vote may remain unacknowledged before another
+    /// address is tried. `None` if `reachabilityCheckEnabled` is false.
+    pub check_timeout_ms: Option<u32>,
 }
 
 impl Ensemble {
@@ -93,28 +89,11 @@ impl Ensemble {
     /// [`ConfigError`] for missing or inconsistent settings, as in ZooKeeper.
     pub fn read(
         settings: &Settings,
-        members: &[Member],
-        my_id: Option<i64>,
-        entries: &[Setting],
+        my_id: i64,
+        address: MemberAddress,
+        membership: Membership,
+        files: Option<ConfigFiles>,
     ) -> Result<Ensemble, ConfigError> {
-        let Some(my_id) = my_id else {
-            let remedy =
-                "write N, the number of this server's line server.N, into the file myid in dataDir";
-            return Err(settings.missing("myid", remedy));
-        };
-        let servers: BTreeMap<i64, Peer> = members
-            .iter()
-            .map(|member| {
-                let Member { id, votes, address, client, .. } = member;
-                let (address, client) = (address.clone(), client.clone());
-                (*id, Peer { address, votes: *votes, client })
-            })
-            .collect();
-        if !servers.contains_key(&my_id) {
-            let remedy =
-                format!("myid says {my_id}, and there is no such line; add it, or change myid");
-            return Err(settings.missing(&format!("server.{my_id}"), &remedy));
-        }
         let types = settings.property("zookeeper.extendedTypesEnabled");
         if let Some(setting) = types.filter(|it| is_true(&it.value) && my_id > TYPED_ID_MAX) {
             return Err(setting.invalid(format!(
@@ -131,8 +110,11 @@ impl Ensemble {
         };
         Ok(Ensemble {
             my_id,
-            groups: groups(entries, members)?,
-            servers,
+            membership,
+            address,
+            files,
+            standalone_enabled: settings.flag_in_file("standaloneEnabled", true),
+            multi_address: MultiAddress::default(),
             init_limit: limit("initLimit")?,
             sync_limit: limit("syncLimit")?,
             bind_attempts: 3,
@@ -154,44 +136,17 @@ impl Ensemble {
         Duration::from_millis(self.connect_timeout_ms.into())
     }
 
-    /// The membership, as the core holds and publishes it.
+    /// This server's id.
     #[must_use]
-    pub fn quorum_config(&self) -> QuorumConfig {
-        let ids = |votes: bool| {
-            let servers = self.servers.iter().filter(|(_, peer)| peer.votes == votes);
-            servers.map(|(id, _)| ServerId(*id)).collect()
-        };
-        let quorum = match &self.groups {
-            None => Quorum::Majority(ids(true)),
-            Some(shares) => {
-                let voters = shares.iter().map(|(id, share)| {
-                    (ServerId(*id), WeightedVoter { group: share.group, weight: share.weight })
-                });
-                Quorum::Hierarchical(voters.collect())
-            }
-        };
-        let addresses = self.servers.iter().map(|(id, server)| {
-            let PeerAddress { host, quorum_port, election_port } = &server.address;
-            let (quorum_port, election_port) = (*quorum_port, *election_port);
-            let peer = node::zab::PeerAddress { host: java_host(host), quorum_port, election_port };
-            let client = server.client.as_ref().map(|(host, port)| node::zab::ClientAddress {
-                host: java_host(host.as_deref().unwrap_or("0.0.0.0")),
-                port: *port,
-            });
-            (ServerId(*id), MemberAddress { peers: vec![peer], client })
-        });
-        QuorumConfig { addresses: addresses.collect(), ..QuorumConfig::new(quorum, ids(false)) }
+    pub fn me(&self) -> ServerId {
+        ServerId(self.my_id)
     }
-}
 
-/// A host as Java writes it: an IPv6 address has brackets and all eight groups, and an IPv4-mapped
-/// one is written as IPv4.
-fn java_host(host: &str) -> String {
-    let bare = host.trim_start_matches('[').trim_end_matches(']');
-    let (address, scope) = bare.split_at(bare.find('%').unwrap_or(bare.len()));
-    let Ok(ip) = address.parse::<Ipv6Addr>() else { return host.to_owned() };
-    let groups = ip.segments().map(|group| format!("{group:x}")).join(":");
-    ip.to_ipv4_mapped().map_or_else(|| format!("[{groups}{scope}]"), |ip| ip.to_string())
+    /// The number of voters and observers in the committed configuration.
+    #[must_use]
+    pub fn member_count(&self) -> usize {
+        self.membership.committed.addresses.len()
+    }
 }
 
 fn local_sessions(settings: &Settings) -> LocalSessions {
@@ -200,63 +155,5 @@ fn local_sessions(settings: &Settings) -> LocalSessions {
         (false, _) => LocalSessions::Disabled,
         (true, false) => LocalSessions::Enabled,
         (true, true) => LocalSessions::Upgradable,
-    }
-}
-
-/// Every voter's group and weight, if there are groups.
-fn groups(
-    entries: &[Setting],
-    members: &[Member],
-) -> Result<Option<BTreeMap<i64, GroupWeight>>, ConfigError> {
-    let mut weights = BTreeMap::new();
-    for setting in entries.iter().filter(|setting| setting.key.starts_with("group.")) {
-        let group = number(setting, "group.")?;
-        for id in setting.value.split(':').filter_map(|id| id.parse().ok()) {
-            if weights.insert(id, GroupWeight { group, weight: 1 }).is_some() {
-                return Err(setting.invalid(format!("server {id} is in another group already")));
-            }
-        }
-    }
-    if weights.is_empty() {
-        return Ok(None);
-    }
-    for setting in entries.iter().filter(|setting| setting.key.starts_with("weight.")) {
-        let weight = setting
-            .value
-            .parse()
-            .map_err(|_| setting.invalid("write a whole number, 0 or more"))?;
-        if let Some(group_weight) = weights.get_mut(&number(setting, "weight.")?) {
-            group_weight.weight = weight;
-        }
-    }
-    if let Some(ungrouped) =
-        members.iter().find(|member| member.votes && !weights.contains_key(&member.id))
-    {
-        return Err(ungrouped.setting.invalid("there are groups, and this participant is in none"));
-    }
-    weights.retain(|id, _| members.iter().any(|member| member.id == *id && member.votes));
-    Ok(Some(weights))
-}
-
-fn number(setting: &Setting, prefix: &str) -> Result<i64, ConfigError> {
-    let number = setting.key.strip_prefix(prefix).and_then(|number| number.parse().ok());
-    number.ok_or_else(|| setting.invalid(format!("the key must be {prefix}N with a number N")))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn hosts_are_written_as_java_writes_them() {
-        for (setting, written) in [
-            ("::1", "[0:0:0:0:0:0:0:1]"),
-            ("[2001:DB8::00a]", "[2001:db8:0:0:0:0:0:a]"),
-            ("fe80::1%eth0", "[fe80:0:0:0:0:0:0:1%eth0]"),
-            ("[::ffff:10.0.0.1]", "10.0.0.1"),
-            ("zoo1", "zoo1"),
-        ] {
-            assert_eq!(java_host(setting), written);
-        }
     }
 }

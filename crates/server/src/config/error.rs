@@ -54,6 +54,21 @@ pub enum ConfigError {
         /// The remedy.
         wanted: String,
     },
+    /// The configuration that this server has stored does not list it. The first words are
+    /// ZooKeeper's.
+    #[error(
+        "My id {id} not in the peer list of {}: this server was removed from the ensemble, or was \
+         restarted before it was added; to join, write the current server lines and its own into \
+         a file named zoo.cfg.dynamic, point dynamicConfigFile at that, start the server, and add \
+         it with reconfig",
+        path.display()
+    )]
+    NotAMember {
+        /// `myid`.
+        id: i64,
+        /// The dynamic file.
+        path: PathBuf,
+    },
     /// A value is invalid.
     #[error("{origin}: {key}={value}: {wanted}")]
     Invalid {
@@ -73,10 +88,10 @@ pub const USAGE: &str =
     "Usage: rookeeper server [-Dname=value ...] [configfile | port datadir [ticktime] [maxcnxns]]";
 
 impl ConfigError {
-    /// The process exit code: 2, as for any configuration error in ZooKeeper.
+    /// The process exit code, as in ZooKeeper.
     #[must_use]
     pub const fn exit_code(&self) -> u8 {
-        2
+        if matches!(self, Self::NotAMember { .. }) { 1 } else { 2 }
     }
 }
 

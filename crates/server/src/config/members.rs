@@ -1,6 +1,13 @@
 //! Parses the `server.N` lines and decides between standalone and ensemble mode. Rejects the same
 //! lines as ZooKeeper.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use base::ServerId;
+use node::zab::{self, MemberAddress, Quorum, QuorumConfig, WeightedVoter};
+
+use super::dynamic::MemberLines;
 use super::error::ConfigError;
 use super::number::is_true;
 use super::settings::{Setting, Settings};
@@ -12,27 +19,11 @@ pub struct Member {
     pub id: i64,
     /// True for a participant, false for an observer.
     pub votes: bool,
-    /// The peer address; the first one, if the line has several.
-    pub address: PeerAddress,
-    /// The client address, if the line has one.
-    pub client: Option<ClientPart>,
+    /// The addresses for members and clients.
+    pub address: MemberAddress,
     /// The source line, for messages.
     pub setting: Setting,
 }
-
-/// The address at which other members connect to a server.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PeerAddress {
-    /// A host name or IP address. IPv6 addresses are in brackets.
-    pub host: String,
-    /// The port on which the server accepts learners while it leads.
-    pub quorum_port: u16,
-    /// The port for leader election.
-    pub election_port: u16,
-}
-
-/// The client host and port. Without a host, the server listens on all addresses.
-pub type ClientPart = (Option<String>, u16);
 
 const FORM: &str =
     "write host:quorumPort:electionPort[:participant|observer][;[clientHost:]clientPort]";
@@ -120,82 +111,97 @@ impl Member {
         let id = setting.key.trim_start_matches("server.");
         let id =
             id.parse().map_err(|_| setting.invalid("the key must be server.N with a number N"))?;
-        // Java's `split` drops trailing empty parts.
-        let mut halves = setting.value.trim_end_matches(';').split(';');
-        let servers = halves.next().unwrap_or_default();
-        let client = halves.next();
-        if halves.next().is_some() {
-            return Err(setting.invalid(format!("there is more than one ';'; {FORM}")));
+        if setting.value.contains('|') && !multi_address {
+            let remedy = "several addresses need -Dzookeeper.multiAddress.enabled=true";
+            return Err(setting.invalid(remedy));
         }
-        let (votes, address) = read_addresses(setting, servers, multi_address)?;
-        let client = client.map(|part| read_client(setting, part)).transpose()?;
-        Ok(Self { id, votes, address, client, setting: setting.clone() })
+        let (address, is_observer) = MemberAddress::parse(&setting.value)
+            .map_err(|error| setting.invalid(describe_error(error, &setting.value)))?;
+        Ok(Self { id, votes: !is_observer, address, setting: setting.clone() })
+    }
+
+    /// True if an address for other members is `0.0.0.0` or `::`.
+    #[must_use]
+    pub fn has_wildcard_host(&self) -> bool {
+        let ips = self.address.peers.iter().map(|peer| peer.host.trim_matches(['[', ']']).parse());
+        ips.flatten().any(|ip: IpAddr| ip.is_unspecified())
     }
 }
 
-/// Whether the server votes, and its first address.
-fn read_addresses(
-    setting: &Setting,
-    servers: &str,
-    multi_address: bool,
-) -> Result<(bool, PeerAddress), ConfigError> {
-    if servers.contains('|') && !multi_address {
-        return Err(setting.invalid("several addresses need -Dzookeeper.multiAddress.enabled=true"));
-    }
-    let read = |address| read_address(setting, address);
-    let addresses = servers.split('|').map(read).collect::<Result<Vec<_>, _>>()?;
-    let votes = addresses.iter().all(|(votes, _)| *votes);
-    let first = addresses.into_iter().next().ok_or_else(|| setting.invalid(FORM))?;
-    Ok((votes, first.1))
-}
-
-fn read_address(setting: &Setting, address: &str) -> Result<(bool, PeerAddress), ConfigError> {
-    let address = address.trim_end_matches(':');
-    let (host, rest) = split_host(address).ok_or_else(|| setting.invalid(FORM))?;
-    let (quorum, election, role) = match rest[..] {
-        [quorum, election] => (quorum, election, None),
-        [quorum, election, role] => (quorum, election, Some(role)),
-        _ => return Err(setting.invalid(FORM)),
-    };
-    let (quorum_port, election_port) = (read_port(setting, quorum)?, read_port(setting, election)?);
-    if quorum_port == election_port {
-        return Err(setting.invalid("quorum port and election port must differ"));
-    }
-    let votes = match role.map(str::to_ascii_lowercase).as_deref() {
-        None | Some("participant") => true,
-        Some("observer") => false,
-        Some(_) => return Err(setting.invalid("the role must be participant or observer")),
-    };
-    let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
-    Ok((votes, PeerAddress { host, quorum_port, election_port }))
-}
-
-fn read_client(setting: &Setting, part: &str) -> Result<ClientPart, ConfigError> {
-    if !part.contains(':') {
-        return Ok((None, read_port(setting, part)?));
-    }
-    match split_host(part) {
-        Some((host, ports)) if ports.len() == 1 => {
-            Ok((Some(host.to_owned()), read_port(setting, ports[0])?))
+fn describe_error(error: zab::ConfigError, value: &str) -> String {
+    match error {
+        zab::ConfigError::EqualPorts => "quorum port and election port must differ".into(),
+        zab::ConfigError::Role => "the role must be participant or observer".into(),
+        zab::ConfigError::Port => format!("{} is not a port; {FORM}", find_bad_port(value)),
+        _ if value.trim_end_matches(';').matches(';').count() > 1 => {
+            format!("there is more than one ';'; {FORM}")
         }
-        _ => Err(setting.invalid(FORM)),
+        _ => FORM.into(),
     }
 }
 
-/// Splits an address into its host (IPv6 in brackets) and the remaining colon-separated fields.
-fn split_host(address: &str) -> Option<(&str, Vec<&str>)> {
-    let (host, rest) = match address.strip_prefix('[') {
-        Some(rest) => {
-            let (host, rest) = rest.split_once(']')?;
-            (host, rest.strip_prefix(':')?)
-        }
-        None => address.split_once(':')?,
-    };
-    Some((host, rest.split(':').collect()))
+/// The first field of a line that is in the place of a port and is none.
+fn find_bad_port(value: &str) -> &str {
+    let fields = value.split(['|', ';']).flat_map(|address| {
+        let address = address.rsplit(']').next().unwrap_or(address);
+        address.split(':').skip(usize::from(address.contains(':'))).take(2)
+    });
+    fields.into_iter().find(|field| field.parse::<u16>().is_err()).unwrap_or(value)
 }
 
-fn read_port(setting: &Setting, text: &str) -> Result<u16, ConfigError> {
-    text.parse().map_err(|_| setting.invalid(format!("{text} is not a port; {FORM}")))
+/// Builds the configuration of `members`, which are the server lines among `lines`.
+pub(super) fn quorum_config(
+    members: &[Member],
+    lines: &MemberLines,
+) -> Result<QuorumConfig, ConfigError> {
+    let ids = |votes| members.iter().filter(move |it| it.votes == votes).map(|it| ServerId(it.id));
+    let quorum = groups(&lines.entries, members)?
+        .map_or_else(|| Quorum::Majority(ids(true).collect()), Quorum::Hierarchical);
+    Ok(QuorumConfig {
+        version: lines.version,
+        addresses: members.iter().map(|it| (ServerId(it.id), it.address.clone())).collect(),
+        ..QuorumConfig::new(quorum, ids(false).collect())
+    })
+}
+
+/// Every voter's group and weight, if there are groups.
+fn groups(
+    entries: &[Setting],
+    members: &[Member],
+) -> Result<Option<BTreeMap<ServerId, WeightedVoter>>, ConfigError> {
+    let mut weights = BTreeMap::new();
+    for setting in entries.iter().filter(|setting| setting.key.starts_with("group.")) {
+        let group = number(setting, "group.")?;
+        for id in setting.value.split(':').filter_map(|id| id.parse().ok()) {
+            if weights.insert(ServerId(id), WeightedVoter { group, weight: 1 }).is_some() {
+                return Err(setting.invalid(format!("server {id} is in another group already")));
+            }
+        }
+    }
+    if weights.is_empty() {
+        return Ok(None);
+    }
+    for setting in entries.iter().filter(|setting| setting.key.starts_with("weight.")) {
+        let weight = setting
+            .value
+            .parse()
+            .map_err(|_| setting.invalid("write a whole number, 0 or more"))?;
+        if let Some(voter) = weights.get_mut(&ServerId(number(setting, "weight.")?)) {
+            voter.weight = weight;
+        }
+    }
+    if let Some(ungrouped) =
+        members.iter().find(|member| member.votes && !weights.contains_key(&ServerId(member.id)))
+    {
+        return Err(ungrouped.setting.invalid("there are groups, and this participant is in none"));
+    }
+    weights.retain(|id, _| members.iter().any(|member| member.id == id.0 && member.votes));
+    Ok(Some(weights))
+}
+
+fn number(setting: &Setting, prefix: &str) -> Result<i64, ConfigError> {
+    let number = setting.key.strip_prefix(prefix).and_then(|number| number.parse().ok());
+    number.ok_or_else(|| setting.invalid(format!("the key must be {prefix}N with a number N")))
 }
 
 #[cfg(test)]
@@ -207,35 +213,23 @@ mod tests {
         Setting { key: key.into(), value: value.into(), origin: Origin::CommandLine }
     }
 
-    fn member(value: &str) -> Option<(bool, Option<ClientPart>)> {
-        let members = members(&[line("server.3", value)], false).ok()?;
-        Some((members[0].votes, members[0].client.clone()))
-    }
-
     #[test]
-    fn parses_every_form_of_server_line() {
-        assert_eq!(member("h:1:2"), Some((true, None)));
-        assert_eq!(member("h:1:2:OBSERVER"), Some((false, None)));
-        assert_eq!(member("h:1:2;2181"), Some((true, Some((None, 2181)))));
-        assert_eq!(member("h:1:2:;2181"), Some((true, Some((None, 2181)))));
-        assert_eq!(member("h:1:2;"), Some((true, None)));
-        assert_eq!(
-            member("h:1:2:participant;c:2181"),
-            Some((true, Some((Some("c".into()), 2181))))
-        );
-        assert_eq!(member("[::1]:1:2;[::]:2181"), Some((true, Some((Some("::".into()), 2181)))));
-        for wrong in [
-            "h",
-            "h:1",
-            "h:1:1",
-            "h:1:x",
-            "h:1:2:king",
-            "h:1:2;3;4",
-            "h:1:2|i:1:2",
-            "h:1:2;a:b:c",
-            "[::1:1:2",
+    fn a_malformed_line_gets_its_remedy() {
+        for (value, remedy) in [
+            ("h", FORM),
+            ("h:1", FORM),
+            ("h:1:1", "must differ"),
+            ("h:1:x", ": x is not a port"),
+            ("[::1]:1:2:observer;[::]:y", ": y is not a port"),
+            ("h:1:2;z", ": z is not a port"),
+            ("h:1:2:king", "participant or observer"),
+            ("h:1:2;3;4", "more than one ';'"),
+            ("h:1:2|i:1:2", "multiAddress.enabled"),
+            ("h:1:2;a:b:c", FORM),
+            ("[::1:1:2", FORM),
         ] {
-            assert_eq!(member(wrong), None, "{wrong}");
+            let error = members(&[line("server.3", value)], false).unwrap_err().to_string();
+            assert!(error.contains(remedy), "{error}");
         }
     }
 

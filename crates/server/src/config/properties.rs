@@ -74,6 +74,8 @@ impl Properties {
 /// A non-comment line with its continuations joined. Escapes are not yet resolved.
 struct LogicalLine {
     number: usize,
+    /// The number of the last line that continues it.
+    last_number: usize,
     bytes: Vec<u8>,
 }
 
@@ -90,29 +92,71 @@ impl LogicalLine {
     }
 }
 
-/// Splits at `\n`, `\r` or `\r\n`.
+/// Returns the file without the entries whose key `is_removed` selects. All other lines keep their
+/// bytes, and a line that is appended to the result begins a new entry.
+pub(super) fn remove_entries(
+    bytes: &[u8],
+    is_removed: impl Fn(&str) -> bool,
+) -> Result<Vec<u8>, MalformedEscape> {
+    let mut lines = natural_lines(bytes);
+    for line in logical_lines(bytes) {
+        if is_removed(&line.entry()?.key) {
+            lines[line.number - 1..line.last_number].fill(b"");
+        }
+    }
+    let mut text = lines.concat();
+    if text.last().is_some_and(|last| *last != b'\n') {
+        text.push(b'\n');
+    }
+    if strip_continuation(strip_line_end(&text)).1 {
+        text.push(b'\n');
+    }
+    Ok(text)
+}
+
+/// Writes text so that it is read back unchanged as a value.
+pub(super) fn escape(text: &str) -> String {
+    let escape_unit = |unit: u16| match u8::try_from(unit) {
+        Ok(b'\\') => r"\\".to_owned(),
+        Ok(byte @ b' '..=b'~') => char::from(byte).into(),
+        _ => format!("\\u{unit:04x}"),
+    };
+    text.encode_utf16().map(escape_unit).collect()
+}
+
+/// Splits after each `\n`, `\r` or `\r\n`.
 fn natural_lines(bytes: &[u8]) -> Vec<&[u8]> {
     let mut lines = Vec::new();
     let mut rest = bytes;
     while !rest.is_empty() {
-        let end = rest.iter().position(|byte| matches!(byte, b'\n' | b'\r')).unwrap_or(rest.len());
+        let end = rest.iter().position(|byte| matches!(byte, b'\n' | b'\r'));
+        let end =
+            end.map_or(rest.len(), |at| at + 1 + usize::from(rest[at..].starts_with(b"\r\n")));
         let (line, tail) = rest.split_at(end);
         lines.push(line);
-        rest = tail.strip_prefix(b"\r\n").or_else(|| tail.get(1..)).unwrap_or_default();
+        rest = tail;
     }
     lines
+}
+
+fn strip_line_end(line: &[u8]) -> &[u8] {
+    let line = line.strip_suffix(b"\n").unwrap_or(line);
+    line.strip_suffix(b"\r").unwrap_or(line)
 }
 
 fn logical_lines(bytes: &[u8]) -> Vec<LogicalLine> {
     let mut logical = Vec::new();
     let mut open: Option<LogicalLine> = None;
     for (index, natural) in natural_lines(bytes).into_iter().enumerate() {
-        let text = skip_blanks(natural);
+        let text = skip_blanks(strip_line_end(natural));
         if open.is_none() && (text.is_empty() || matches!(text[0], b'#' | b'!')) {
             continue;
         }
         let (text, continues) = strip_continuation(text);
-        let mut line = open.take().unwrap_or(LogicalLine { number: index + 1, bytes: Vec::new() });
+        let number = index + 1;
+        let mut line =
+            open.take().unwrap_or(LogicalLine { number, last_number: number, bytes: Vec::new() });
+        line.last_number = number;
         line.bytes.extend_from_slice(text);
         if continues {
             open = Some(line);

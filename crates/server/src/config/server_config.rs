@@ -409,7 +409,7 @@ pub struct Features {
     pub emulate_353_ttl_nodes: bool,
     /// `enforceQuota`: reject writes that exceed a hard quota.
     pub enforce_quota: bool,
-    /// `reconfigEnabled`: selects the error with which a standalone server rejects `reconfig`.
+    /// `reconfigEnabled`: an ensemble accepts `reconfig`. A standalone server always rejects it.
     pub reconfig: bool,
     /// `readonlymode.enabled` (`-D` only): enables read-only mode in an ensemble, and whitelists
     /// `isro`.

@@ -129,6 +129,15 @@ impl Settings {
         self.origin.clone()
     }
 
+    /// The file's path as the user gave it, if there is a file.
+    #[must_use]
+    pub fn path(&self) -> Option<&Path> {
+        match &self.origin {
+            Origin::File(path) => Some(path),
+            _ => None,
+        }
+    }
+
     /// Every entry of the file, in line order.
     pub fn file_entries(&self) -> impl Iterator<Item = Setting> {
         self.file.entries().iter().map(|entry| setting(entry, self.line(entry.line)))

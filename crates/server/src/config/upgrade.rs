@@ -1,5 +1,6 @@
 //! Keys whose effect has changed since the release at commit f674c75. `doctor` lists those in use.
 
+use super::number::is_true;
 use super::sasl::PROVIDER_PACKAGE;
 use super::server_config::ServerConfig;
 use super::settings::{Setting, Settings};
@@ -17,6 +18,9 @@ const SASL_KEYS: &[&str] = &[
     "security.auth_to_local",
 ];
 
+/// The keys that only `zoo.cfg` can set.
+const FILE_KEYS: &[&str] = &["reconfigEnabled", "multiAddress.enabled"];
+
 /// Returns one line for each such key that is set.
 pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> {
     let note = |(name, _): (&str, _)| {
@@ -24,7 +28,12 @@ pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> 
         let change = describe_change(name.trim_start_matches("zookeeper."), &setting, config)?;
         Some(format!("{}: {} {change}", setting.origin, setting.key))
     };
-    settings.properties().iter().filter_map(note).collect()
+    let file_note = |setting: Setting| {
+        let change = describe_change(&setting.key, &setting, config)?;
+        Some(format!("{}: {} {change}", setting.origin, setting.key))
+    };
+    let in_file = FILE_KEYS.iter().filter_map(|key| settings.in_file(key)).filter_map(file_note);
+    settings.properties().iter().filter_map(note).chain(in_file).collect()
 }
 
 fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Option<String> {
@@ -59,6 +68,12 @@ fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Optio
         _ if SASL_KEYS.contains(&key) => "it applies to clients that use SASL",
         "rookeeper.memoryLimit" => "the server keeps within this much memory",
         "rookeeper.strictMembership" if is_member => "if true, unlisted servers are refused",
+        "reconfigEnabled" if is_member && config.features.reconfig => {
+            "members can be changed while serving, and the server rewrites zoo.cfg"
+        }
+        "multiAddress.enabled" if is_member && is_true(&setting.value) => {
+            "members listen on and connect to all addresses of a server line"
+        }
         "tcpKeepAlive" if is_member => "links between members use keepalive, whatever the value",
         "globalOutstandingLimit" if is_member => {
             let limit = config.limits.global_outstanding_limit;
@@ -101,6 +116,8 @@ mod tests {
             "superUser.1=admin",
             "allowSaslFailedClients=true",
             "tcpKeepAlive=true",
+            "reconfigEnabled=true",
+            "multiAddress.enabled=true",
             "rookeeper.memoryLimit=1g",
             "rookeeper.strictMembership=true",
             "globalOutstandingLimit=900",
@@ -119,6 +136,17 @@ mod tests {
         let lines =
             "snapCount=5\nauthProvider.1=org.apache.zookeeper.server.auth.IPAuthenticationProvider";
         assert_eq!(read_member(1, lines).upgrade_notes, [""; 0]);
+    }
+
+    #[test]
+    fn a_wildcard_in_the_own_line_gets_a_warning_with_reconfig() {
+        let warns = |lines| {
+            let notices = read_member(6, lines).notices;
+            notices.iter().any(|notice| notice.text.contains("quorumListenOnAllIPs"))
+        };
+        assert!(warns("server.6=0.0.0.0:2888:3888\nreconfigEnabled=true"));
+        assert!(!warns("server.6=0.0.0.0:2888:3888"));
+        assert!(!warns("server.6=host6:2888:3888;0.0.0.0:2181\nreconfigEnabled=true"));
     }
 
     /// C-050

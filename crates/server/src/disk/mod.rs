@@ -4,6 +4,7 @@
 //! The first I/O error stops the thread, and with it the server.
 
 mod commit_delay;
+mod membership_files;
 pub(crate) mod purge;
 
 use std::sync::Arc;
@@ -12,10 +13,13 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use engine::{DiskHost, DiskWorker, LiveSnapshot, Synced, Work};
+use node::zab::Membership;
 use node::{LogPosition, PeerInput};
 use storage::{ChunkSynced, Error, SharedDiskThrottle, SnapshotFile, Throttle, ThrottleStep};
 
 use self::commit_delay::CommitDelay;
+use self::membership_files::MembershipFiles;
+use crate::config::ServerConfig;
 use crate::driver::Driver;
 use crate::driver::log_queue::LogQueue;
 use crate::metrics::{Counter, Summary};
@@ -33,6 +37,8 @@ const WATERMARK_INTERVAL_MAX: Duration = Duration::from_secs(1);
 pub(crate) struct DiskThread {
     driver: Arc<Driver>,
     fsync_warning: Duration,
+    /// `None` unless the membership can change.
+    membership_files: Option<MembershipFiles>,
     /// Bytes logged since startup. The snapshot throttle reads this.
     logged: Arc<AtomicU64>,
     /// When the watermark was last known to be durable, and the interval until its next fsync under
@@ -44,10 +50,11 @@ pub(crate) struct DiskThread {
 }
 
 impl DiskThread {
-    pub(crate) fn new(driver: Arc<Driver>, fsync_warning: Duration) -> DiskThread {
+    pub(crate) fn new(driver: Arc<Driver>, config: &ServerConfig) -> DiskThread {
         DiskThread {
             driver,
-            fsync_warning,
+            fsync_warning: Duration::from_millis(config.txn_log.fsync_warning_threshold_ms),
+            membership_files: config.ensemble.as_ref().and_then(MembershipFiles::open),
             logged: Arc::default(),
             watermark_synced: Instant::now(),
             watermark_interval: Duration::ZERO,
@@ -145,8 +152,9 @@ impl DiskHost for DiskThread {
         self.driver.on_persisted(position);
     }
 
-    fn save_membership(&mut self, _: &node::zab::Membership) {
-        unreachable!("a static membership never changes");
+    fn save_membership(&mut self, membership: &Membership) {
+        let files = self.membership_files.as_mut().expect("a static membership never changes");
+        files.save(membership);
     }
 
     fn report(&mut self, input: PeerInput) {

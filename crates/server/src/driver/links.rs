@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use base::{ServerId, Zxid};
 use engine::{Attempt, Inbox, LinkTable};
-use node::zab::{ElectionCause, Input, Notification, Packet, PeerFault};
+use node::zab::{ElectionCause, Input, Notification, Packet, PeerFault, StepDownReason};
 use node::{Effect, PeerInput, PeerMessage};
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::{mpsc, watch};
 use tree::{Tree, View};
 
+use crate::driver::membership::{MembershipView, log_awaited_quorum, log_pending};
 use crate::driver::{Event, Message};
 use crate::net::link::{Link, SyncWriter};
 
@@ -37,6 +38,8 @@ pub(crate) struct PeerLinks {
     table: Mutex<LinkTable<Arc<Link>>>,
     /// Notified when the server has left the ensemble.
     left: Condvar,
+    /// The membership, for the tasks. It changes only while `votes` is locked.
+    view: watch::Sender<MembershipView>,
     /// The vote to send to each member. A newer vote replaces an unsent one.
     votes: Mutex<BTreeMap<ServerId, watch::Sender<Option<Notification>>>>,
     /// Bounded in practice: each link has one sync transfer, and only one connection attempt is
@@ -49,31 +52,39 @@ pub(crate) struct PeerLinks {
 impl PeerLinks {
     pub(crate) fn new(
         me: ServerId,
-        votes: BTreeMap<ServerId, watch::Sender<Option<Notification>>>,
+        view: watch::Sender<MembershipView>,
         jobs: mpsc::UnboundedSender<BackgroundJob>,
     ) -> PeerLinks {
-        PeerLinks {
-            me,
-            table: Mutex::default(),
-            left: Condvar::new(),
-            votes: Mutex::new(votes),
-            jobs,
-            transfer: Arc::default(),
+        if let Some(pending) = &view.borrow().membership.pending {
+            log_pending(me, pending);
         }
+        let (table, votes, transfer) = Default::default();
+        PeerLinks { me, table, left: Condvar::new(), view, votes, jobs, transfer }
     }
 
-    /// Adds a server that no `server.N` line names to those that can be sent votes.
-    pub(crate) fn add_vote_receiver(
+    /// The current membership.
+    pub(crate) fn view(&self) -> MembershipView {
+        self.view.borrow().clone()
+    }
+
+    /// Returns the votes for a server, beginning with one that no task has sent yet.
+    pub(crate) fn subscribe_votes(
         &self,
         server: ServerId,
     ) -> watch::Receiver<Option<Notification>> {
-        let (sender, receiver) = watch::channel(None);
-        self.votes.lock().insert(server, sender);
+        let mut receiver = self.votes.lock().entry(server).or_default().subscribe();
+        if receiver.borrow().is_some() {
+            receiver.mark_changed();
+        }
         receiver
     }
 
-    pub(crate) fn remove_vote_receiver(&self, server: ServerId) {
-        self.votes.lock().remove(&server);
+    /// Forgets the vote for a server, unless that has just become a member.
+    pub(crate) fn unsubscribe_votes(&self, server: ServerId) {
+        let mut votes = self.votes.lock();
+        if !self.view.borrow().is_listed(server) {
+            votes.remove(&server);
+        }
     }
 
     /// The number of links, admitted or not, to the servers that `is_counted` selects.
@@ -93,9 +104,21 @@ impl PeerLinks {
     pub(crate) fn execute(&self, effect: Effect) {
         match effect {
             Effect::Notify(to, notification) => {
-                if let Some(vote) = self.votes.lock().get(&to) {
-                    vote.send_replace(Some(notification));
+                let mut votes = self.votes.lock();
+                // The task of a new member may not run yet.
+                if votes.contains_key(&to) || self.view.borrow().is_listed(to) {
+                    votes.entry(to).or_default().send_replace(Some(notification));
                 }
+            }
+            Effect::MembershipChanged(membership) => {
+                let mut votes = self.votes.lock();
+                self.view.send_modify(|view| {
+                    view.update(self.me, membership);
+                    votes.retain(|server, vote| view.is_listed(*server) || !vote.is_closed());
+                });
+            }
+            Effect::AwaitingQuorum { config, reported_by } => {
+                log_awaited_quorum(self.me, &config, reported_by);
             }
             Effect::Connect(leader) => {
                 self.spawn_job(BackgroundJob::Connect(
@@ -119,13 +142,17 @@ impl PeerLinks {
                 self.table.lock().admitted().for_each(|link| link.request_snapshot(position));
             }
             Effect::StartElection(Some(ElectionCause::Shutdown)) => self.leave(),
+            Effect::StartElection(Some(ElectionCause::SteppedDown(
+                StepDownReason::Reconfigured(_),
+            ))) => {
+                // The learners find the successor in the last packets.
+                let mut table = self.table.lock();
+                table.disconnect_all();
+                table.take_dropped().into_iter().for_each(|(_, link)| link.close_after_flush());
+            }
             Effect::StartElection(_) => self.update(LinkTable::disconnect_all),
             Effect::DropTree(tree) => self.spawn_job(BackgroundJob::DropTree(tree)),
-            Effect::MembershipChanged(_)
-            | Effect::AwaitingQuorum { .. }
-            | Effect::StartServing(..)
-            | Effect::Append(_)
-            | Effect::Disk(_) => {}
+            Effect::StartServing(..) | Effect::Append(_) | Effect::Disk(_) => {}
         }
     }
 

@@ -14,6 +14,7 @@ mod eviction;
 mod flush_queue;
 pub(crate) mod links;
 pub(crate) mod log_queue;
+pub(crate) mod membership;
 mod quorum_metrics;
 mod shell;
 mod state_log;

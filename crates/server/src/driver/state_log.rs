@@ -83,6 +83,13 @@ impl StateLog {
             Some(ElectionCause::Shutdown) => {
                 tracing::info!(myid, %from, after_ms, leader, epoch, %zxid, "this server has left the ensemble");
             }
+            Some(
+                ElectionCause::SteppedDown(StepDownReason::Reconfigured(successor))
+                | ElectionCause::LeaderLost(LeaderLostReason::Reconfigured(successor)),
+            ) => tracing::info!(
+                myid, %from, after_ms, leader, epoch, %zxid, successor = successor.0,
+                "state changed to LOOKING; the new configuration changes the leader or this role"
+            ),
             // Logged once the quarantine is durable.
             Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(_))) => {}
             Some(cause) => tracing::warn!(

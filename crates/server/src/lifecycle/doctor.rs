@@ -80,9 +80,24 @@ impl DoctorReport {
             sessions: tree.sessions().count(),
             ephemerals: tree.ephemeral_count(),
             epochs: recovered.epochs,
-            notes: ports_in_use.iter().map(in_use).chain(found).collect(),
+            notes: ports_in_use
+                .iter()
+                .map(in_use)
+                .chain(found)
+                .chain(unwritable_config(config))
+                .collect(),
         })
     }
+}
+
+/// A member starts without writing its configuration, but forgets each reconfiguration.
+fn unwritable_config(config: &ServerConfig) -> Option<String> {
+    let folder = config.ensemble.as_ref()?.files.as_ref()?.main.parent()?;
+    let error = access(folder, Access::WRITE_OK | Access::EXEC_OK).err()?;
+    Some(format!(
+        "reconfigEnabled needs to write in {} ({error}); a restart would begin with outdated members",
+        folder.display()
+    ))
 }
 
 /// Checks that this user can create files in `version-2`, or in its nearest existing ancestor.

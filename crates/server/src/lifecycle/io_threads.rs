@@ -7,9 +7,8 @@ use std::thread::{self, JoinHandle};
 use tokio::sync::{mpsc, watch};
 use tokio::task::LocalSet;
 
-use crate::client::acceptor::{
-    Accepted, ClientPort, ConnIds, ConnectionLimiter, accept, serve_clients,
-};
+use super::acceptors::ClientAcceptors;
+use crate::client::acceptor::{Accepted, ClientPort, ConnIds, ConnectionLimiter, serve_clients};
 use crate::client::connection::ConnectionContext;
 use crate::config::ServerConfig;
 use crate::driver::timer::tick;
@@ -65,27 +64,16 @@ pub(super) fn io_threads(
             let local = LocalSet::new();
             let driver = connection_context.driver.clone();
             local.spawn_local(async move { driver.run().await });
-            let serving = serve_clients(connection_context.clone(), ids, listen, receiver);
+            let serving = serve_clients(connection_context.clone(), ids, listen.clone(), receiver);
             if let Some((ports, members, workers)) = listeners {
                 let driver = connection_context.driver.clone();
-                if let Some(tasks) = members {
-                    let limits = connection_context.settings.limits;
-                    local.spawn_local(tasks.spawn(driver.clone(), limits, stage.clone()));
-                }
                 for endpoint in driver.tls.reloaded() {
                     local.spawn_local(endpoint.clone().reload_forever());
                 }
                 local.spawn_local(tick(driver, stage.clone()));
-                for port in ports {
-                    let (limiter, context) = (limiter.clone(), connection_context.clone());
-                    local.spawn_local(accept(
-                        port,
-                        limiter,
-                        context,
-                        workers.clone(),
-                        stage.clone(),
-                    ));
-                }
+                let (context, stage) = (connection_context.clone(), stage.clone());
+                let acceptors = ClientAcceptors { listen, limiter, context, workers, stage };
+                local.spawn_local(acceptors.run(ports, members));
             }
             // Dropping the `LocalSet` closes the remaining connections.
             let _ended = runtime.block_on(local.run_until(async {

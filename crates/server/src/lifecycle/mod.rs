@@ -1,9 +1,11 @@
 //! The server's lifecycle: bind the client port, recover the data, start the threads, serve, and
 //! shut down.
 
+mod acceptors;
 mod auth_gaps;
 pub(crate) mod doctor;
 mod io_threads;
+mod listeners;
 mod ports;
 mod recovery;
 mod settings;
@@ -151,8 +153,7 @@ impl Server {
         let driver = Arc::new(driver);
 
         let (fail, failed) = mpsc::channel(1);
-        let fsync_warning = Duration::from_millis(config.txn_log.fsync_warning_threshold_ms);
-        let disk = DiskThread::new(driver.clone(), fsync_warning);
+        let disk = DiskThread::new(driver.clone(), config);
         let disk = thread::Builder::new().name("log".into()).spawn(move || {
             if let Err(error) = disk.run(worker) {
                 // The receiver is gone only if the server is already stopping.

@@ -20,7 +20,7 @@ use crate::runtime::single_threaded;
 
 /// Default listen backlog. Java's default of 50 drops clients that all reconnect after an outage,
 /// which costs each of them a second or more (C-009).
-const BACKLOG: u32 = 4096;
+pub(super) const CLIENT_BACKLOG: u32 = 4096;
 
 /// Binds the client ports, and answers probes on the plain one until `load` completes. The plain
 /// port is first in the result.
@@ -77,7 +77,7 @@ fn bind_client_port(
     (ip, scope_id): (Option<IpAddr>, u32),
     port: u16,
 ) -> Result<TcpListener, ServerError> {
-    let backlog = config.listen.backlog.unwrap_or(BACKLOG);
+    let backlog = config.listen.backlog.unwrap_or(CLIENT_BACKLOG);
     let bound = match ip {
         Some(IpAddr::V6(ip)) => bind_to(SocketAddrV6::new(ip, port, 0, scope_id).into(), backlog),
         Some(ip) => bind_to(SocketAddr::new(ip, port), backlog),

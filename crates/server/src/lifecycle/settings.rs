@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::AtomicI64;
+use std::sync::atomic::{AtomicI32, AtomicI64};
 
 use engine::{DiskSettings, EngineSettings};
 use node::{Load, LoadLimits, SessionLimits, Settings};
@@ -148,7 +148,11 @@ pub(super) fn connection_context(
         max_session_timeout_ms: config.sessions.max_session_timeout_ms.into(),
         client_port_listen_backlog: config.listen.backlog.map_or(-1, i64::from),
         server_id: config.ensemble.as_ref().map_or(0, |ensemble| ensemble.my_id),
-        quorum: config.ensemble.as_ref().and_then(quorum_conf),
+        quorum: config.ensemble.as_ref().zip(driver.links.as_ref()).and_then(
+            |(ensemble, links)| {
+                quorum_conf(links.me, &links.view(), (ensemble.init_limit, ensemble.sync_limit))
+            },
+        ),
     };
     ConnectionContext {
         driver: driver.clone(),
@@ -156,6 +160,7 @@ pub(super) fn connection_context(
         sasl: config.access.sasl.login.as_ref().map(|login| login.server.clone()),
         status: StatusCollector {
             whitelist: config.whitelist,
+            client_port: AtomicI32::new(conf.client_port),
             conf,
             environment: Environment::of_process(full_version()),
             directory: driver.shared.directory.clone(),

@@ -5,14 +5,15 @@
 //! Happy Eyeballs (RFC 8305), so that one which drops packets does not hide the others.
 
 use std::cell::{Cell, RefCell};
-use std::io;
+use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::rc::Rc;
+use std::task::Poll;
 use std::time::Duration;
+use std::{fmt, io};
 
 use tokio::net::{TcpStream, lookup_host};
 use tokio::sync::Notify;
-use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::tls::peers::PeerTls;
@@ -56,11 +57,6 @@ impl Host {
 
     pub(crate) fn name(&self) -> &str {
         &self.name
-    }
-
-    /// `host:port`, for the log and for the election handshake.
-    pub(crate) fn with_port(&self, port: u16) -> String {
-        format!("{}:{port}", self.name)
     }
 
     /// Starts a lookup in the background. Returns false if one is already running.
@@ -128,30 +124,78 @@ impl Host {
     }
 }
 
+/// A port of a host.
+#[derive(Clone)]
+pub(crate) struct Endpoint {
+    pub(crate) host: Rc<Host>,
+    pub(crate) port: u16,
+}
+
+impl PartialEq for Endpoint {
+    fn eq(&self, other: &Endpoint) -> bool {
+        (self.host.name(), self.port) == (other.host.name(), other.port)
+    }
+}
+
+impl fmt::Display for Endpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.host.name, self.port)
+    }
+}
+
+/// The first connection to one of a member's endpoints that succeeds, and that endpoint. Unlike in
+/// Java, no ICMP probe chooses it (C-099).
+pub(crate) async fn connect_to_any_host(
+    endpoints: &[Endpoint],
+    tls: &PeerTls,
+) -> io::Result<(Transport, Endpoint)> {
+    first_success(endpoints.iter().cloned().map(|endpoint| {
+        let tls = tls.clone();
+        async move { Ok((endpoint.host.connect(endpoint.port, &tls).await?, endpoint)) }
+    }))
+    .await
+}
+
 /// The first connection that succeeds, and its address as given. Each attempt has its own timeout.
 async fn connect_to_any(
     addresses: Vec<SocketAddr>,
     port: u16,
     limit: Duration,
 ) -> io::Result<(TcpStream, SocketAddr)> {
-    let (mut untried, mut attempts) = (addresses.into_iter(), JoinSet::new());
-    let mut first_error = None;
+    first_success(addresses.into_iter().map(|address| async move {
+        let mut target = address;
+        target.set_port(port);
+        let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "connect timed out");
+        Ok((timeout(limit, TcpStream::connect(target)).await.map_err(timed_out)??, address))
+    }))
+    .await
+}
+
+/// Starts each attempt once an earlier one has failed or `ATTEMPT_DELAY` has passed. Returns the
+/// first success, or else the first error.
+async fn first_success<T, F: Future<Output = io::Result<T>>>(
+    mut untried: impl ExactSizeIterator<Item = F>,
+) -> io::Result<T> {
+    let (mut attempts, mut first_error) = (Vec::new(), None);
     loop {
-        if let Some(address) = untried.next() {
-            let mut target = address;
-            target.set_port(port);
-            attempts.spawn(async move {
-                let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "connect timed out");
-                Ok((timeout(limit, TcpStream::connect(target)).await.map_err(timed_out)??, address))
-            });
+        attempts.extend(untried.next().map(Box::pin));
+        if attempts.is_empty() {
+            return Err(first_error.unwrap_or_else(|| io::Error::other("no address is known")));
         }
+        let any_ended = poll_fn(|cx| {
+            let ended = attempts.iter_mut().enumerate().find_map(|(index, attempt)| {
+                let Poll::Ready(result) = attempt.as_mut().poll(cx) else { return None };
+                Some((index, result))
+            });
+            ended.map_or(Poll::Pending, Poll::Ready)
+        });
         tokio::select! {
-            ended = attempts.join_next() => match ended {
-                Some(ended) => match ended? {
-                    Ok(connected) => return Ok(connected),
-                    Err(error) => drop(first_error.get_or_insert(error)),
-                },
-                None => return Err(first_error.unwrap_or_else(|| io::ErrorKind::NotFound.into())),
+            (index, result) = any_ended => match result {
+                Ok(connected) => return Ok(connected),
+                Err(error) => {
+                    first_error.get_or_insert(error);
+                    drop(attempts.remove(index));
+                }
             },
             () = sleep(ATTEMPT_DELAY), if untried.len() > 0 => {}
         }
@@ -192,6 +236,20 @@ mod tests {
         let connecting = connect_to_any(addresses.clone(), silent.port(), LONG);
         let (_, used) = timeout(Duration::from_secs(30), connecting).await.unwrap().unwrap();
         assert_eq!(used, addresses[1]);
+    }
+
+    /// C-099
+    #[tokio::test]
+    async fn a_member_is_reached_at_its_only_working_endpoint() {
+        let (silent, _queued) = black_hole().await;
+        let port = silent.local_addr().unwrap().port();
+        let _working = TcpListener::bind(("127.0.0.3", port)).await.unwrap();
+        let endpoints = ["127.0.0.1", "127.0.0.2", "127.0.0.3"]
+            .map(|name| Endpoint { host: Host::new(name, LONG), port });
+        let tls = PeerTls::default();
+        let connecting = timeout(Duration::from_secs(30), connect_to_any_host(&endpoints, &tls));
+        let (_, used) = LocalSet::new().run_until(connecting).await.unwrap().unwrap();
+        assert_eq!(used.host.name(), "127.0.0.3");
     }
 
     #[tokio::test]

@@ -10,10 +10,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::ServerId;
+use bytes::BytesMut;
 use node::LogPosition;
 use parking_lot::{Condvar, Mutex};
 use rustix::net::Shutdown;
 use tokio::sync::Notify;
+use tokio::time::timeout;
 
 use crate::memory::MemoryBudget;
 use crate::net::send_buffer::{SendBuffer, Socket};
@@ -28,6 +30,9 @@ const CHUNK_BYTES: usize = 256 << 10;
 
 /// A sync transfer that makes no progress for this long closes the link.
 const SNAPSHOT_WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long a link that ends at a hand-over waits for the peer to read the last packets.
+const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A connection between a leader and a learner.
 ///
@@ -61,6 +66,8 @@ struct Outbox {
     /// Size of the largest packet so far. `jute.maxbuffer` may allow packets larger than the link's
     /// budget.
     longest: usize,
+    /// True if the remaining packets must reach the peer before the link closes.
+    is_lingering: bool,
     is_closed: bool,
 }
 
@@ -179,11 +186,15 @@ impl Link {
         outbox.buffer.shrink(2 * SNAPSHOT_BUFFER_BYTES);
     }
 
-    /// Flushes whenever the full socket becomes writable again, until the link closes.
+    /// Flushes whenever the full socket becomes writable again, until the link closes or lingers.
     pub(crate) async fn run_writer(&self) {
         tokio::select! {
             () = self.flush_when_writable() => {}
-            () = self.close_requested.notified() => self.close(),
+            () = self.close_requested.notified() => {
+                if !self.outbox.lock().is_lingering {
+                    self.close();
+                }
+            }
         }
     }
 
@@ -210,6 +221,39 @@ impl Link {
         let mut outbox = self.outbox.lock();
         self.send(&mut outbox);
         self.abort(&mut outbox);
+    }
+
+    /// Has the link's task send all buffered packets and then close the link.
+    pub(crate) fn close_after_flush(&self) {
+        let mut outbox = self.outbox.lock();
+        // The packets after an unfinished sync transfer are of no use to the peer.
+        outbox.is_lingering = !outbox.is_syncing;
+        self.close_requested.notify_one();
+    }
+
+    /// Ends the link's task. After [`Link::close_after_flush`], it first sends the rest and reads
+    /// until the peer closes: data that arrives at a closed socket resets the connection, and the
+    /// peer could lose the last commits.
+    pub(crate) async fn finish(&self) {
+        let send = async {
+            self.flush();
+            while self.outbox.lock().unsent_bytes() > 0 && self.transport.writable().await.is_ok() {
+                self.flush();
+            }
+            self.transport.shutdown(Shutdown::Write);
+        };
+        let discard = async {
+            let mut received = BytesMut::new();
+            while self.transport.read_more(&mut received).await.is_ok() {
+                received.clear();
+                tokio::task::yield_now().await;
+            }
+        };
+        if self.outbox.lock().is_lingering {
+            // A peer that takes longer finds the leader by an election.
+            let _ = timeout(LINGER_TIMEOUT, async { tokio::join!(send, discard) }).await;
+        }
+        self.close();
     }
 
     fn abort(&self, outbox: &mut Outbox) {
@@ -303,7 +347,7 @@ impl Drop for SyncWriter {
 
 #[cfg(test)]
 mod tests {
-    use tokio::io::AsyncReadExt;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
     use crate::net::transport::tests::pair;
@@ -317,6 +361,25 @@ mod tests {
         let mut received = Vec::new();
         peer.read_to_end(&mut received).await.unwrap();
         assert_eq!(received, b"commit");
+    }
+
+    #[tokio::test]
+    async fn a_hand_over_sends_more_than_the_socket_takes_at_once() {
+        let (socket, mut peer) = pair().await;
+        let link = Link::new(ServerId(1), socket);
+        let mut sent = 0;
+        while link.outbox.lock().unsent_bytes() == 0 {
+            link.append(|out| out.resize(out.len() + CHUNK_BYTES, 0));
+            link.flush();
+            sent += CHUNK_BYTES;
+        }
+        link.close_after_flush();
+        let receive = async move {
+            peer.write_all(b"ack").await.unwrap();
+            peer.read_to_end(&mut Vec::new()).await.unwrap()
+        };
+        link.run_writer().await;
+        assert_eq!(tokio::join!(link.finish(), receive).1, sent);
     }
 
     #[tokio::test]

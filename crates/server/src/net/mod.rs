@@ -7,6 +7,7 @@ pub(crate) mod buffer_pool;
 pub(crate) mod connection_handle;
 pub(crate) mod dialer;
 pub(crate) mod link;
+pub(crate) mod listen_address;
 pub(crate) mod listener;
 pub(crate) mod log_limits;
 pub(crate) mod outbox;

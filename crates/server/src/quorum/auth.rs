@@ -3,11 +3,13 @@
 //! The exchange follows the TLS handshake and, on the election port, the greeting. Nothing is
 //! wrapped afterwards. Bytes that arrive behind the last packet are left for the caller.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::ServerId;
 use bytes::{Buf, BytesMut};
 use sasl::{Acceptor, Identity, Mechanism, ServerLogin, Step};
 use tokio::sync::Mutex;
@@ -17,6 +19,7 @@ use wire::{QuorumAuthPacket, QuorumAuthStatus};
 
 use super::tickets::Initiators;
 use crate::config::{Ensemble, QuorumSasl};
+use crate::driver::membership::MembershipView;
 use crate::net::dialer::unbracketed;
 use crate::net::transport::Transport;
 
@@ -31,8 +34,8 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(3);
 #[derive(Default)]
 pub(super) struct PeerAuth {
     sasl: Option<QuorumSasl>,
-    /// The hosts of the `server.N` lines.
-    hosts: BTreeSet<String>,
+    /// The hosts of the `server.N` lines, committed or pending.
+    hosts: RefCell<BTreeSet<String>>,
     initiators: Option<Initiators>,
     /// Held during a step of an acceptor, so that a keytab on a stalled disk blocks one thread.
     stepping: Arc<Mutex<()>>,
@@ -42,15 +45,19 @@ impl PeerAuth {
     /// With Kerberos, this starts the thread that renews tickets.
     pub(super) fn new(ensemble: &Ensemble) -> Self {
         let Some(sasl) = &ensemble.sasl else { return Self::default() };
-        let hosts = ensemble.servers.iter().map(|(id, it)| (*id, unbracketed(&it.address.host)));
-        let others = hosts.clone().filter(|(id, _)| *id != ensemble.my_id);
-        let principals = others.map(|(_, host)| sasl.principal_of(host)).collect();
-        let initiators = sasl.learner.clone().map(|login| Initiators::start(login, principals));
-        Self {
-            sasl: Some(sasl.clone()),
-            hosts: hosts.map(|(_, host)| host.to_owned()).collect(),
-            initiators,
-            stepping: Arc::default(),
+        let initiators = sasl.learner.clone().map(Initiators::start);
+        Self { sasl: Some(sasl.clone()), initiators, ..Self::default() }
+    }
+
+    /// Authorizes the members' hosts, and has tickets fetched for the other members.
+    pub(super) fn set_members(&self, me: ServerId, view: &MembershipView) {
+        let Some(sasl) = &self.sasl else { return };
+        let peers = view.members().flat_map(|(id, it)| it.peers.iter().map(move |peer| (id, peer)));
+        let hosts: Vec<_> = peers.map(|(id, peer)| (id, unbracketed(&peer.host))).collect();
+        self.hosts.replace(hosts.iter().map(|(_, host)| (*host).to_owned()).collect());
+        if let Some(initiators) = &self.initiators {
+            let others = hosts.iter().filter(|(id, _)| *id != me);
+            initiators.set_principals(others.map(|(_, host)| sasl.principal_of(host)).collect());
         }
     }
 
@@ -114,7 +121,7 @@ impl PeerAuth {
                     send(transport, QuorumAuthStatus::InProgress, Some(&token)).await?
                 }
                 Step::Done { token, identity } => {
-                    authorize(&identity, login.mechanism(), &self.hosts)
+                    authorize(&identity, login.mechanism(), &self.hosts.borrow())
                         .map_err(io::Error::other)?;
                     return send(transport, QuorumAuthStatus::Success, token.as_deref()).await;
                 }

@@ -2,6 +2,8 @@
 //! synchronization.
 
 mod auth;
+mod directory;
+mod election_link;
 mod election_port;
 mod quorum_port;
 mod setup;
@@ -10,4 +12,6 @@ mod sync;
 mod tickets;
 
 pub use setup::has_quorum_without_me;
-pub(crate) use setup::{Ports, QuorumTasks, open_ports, quorum_settings};
+pub(crate) use setup::{
+    PEER_BACKLOG, PeerAcceptors, Ports, QuorumTasks, open_ports, peer_addresses, quorum_settings,
+};

@@ -3,7 +3,6 @@
 //! A link's task decodes packets and submits them to the driver. After SNAP it hands the stream to
 //! the `SnapshotReceiver`. A learner stops reading from its leader while its log queue is full.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -12,18 +11,20 @@ use std::time::Duration;
 use base::ServerId;
 use bytes::{Bytes, BytesMut};
 use engine::{Attempt, LiveSnapshot};
-use node::zab::{Packet, QuorumConfig};
+use node::zab::Packet;
 use node::{PeerInput, PeerMessage, WrongProtocol};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use wire::{DecodeError, LearnerInfo, Limits, PacketKind, Packets, QuorumPacket};
 
 use super::auth::{PeerAuth, reject_unexpected_sasl};
-use super::setup::{Endpoint, UNLISTED_MAX};
+use super::directory::{Directory, describe};
+use super::setup::UNLISTED_MAX;
 use super::snapshot::{REPORT_INTERVAL, SnapshotReceiver};
 use super::sync::SyncSource;
 use crate::driver::Driver;
 use crate::driver::links::{BackgroundJob, PeerLinks};
+use crate::net::dialer::Endpoint;
 use crate::net::link::Link;
 use crate::net::transport::{READ_BYTES, Transport};
 
@@ -55,10 +56,9 @@ impl PeerRole {
 pub(crate) struct QuorumContext {
     pub(crate) driver: Arc<Driver>,
     pub(crate) me: ServerId,
-    pub(crate) ensemble: QuorumConfig,
     /// True if servers that no `server.N` line names are refused.
     pub(super) is_strict: bool,
-    pub(super) endpoints: BTreeMap<ServerId, Endpoint>,
+    pub(super) directory: Rc<Directory>,
     pub(super) auth: Rc<PeerAuth>,
     pub(crate) limits: Limits,
     /// See [`SyncSource`].
@@ -67,7 +67,8 @@ pub(crate) struct QuorumContext {
 
 impl QuorumContext {
     fn has_room_for_unlisted(&self, peer: ServerId) -> bool {
-        let is_unlisted = |server| server != peer && !self.ensemble.contains(server);
+        let view = self.directory.view.borrow().clone();
+        let is_unlisted = |server| server != peer && !view.is_listed(server);
         let has_room = |links: &PeerLinks| links.count(is_unlisted) < UNLISTED_MAX;
         !self.is_strict && self.driver.links.as_ref().is_some_and(has_room)
     }
@@ -77,9 +78,10 @@ impl QuorumContext {
         let id = peer.0;
         if peer == self.me {
             Err(format!("its myid is {id}, like this server's"))
-        } else if !self.ensemble.contains(peer) && !self.has_room_for_unlisted(peer) {
+        } else if !self.directory.is_listed(peer) && !self.has_room_for_unlisted(peer) {
             Err(format!("there is no line server.{id} here"))
-        } else if is_observer && self.ensemble.quorum.is_voter(peer) {
+        } else if is_observer && self.directory.view.borrow().configs().all(|it| it.is_voter(peer))
+        {
             // Its acknowledgments would count toward a quorum, but an observer gives no such
             // guarantee.
             Err(format!("it is an observer, but server.{id} here lists it as a participant"))
@@ -95,7 +97,7 @@ pub(super) async fn admit_learner(
     transport: Transport,
 ) -> io::Result<()> {
     let (link, message, remainder) = read_handshake(&quorum, transport).await?;
-    if !quorum.ensemble.contains(link.peer) {
+    if !quorum.directory.is_listed(link.peer) {
         tracing::info!(
             server = link.peer.0,
             "admitting a server that no server.N line names; it has no vote"
@@ -164,7 +166,7 @@ async fn serve(quorum: &QuorumContext, link: Arc<Link>, role: PeerRole, remainde
         links.on_closed(&link, &quorum.driver.inbox);
         quorum.driver.drive();
     }
-    link.close();
+    link.finish().await;
     match ended {
         Err(error) if error.kind() == io::ErrorKind::Other => {
             tracing::warn!(server = link.peer.0, %error, "malformed packet from peer");
@@ -274,15 +276,14 @@ fn in_background(work: impl FnOnce() + Send + 'static) -> io::Result<()> {
 /// Connects to the leader, with retries, and runs the link until it ends.
 async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
     let driver = &quorum.driver;
-    let (Some(links), Some(endpoint)) = (&driver.links, quorum.endpoints.get(&leader)) else {
-        return;
-    };
+    let Some(links) = &driver.links else { return };
+    let endpoints = || quorum.directory.endpoints(leader, |peer| peer.quorum_port);
     let mut last_error = None;
     for backoff_ms in RETRIES_MS {
         if !links.is_current_attempt(attempt) {
             return;
         }
-        match connect(&quorum, endpoint).await {
+        match connect(&quorum, &endpoints()).await {
             Ok((transport, received)) => {
                 let link = Link::new(leader, transport);
                 if links.on_connected(&link, attempt, &driver.inbox) {
@@ -298,7 +299,7 @@ async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
         }
     }
     if let Some(error) = last_error {
-        let address = endpoint.host.with_port(endpoint.quorum_port);
+        let address = describe(&endpoints());
         tracing::warn!(server = leader.0, address, %error, "cannot connect to leader's quorum port");
     }
     links.on_connect_failed(leader, attempt, &driver.inbox);
@@ -306,8 +307,8 @@ async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
 }
 
 /// Opens a connection to a quorum port. Returns it with the bytes received after authentication.
-async fn connect(quorum: &QuorumContext, to: &Endpoint) -> io::Result<(Transport, BytesMut)> {
-    let transport = to.host.connect(to.quorum_port, &quorum.driver.tls.peers).await?;
+async fn connect(quorum: &QuorumContext, to: &[Endpoint]) -> io::Result<(Transport, BytesMut)> {
+    let (transport, to) = quorum.directory.dial(to).await?;
     let received = quorum.auth.initiate(&transport, to.host.name()).await?;
     Ok((transport, received))
 }

@@ -1,27 +1,28 @@
 //! Sets up an ensemble member: its quorum settings, its two ports, and their tasks.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use base::ServerId;
 use node::QuorumSettings;
-use node::zab::{ElectionTimeouts, Notification, Timing};
-use tokio::net::{TcpListener, lookup_host};
+use node::zab::{ElectionTimeouts, MemberAddress, PeerAddress, ReconfigRules, Timing};
+use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
+use tokio::task::{JoinHandle, spawn_local};
 use wire::Limits;
 
 use super::auth::PeerAuth;
+use super::directory::Directory;
+use super::election_link::LinkContext;
 use super::election_port::ElectionPort;
 use super::quorum_port::{QuorumContext, admit_learner, run_jobs};
-use crate::config::{Ensemble, PeerAddress, ServerConfig};
+use crate::config::{Ensemble, ServerConfig};
 use crate::driver::Driver;
 use crate::driver::links::{BackgroundJob, PeerLinks};
-use crate::net::dialer::{Host, unbracketed};
-use crate::net::listener::{accept_peers, listen_everywhere};
+use crate::driver::membership::MembershipView;
+use crate::net::listen_address::ListenAddress;
+use crate::net::listener::accept_peers;
 use crate::runtime::Stage;
 
 /// The longest backoff after failed attempts to lead or follow.
@@ -32,66 +33,51 @@ const BACKOFF_MS_MAX: i64 = 1_000;
 const READ_ONLY_DELAY_MS_MIN: i64 = 2_000;
 
 /// Length of the accept queue of each port.
-const BACKLOG: u32 = 1024;
+pub(crate) const PEER_BACKLOG: u32 = 1024;
 
 /// How many servers that no `server.N` line names may be connected to each port.
 pub(super) const UNLISTED_MAX: usize = 16;
 
-/// A member's host and ports.
-#[derive(Clone)]
-pub(super) struct Endpoint {
-    pub(super) host: Rc<Host>,
-    pub(super) quorum_port: u16,
-    pub(super) election_port: u16,
-}
-
-/// The endpoints of all members, each with a lookup started.
-fn endpoints(ensemble: &Ensemble) -> BTreeMap<ServerId, Endpoint> {
-    let endpoint = |address: &PeerAddress| {
-        let host = Host::new(&address.host, ensemble.connect_timeout());
-        host.refresh();
-        Endpoint { host, quorum_port: address.quorum_port, election_port: address.election_port }
-    };
-    ensemble.servers.iter().map(|(id, peer)| (ServerId(*id), endpoint(&peer.address))).collect()
-}
-
 /// The listeners for other members.
 pub(crate) struct Ports {
-    election: TcpListener,
-    quorum: TcpListener,
+    pub(crate) election: Vec<(ListenAddress, TcpListener)>,
+    pub(crate) quorum: Vec<(ListenAddress, TcpListener)>,
 }
 
-/// Opens both ports. An error names the address.
-pub(crate) async fn open_ports(ensemble: &Ensemble) -> Result<Ports, (String, io::Error)> {
-    let Some(me) = ensemble.servers.get(&ensemble.my_id) else {
-        return Err((String::new(), io::ErrorKind::NotFound.into()));
-    };
-    let host = unbracketed(&me.address.host);
-    let is_anywhere = host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified());
-    let open = async |port: u16| {
-        let address = format!("{}:{port}", me.address.host);
-        let opened = match ensemble.listen_on_all_ips || is_anywhere {
-            true => listen_everywhere(port, BACKLOG),
-            false => listen_at(host, port).await,
+/// The addresses of the election port and of the quorum port.
+pub(crate) fn peer_addresses(own: &MemberAddress, is_everywhere: bool) -> [Vec<ListenAddress>; 2] {
+    let ports: [fn(&PeerAddress) -> u16; 2] = [|it| it.election_port, |it| it.quorum_port];
+    ports.map(|port| {
+        let address = |peer| match is_everywhere {
+            true => ListenAddress::everywhere(port(peer)),
+            false => ListenAddress::new(&peer.host, port(peer)),
         };
-        opened.map_err(|error| (address, error))
-    };
-    let election = open(me.address.election_port).await?;
-    Ok(Ports { election, quorum: open(me.address.quorum_port).await? })
+        own.peers.iter().map(address).collect()
+    })
 }
 
-/// Prefers IPv4, because Java members connect to the first IPv4 address of a name.
-async fn listen_at(host: &str, port: u16) -> io::Result<TcpListener> {
-    let mut addresses: Vec<SocketAddr> = lookup_host((host, port)).await?.collect();
-    addresses.sort_by_key(SocketAddr::is_ipv6);
-    TcpListener::bind(&addresses[..]).await
+/// Opens both ports, each on at least one of its addresses. An error names the address.
+pub(crate) async fn open_ports(ensemble: &Ensemble) -> Result<Ports, (String, io::Error)> {
+    let open = async |addresses: Vec<ListenAddress>| {
+        let (mut listeners, mut failure) = (Vec::new(), None);
+        for address in addresses {
+            match address.resolve().await.and_then(|it| it.bind(PEER_BACKLOG)) {
+                Ok(listener) => listeners.push((address, listener)),
+                Err(error) => drop(failure.get_or_insert((address.to_string(), error))),
+            }
+        }
+        failure.filter(|_| listeners.is_empty()).map_or(Ok(listeners), Err)
+    };
+    let [election, quorum] = peer_addresses(&ensemble.address, ensemble.listen_on_all_ips);
+    Ok(Ports { election: open(election).await?, quorum: open(quorum).await? })
 }
 
 /// Returns true if the other voters can form a quorum without this server.
 #[must_use]
 pub fn has_quorum_without_me(ensemble: &Ensemble) -> bool {
-    let me = ServerId(ensemble.my_id);
-    ensemble.quorum_config().quorum.is_met(|server| server != me)
+    let membership = &ensemble.membership;
+    let mut configs = std::iter::once(&membership.committed).chain(&membership.pending);
+    configs.all(|config| config.quorum.is_met(|server| server != ensemble.me()))
 }
 
 /// Builds the core's quorum settings from the configuration.
@@ -99,10 +85,13 @@ pub(crate) fn quorum_settings(ensemble: &Ensemble, config: &ServerConfig) -> Quo
     let tick_ms = i64::from(config.sessions.tick_time_ms);
     let ticks = |count: u32| tick_ms * i64::from(count);
     QuorumSettings {
-        me: ServerId(ensemble.my_id),
-        ensemble: ensemble.quorum_config(),
-        pending: None,
-        reconfig: None,
+        me: ensemble.me(),
+        ensemble: (*ensemble.membership.committed).clone(),
+        pending: ensemble.membership.pending.as_deref().cloned(),
+        reconfig: config.features.reconfig.then_some(ReconfigRules {
+            voters_min: if ensemble.standalone_enabled { 2 } else { 1 },
+            allows_multi_address: ensemble.multi_address.allows_lines,
+        }),
         timing: Timing {
             tick_ms,
             init_ms: ticks(ensemble.init_limit),
@@ -124,64 +113,80 @@ pub(crate) fn quorum_settings(ensemble: &Ensemble, config: &ServerConfig) -> Quo
 pub(crate) struct QuorumTasks {
     ensemble: Ensemble,
     ports: Ports,
-    votes: BTreeMap<ServerId, watch::Receiver<Option<Notification>>>,
+    view: watch::Receiver<MembershipView>,
     jobs: mpsc::UnboundedReceiver<BackgroundJob>,
 }
 
 impl QuorumTasks {
     /// Creates the channels, and returns the driver's ends and the tasks' ends.
     pub(crate) fn new(ensemble: &Ensemble, ports: Ports) -> (PeerLinks, QuorumTasks) {
-        let me = ServerId(ensemble.my_id);
-        let others = ensemble.servers.keys().map(|id| ServerId(*id)).filter(|id| *id != me);
-        let (mut senders, mut receivers) = (BTreeMap::new(), BTreeMap::new());
-        for other in others {
-            let (sender, receiver) = watch::channel(None);
-            senders.insert(other, sender);
-            receivers.insert(other, receiver);
-        }
-        let (jobs, job_receiver) = mpsc::unbounded_channel();
-        let links = PeerLinks::new(me, senders, jobs);
-        (
-            links,
-            QuorumTasks { ensemble: ensemble.clone(), ports, votes: receivers, jobs: job_receiver },
-        )
+        let (membership, own) = (ensemble.membership.clone(), ensemble.address.clone());
+        let (views, view) = watch::channel(MembershipView { membership, own });
+        let (sender, jobs) = mpsc::unbounded_channel();
+        let links = PeerLinks::new(ensemble.me(), views, sender);
+        (links, QuorumTasks { ensemble: ensemble.clone(), ports, view, jobs })
     }
 
-    /// Spawns the tasks on the current thread's `LocalSet`.
-    pub(crate) async fn spawn(
+    /// Spawns the tasks on the current thread's `LocalSet`. The caller serves the ports.
+    pub(crate) fn spawn(
         self,
         driver: Arc<Driver>,
         limits: Limits,
         stage: watch::Receiver<Stage>,
-    ) {
-        let (me, endpoints) = (ServerId(self.ensemble.my_id), endpoints(&self.ensemble));
-        let own = endpoints.get(&me).map(|own| own.host.with_port(own.election_port));
-        let auth = Rc::new(PeerAuth::new(&self.ensemble));
-        let election = ElectionPort {
+    ) -> (PeerAcceptors, Ports) {
+        let QuorumTasks { ensemble, ports, view, jobs } = self;
+        let tls = driver.tls.peers.clone();
+        let directory = Rc::new(Directory::new(view, ensemble.connect_timeout(), tls));
+        let auth = Rc::new(PeerAuth::new(&ensemble));
+        let context = Rc::new(LinkContext {
             auth: auth.clone(),
             driver: driver.clone(),
-            me,
-            own_address: own.unwrap_or_default(),
-            config: self.ensemble.quorum_config().into(),
-            is_strict: self.ensemble.strict_membership,
-            connect_timeout: self.ensemble.connect_timeout(),
-            stage: stage.clone(),
-            peers: RefCell::default(),
-        };
-        election.start(self.ports.election, &endpoints, self.votes);
+            directory: directory.clone(),
+            me: ensemble.me(),
+            is_dynamic: ensemble.files.is_some(),
+            multi_address: ensemble.multi_address,
+        });
+        let (is_strict, peers) = (ensemble.strict_membership, RefCell::default());
+        let election = Rc::new(ElectionPort { context, is_strict, stage, peers });
+        election.start();
         let quorum = Rc::new(QuorumContext {
-            driver: driver.clone(),
-            me,
-            ensemble: self.ensemble.quorum_config(),
-            is_strict: self.ensemble.strict_membership,
-            endpoints,
+            driver,
+            me: ensemble.me(),
+            is_strict,
+            directory,
             auth,
             limits,
-            log_share: self.ensemble.diff_limit_permille,
+            log_share: ensemble.diff_limit_permille,
         });
-        tokio::task::spawn_local(run_jobs(quorum.clone(), self.jobs));
+        spawn_local(run_jobs(quorum.clone(), jobs));
+        (PeerAcceptors { election, quorum, listens_everywhere: ensemble.listen_on_all_ips }, ports)
+    }
+}
+
+/// Starts the tasks that accept other servers.
+pub(crate) struct PeerAcceptors {
+    election: Rc<ElectionPort>,
+    quorum: Rc<QuorumContext>,
+    /// `quorumListenOnAllIPs`.
+    pub(crate) listens_everywhere: bool,
+}
+
+impl PeerAcceptors {
+    pub(crate) fn view(&self) -> watch::Receiver<MembershipView> {
+        self.quorum.directory.view.clone()
+    }
+
+    pub(crate) fn spawn_election(&self, listener: TcpListener) -> JoinHandle<()> {
+        let port = self.election.clone();
+        let (stage, tls) = (port.stage.clone(), port.context.driver.tls.peers.clone());
+        let admit = move |transport| port.clone().admit(transport);
+        spawn_local(accept_peers(listener, "election", stage, tls, admit))
+    }
+
+    pub(crate) fn spawn_quorum(&self, listener: TcpListener) -> JoinHandle<()> {
+        let quorum = self.quorum.clone();
+        let (stage, tls) = (self.election.stage.clone(), quorum.driver.tls.peers.clone());
         let admit = move |transport| admit_learner(quorum.clone(), transport);
-        let tls = driver.tls.peers.clone();
-        tokio::task::spawn_local(accept_peers(self.ports.quorum, "quorum", stage, tls, admit));
+        spawn_local(accept_peers(listener, "quorum", stage, tls, admit))
     }
 }

@@ -5,10 +5,12 @@
 //! refuses is replaced early, and stays in use until then.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
+use parking_lot::Mutex;
 use sasl::{ClientLogin, Initiator, Mechanism, Service};
 use tokio::sync::oneshot;
 
@@ -30,27 +32,45 @@ enum Request {
     Start { principal: String, reply: oneshot::Sender<Result<Started, sasl::Error>> },
     /// A ticket has become due for renewal.
     Renew,
+    /// The membership has changed.
+    PrincipalsChanged,
 }
+
+/// The principals of the other members.
+type Principals = Arc<Mutex<BTreeSet<String>>>;
 
 /// Makes initiators without blocking. Dropping it ends the thread.
 pub(super) struct Initiators {
     login: ClientLogin,
     requests: SyncSender<Request>,
+    principals: Principals,
 }
 
 impl Initiators {
-    /// Starts the thread if the login uses Kerberos. `principals` are those of the other members.
-    pub(super) fn start(login: ClientLogin, principals: BTreeSet<String>) -> Self {
+    /// Starts the thread if the login uses Kerberos.
+    pub(super) fn start(login: ClientLogin) -> Self {
+        let principals = Principals::default();
         let (requests, receiver) = sync_channel(REQUESTS_MAX);
         if login.mechanism() == Mechanism::Kerberos {
-            let renewer =
-                Renewer { login: login.clone(), principals, failure: None, backoff: BACKOFF_MIN };
+            let renewer = Renewer {
+                login: login.clone(),
+                principals: principals.clone(),
+                failure: None,
+                backoff: BACKOFF_MIN,
+            };
             let thread = thread::Builder::new().name("kerberos".into());
             if let Err(error) = thread.spawn(move || renewer.run(&receiver)) {
                 tracing::error!(%error, "failed to spawn Kerberos thread; cannot join the ensemble");
             }
         }
-        Self { login, requests }
+        Self { login, requests, principals }
+    }
+
+    /// Sets the principals for which the thread holds tickets.
+    pub(super) fn set_principals(&self, principals: BTreeSet<String>) {
+        *self.principals.lock() = principals;
+        // If the queue is full, a connection asks for its ticket. DIGEST-MD5 has no thread.
+        let _ = self.requests.try_send(Request::PrincipalsChanged);
     }
 
     /// Starts an exchange with `principal`. The caller limits the wait.
@@ -74,7 +94,7 @@ impl Initiators {
 
 struct Renewer {
     login: ClientLogin,
-    principals: BTreeSet<String>,
+    principals: Principals,
     /// The last failure that was logged.
     failure: Option<sasl::Error>,
     backoff: Duration,
@@ -96,6 +116,7 @@ impl Renewer {
                 }
                 // A peer that refuses every ticket causes one request per backoff.
                 Ok(Request::Renew) => due = due.min(renewed + self.backoff),
+                Ok(Request::PrincipalsChanged) => due = Instant::now(),
                 Ok(Request::Start { .. }) | Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return,
             }
@@ -105,7 +126,8 @@ impl Renewer {
     /// Renews the tickets that are due, and returns the time until the next round.
     fn renew_all(&mut self) -> Duration {
         let (mut pause, mut failure) = (SLEEP_MAX, None);
-        for principal in &self.principals {
+        let principals = self.principals.lock().clone();
+        for principal in &principals {
             match self.login.renew(Some(principal)) {
                 Ok(due) => pause = pause.min(due.unwrap_or(SLEEP_MAX)),
                 // If no KDC answers, the other requests would only wait as well.

@@ -1,0 +1,303 @@
+//! Stores the membership in the files beside `zoo.cfg`.
+//!
+//! # Invariants
+//! - Each file is replaced atomically and durably.
+//! - `zoo.cfg` names a dynamic file only after that is durable.
+//! - The file of a pending configuration stays until `zoo.cfg` names one that is at least as new.
+//!
+//! As in Java, a failure is logged and the server goes on: the directory may be a read-only mount.
+
+use std::fs::{self, File, OpenOptions, Permissions};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use base::ServerId;
+use node::zab::{ClientAddress, Membership, QuorumConfig};
+
+use crate::config::dynamic::{ClientKeys, format_dynamic, rewrite_main, with_suffix};
+use crate::config::{ConfigFiles, Ensemble};
+
+/// A file that could not be read, written or removed.
+struct Failure {
+    path: PathBuf,
+    error: io::Error,
+}
+
+fn failure_at(path: &Path) -> impl FnOnce(io::Error) -> Failure {
+    move |error| Failure { path: path.to_owned(), error }
+}
+
+/// The writer of one member's configuration files.
+pub(crate) struct MembershipFiles {
+    files: ConfigFiles,
+    me: ServerId,
+    /// The committed configuration that a start would read.
+    committed: Arc<QuorumConfig>,
+    /// The pending configuration in the files.
+    pending: Option<Arc<QuorumConfig>>,
+    /// The client address in this server's line, as last stored.
+    client: Option<ClientAddress>,
+}
+
+impl MembershipFiles {
+    /// Returns `None` without `reconfigEnabled`. Makes the backup of a static `zoo.cfg`.
+    pub(crate) fn open(ensemble: &Ensemble) -> Option<MembershipFiles> {
+        let Membership { committed, pending } = ensemble.membership.clone();
+        let (files, client) = (ensemble.files.clone()?, ensemble.address.client.clone());
+        let this = MembershipFiles { files, me: ensemble.me(), committed, pending, client };
+        if this.files.is_static
+            && let Err(Failure { path, error }) = this.prepare_static()
+        {
+            let path = path.display();
+            tracing::error!(
+                %path, %error,
+                "cannot back up zoo.cfg; with reconfigEnabled, its directory must be writable"
+            );
+        }
+        Some(this)
+    }
+
+    fn prepare_static(&self) -> Result<(), Failure> {
+        // A leftover of earlier members would count once `zoo.cfg` is rewritten.
+        remove(&self.files.pending())?;
+        self.replace(&self.files.backup(), &self.read_main()?)
+    }
+
+    /// Makes the membership durable, or logs why it cannot. The next call tries again.
+    pub(crate) fn save(&mut self, membership: &Membership) {
+        let saved = self.save_committed(&membership.committed);
+        if let Err(Failure { path, error }) =
+            saved.and_then(|()| self.save_pending(membership.pending.as_ref()))
+        {
+            let (path, stored_version) = (path.display(), self.committed.version);
+            tracing::error!(
+                %path, %error, %stored_version,
+                "cannot store the configuration; a restart would begin with outdated members, so \
+                 make zoo.cfg and its directory writable"
+            );
+        }
+    }
+
+    fn save_committed(&mut self, config: &Arc<QuorumConfig>) -> Result<(), Failure> {
+        if *config == self.committed {
+            return Ok(());
+        }
+        let (main, path) = (&self.files.main, self.files.committed(config.version));
+        let invalid = |text: &str| failure_at(main)(io::Error::other(text));
+        let own = config.addresses.get(&self.me).map(|own| &own.client);
+        let client_keys = match (own, &self.client) {
+            (Some(Some(_)), _) => ClientKeys::Remove,
+            (Some(None), Some(client)) => ClientKeys::Set(client),
+            _ => ClientKeys::Keep,
+        };
+        let name = path.to_str().ok_or_else(|| invalid("the path is not UTF-8"))?;
+        // The file is read again, so that an operator's edits since the start are kept.
+        let text = rewrite_main(&self.read_main()?, name, client_keys)
+            .map_err(|bad| invalid(&format!("line {} has a malformed \\u escape", bad.line)))?;
+        self.replace(&path, format_dynamic(config, false).as_bytes())?;
+        self.replace(main, &text)?;
+        if let Some(client) = own {
+            self.client.clone_from(client);
+        }
+        self.committed = config.clone();
+        Ok(())
+    }
+
+    fn save_pending(&mut self, config: Option<&Arc<QuorumConfig>>) -> Result<(), Failure> {
+        let path = self.files.pending();
+        match config {
+            Some(_) if config == self.pending.as_ref() => {}
+            Some(config) => self.replace(&path, format_dynamic(config, true).as_bytes())?,
+            None => remove(&path)?,
+        }
+        self.pending = config.cloned();
+        Ok(())
+    }
+
+    fn read_main(&self) -> Result<Vec<u8>, Failure> {
+        // Opening a pipe would block.
+        self.permissions()?;
+        fs::read(&self.files.main).map_err(failure_at(&self.files.main))
+    }
+
+    /// Every file gets the permissions of `zoo.cfg`, which may contain passwords.
+    fn permissions(&self) -> Result<Permissions, Failure> {
+        let permissions = fs::metadata(&self.files.main).and_then(|it| match it.is_file() {
+            true => Ok(it.permissions()),
+            false => Err(io::Error::other("not a regular file")),
+        });
+        permissions.map_err(failure_at(&self.files.main))
+    }
+
+    fn replace(&self, path: &Path, content: &[u8]) -> Result<(), Failure> {
+        let (temporary, permissions) = (with_suffix(path, ".tmp"), self.permissions()?);
+        remove(&temporary)?;
+        let write = || {
+            let mut file =
+                OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
+            file.write_all(content)?;
+            file.set_permissions(permissions)?;
+            file.sync_all()?;
+            fs::rename(&temporary, path)?;
+            sync_parent(path)
+        };
+        write().map_err(|error| {
+            // The first error is the one to report.
+            let _ = fs::remove_file(&temporary);
+            failure_at(path)(error)
+        })
+    }
+}
+
+/// Removes a file durably, if it exists.
+fn remove(path: &Path) -> Result<(), Failure> {
+    // On a read-only mount, removing a missing file fails with another error.
+    match fs::symlink_metadata(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        _ => fs::remove_file(path).and_then(|()| sync_parent(path)).map_err(failure_at(path)),
+    }
+}
+
+fn sync_parent(path: &Path) -> io::Result<()> {
+    File::open(path.parent().unwrap_or(path))?.sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use tempfile::TempDir;
+
+    use super::*;
+    use crate::config::{CommandLine, ConfigError, ServerConfig, SystemEnv};
+
+    const ONE: &str = "server.1=a:1:2:participant;0.0.0.0:3";
+    const TWO: &str = "server.2=b:1:2:participant";
+
+    /// The files of server 1.
+    struct Folder(TempDir);
+
+    impl Folder {
+        fn new(lines: &str) -> Folder {
+            let folder = Folder(tempfile::tempdir().unwrap());
+            let text = format!(
+                "dataDir={}\ninitLimit=1\nsyncLimit=1\nstandaloneEnabled=false\n\
+                 reconfigEnabled=true\n{lines}",
+                folder.0.path().display()
+            );
+            fs::write(folder.path("zoo.cfg"), text).unwrap();
+            fs::write(folder.path("myid"), "1").unwrap();
+            folder
+        }
+
+        fn path(&self, name: &str) -> PathBuf {
+            self.0.path().join(name)
+        }
+
+        fn text(&self, name: &str) -> String {
+            fs::read_to_string(self.path(name)).unwrap()
+        }
+
+        fn start(&self) -> Result<ServerConfig, ConfigError> {
+            let line = CommandLine::read(&["-Dzookeeper.snapCount=7".into()], |_| None)?;
+            ServerConfig::from_file(&self.path("zoo.cfg"), &line, &SystemEnv::current().unwrap())
+        }
+
+        fn open(&self) -> MembershipFiles {
+            MembershipFiles::open(&self.start().unwrap().ensemble.unwrap()).unwrap()
+        }
+
+        fn stored(&self) -> Membership {
+            self.start().unwrap().ensemble.unwrap().membership
+        }
+    }
+
+    fn config(version: u32, lines: &[&str]) -> Arc<QuorumConfig> {
+        QuorumConfig::parse(&format!("{}\nversion={version:x}", lines.join("\n"))).unwrap().into()
+    }
+
+    fn active(version: u32, lines: &[&str]) -> Membership {
+        Membership { committed: config(version, lines), pending: None }
+    }
+
+    #[test]
+    fn a_start_reads_each_saved_state() {
+        let folder = Folder::new(&format!("clientPort=3\n{ONE}"));
+        fs::set_permissions(folder.path("zoo.cfg"), Permissions::from_mode(0o640)).unwrap();
+        let (original, mut files) = (folder.text("zoo.cfg"), folder.open());
+        let proposed = Membership { pending: Some(config(11, &[ONE, TWO])), ..active(10, &[ONE]) };
+        for membership in [active(10, &[ONE]), proposed] {
+            files.save(&membership);
+            assert_eq!(folder.stored(), membership);
+        }
+        assert_eq!(folder.text("zoo.cfg.dynamic.next"), format!("{ONE}\n{TWO}\nversion=b"));
+        files.save(&active(11, &[ONE, TWO]));
+        assert_eq!(folder.stored(), active(11, &[ONE, TWO]));
+        assert_eq!(folder.text("zoo.cfg.dynamic.b"), format!("{ONE}\n{TWO}"));
+        assert_eq!(folder.text("zoo.cfg.bak"), original);
+        let last = format!("dynamicConfigFile={}\n", folder.path("zoo.cfg.dynamic.b").display());
+        let settings = original.split_once("clientPort").unwrap().0;
+        assert_eq!(folder.text("zoo.cfg"), format!("{settings}{last}"));
+        assert!(!folder.path("zoo.cfg.dynamic.next").exists());
+        for name in ["zoo.cfg", "zoo.cfg.bak", "zoo.cfg.dynamic.a"] {
+            assert_eq!(
+                fs::metadata(folder.path(name)).unwrap().permissions().mode() & 0o777,
+                0o640
+            );
+        }
+    }
+
+    #[test]
+    fn an_activation_that_stops_at_any_file_loses_no_configuration() {
+        let proposed = Membership { pending: Some(config(11, &[ONE, TWO])), ..active(10, &[ONE]) };
+        for obstacle in ["zoo.cfg.dynamic.b.tmp", "zoo.cfg.tmp"] {
+            let folder = Folder::new(ONE);
+            let mut files = folder.open();
+            files.save(&proposed);
+            fs::create_dir(folder.path(obstacle)).unwrap();
+            files.save(&active(11, &[ONE, TWO]));
+            assert_eq!(folder.stored(), proposed, "{obstacle}");
+            fs::remove_dir(folder.path(obstacle)).unwrap();
+            let next = folder.text("zoo.cfg.dynamic.next");
+            files.save(&active(11, &[ONE, TWO]));
+            // A crash before the last step leaves this file.
+            fs::write(folder.path("zoo.cfg.dynamic.next"), next).unwrap();
+            assert_eq!(folder.stored(), active(11, &[ONE, TWO]), "{obstacle}");
+        }
+    }
+
+    #[test]
+    fn a_static_file_discards_an_old_pending_configuration() {
+        let folder = Folder::new(ONE);
+        fs::write(folder.path("zoo.cfg.dynamic.next"), format!("{TWO}\nversion=ff")).unwrap();
+        assert_eq!(folder.stored().pending, None);
+        folder.open();
+        assert!(!folder.path("zoo.cfg.dynamic.next").exists());
+    }
+
+    /// C-096
+    #[test]
+    fn a_line_that_loses_its_client_port_leaves_it_in_zoo_cfg() {
+        let folder = Folder::new(ONE);
+        let mut files = folder.open();
+        for version in [10, 11] {
+            files.save(&active(version, &["server.1=a:1:2"]));
+            assert_eq!(folder.start().unwrap().listen.port, 3);
+        }
+    }
+
+    /// C-097
+    #[test]
+    fn an_unlisted_server_starts_only_if_a_pending_change_adds_it() {
+        let folder = Folder::new(&format!("{ONE}\n{TWO}"));
+        let mut files = folder.open();
+        files.save(&active(10, &[TWO]));
+        let error = folder.start().unwrap_err();
+        assert_eq!(error.exit_code(), 1);
+        assert!(error.to_string().contains("My id 1 not in the peer list"), "{error}");
+        files.save(&Membership { pending: Some(config(11, &[ONE, TWO])), ..active(10, &[TWO]) });
+        assert_eq!(folder.start().unwrap().listen.port, 3);
+    }
+}

@@ -1,0 +1,336 @@
+//! The exchange of votes with one peer, over one connection at a time.
+//!
+//! The task of a member lives as long as the member is listed. That of another server ends with its
+//! connection.
+
+use std::io;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use base::ServerId;
+use bytes::{Buf, BytesMut};
+use node::zab::{Input, Notification};
+use node::{PeerInput, WrongProtocol, encode_notification};
+use tokio::sync::{mpsc, watch};
+use tokio::time::{sleep, timeout};
+use wire::{
+    ElectionGreeting, ElectionNotification, Frames, Limits, NOTIFICATION_BYTES_MAX, begin_frame,
+    end_frame,
+};
+
+use super::auth::{PeerAuth, reject_unexpected_sasl};
+use super::directory::{Directory, describe};
+use crate::config::MultiAddress;
+use crate::driver::Driver;
+use crate::driver::membership::MembershipView;
+use crate::net::dialer::Endpoint;
+use crate::net::transport::Transport;
+
+/// Timeout for writing a vote.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long sent data may remain unacknowledged before the connection is closed. After a long
+/// outage TCP would retransmit only minutes later; a new connection delivers the vote at once.
+const TCP_USER_TIMEOUT_MS: u32 = 10_000;
+
+/// A callback request that arrives this soon after a connection was made predates that connection.
+const CALLBACK_RACE_WINDOW: Duration = Duration::from_millis(100);
+
+/// A connection that ends sooner doubles the backoff. A proxy in front of a dead member accepts
+/// each connection and closes it.
+const SHORT_LIVED: Duration = Duration::from_secs(1);
+
+/// The first backoff. An exiting process still accepts connections for a moment, and the member
+/// with the greater id redials within it.
+const BACKOFF_MIN: Duration = Duration::from_millis(10);
+
+/// The longest backoff. A new vote or an inbound connection from the member ends it early.
+const BACKOFF_MAX: Duration = Duration::from_secs(10);
+
+/// The minimum interval between votes sent to an unlisted server. If both servers are looking, each
+/// answers every vote of the other: this one because it ignores them, that one to correct it.
+const UNLISTED_VOTE_INTERVAL: Duration = Duration::from_millis(100);
+
+type Votes = watch::Receiver<Option<Notification>>;
+
+/// An inbound connection from a peer.
+pub(super) enum Inbound {
+    /// The peer has the greater id, so its connection is kept. Includes the bytes received after
+    /// the handshake.
+    Established(Transport, BytesMut),
+    /// The peer has the smaller id, and asks this server to connect to it. Includes the addresses
+    /// in its greeting.
+    CallbackRequest(Vec<Endpoint>),
+}
+
+/// The state that the tasks of all peers share.
+pub(super) struct LinkContext {
+    pub(super) auth: Rc<PeerAuth>,
+    pub(super) driver: Arc<Driver>,
+    pub(super) directory: Rc<Directory>,
+    pub(super) me: ServerId,
+    /// `reconfigEnabled`: a member may have moved while this server was away.
+    pub(super) is_dynamic: bool,
+    pub(super) multi_address: MultiAddress,
+}
+
+/// Keeps a callback request open until the peer closes it. A Java peer still writes after the TLS
+/// handshake, and would fail on a closed socket before it reads the greeting.
+async fn linger(transport: Transport) {
+    // Any outcome ends the wait.
+    let _ = timeout(WRITE_TIMEOUT, transport.read_more(&mut BytesMut::new())).await;
+}
+
+/// The state of one peer's task.
+pub(super) struct ElectionLink {
+    context: Rc<LinkContext>,
+    peer: ServerId,
+    vote: Votes,
+    inbound: mpsc::Receiver<Inbound>,
+    view: watch::Receiver<MembershipView>,
+    /// The addresses in the peer's last callback request.
+    claimed: Vec<Endpoint>,
+    /// The last connect error that was logged.
+    unreachable: Option<String>,
+    /// The delay before the last redial.
+    backoff: Duration,
+}
+
+type Connection = (Transport, BytesMut);
+
+impl ElectionLink {
+    pub(super) fn new(
+        context: Rc<LinkContext>,
+        peer: ServerId,
+        vote: Votes,
+        inbound: mpsc::Receiver<Inbound>,
+    ) -> ElectionLink {
+        let (view, claimed) = (context.directory.view.clone(), Vec::new());
+        let (unreachable, backoff) = (None, Duration::ZERO);
+        ElectionLink { context, peer, vote, inbound, view, claimed, unreachable, backoff }
+    }
+
+    pub(super) async fn run(&mut self) {
+        let mut connection = None;
+        while connection.is_some() || self.is_listed() || !self.inbound.is_empty() {
+            connection = match connection {
+                Some((transport, received)) => self.run_connection(transport, received).await,
+                None => tokio::select! {
+                    biased;
+                    Some(call) = self.inbound.recv() => self.handle_inbound(call).await,
+                    Ok(()) = self.view.changed() => None,
+                    Ok(()) = self.vote.changed() => self.connect().await,
+                    else => return,
+                },
+            };
+        }
+    }
+
+    fn is_listed(&self) -> bool {
+        self.context.directory.is_listed(self.peer)
+    }
+
+    fn listed_endpoints(&self) -> Vec<Endpoint> {
+        self.context.directory.endpoints(self.peer, |peer| peer.election_port)
+    }
+
+    /// The election addresses in the peer's committed line, if it has one.
+    fn committed_addresses(&self) -> Option<Vec<(String, u16)>> {
+        let view = self.view.borrow();
+        let peers = &view.membership.committed.addresses.get(&self.peer)?.peers;
+        Some(peers.iter().map(|peer| (peer.host.clone(), peer.election_port)).collect())
+    }
+
+    async fn handle_inbound(&mut self, call: Inbound) -> Option<Connection> {
+        match call {
+            Inbound::Established(transport, received) => {
+                // The name may resolve only now that the peer runs, and may fail later, so cache
+                // its addresses.
+                for endpoint in self.listed_endpoints() {
+                    endpoint.host.refresh();
+                }
+                Some((transport, received))
+            }
+            Inbound::CallbackRequest(claimed) => {
+                self.claimed = claimed;
+                self.connect().await
+            }
+        }
+    }
+
+    /// Connects to the peer. The connection is kept if this server has the greater id; otherwise
+    /// the peer connects back.
+    async fn connect(&mut self) -> Option<Connection> {
+        let mut endpoints = self.listed_endpoints();
+        if endpoints.is_empty() || self.context.is_dynamic {
+            let claimed = std::mem::take(&mut self.claimed).into_iter();
+            endpoints.extend(claimed.filter(|it| !endpoints.contains(it)).collect::<Vec<_>>());
+        }
+        match self.try_connect(&endpoints).await {
+            Ok(connection) => {
+                if self.unreachable.take().is_some() {
+                    tracing::info!(server = self.peer.0, "peer reachable again");
+                }
+                if self.context.me > self.peer {
+                    return Some(connection);
+                }
+                if connection.0.tls().is_some() {
+                    tokio::task::spawn_local(linger(connection.0));
+                }
+                None
+            }
+            Err(error) => {
+                let why = error.to_string();
+                if self.unreachable.as_ref() != Some(&why) {
+                    let address = describe(&endpoints);
+                    tracing::warn!(server = self.peer.0, address, %error, "cannot connect to peer's election port");
+                }
+                self.unreachable = Some(why);
+                self.submit(Input::Unreachable(self.peer));
+                None
+            }
+        }
+    }
+
+    async fn try_connect(&self, endpoints: &[Endpoint]) -> io::Result<Connection> {
+        let LinkContext { directory, auth, me, multi_address, .. } = &*self.context;
+        let (transport, endpoint) = directory.dial(endpoints).await?;
+        let own = self.view.borrow().own.peers.clone();
+        let addresses = own.iter().map(|it| format!("{}:{}", it.host, it.election_port)).collect();
+        let (greeting, mut bytes) = (ElectionGreeting { server: *me, addresses }, Vec::new());
+        match multi_address.is_enabled {
+            true => greeting.write_v2(&mut bytes),
+            false => greeting.write(&mut bytes),
+        }
+        transport.write_all(bytes).await?;
+        let received = auth.initiate(&transport, endpoint.host.name()).await?;
+        Ok((transport, received))
+    }
+
+    fn submit(&self, input: Input<node::Entry>) {
+        self.context.driver.submit([PeerInput::Zab(input).into()]);
+    }
+
+    /// Exchanges votes until the connection ends, then redials with backoff. Returns the next
+    /// connection, if there is one.
+    async fn run_connection(
+        &mut self,
+        transport: Transport,
+        received: BytesMut,
+    ) -> Option<Connection> {
+        let started = Instant::now();
+        match self.exchange(&transport, received).await {
+            Ok(next) => return next,
+            Err(error) if error.kind() == io::ErrorKind::Other => {
+                tracing::warn!(server = self.peer.0, %error, "malformed election message");
+            }
+            // The peer is down or has reconnected.
+            Err(_) => {}
+        }
+        if !self.is_listed() {
+            self.submit(Input::Unreachable(self.peer));
+            return None;
+        }
+        self.backoff = match started.elapsed() < SHORT_LIVED {
+            true => (2 * self.backoff).clamp(BACKOFF_MIN, BACKOFF_MAX),
+            false if self.context.me < self.peer => BACKOFF_MIN,
+            false => Duration::ZERO,
+        };
+        let is_long = self.backoff > CALLBACK_RACE_WINDOW;
+        if is_long {
+            self.submit(Input::Unreachable(self.peer));
+        }
+        tokio::select! {
+            biased;
+            Some(call) = self.inbound.recv() => return self.handle_inbound(call).await,
+            Ok(()) = self.vote.changed(), if is_long => {}
+            () = sleep(self.backoff) => {}
+        }
+        // If the peer is down, the failed attempt keeps the election from waiting for it.
+        self.connect().await
+    }
+
+    async fn exchange(
+        &mut self,
+        transport: &Transport,
+        mut received: BytesMut,
+    ) -> io::Result<Option<Connection>> {
+        transport.set_user_timeout(self.user_timeout_ms())?;
+        let mut addresses = self.committed_addresses();
+        // Resend the vote: the peer may have restarted or missed it.
+        self.vote.mark_changed();
+        let started = Instant::now();
+        loop {
+            self.receive_votes(&mut received)?;
+            tokio::select! {
+                biased;
+                call = self.inbound.recv() => match call {
+                    Some(call @ Inbound::Established(..)) => return Ok(self.handle_inbound(call).await),
+                    // The peer has lost its end of this connection, unless its request predates the
+                    // connection.
+                    Some(call) if started.elapsed() > CALLBACK_RACE_WINDOW => return Ok(self.handle_inbound(call).await),
+                    Some(Inbound::CallbackRequest(_)) => {}
+                    None => return Ok(None),
+                },
+                Ok(()) = self.view.changed() => {
+                    let old = std::mem::replace(&mut addresses, self.committed_addresses());
+                    // Another machine may have taken over the id. The next vote dials it.
+                    if old.zip(addresses.as_ref()).is_some_and(|(old, new)| old != *new) {
+                        return Ok(None);
+                    }
+                    transport.set_user_timeout(self.user_timeout_ms())?;
+                }
+                changed = self.vote.changed() => {
+                    changed.map_err(io::Error::other)?;
+                    self.send_vote(transport).await?;
+                    if !self.is_listed() {
+                        sleep(UNLISTED_VOTE_INTERVAL).await;
+                    }
+                }
+                read = transport.read_more(&mut received) => read?,
+            }
+        }
+    }
+
+    /// A peer with several addresses may be reachable at another one, so it gets less time (C-099).
+    fn user_timeout_ms(&self) -> u32 {
+        let has_several = self.committed_addresses().is_some_and(|all| all.len() > 1);
+        let timeout_ms = self.context.multi_address.check_timeout_ms.filter(|_| has_several);
+        timeout_ms.unwrap_or(TCP_USER_TIMEOUT_MS)
+    }
+
+    async fn send_vote(&mut self, transport: &Transport) -> io::Result<()> {
+        let Some(message) = *self.vote.borrow_and_update() else { return Ok(()) };
+        let notification = encode_notification(message, &self.view.borrow().membership);
+        let mut frame = Vec::new();
+        let start = begin_frame(&mut frame);
+        notification.write(&mut frame);
+        end_frame(&mut frame, start);
+        timeout(WRITE_TIMEOUT, transport.write_all(frame)).await?
+    }
+
+    /// Decodes the complete notifications in `received` and submits them to the core.
+    fn receive_votes(&self, received: &mut BytesMut) -> io::Result<()> {
+        reject_unexpected_sasl(received)?;
+        let mut frames = Frames::new(received, Limits::new(NOTIFICATION_BYTES_MAX, 0));
+        let unreadable = |error| {
+            WrongProtocol::detect(received)
+                .map_or_else(|| io::Error::other(error), io::Error::other)
+        };
+        while let Some(payload) = frames.next_frame().map_err(unreadable)? {
+            match ElectionNotification::read(payload) {
+                Ok(message) => {
+                    self.context
+                        .driver
+                        .submit([PeerInput::Notified(self.peer, Box::new(message)).into()]);
+                }
+                Err(error) => {
+                    tracing::warn!(server = self.peer.0, %error, "election notification dropped");
+                }
+            }
+        }
+        received.advance(frames.consumed());
+        Ok(())
+    }
+}
