@@ -241,14 +241,13 @@ impl Learner {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
-        // A Java leader can queue a proposal between formatting NEWLEADER and sending it.
-        let is_overtaken = ctx.config.pending().is_some_and(|pending| {
+        // A change that this leader has proposed itself may still commit.
+        let is_in_flight = ctx.config.pending().is_some_and(|pending| {
             let version = pending.version;
             version > self.link.epoch.start_zxid()
-                && version <= history.last()
                 && config.as_ref().is_some_and(|config| config.version < version)
         });
-        if !is_overtaken {
+        if !is_in_flight {
             ctx.save_pending(config);
         }
         check_accepted_epoch(&self.link, ctx)?;

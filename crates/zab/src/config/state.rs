@@ -172,6 +172,19 @@ impl ConfigState {
         self.foreign.iter().map(|(server, (list, _))| (*server, list))
     }
 
+    /// True if a quorum of each foreign list has logged a proposal, so that a leader which that list
+    /// elects later has it. A list without a quorum that can log it is skipped: it must not stop an
+    /// established leader.
+    pub(crate) fn is_logged_in_foreign_lists(
+        &self,
+        has_logged: impl Fn(ServerId) -> bool,
+        can_log: impl Fn(ServerId) -> bool,
+    ) -> bool {
+        let is_logged = |list: &QuorumConfig| list.quorum.is_met(&has_logged);
+        self.foreign.is_empty()
+            || self.foreign_lists().all(|(_, it)| is_logged(it) || !it.quorum.is_met(&can_log))
+    }
+
     /// The configuration that a server goes by: its foreign list, or else the committed one.
     pub(crate) fn config_of(&self, server: ServerId) -> &QuorumConfig {
         self.foreign.get(&server).map_or(self.committed(), |(list, _)| list)

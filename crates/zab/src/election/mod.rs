@@ -93,6 +93,10 @@ struct Found {
 struct Search {
     /// This server's vote for itself.
     own: Vote,
+    /// A joiner's vote for itself, if it has logged the pending change. It may then have committed
+    /// transactions that no old voter has, so it supports no older history. It casts this vote only
+    /// as a last resort, because Java servers that have missed the change ignore it.
+    reserve: Option<Vote>,
     /// The vote for the best candidate of this round.
     vote: Vote,
     /// Each voter's latest notification in this round (Java's `recvset`).
@@ -111,6 +115,7 @@ impl Search {
     fn new(own: Vote, now_ms: i64, timeouts: &ElectionTimeouts) -> Search {
         Search {
             own,
+            reserve: None,
             vote: own,
             received: BTreeMap::new(),
             out_of_election: BTreeMap::new(),
@@ -118,6 +123,12 @@ impl Search {
             resend_at_ms: now_ms + timeouts.resend_ms_min,
             wait_ms: timeouts.resend_ms_min,
         }
+    }
+
+    /// True if this server would give up `old` for `new`.
+    fn prefers(&self, new: Vote, old: Vote, ctx: ElectionContext<'_>) -> bool {
+        is_better(new, old, ctx)
+            && self.reserve.is_none_or(|own| (new.epoch, new.zxid) >= (own.epoch, own.zxid))
     }
 }
 
@@ -130,11 +141,14 @@ impl Election {
     }
 
     /// Starts an election. `own` is this server's vote for itself, or [`Vote::NONE`] if it
-    /// is not a candidate.
+    /// has no vote.
     pub fn start(&mut self, own: Vote, ctx: ElectionContext<'_>) {
         // A peer may have claimed the maximum round. Saturating still lets the voters agree in it.
         self.round = self.round.saturating_add(1);
-        let mut search = Search::new(own, ctx.now_ms, &self.timeouts);
+        let is_joiner = !ctx.config.committed().is_voter(self.me) && !has_no_database(own);
+        let reserve = Some(own).filter(|_| is_joiner && own.zxid >= ctx.config.latest_version());
+        let own = if is_joiner { Vote::NONE } else { own };
+        let mut search = Search { reserve, ..Search::new(own, ctx.now_ms, &self.timeouts) };
         self.propose(&mut search, own, ctx);
         self.try_decide(search, ctx);
     }
@@ -223,8 +237,13 @@ impl Election {
         if search.resend_at_ms <= ctx.now_ms {
             search.wait_ms = (search.wait_ms * 2).min(self.timeouts.resend_ms_max);
             search.resend_at_ms = ctx.now_ms + search.wait_ms;
-            let vote = search.vote;
-            self.broadcast(vote, ctx);
+            let has_refused = search.vote == Vote::NONE
+                && search.received.values().any(|other| other.vote.leader != Vote::NONE.leader);
+            let (vote, reserve) = (search.vote, search.reserve.filter(|_| has_refused));
+            let Some(own) = reserve else { return self.broadcast(vote, ctx) };
+            let mut search = Search { own, ..search.clone() };
+            self.propose(&mut search, own, ctx);
+            self.try_decide(search, ctx);
         }
     }
 
@@ -349,9 +368,9 @@ impl Election {
         if notification.round > self.round {
             self.round = notification.round;
             search.received.clear();
-            let is_better = is_better(notification.vote, search.own, ctx);
+            let is_better = search.prefers(notification.vote, search.own, ctx);
             self.propose(search, if is_better { notification.vote } else { search.own }, ctx);
-        } else if is_better(notification.vote, search.vote, ctx) {
+        } else if search.prefers(notification.vote, search.vote, ctx) {
             self.propose(search, notification.vote, ctx);
         }
         search.received.insert(from, notification);

@@ -12,7 +12,7 @@ use alloc::sync::Arc;
 use base::{ServerId, Zxid, mutant};
 
 use super::discovery::is_standalone_zxid;
-use super::learners::AckKind;
+use super::learners::{AckKind, LearnerProgress};
 use super::reconfig::keeps_leader;
 use super::{Leader, Phase, StepDownReason, with_leader};
 use crate::config::QuorumConfig;
@@ -137,7 +137,10 @@ impl Leader {
         let awaited = zxid;
         mutant!(AnyAckCounts, let awaited = Zxid::ZERO);
         let has_acked = self.learners.select(|learner| learner.has_acked(awaited));
-        ctx.config.is_commit_quorum(zxid, with_leader(is_durable, has_acked, ctx))
+        let has_logged = with_leader(is_durable, has_acked, ctx);
+        let can_log = with_leader(true, self.learners.select(LearnerProgress::can_ack), ctx);
+        ctx.config.is_commit_quorum(zxid, &has_logged)
+            && ctx.config.is_logged_in_foreign_lists(has_logged, can_log)
     }
 
     /// Starts a hand-over, unless one is in progress.

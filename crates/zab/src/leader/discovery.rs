@@ -47,7 +47,7 @@ fn has_epoch_quorum<P>(
 
 impl Leader {
     /// Takes the next step, if its quorum is complete.
-    pub(crate) fn advance_discovery<P: Clone>(
+    pub(crate) fn recheck_quorums<P: Clone>(
         &mut self,
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
@@ -55,8 +55,8 @@ impl Leader {
         match self.phase {
             Phase::AwaitingLearners => self.choose_epoch(ctx),
             Phase::AwaitingEpochAcks => self.check_epoch_quorum(ctx),
-            Phase::Synchronizing => self.try_establish(history, ctx),
-            Phase::SavingAcceptedEpoch | Phase::SavingCurrentEpoch | Phase::Leading => {}
+            Phase::Synchronizing | Phase::Leading => self.advance_commit(history, ctx),
+            Phase::SavingAcceptedEpoch | Phase::SavingCurrentEpoch => {}
         }
     }
 
@@ -190,18 +190,17 @@ impl Leader {
         ctx: &Context<'_, P>,
     ) -> Result<(), StepDownReason> {
         let mine = (ctx.epochs.current, self.initial);
+        // A joiner whose log ends before the change has nothing that only its quorum has committed.
+        let is_joiner_before_change = !ctx.config.committed().is_voter(voter)
+            && ctx.config.pending().is_some_and(|pending| last < pending.version);
         match current {
             // A voter without a database may have lost committed transactions, so it does not
             // count.
             _ if last == Zxid::NONE => {}
-            // A voter with a newer history does not count, and should lead if it can. A joiner can
-            // only if it knows of the pending change.
-            Some(epoch) if (epoch, last) > mine => {
-                let version = ctx.config.latest_version();
-                let is_candidate = ctx.config.committed().is_voter(voter) || last >= version;
-                if is_candidate && ctx.config.may_lead(voter) {
-                    return Err(StepDownReason::LogBehind(voter));
-                }
+            // A voter with a newer history does not count, and should lead if it can.
+            Some(epoch) if (epoch, last) > mine && !is_joiner_before_change => {
+                let may_lead = ctx.config.committed().is_voter(voter) && ctx.config.may_lead(voter);
+                return if may_lead { Err(StepDownReason::LogBehind(voter)) } else { Ok(()) };
             }
             Some(_) => drop(self.epoch_acks.insert(voter)),
             // The voter may have accepted this epoch from another leader, so a new epoch is needed.

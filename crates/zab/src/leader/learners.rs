@@ -120,6 +120,11 @@ impl LearnerProgress {
         self.feed == Feed::Informs
     }
 
+    /// True if the learner is synchronized, and acknowledges proposals before they are committed.
+    pub(crate) fn can_ack(&self) -> bool {
+        self.is_synced() && self.feed == Feed::Proposals
+    }
+
     /// True once the learner has acknowledged NEWLEADER.
     pub(crate) fn is_synced(&self) -> bool {
         self.acked.is_some()

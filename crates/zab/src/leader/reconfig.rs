@@ -38,7 +38,8 @@ impl Leader {
         Some(candidates.filter(|voter| has_logged(*voter)).last().unwrap_or(ctx.me))
     }
 
-    /// Activates the change at `zxid`, and hands over unless this server is its own successor.
+    /// Activates the change at `zxid`, and hands over if it displaces this leader. That takes a new
+    /// epoch even if the leader succeeds itself, because it has dropped proposals.
     pub(super) fn activate<P>(
         &mut self,
         zxid: Zxid,
@@ -46,7 +47,6 @@ impl Leader {
         ctx: &mut Context<'_, P>,
     ) {
         ctx.activate_upto(zxid);
-        self.is_displaced = successor != ctx.me;
         if self.is_displaced {
             let reason = StepDownReason::Reconfigured(successor);
             self.handing_over = Some(ElectionCause::SteppedDown(reason));

@@ -49,8 +49,6 @@ pub struct Peer<P> {
     /// Learners that connected while this server was still looking. They may finish the election
     /// first.
     early_learners: BTreeMap<ServerId, LearnerInfo>,
-    /// True if the last elected leader was this server, or had an older history.
-    outranks_leader: bool,
     /// The number of consecutive failed attempts to lead or learn.
     failures: u32,
     /// The epoch in which this server cannot synchronize from its own data, and asks for a
@@ -89,7 +87,6 @@ impl<P: Clone> Peer<P> {
             config: config.into(),
             role: Role::Looking,
             early_learners: BTreeMap::new(),
-            outranks_leader: false,
             failures: 0,
             needs_snapshot_in: None,
             disk: DiskHealth::Healthy,
@@ -284,7 +281,7 @@ impl<P: Clone> Peer<P> {
             leader.record_vote(server, None);
         }
         self.config.forget_list(server);
-        self.advance_discovery(now_ms);
+        self.recheck_quorums(now_ms);
         self.election.handle_unreachable(server, ElectionContext { now_ms, config: &self.config });
         // The elected leader failed before this server could connect.
         if matches!(self.role, Role::Connecting(link) if link.leader == server) {
@@ -314,6 +311,7 @@ impl<P: Clone> Peer<P> {
     fn handle_disconnected(&mut self, now_ms: i64, server: ServerId) {
         self.early_learners.remove(&server);
         self.try_with_role(now_ms, |role, _, _| role.handle_disconnected(server));
+        self.recheck_quorums(now_ms);
     }
 
     fn tick(&mut self, now_ms: i64) {
@@ -327,5 +325,6 @@ impl<P: Clone> Peer<P> {
             return self.enter_role(now_ms, leader);
         }
         self.try_with_role(now_ms, |role, history, ctx| role.tick(history, ctx));
+        self.recheck_quorums(now_ms);
     }
 }

@@ -14,7 +14,7 @@ use super::{Effect, ElectionCause, Peer};
 use crate::config::{ConfigChange, Membership, QuorumConfig, ReconfigError, ReconfigRules};
 use crate::link::check_accepted_epoch;
 use crate::role::Role;
-use crate::vote::{Notification, State};
+use crate::vote::{Notification, State, Vote};
 
 impl<P: Clone> Peer<P> {
     /// Checks a request, and returns the configuration that it asks for, with the next zxid as its
@@ -102,27 +102,28 @@ impl<P: Clone> Peer<P> {
                 self.cast_vote(now_ms);
             }
         }
-        self.advance_discovery(now_ms);
+        self.recheck_quorums(now_ms);
     }
 
     /// Adopts a newer committed configuration. Adopts a pending one only if the sender votes for a
-    /// joiner that this server does not know: the joiner then has history that the others lack.
+    /// joiner that this server does not know, and that has history that this server lacks.
     fn adopt_membership(&mut self, notification: Notification, report: &Membership) -> bool {
         let is_activated = self.config.activate(report.committed.clone());
-        let candidate = notification.vote.leader;
+        let Vote { epoch, zxid, leader: candidate } = notification.vote;
         let needs_pending = notification.state == State::Looking
             && report.committed.version == self.config().version
+            && (epoch, zxid) > (self.epochs.current, self.history.last())
             && self.config.pending().is_none()
             && !self.config.is_voter(candidate);
         let pending = report.pending.clone().filter(|it| needs_pending && it.is_voter(candidate));
         pending.is_some() && self.config.set_pending(pending) || is_activated
     }
 
-    /// Lets a new leader go on, after a list for whose quorum it waited may have been forgotten.
-    pub(super) fn advance_discovery(&mut self, now_ms: i64) {
+    /// Lets a leader go on if it has waited for the quorum of a foreign list that no longer counts.
+    pub(super) fn recheck_quorums(&mut self, now_ms: i64) {
         self.with_role(now_ms, |role, history, ctx| {
             if let Role::Leading(leader) = role {
-                leader.advance_discovery(history, ctx);
+                leader.recheck_quorums(history, ctx);
             }
         });
     }

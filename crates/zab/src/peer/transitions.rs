@@ -63,18 +63,12 @@ impl<P: Clone> Peer<P> {
         self.effects.push_back(Effect::Looking(cause));
     }
 
-    /// Starts an election round, in which this server votes for itself if it is a candidate.
+    /// Starts an election round, with this server's own vote.
     pub(super) fn cast_vote(&mut self, now_ms: i64) {
-        // Servers that have missed a pending change ignore votes for its joiners. So a joiner
-        // becomes a candidate only after a leader with an older history has failed.
-        let is_candidate = self.config().is_voter(self.me)
-            || self.outranks_leader && self.failures > 0
-            || self.history.is_lost();
         let vote = |zxid| Vote { epoch: self.epochs.current, zxid, leader: self.me };
         let own = match self.disk {
             _ if !self.config.is_voter(self.me) => Vote::NONE,
             _ if self.abstains() => vote(Zxid::NONE),
-            _ if !is_candidate => Vote::NONE,
             DiskHealth::Healthy => vote(self.history.last()),
             DiskHealth::Lagging => vote(self.history.persisted()),
             DiskHealth::Stalled => vote(Zxid::NONE),
@@ -90,7 +84,7 @@ impl<P: Clone> Peer<P> {
                 election::Effect::Notify(to, notification) => {
                     self.effects.push_back(Effect::Notify(to, notification));
                 }
-                election::Effect::Elected(vote) => self.handle_elected(now_ms, vote),
+                election::Effect::Elected(vote) => self.handle_elected(now_ms, vote.leader),
                 election::Effect::Abandoned => {
                     let cause = match matches!(self.role, Role::Leading(_)) {
                         true => ElectionCause::SteppedDown(StepDownReason::QuorumLost),
@@ -102,9 +96,7 @@ impl<P: Clone> Peer<P> {
         }
     }
 
-    fn handle_elected(&mut self, now_ms: i64, Vote { epoch, zxid, leader }: Vote) {
-        let own = (self.epochs.current, self.history.last());
-        self.outranks_leader = leader == self.me || own > (epoch, zxid);
+    fn handle_elected(&mut self, now_ms: i64, leader: ServerId) {
         if self.failures == 0 {
             return self.enter_role(now_ms, leader);
         }
@@ -149,7 +141,7 @@ impl<P: Clone> Peer<P> {
             self.handle_packet(now_ms, server, Packet::LearnerInfo(info));
         }
         // This server alone may be a quorum.
-        self.advance_discovery(now_ms);
+        self.recheck_quorums(now_ms);
     }
 
     /// Runs a closure on the current role. If the role ends, starts an election, or reconnects to

@@ -166,3 +166,31 @@ fn a_proposal_below_the_target_of_a_trunc_is_acknowledged_only_once_durable() {
     receive(&mut peer, Packet::Proposal(next, 0));
     assert_eq!((position.zxid, peer.history().persisted()), (last, last));
 }
+
+/// Voter 1 of three, whose log ends at `last` with a change that adds server 4.
+fn with_pending_change(last: Zxid) -> Peer<u32> {
+    let config = |voters, version| {
+        let quorum = Quorum::Majority((1..=voters).map(ServerId).collect());
+        alloc::sync::Arc::new(QuorumConfig { version, ..QuorumConfig::new(quorum, [].into()) })
+    };
+    let membership = Membership { committed: config(3, Zxid(1)), pending: Some(config(4, last)) };
+    let history = History::recovered(last, [], Zxid::ZERO, Retention { count: 9, bytes: 99 });
+    let epochs = Epochs { accepted: last.epoch(), current: last.epoch() };
+    Peer::new(ServerId(1), ConfigState::dynamic(membership), TIMING, epochs, history, 0)
+}
+
+/// Until the snapshot is installed, a restart finds the change in the old log.
+#[test]
+fn new_leader_discards_only_the_pending_change_of_an_earlier_leader() {
+    for (epoch, stays) in [(5, false), (6, true)] {
+        let mut peer = with_pending_change(Epoch(epoch).start_zxid().next());
+        let committed = peer.membership().committed.clone();
+        join(&mut peer);
+        receive(&mut peer, Packet::LeaderInfo(Epoch(6)));
+        let effects = receive(&mut peer, Packet::Snap(Zxid(4 << 32 | 1)));
+        let [Effect::ReceiveSnapshot(position)] = effects[..] else { panic!("{effects:?}") };
+        handle(&mut peer, Input::SnapshotReceived(position));
+        receive(&mut peer, Packet::NewLeader(Epoch(6), Some(committed)));
+        assert_eq!(peer.membership().pending.is_some(), stays);
+    }
+}

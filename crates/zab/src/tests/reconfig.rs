@@ -207,3 +207,54 @@ fn shrinking_to_the_survivors_works_once_each_has_the_new_list() {
     run.converge();
     run.assert_one_history(1);
 }
+
+impl Run {
+    /// Runs the events in flight, except those that are held.
+    fn settle_without(&mut self, held: &[Action]) {
+        while let Some(action) = self.cluster.in_flight().iter().find(|it| !held.contains(it)) {
+            self.cluster.act(*action);
+        }
+    }
+}
+
+#[test]
+fn a_leader_that_succeeds_itself_at_a_new_port_starts_a_new_epoch() {
+    let mut run = Run::with_joiners(1, 3);
+    let leader = run.leaders()[0];
+    run.change_to(&format!("server.{leader}=h{leader}:7:8")).unwrap();
+    run.converge();
+    assert_eq!((run.leaders(), run.cluster.leaders.len()), ([leader].into(), 2));
+}
+
+#[test]
+fn a_joiner_with_commits_that_all_old_voters_lack_becomes_the_leader() {
+    let mut run = Run::with_joiners(1, 5);
+    let leader = ServerId(run.leaders()[0]);
+    let old: Vec<ServerId> = (1..=3).map(ServerId).filter(|id| *id != leader).collect();
+    run.change_to(&members([leader.0, 4, 5])).unwrap();
+    run.cluster.act(Action::Propose(leader));
+    // One old follower gets only the change, and the other nothing. No commit arrives.
+    run.cluster.act(Action::Deliver(leader, old[0]));
+    (0..2).for_each(|_| run.cluster.act(Action::Deliver(leader, ServerId(4))));
+    run.settle_without(&[1, 2, 3, 4, 5].map(|id| Action::Deliver(leader, ServerId(id))));
+    assert_eq!(run.cluster.committed.len(), 2);
+    run.cluster.act(Action::Crash(leader));
+    run.converge();
+    assert_eq!((run.leaders(), run.cluster.leaders.len()), ([4].into(), 2));
+    run.assert_one_history(1);
+}
+
+#[test]
+fn a_leader_with_the_new_list_also_commits_on_a_quorum_of_the_old_list() {
+    let mut run = Run::of_three(1, TIMING);
+    run.cluster = Cluster::new(5, 0, TIMING);
+    (1..=2).for_each(|id| run.restart(id, list(1..=3).into()));
+    (3..=5).for_each(|id| run.restart(id, list(1..=5).into()));
+    run.converge();
+    assert_eq!(run.leaders(), [3]);
+    run.cluster.act(Action::Propose(ServerId(3)));
+    run.settle_without(&[1, 2].map(|id| Action::Deliver(ServerId(3), ServerId(id))));
+    assert_eq!(run.cluster.committed, []);
+    (1..=2).for_each(|id| run.cluster.act(Action::Crash(ServerId(id))));
+    assert_eq!(run.cluster.committed.len(), 1, "the old list stops an established leader");
+}
