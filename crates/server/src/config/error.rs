@@ -58,9 +58,8 @@ pub enum ConfigError {
     /// ZooKeeper's.
     #[error(
         "My id {id} not in the peer list of {}: this server was removed from the ensemble, or was \
-         restarted before it was added; to join, write the current server lines and its own into \
-         a file named zoo.cfg.dynamic, point dynamicConfigFile at that, start the server, and add \
-         it with reconfig",
+         restarted before it was added; to join, replace dynamicConfigFile in zoo.cfg with the \
+         current server lines and its own, start the server, and run `rookeeper cluster add`",
         path.display()
     )]
     NotAMember {

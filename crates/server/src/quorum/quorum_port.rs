@@ -13,7 +13,7 @@ use bytes::{Bytes, BytesMut};
 use engine::{Attempt, LiveSnapshot};
 use node::zab::Packet;
 use node::{PeerInput, PeerMessage, WrongProtocol};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 use wire::{DecodeError, LearnerInfo, Limits, PacketKind, Packets, QuorumPacket};
 
@@ -35,6 +35,9 @@ const RETRIES_MS: [u64; 9] = [5, 20, 50, 100, 100, 100, 200, 400, 800];
 /// How long a link is still read after writing to it has ended. A leader that hands over
 /// disconnects right after its last commits.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(10);
+
+/// How long a learner is held for a hand-over to this server that may be in progress.
+const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The role of the server at the other end of a link.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -60,6 +63,8 @@ pub(crate) struct QuorumContext {
     pub(super) is_strict: bool,
     pub(super) directory: Rc<Directory>,
     pub(super) auth: Rc<PeerAuth>,
+    /// The number of links to a leader that are still being read.
+    pub(super) leader_links: watch::Sender<usize>,
     pub(crate) limits: Limits,
     /// See [`SyncSource`].
     pub(crate) log_share: Option<u32>,
@@ -71,6 +76,17 @@ impl QuorumContext {
         let is_unlisted = |server| server != peer && !view.is_listed(server);
         let has_room = |links: &PeerLinks| links.count(is_unlisted) < UNLISTED_MAX;
         !self.is_strict && self.driver.links.as_ref().is_some_and(has_room)
+    }
+
+    /// A learner may read the commit that names this server as the successor before this server
+    /// does. A follower would refuse it, and a new link from the former leader would even replace
+    /// the one that carries the commit.
+    async fn wait_for_hand_over(&self) {
+        if self.directory.view.borrow().membership.pending.is_some() {
+            let mut links = self.leader_links.subscribe();
+            // After a timeout, the core refuses the learner.
+            let _ = timeout(HAND_OVER_TIMEOUT, links.wait_for(|count| *count == 0)).await;
+        }
     }
 
     /// Validates the id and role that a connecting learner claims.
@@ -137,6 +153,7 @@ async fn read_handshake(
                 return Err(io::Error::other("it is a ZooKeeper before 3.4, too old to join"));
             }
             let is_follower = kind == Some(PacketKind::FollowerInfo);
+            quorum.wait_for_hand_over().await;
             quorum.check_learner(learner, !is_follower).map_err(io::Error::other)?;
             let message = PeerMessage::decode_from_learner(&packet).map_err(io::Error::other)?;
             let link = Link::new(learner, transport);
@@ -288,7 +305,9 @@ async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
                 let link = Link::new(leader, transport);
                 if links.on_connected(&link, attempt, &driver.inbox) {
                     driver.drive();
+                    quorum.leader_links.send_modify(|count| *count += 1);
                     serve(&quorum, link, PeerRole::Leader, received).await;
+                    quorum.leader_links.send_modify(|count| *count -= 1);
                 }
                 return;
             }

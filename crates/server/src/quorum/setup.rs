@@ -155,6 +155,7 @@ impl QuorumTasks {
             is_strict,
             directory,
             auth,
+            leader_links: watch::Sender::new(0),
             limits,
             log_share: ensemble.diff_limit_permille,
         });

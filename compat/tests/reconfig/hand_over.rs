@@ -1,0 +1,24 @@
+//! A leader that is removed hands over to its successor.
+
+use anyhow::{Result, ensure};
+use compat::Kind;
+use compat::dynamic::{Change, DynamicEnsemble};
+
+/// The former leader connects to its successor at once, possibly before that has read the commit.
+#[test]
+fn the_successor_leads_without_an_election() -> Result<()> {
+    let mut ensemble = DynamicEnsemble::start(&[(); 4].map(|()| Kind::rookeeper()))?;
+    let lost_leaders = |ensemble: &DynamicEnsemble| -> usize {
+        let logs = ensemble.servers.values().map(|server| server.log());
+        logs.map(|log| log.matches("no connection to the leader").count()).sum()
+    };
+    let before = lost_leaders(&ensemble);
+    for _ in 0..3 {
+        let leader = ensemble.leader()?;
+        let config = ensemble.reconfig_with_handover(leader, &Change::remove(&[leader]))?;
+        ensemble.wait_until_active(&[1, 2, 3, 4], &config)?;
+        ensemble.wait_until_serving(&[1, 2, 3, 4])?;
+    }
+    ensure!(lost_leaders(&ensemble) == before, "a hand-over fell back to an election");
+    Ok(())
+}
