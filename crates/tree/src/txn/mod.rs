@@ -4,3 +4,4 @@ pub(crate) mod overlay;
 pub(crate) mod prepare;
 
 pub(crate) mod apply;
+mod restore;
