@@ -3,6 +3,7 @@
 //! A scenario takes its servers from `Kind::under_test`, so `ROOKEEPER_JUDGE=java` checks its
 //! expectations against Apache ZooKeeper.
 
+mod admission;
 mod hand_over;
 mod harness;
 mod multi_address;
