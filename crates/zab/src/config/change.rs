@@ -48,7 +48,10 @@ pub enum ReconfigError {
 
 impl From<ConfigError> for ReconfigError {
     fn from(error: ConfigError) -> ReconfigError {
-        use ConfigError::{NoVoters, Number, PortRange};
+        use ConfigError::{NoVoters, NoWeight, Number, PortRange};
+        if error == NoWeight {
+            return ReconfigError::NoQuorum;
+        }
         let is_undecodable = matches!(error, Number | PortRange | NoVoters);
         if is_undecodable { ReconfigError::Undecodable } else { ReconfigError::BadArguments }
     }

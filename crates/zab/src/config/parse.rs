@@ -33,8 +33,10 @@ pub enum ConfigError {
     Role,
     /// A voter is in no group or in several, or a group lists an unknown server.
     Groups,
-    /// No set of servers forms a quorum.
+    /// No server is a voter.
     NoVoters,
+    /// The voters have no weight, so no set of them forms a quorum.
+    NoWeight,
     /// The text exceeds the size limit.
     TooLong,
 }
@@ -51,7 +53,7 @@ impl fmt::Display for ConfigError {
             ConfigError::EqualPorts => "quorum port and election port must differ",
             ConfigError::Role => "the role must be participant or observer",
             ConfigError::Groups => "each participant must be in exactly one group",
-            ConfigError::NoVoters => "there is no participant with a weight",
+            ConfigError::NoVoters | ConfigError::NoWeight => "there is no participant with a weight",
             ConfigError::TooLong => "the configuration is longer than 128 KiB",
         })
     }
@@ -89,7 +91,10 @@ impl QuorumConfig {
         if !groups.is_empty() {
             config.quorum = config.hierarchy(&groups, &weights)?;
         }
-        if config.quorum.is_met(|_| true) { Ok(config) } else { Err(ConfigError::NoVoters) }
+        if config.quorum.voters().next().is_none() {
+            return Err(ConfigError::NoVoters);
+        }
+        if config.quorum.is_met(|_| true) { Ok(config) } else { Err(ConfigError::NoWeight) }
     }
 
     /// Assigns this configuration's voters to groups. `groups` has the value of each group line.

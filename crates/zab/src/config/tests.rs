@@ -40,7 +40,7 @@ fn malformed_text_is_rejected_with_its_cause() {
     for (text, error) in [
         ("", ConfigError::NoVoters),
         ("server.1=h:1:2:observer", ConfigError::NoVoters),
-        ("server.1=h:1:2\ngroup.1=1\nweight.1=0", ConfigError::NoVoters),
+        ("server.1=h:1:2\ngroup.1=1\nweight.1=0", ConfigError::NoWeight),
         ("tickTime=1", ConfigError::Key),
         ("server.x=h:1:2", ConfigError::Number),
         ("server.1=h:1:2\nversion=7fffffff00000000", ConfigError::Number),
