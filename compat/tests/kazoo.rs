@@ -3,7 +3,6 @@
 //!
 //! `kazoo/expected.txt` lists the tests that must pass: all that pass on a standalone Apache
 //! ZooKeeper 3.9.5. `kazoo/ensemble.txt` lists those that must also pass with three servers.
-//! `kazoo/excluded.txt` lists the rest, with reasons.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -143,11 +142,9 @@ fn pytest(folder: &Path, tests: &[String], servers: Servers) -> Result<Command> 
         "--timeout=90",
     ]);
     command.arg(format!("--basetemp={}", folder.join("pytest").display())).args(tests);
-    let mut excluded = names("excluded.txt");
     if servers == Servers::One {
-        excluded.extend(names("ensemble.txt"));
+        command.args(names("ensemble.txt").iter().map(|test| format!("--deselect={test}")));
     }
-    command.args(excluded.iter().map(|test| format!("--deselect={test}")));
     command
         .current_dir(source())
         // If this is set, kazoo's harness assumes its own project's CI environment.
