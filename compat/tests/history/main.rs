@@ -4,6 +4,7 @@
 //! checkers then verify every reply and event against the servers' transaction log.
 
 mod members;
+mod reconfig;
 mod socket_client;
 
 use std::net::SocketAddr;

@@ -148,6 +148,7 @@ fn the_document_lists_what_is_tested() {
         "tests/known_faults",
         "tests/process",
         "tests/ensemble",
+        "tests/reconfig",
         "../crates/zab/src/tests",
         "../crates/storage/src/tests",
         "../crates/server/tests",

@@ -4,9 +4,18 @@
 //! expectations against Apache ZooKeeper.
 
 mod admission;
+mod changes;
+mod files;
 mod hand_over;
-mod harness;
+mod known_faults;
+mod kubernetes;
+mod libraries;
+mod mixed;
 mod multi_address;
+mod recovery;
+mod requests;
+mod rolling;
+mod support;
 
 use compat::{Kind, Release};
 

@@ -1,0 +1,56 @@
+//! Ensembles of both implementations, with either one leading.
+
+use anyhow::Result;
+use compat::Kind;
+use compat::dynamic::{Change, Ports};
+use wire::CreateMode;
+
+use crate::JAVA;
+use crate::changes::move_peer_ports;
+use crate::support::{assert_present, assert_settled, three_of, write_through};
+
+/// Server 3 leads and is of the kind `leading`. Server 1 and the joiner 4 are of the `other` kind,
+/// and one of them succeeds it.
+fn run_changes(leading: &Kind, other: &Kind) -> Result<()> {
+    let mut ensemble = three_of([other, &Kind::under_test(), leading], |_, settings| settings)?;
+    let (all, written) = ([1, 2, 3, 4], write_through(&ensemble, &[1, 2, 3])?);
+    let mut bystander = ensemble.session(1)?;
+    ensemble.join(&[4], other)?;
+    let mut weighted = ensemble.voters(&all);
+    weighted.extend(["group.1=1:2:3", "group.2=4"].map(String::from));
+    for (change, mode) in [
+        (Change::add(&[ensemble.voter(4)]), "follower"),
+        (Change::add(&[ensemble.observer(4)]), "observer"),
+        (Change::remove(&[2]), "observer"),
+        (Change::add(&ensemble.voters(&[2, 4])), "follower"),
+        (Change::bulk(&weighted), "follower"),
+        (Change::bulk(&ensemble.voters(&all)), "follower"),
+    ] {
+        let config = ensemble.reconfig(1, &change)?;
+        ensemble.wait_for_mode(4, mode)?;
+        assert_settled(&ensemble, &all, &config)?;
+    }
+    ensemble.ports.insert(4, Ports { client: Ports::free().client, ..ensemble.ports[&4] });
+    let change = move_peer_ports(&mut ensemble, 4);
+    assert_settled(&ensemble, &all, &ensemble.reconfig(1, &change)?)?;
+    bystander.create("/ephemeral", b"", CreateMode::Ephemeral)?;
+
+    let config = ensemble.reconfig_with_handover(1, &Change::remove(&[2, 3]))?;
+    assert_settled(&ensemble, &all, &config)?;
+    let successor = ensemble.leader()?;
+    assert_eq!(ensemble.server(successor)?.kind(), other);
+    let config = ensemble.reconfig(3, &Change::add(&[ensemble.voter(3)]))?;
+    assert_settled(&ensemble, &all, &config)?;
+    bystander.reconnect_with_retry(ensemble.addr(3))?.set_data("/ephemeral", b"")?;
+    assert_present(&ensemble, &all, &written)
+}
+
+#[test]
+fn our_members_follow_the_changes_of_a_java_leader() -> Result<()> {
+    run_changes(&JAVA, &Kind::under_test())
+}
+
+#[test]
+fn java_members_follow_the_changes_of_our_leader() -> Result<()> {
+    run_changes(&Kind::under_test(), &JAVA)
+}
