@@ -382,7 +382,7 @@ pub static ROWS: &[Row] = &[
     ),
     load("R4-TLS", "get 32×16, TLS", &TLS, traffic(GET, 32, 16)),
     load("W3-TLS", "set 32×16, TLS", &TLS, traffic(SET, 32, 16)),
-    row("M3-TLS", "2k idle TLS sessions", &TLS_IDLE, Work::IdleSessions(2000), PER_SESSION),
+    row("M3-TLS", "1k idle TLS sessions", &TLS_IDLE, Work::IdleSessions(1000), PER_SESSION),
     load("Q1-leader", "set 32×16, ensemble", &THREE, traffic(SET, 32, 16)),
     row(
         "Q1-follower",

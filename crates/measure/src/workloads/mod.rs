@@ -262,7 +262,8 @@ impl<'a> Fixture<'a> {
         let limit = if self.setup.uses_tls { &["--in-flight", "16"][..] } else { &[] };
         let held = tool.hold("sessions", &[&["--count", &count.to_string()], limit].concat())?;
         let after = self.running.usage()?.rss_bytes;
-        held.release()?;
+        let refused = number(&held.release()?, &["refused"])?;
+        ensure!(refused == 0.0, "{refused} of {count} sessions were refused");
         Ok(figures([("bytes_each", bytes_each(before, after, count))]))
     }
 
