@@ -303,7 +303,7 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
         }
     }
     if !has_members && rows.iter().any(|row| row.is_serving() && row.role != "standalone") {
-        text += "the member list cannot be read; allow the word conf, or use --auth\n";
+        text += "the member list cannot be read; allow the word conf, or use --auth or SASL\n";
     }
     let color = match health {
         "healthy" => Color::Green,
