@@ -206,6 +206,20 @@ fn a_member_without_sasl_or_with_a_wrong_password_is_refused() -> Result<()> {
 }
 
 #[test]
+fn a_member_that_keeps_trying_sasl_where_it_is_off_is_logged_once() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let kinds = vec![Kind::under_test(); 2];
+    let mut ensemble = start(&kinds, folder.path(), 0, &digest_jaas("right-secret"), None)?;
+    // Each start connects at least once, and logs the failure after the other member has seen it.
+    for starts in 1..=2 {
+        respawn_with_switches(&mut ensemble.servers[1], 2)?;
+        wait_until(|| ensemble.servers[1].log().matches("may lack quorum.auth").count() >= starts)?;
+    }
+    ensure!(ensemble.servers[0].log().matches("it uses SASL").count() == 1, "{}", ensemble.logs());
+    Ok(())
+}
+
+#[test]
 fn a_principal_of_another_host_or_of_none_is_refused() -> Result<()> {
     let (folder, kdc) = (tempfile::tempdir()?, Kdc::start()?);
     let keytab = kdc.add_principal(MEMBER)?;

@@ -121,6 +121,26 @@ fn tls_quorum_refuses_members_without_the_right_certificate() -> Result<()> {
     wait_for_log(&ensemble.servers[0], "refused on the quorum port: TLS handshake failed").map(drop)
 }
 
+/// With TLS 1.3, a member learns of the refusal only after its own handshake has ended.
+#[test]
+fn tls_quorum_a_member_logs_that_its_certificate_is_refused() -> Result<()> {
+    let pki = Pki::new()?;
+    pki.issue("member", "ca", "")?;
+    pki.issue("one-way", "ca", "extendedKeyUsage=serverAuth")?;
+    let mut ensemble = Ensemble::start_with(&vec![Kind::rookeeper(); 3], pki.folder(), |folder| {
+        settings(&pki, folder, "sslQuorum=true")
+    })?;
+    // The member in the middle asks server 3 for a callback, and keeps its connection to server 1.
+    let store = format!("ssl.quorum.keyStore.location={}", pki.path("one-way.pem").display());
+    respawn(&mut ensemble.servers[1], &store)?;
+    for peer in [1, 3] {
+        let line =
+            format!("TLS failed on the election port server={peer} error=received fatal alert");
+        ensure!(wait_for_log(&ensemble.servers[1], &line)? == 1, "{}", ensemble.logs());
+    }
+    Ok(())
+}
+
 #[test]
 fn tls_quorum_logs_a_repeated_failure_and_a_flood_once() -> Result<()> {
     let pki = Pki::new()?;

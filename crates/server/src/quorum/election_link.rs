@@ -3,6 +3,7 @@
 //! The task of a member lives as long as the member is listed. That of another server ends with its
 //! connection.
 
+use std::cell::RefCell;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -77,9 +78,31 @@ pub(super) struct LinkContext {
 
 /// Keeps a callback request open until the peer closes it. A Java peer still writes after the TLS
 /// handshake, and would fail on a closed socket before it reads the greeting.
-async fn linger(transport: Transport) {
-    // Any outcome ends the wait.
-    let _ = timeout(WRITE_TIMEOUT, transport.read_more(&mut BytesMut::new())).await;
+async fn linger(transport: Transport, peer: ServerId, failure: Rc<LastFailure>) {
+    if let Ok(Err(error)) = timeout(WRITE_TIMEOUT, transport.read_more(&mut BytesMut::new())).await
+    {
+        failure.log(peer, &error);
+    }
+}
+
+/// The last failure of a connection with one peer that was logged. A vote from the peer clears it.
+#[derive(Default)]
+struct LastFailure(RefCell<Option<String>>);
+
+impl LastFailure {
+    fn log(&self, peer: ServerId, error: &io::Error) {
+        let event = match error.kind() {
+            io::ErrorKind::Other => "malformed election message",
+            // With TLS 1.3, the refusal of this server's certificate arrives after the handshake.
+            io::ErrorKind::InvalidData => "TLS failed on the election port",
+            // The peer is down or has reconnected.
+            _ => return,
+        };
+        let cause = Some(error.to_string());
+        if self.0.replace(cause.clone()) != cause {
+            tracing::warn!(server = peer.0, %error, "{event}");
+        }
+    }
 }
 
 /// The state of one peer's task.
@@ -93,6 +116,7 @@ pub(super) struct ElectionLink {
     claimed: Vec<Endpoint>,
     /// The last connect error that was logged.
     unreachable: Option<String>,
+    failure: Rc<LastFailure>,
     /// The delay before the last redial.
     backoff: Duration,
 }
@@ -107,8 +131,8 @@ impl ElectionLink {
         inbound: mpsc::Receiver<Inbound>,
     ) -> ElectionLink {
         let (view, claimed) = (context.directory.view.clone(), Vec::new());
-        let (unreachable, backoff) = (None, Duration::ZERO);
-        ElectionLink { context, peer, vote, inbound, view, claimed, unreachable, backoff }
+        let (unreachable, failure, backoff) = (None, Rc::default(), Duration::ZERO);
+        ElectionLink { context, peer, vote, inbound, view, claimed, unreachable, failure, backoff }
     }
 
     pub(super) async fn run(&mut self) {
@@ -176,7 +200,7 @@ impl ElectionLink {
                     return Some(connection);
                 }
                 if connection.0.tls().is_some() {
-                    tokio::task::spawn_local(linger(connection.0));
+                    tokio::task::spawn_local(linger(connection.0, self.peer, self.failure.clone()));
                 }
                 None
             }
@@ -222,11 +246,7 @@ impl ElectionLink {
         let started = Instant::now();
         match self.exchange(&transport, received).await {
             Ok(next) => return next,
-            Err(error) if error.kind() == io::ErrorKind::Other => {
-                tracing::warn!(server = self.peer.0, %error, "malformed election message");
-            }
-            // The peer is down or has reconnected.
-            Err(_) => {}
+            Err(error) => self.failure.log(self.peer, &error),
         }
         if !self.is_listed() {
             self.submit(Input::Unreachable(self.peer));
@@ -321,6 +341,7 @@ impl ElectionLink {
         while let Some(payload) = frames.next_frame().map_err(unreadable)? {
             match ElectionNotification::read(payload) {
                 Ok(message) => {
+                    self.failure.0.take();
                     self.context
                         .driver
                         .submit([PeerInput::Notified(self.peer, Box::new(message)).into()]);
