@@ -5,6 +5,8 @@
 
 mod admission;
 mod changes;
+mod client;
+mod cluster_command;
 mod files;
 mod hand_over;
 mod known_faults;
