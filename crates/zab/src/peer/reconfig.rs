@@ -105,17 +105,23 @@ impl<P: Clone> Peer<P> {
         self.recheck_quorums(now_ms);
     }
 
-    /// Adopts a newer committed configuration. Adopts a pending one only if the sender votes for a
-    /// joiner that this server does not know, and that has history that this server lacks.
+    /// Adopts a newer committed configuration. Adopts a pending one in two cases:
+    /// - The sender votes for a joiner that this server does not know, and that has history that
+    ///   this server lacks.
+    /// - This server has logged the change, but has restarted with files that lack it.
     fn adopt_membership(&mut self, notification: Notification, report: &Membership) -> bool {
         let is_activated = self.config.activate(report.committed.clone());
-        let Vote { epoch, zxid, leader: candidate } = notification.vote;
-        let needs_pending = notification.state == State::Looking
+        let (Vote { epoch, zxid, leader: candidate }, last) =
+            (notification.vote, self.history.last());
+        let may_adopt = notification.state == State::Looking
             && report.committed.version == self.config().version
-            && (epoch, zxid) > (self.epochs.current, self.history.last())
-            && self.config.pending().is_none()
-            && !self.config.is_voter(candidate);
-        let pending = report.pending.clone().filter(|it| needs_pending && it.is_voter(candidate));
+            && self.config.pending().is_none();
+        let is_unknown_ahead =
+            (epoch, zxid) > (self.epochs.current, last) && !self.config.is_voter(candidate);
+        let has_logged = |version: Zxid| version.epoch() == last.epoch() && version <= last;
+        let pending = report.pending.clone().filter(|it| {
+            may_adopt && (is_unknown_ahead && it.is_voter(candidate) || has_logged(it.version))
+        });
         pending.is_some() && self.config.set_pending(pending) || is_activated
     }
 
