@@ -47,21 +47,24 @@ impl MembershipFiles {
         let Membership { committed, pending } = ensemble.membership.clone();
         let (files, client) = (ensemble.files.clone()?, ensemble.address.client.clone());
         let this = MembershipFiles { files, me: ensemble.me(), committed, pending, client };
-        if this.files.is_static
-            && let Err(Failure { path, error }) = this.prepare_static()
-        {
+        if let Err(Failure { path, error }) = this.prepare() {
             let path = path.display();
             tracing::error!(
                 %path, %error,
-                "cannot back up zoo.cfg; with reconfigEnabled, its directory must be writable"
+                "cannot prepare the files beside zoo.cfg; with reconfigEnabled, its directory must be writable"
             );
         }
         Some(this)
     }
 
-    fn prepare_static(&self) -> Result<(), Failure> {
-        // A leftover of earlier members would count once `zoo.cfg` is rewritten.
-        remove(&self.files.pending())?;
+    fn prepare(&self) -> Result<(), Failure> {
+        if self.pending.is_none() {
+            // A leftover would count again once `zoo.cfg` names a file with a lower version.
+            remove(&self.files.pending())?;
+        }
+        if !self.files.is_static {
+            return Ok(());
+        }
         self.replace(&self.files.backup(), &self.read_main()?)
     }
 
@@ -265,6 +268,8 @@ mod tests {
             // A crash before the last step leaves this file.
             fs::write(folder.path("zoo.cfg.dynamic.next"), next).unwrap();
             assert_eq!(folder.stored(), active(11, &[ONE, TWO]), "{obstacle}");
+            folder.open();
+            assert!(!folder.path("zoo.cfg.dynamic.next").exists());
         }
     }
 
