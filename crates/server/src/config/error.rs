@@ -59,7 +59,8 @@ pub enum ConfigError {
     #[error(
         "My id {id} not in the peer list of {}: this server was removed from the ensemble, or was \
          restarted before it was added; to join, replace dynamicConfigFile in zoo.cfg with the \
-         current server lines and its own, start the server, and run `rookeeper cluster add`",
+         current server lines and its own, start the server, and run `rookeeper cluster add`; if \
+         the members in that file find no leader, first make it their dynamicConfigFile",
         path.display()
     )]
     NotAMember {
