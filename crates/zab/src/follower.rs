@@ -3,18 +3,20 @@
 //! # Invariants
 //! - A follower acknowledges each proposal once, in order, and only when the proposal is durable.
 
-use base::mutant;
+use base::{ServerId, Zxid, mutant};
 
 use crate::history::History;
 use crate::link::{
     LeaderLink, LeaderLostReason, PendingAcks, activate_upto, commit_upto, log_proposal,
 };
+use crate::master::ObserverMaster;
 use crate::packet::Packet;
 use crate::peer::Context;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Follower {
     pub(crate) link: LeaderLink,
+    pub(crate) master: ObserverMaster,
     pending_acks: PendingAcks,
 }
 
@@ -27,7 +29,7 @@ impl Follower {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Follower {
-        let mut follower = Follower { link, pending_acks };
+        let mut follower = Follower { link, master: ObserverMaster::default(), pending_acks };
         follower.handle_persisted(history, ctx);
         follower
     }
@@ -45,19 +47,15 @@ impl Follower {
                 mutant!(AckedBeforeLogged, ctx.send(self.link.leader, Packet::Ack(zxid)));
                 log_proposal(zxid, txn, history, ctx)
             }
-            Packet::Commit(zxid) => {
-                commit_upto(zxid, history, ctx)?;
-                activate_upto(zxid, None, &self.link, ctx)
-            }
+            Packet::Commit(zxid) => self.commit(zxid, None, history, ctx),
             Packet::CommitAndActivate(zxid, successor) => {
-                commit_upto(zxid, history, ctx)?;
-                activate_upto(zxid, Some(successor), &self.link, ctx)
+                self.commit(zxid, Some(successor), history, ctx)
             }
             // A leader of release f674c75 sends INFORM to each learner that it does not list as a
             // voter.
             Packet::Inform(zxid, txn) => {
                 log_proposal(zxid, txn, history, ctx)?;
-                commit_upto(zxid, history, ctx)
+                self.commit(zxid, None, history, ctx)
             }
             Packet::Ping(ping_seq) => {
                 ctx.send(self.link.leader, Packet::Pong(ping_seq));
@@ -76,6 +74,25 @@ impl Follower {
             | Packet::Rejected(_)
             | Packet::UpToDate => Err(LeaderLostReason::ProtocolViolation),
         }
+    }
+
+    /// Commits, and informs the observers before a change of the configuration can end the role.
+    fn commit<P: Clone>(
+        &mut self,
+        zxid: Zxid,
+        successor: Option<ServerId>,
+        history: &mut History<P>,
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), LeaderLostReason> {
+        let since = history.committed();
+        commit_upto(zxid, history, ctx)?;
+        if self.master.has_observers() {
+            // A Java observer activates a change only if INFORMANDACTIVATE names a leader.
+            let pending = ctx.config.pending().map(|next| (next.version, self.link.leader));
+            let change = successor.map(|successor| (zxid, successor)).or(pending);
+            self.master.inform(since, change, history, ctx);
+        }
+        activate_upto(zxid, successor, &self.link, ctx)
     }
 
     /// Acknowledges the proposals that have become durable.

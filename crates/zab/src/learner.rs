@@ -10,7 +10,7 @@
 
 use alloc::sync::Arc;
 
-use base::{Epoch, ServerId, Zxid, mutant};
+use base::{Epoch, Zxid, mutant};
 
 use crate::ahead::is_ahead;
 use crate::config::QuorumConfig;
@@ -93,7 +93,7 @@ pub(crate) struct Learner {
 impl Learner {
     /// Starts discovery on a newly opened link, by sending FOLLOWERINFO or OBSERVERINFO.
     pub(crate) fn start<P>(
-        leader: ServerId,
+        LeaderLink { leader, elected, .. }: LeaderLink,
         needs_snapshot_in: Option<Epoch>,
         ctx: &mut Context<'_, P>,
     ) -> Learner {
@@ -104,6 +104,7 @@ impl Learner {
         Learner {
             link: LeaderLink {
                 leader,
+                elected,
                 epoch: Epoch::ZERO,
                 is_observer,
                 due_ms: ctx.now_ms + ctx.timing.init_ms,
@@ -271,6 +272,11 @@ impl Learner {
         // The start of an epoch is not a transaction, but is a valid target up to the leader's.
         let is_valid_target =
             history.contains(to) || to.counter() == 0 && to.epoch() <= self.link.epoch;
+        // A master may merely lag, so only the leader's word proves a loss.
+        let is_from_leader = self.link.leader == self.link.elected;
+        if to < history.committed() && is_from_leader && ctx.config.is_oracle_active() {
+            return Err(LeaderLostReason::CommitsLost);
+        }
         if to < history.committed() || !is_valid_target {
             return Err(LeaderLostReason::ProtocolViolation);
         }
@@ -421,7 +427,7 @@ impl Learner {
         commit_upto(self.committed, history, ctx)?;
         // A Java leader names a change in NEWLEADER even while that is only proposed.
         ctx.activate_upto(self.committed.max(epoch.start_zxid()));
-        check_role(self.link.leader, &self.link, ctx)?;
+        check_role(self.link.elected, &self.link, ctx)?;
         ctx.effects.push_back(Effect::Established(epoch));
         let link = LeaderLink { due_ms: ctx.now_ms + ctx.timing.sync_ms, ..self.link };
         let pending_acks = core::mem::take(&mut self.pending_acks);

@@ -24,6 +24,7 @@ mod history;
 mod leader;
 mod learner;
 mod link;
+mod master;
 mod observer;
 mod packet;
 mod peer;

@@ -29,6 +29,9 @@ pub enum LeaderLostReason {
     /// The leader's DIFF skips a transaction, as Java's can before 3.9.4 (ZOOKEEPER-4925). The next
     /// attempt asks for a snapshot.
     Gap,
+    /// The leader lacks committed transactions, because the oracle has authorized a voter that was
+    /// behind. The next attempt asks for a snapshot, which drops them here too.
+    CommitsLost,
     /// A reconfiguration has changed the leader to this one, or has changed this server's role. The
     /// next role begins without an election.
     Reconfigured(ServerId),
@@ -39,7 +42,10 @@ pub enum LeaderLostReason {
 /// A learner's view of its leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct LeaderLink {
+    /// The other end of the link: the leader, or an observer master that stands in for it.
     pub(crate) leader: ServerId,
+    /// The leader of the ensemble.
+    pub(crate) elected: ServerId,
     /// The leader's epoch; 0 until LEADERINFO has arrived.
     pub(crate) epoch: Epoch,
     /// True if this server has connected as an observer.
@@ -120,7 +126,7 @@ pub(crate) fn activate_upto<P>(
     ctx: &mut Context<'_, P>,
 ) -> Result<(), LeaderLostReason> {
     let is_changed = ctx.activate_upto(committed) || successor.is_some() && ctx.config.is_dynamic();
-    if is_changed { check_role(successor.unwrap_or(link.leader), link, ctx) } else { Ok(()) }
+    if is_changed { check_role(successor.unwrap_or(link.elected), link, ctx) } else { Ok(()) }
 }
 
 /// Ends the link unless the committed configuration leaves this server's role as it is, and
@@ -130,7 +136,7 @@ pub(crate) fn check_role<P>(
     link: &LeaderLink,
     ctx: &Context<'_, P>,
 ) -> Result<(), LeaderLostReason> {
-    let is_same = leader == link.leader && ctx.config.is_observer(ctx.me) == link.is_observer;
+    let is_same = leader == link.elected && ctx.config.is_observer(ctx.me) == link.is_observer;
     if is_same { Ok(()) } else { Err(LeaderLostReason::Reconfigured(leader)) }
 }
 

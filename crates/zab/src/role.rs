@@ -10,6 +10,7 @@ use crate::history::History;
 use crate::leader::Leader;
 use crate::learner::Learner;
 use crate::link::{LeaderLink, LeaderLostReason};
+use crate::master::ObserverMaster;
 use crate::observer::Observer;
 use crate::packet::Packet;
 use crate::peer::{Context, ElectionCause};
@@ -75,6 +76,11 @@ impl Role {
         self.epoch().is_none() && !matches!(self, Role::Learning(_))
     }
 
+    /// The observers that this server feeds, if it follows.
+    pub(crate) fn master(&self) -> Option<&ObserverMaster> {
+        if let Role::Following(follower) = self { Some(&follower.master) } else { None }
+    }
+
     /// The leader state, once its epoch is established.
     pub(crate) fn leader(&self) -> Option<&Leader> {
         let Role::Leading(leader) = self else { return None };
@@ -97,11 +103,12 @@ impl Role {
         match self {
             Role::Backoff(_, due_ms) => Some(*due_ms),
             Role::Leading(leader) => Some(leader.due_ms()),
-            Role::Looking
-            | Role::Connecting(_)
-            | Role::Learning(_)
-            | Role::Following(_)
-            | Role::Observing(_) => self.link().map(|link| link.due_ms),
+            Role::Following(Follower { link, master, .. }) => {
+                Some(master.due_ms().map_or(link.due_ms, |due_ms| due_ms.min(link.due_ms)))
+            }
+            Role::Looking | Role::Connecting(_) | Role::Learning(_) | Role::Observing(_) => {
+                self.link().map(|link| link.due_ms)
+            }
         }
     }
 
@@ -149,6 +156,8 @@ impl Role {
     pub(crate) fn handle_disconnected(&mut self, server: ServerId) -> Result<(), ElectionCause> {
         if let Role::Leading(leader) = self {
             leader.remove_learner(server);
+        } else if let Role::Following(follower) = self {
+            follower.master.remove(server);
         }
         if self.is_linked_to(server) {
             Err(ElectionCause::LeaderLost(LeaderLostReason::Disconnected))
@@ -204,6 +213,9 @@ impl Role {
     ) -> Result<(), ElectionCause> {
         if let Role::Leading(leader) = self {
             return leader.tick(history, ctx).map_err(ElectionCause::SteppedDown);
+        }
+        if let Role::Following(follower) = self {
+            follower.master.tick(history, ctx);
         }
         let has_timed_out = self.link().is_some_and(|link| link.due_ms <= ctx.now_ms);
         if has_timed_out {

@@ -71,6 +71,8 @@ pub enum Effect {
     Notify(ServerId, Notification),
     /// Opens a link to a leader.
     Connect(ServerId),
+    /// Opens a link to a follower's observer master port.
+    ConnectToMaster(ServerId),
     /// Closes a link, with the peer's fault if there is one.
     Disconnect(ServerId, Option<PeerFault>),
     /// Sends a message on a link.

@@ -4,9 +4,11 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use base::{SessionId, Zxid};
+use base::{ServerId, SessionId, Zxid};
 use tree::ConnId;
 use wire::SessionTouch;
+
+use super::relay::Relay;
 
 /// A client that reconnects with an existing session. It is served once the leader has validated
 /// the session and this server has applied the writes from the client's previous connection.
@@ -24,6 +26,8 @@ pub(crate) struct Revalidation {
 pub(crate) enum LearnerSyncWaiter {
     Client(ConnId),
     Revalidation(Revalidation),
+    /// An observer of this server; `None` if its link has ended.
+    Observer(Option<ServerId>),
 }
 
 #[derive(Default)]
@@ -34,6 +38,7 @@ pub(crate) struct LearnerState {
     pub(crate) touched: Vec<SessionTouch>,
     /// When active sessions were last collected, on the monotonic clock.
     pub(crate) touched_ms: i64,
+    pub(crate) relay: Relay,
 }
 
 /// The maximum number of sessions in one ping reply. Leaders reject larger packets.
@@ -51,6 +56,16 @@ impl LearnerState {
         core::mem::replace(&mut self.touched, rest)
     }
 
+    /// Keeps the replies that are still to come off an observer's next link.
+    pub(crate) fn forget_observer(&mut self, server: ServerId) {
+        self.relay.forget_observer(server);
+        for waiter in &mut self.syncs {
+            if let LearnerSyncWaiter::Observer(observer) = waiter {
+                observer.take_if(|observer| *observer == server);
+            }
+        }
+    }
+
     /// Records the leader's reply to the oldest open revalidation of this session.
     pub(crate) fn record_validity(&mut self, session: SessionId, is_valid: bool) {
         let open = self.syncs.iter_mut().find_map(|waiter| match waiter {
@@ -59,7 +74,9 @@ impl LearnerState {
             {
                 Some(revalidation)
             }
-            LearnerSyncWaiter::Revalidation(_) | LearnerSyncWaiter::Client(_) => None,
+            LearnerSyncWaiter::Revalidation(_)
+            | LearnerSyncWaiter::Client(_)
+            | LearnerSyncWaiter::Observer(_) => None,
         });
         if let Some(revalidation) = open {
             revalidation.is_valid = Some(is_valid);

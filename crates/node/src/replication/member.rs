@@ -93,6 +93,7 @@ impl QuorumMember {
                 pending: pending.map(Arc::new),
             }),
         };
+        let config = if settings.has_oracle { config.with_oracle() } else { config };
         let mut member = QuorumMember {
             peer: Peer::new(me, config, timing, state.epochs, state.history, now.mono_ms),
             queue: VecDeque::new(),
@@ -109,6 +110,9 @@ impl QuorumMember {
             reconfig,
             read_only_after_ms: settings.read_only_after_ms,
         };
+        if let Some(seed) = settings.observer_master_seed {
+            member.peer.enable_observer_masters(seed);
+        }
         if state.is_quarantined {
             member.peer.restore_quarantine(now.mono_ms);
         }
@@ -149,6 +153,8 @@ impl QuorumMember {
     fn forget_link(&mut self, role: &mut Role, server: ServerId) {
         if let Some(leader) = role.leader_mut() {
             leader.forget_learner(server);
+        } else if let Some(learner) = role.learner_mut() {
+            learner.forget_observer(server);
         }
         self.queue.retain(|queued| {
             let (Queued::Apply(ApplyStep::SendSnapshot(to, _))
@@ -228,6 +234,7 @@ impl QuorumMember {
                 Zab::Append(position, entry) => Queued::Append(position, entry),
                 Zab::Notify(to, vote) => Queued::Shell(Effect::Notify(to, vote)),
                 Zab::Connect(leader) => Queued::Shell(Effect::Connect(leader)),
+                Zab::ConnectToMaster(master) => Queued::Shell(Effect::ConnectToMaster(master)),
                 Zab::Disconnect(peer, fault) => Queued::Shell(Effect::Disconnect(peer, fault)),
                 Zab::SaveMembership(membership) => {
                     let changed = Effect::MembershipChanged(membership.clone());
@@ -382,6 +389,8 @@ mod tests {
             ensemble: QuorumConfig::new(quorum, [].into()),
             pending: None,
             reconfig: None,
+            has_oracle: false,
+            observer_master_seed: None,
             timing: Timing { tick_ms, init_ms, sync_ms, backoff_ms_max, election, epoch_txns_max },
             leader_serves: true,
             local_sessions: LocalSessions::Disabled,

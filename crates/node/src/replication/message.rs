@@ -372,7 +372,25 @@ fn write_pong(ping_seq: zab::PingSeq, touched: &[SessionTouch], out: &mut Vec<u8
     write(out, PacketKind::Ping, Zxid(ping_seq), Some(&data));
 }
 
+/// The only identity of a request that stands in for one of a session that has moved. No auth
+/// provider has this scheme.
+const MOVED_SCHEME: &str = "rookeeper-moved";
+
 impl ForwardedRequest {
+    /// A stand-in for a write on a connection that its session has left. Any leader turns it into
+    /// an error transaction, which the observer needs to finish the request: it deletes the empty
+    /// path. A Java leader's error is BADARGUMENTS (C-101).
+    pub(crate) fn moved(session: SessionId, cxid: i32) -> ForwardedRequest {
+        let (op, body) = (OpCode::Delete.code(), Bytes::from_static(&[0; 8]));
+        let identities = Vec::from([Id::new(MOVED_SCHEME, "")]);
+        ForwardedRequest { session, cxid, op, body, identities }
+    }
+
+    /// True if an observer master has found that the session has moved.
+    pub(crate) fn is_moved(&self) -> bool {
+        matches!(&self.identities[..], [only] if only.scheme() == MOVED_SCHEME)
+    }
+
     /// A createSession request.
     pub(crate) fn new_session(session: SessionId, timeout_ms: i32) -> ForwardedRequest {
         let body = Bytes::copy_from_slice(&timeout_ms.to_be_bytes());

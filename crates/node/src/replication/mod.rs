@@ -10,6 +10,7 @@ mod settings;
 mod digests;
 mod leader_state;
 mod learner_state;
+mod relay;
 mod role;
 
 mod member;

@@ -16,6 +16,11 @@ pub struct QuorumSettings {
     pub pending: Option<QuorumConfig>,
     /// `None` if the membership never changes (`reconfigEnabled=false`).
     pub reconfig: Option<ReconfigRules>,
+    /// True if an oracle may authorize one of two voters to go on alone (`oraclePath`).
+    pub has_oracle: bool,
+    /// Set if followers serve observers (`observerMasterPort`): the seed of the order in which this
+    /// server tries them as an observer.
+    pub observer_master_seed: Option<u64>,
     /// The protocol's timeouts.
     pub timing: Timing,
     /// Whether this server accepts clients while it leads (`leaderServes`).

@@ -40,7 +40,7 @@ impl ServerCore {
             Some(op) if op.is_write() => {
                 let write = WriteRequest::decode(op, &request.body, self.settings.limits);
                 let write = write.as_ref().ok();
-                let is_owner = leader.owners.get(&session) == Some(&from);
+                let is_owner = leader.owners.get(&session) == Some(&from) && !request.is_moved();
                 mutant!(MovedSessionWrites, let is_owner = true);
                 let rejection = match self.sessions.session(session) {
                     Some(tracked) if tracked.closing => Some(ErrorCode::SessionExpired),

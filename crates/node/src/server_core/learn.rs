@@ -39,6 +39,9 @@ impl ServerCore {
             return self.establish(cx, conn);
         });
         if let Some(learner) = self.role.learner_mut() {
+            if let Some(member) = self.replication.member() {
+                learner.relay.record_reconnect(session, member.peer.id());
+            }
             let is_valid = is_local.then_some(true);
             let revalidation = Revalidation { conn, session, timeout_ms, last_zxid_seen, is_valid };
             learner.syncs.push_back(LearnerSyncWaiter::Revalidation(revalidation));
@@ -87,7 +90,10 @@ impl ServerCore {
         match self.role.learner_mut().and_then(|learner| learner.syncs.pop_front()) {
             Some(LearnerSyncWaiter::Client(conn)) => self.reply_to_sync(cx, conn),
             Some(LearnerSyncWaiter::Revalidation(it)) => self.finish_revalidation(cx, &it),
-            None => {}
+            Some(LearnerSyncWaiter::Observer(Some(observer))) => {
+                self.send(observer, PeerMessage::Synced);
+            }
+            Some(LearnerSyncWaiter::Observer(None)) | None => {}
         }
     }
 

@@ -74,21 +74,26 @@ impl ServerCore {
                     member.handle_zab_input(role, now, Input::SnapshotSending(from));
                 } else if role.preparer().is_some() {
                     touched.iter().for_each(|it| self.sessions.touch(it.session, now.mono_ms));
+                } else if let Some(learner) = role.learner_mut() {
+                    learner.touched.extend(touched);
                 }
                 member.handle_zab_input(role, now, Input::Received(from, Packet::Pong(ping_seq)));
+                self.report_excess_touches();
             }
             PeerMessage::SyncHeartbeat => {
                 member.handle_zab_input(role, now, Input::SnapshotSending(from))
             }
             PeerMessage::Request(_) | PeerMessage::Revalidate(_) | PeerMessage::DigestReport(_)
                 if !member.is_followed_by(from) => {}
+            PeerMessage::Request(request) if member.peer.is_observer_master() => {
+                self.relay_request(now, from, request);
+            }
+            PeerMessage::Revalidate(touch) if member.peer.is_observer_master() => {
+                self.relay_revalidation(cx, from, touch);
+            }
             PeerMessage::Request(request) => self.handle_forwarded(cx, from, &request),
             PeerMessage::Revalidate(touch) => self.revalidate(cx, from, touch),
-            PeerMessage::Revalidated(session, is_valid) => {
-                if let Some(learner) = role.learner_mut() {
-                    learner.record_validity(session, is_valid);
-                }
-            }
+            PeerMessage::Revalidated(session, is_valid) => self.handle_verdict(session, is_valid),
             PeerMessage::Synced => member.queue_sync_reply(),
             PeerMessage::DigestReport(report) => self.handle_digest_report(from, report),
             PeerMessage::DigestQuery => self.handle_digest_query(),

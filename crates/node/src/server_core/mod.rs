@@ -21,6 +21,7 @@ mod learn;
 mod local;
 mod membership;
 mod reconfig;
+mod relay;
 mod resync;
 mod status;
 

@@ -37,6 +37,8 @@ impl ServerCore {
         let local_sessions = self.local_session_mode();
         if let Some(leader) = self.role.leader_mut() {
             leader.forget_session(session, local_sessions);
+        } else if let Some(learner) = self.role.learner_mut() {
+            learner.relay.forget_session(session);
         }
         if let Some(conn) = self.connections.serving(session).filter(|conn| waiter != Some(*conn)) {
             self.close_connection(cx, conn);

@@ -101,7 +101,14 @@ impl ServerCore {
         self.replication.member().map(|member| member.peer.membership())
     }
 
-    /// The leader that this server follows or observes.
+    /// The number of synchronized observers; `None` unless this server is an observer master.
+    #[must_use]
+    pub fn served_observers(&self) -> Option<usize> {
+        let peer = &self.replication.member()?.peer;
+        peer.is_observer_master().then(|| peer.learners().filter(|it| it.is_synced).count())
+    }
+
+    /// The leader that this server follows or observes, or its observer master.
     #[must_use]
     pub fn leader(&self) -> Option<ServerId> {
         self.replication.member()?.peer.followed_leader()

@@ -120,7 +120,7 @@ impl PeerLinks {
             Effect::AwaitingQuorum { config, reported_by } => {
                 log_awaited_quorum(self.me, &config, reported_by);
             }
-            Effect::Connect(leader) => {
+            Effect::Connect(leader) | Effect::ConnectToMaster(leader) => {
                 self.spawn_job(BackgroundJob::Connect(
                     leader,
                     self.update(LinkTable::begin_attempt),
@@ -289,6 +289,8 @@ fn describe_fault(fault: PeerFault) -> &'static str {
         PeerFault::UnexpectedPacket => "unexpected packet",
         PeerFault::InvalidProposal => "invalid proposal",
         PeerFault::Timeout => "timed out (syncLimit, or initLimit while joining)",
+        PeerFault::AheadOfMaster => "the observer has newer transactions than this follower",
+        PeerFault::RelayFull => "too many relayed requests await the leader's reply",
         PeerFault::NotAcking => "no ACK within syncLimit; check whether its disk has stalled",
     }
 }

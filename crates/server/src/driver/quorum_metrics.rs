@@ -35,7 +35,9 @@ impl QuorumMetrics {
             }
             // The first effect after an election: `Connect` in a learner, `SaveAcceptedEpoch` in
             // the leader.
-            Effect::Connect(_) | Effect::Disk(DiskOp::SaveAcceptedEpoch(_))
+            Effect::Connect(_)
+            | Effect::ConnectToMaster(_)
+            | Effect::Disk(DiskOp::SaveAcceptedEpoch(_))
                 if self.syncing_since_ms.is_none() =>
             {
                 self.syncing_since_ms = Some(now_ms);

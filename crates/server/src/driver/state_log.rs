@@ -134,6 +134,11 @@ fn describe_election_cause(cause: ElectionCause) -> String {
             LeaderLostReason::Resync => "leader requested a resync".into(),
             LeaderLostReason::Reconfigured(id) => format!("reconfiguration; server {} leads", id.0),
             LeaderLostReason::Gap => "leader's DIFF skips a transaction".into(),
+            LeaderLostReason::CommitsLost => {
+                "the leader lacks committed transactions, because the oracle authorized a server \
+                 that was behind; they are lost"
+                    .into()
+            }
             LeaderLostReason::ProtocolViolation => "protocol violation by the leader".into(),
         },
     }

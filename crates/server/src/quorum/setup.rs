@@ -92,6 +92,8 @@ pub(crate) fn quorum_settings(ensemble: &Ensemble, config: &ServerConfig) -> Quo
             voters_min: if ensemble.standalone_enabled { 2 } else { 1 },
             allows_multi_address: ensemble.multi_address.allows_lines,
         }),
+        has_oracle: false,
+        observer_master_seed: None,
         timing: Timing {
             tick_ms,
             init_ms: ticks(ensemble.init_limit),

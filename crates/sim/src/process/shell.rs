@@ -108,7 +108,7 @@ impl Shell for SimShell {
                 self.shared.disk_queue.lock().push_append(append, self.now_ms);
             }
             Effect::Disk(op) => self.shared.disk_queue.lock().push_op(op),
-            Effect::Connect(leader) => {
+            Effect::Connect(leader) | Effect::ConnectToMaster(leader) => {
                 self.effects.push_back(HostEffect::Connect(leader, self.links.begin_attempt()));
             }
             Effect::Disconnect(peer, _) => _ = self.update_links(|links| links.disconnect(peer)),

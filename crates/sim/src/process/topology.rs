@@ -49,6 +49,8 @@ impl Topology {
             ensemble: QuorumConfig::new(self.quorum(), observers.collect()),
             pending: None,
             reconfig: None,
+            has_oracle: false,
+            observer_master_seed: None,
             timing: Timing {
                 tick_ms: 1000,
                 init_ms: 5000,

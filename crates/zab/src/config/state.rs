@@ -14,6 +14,7 @@ use alloc::sync::Arc;
 use base::{ServerId, Zxid, mutant};
 
 use super::QuorumConfig;
+use crate::quorum::Quorum;
 
 /// The configurations that a server keeps durably.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -38,12 +39,15 @@ pub struct ConfigState {
     /// The different list that each voter has reported, and when. During a rolling restart that
     /// changes the list, a quorum of either list could elect a leader, and no version orders them.
     foreign: BTreeMap<ServerId, (Arc<QuorumConfig>, i64)>,
+    has_oracle: bool,
+    /// The voter that the oracle lets be a quorum alone, and the one that it does without.
+    lone_voter: Option<(ServerId, ServerId)>,
 }
 
 impl From<QuorumConfig> for ConfigState {
     /// A membership that never changes (`reconfigEnabled=false`).
     fn from(config: QuorumConfig) -> ConfigState {
-        ConfigState { membership: config.into(), is_dynamic: false, foreign: BTreeMap::new() }
+        ConfigState::new(config.into(), false)
     }
 }
 
@@ -52,8 +56,19 @@ impl ConfigState {
     #[must_use]
     pub fn dynamic(Membership { committed, pending }: Membership) -> ConfigState {
         let pending = pending.filter(|pending| pending.version > committed.version);
-        let membership = Membership { committed, pending };
-        ConfigState { membership, is_dynamic: true, foreign: BTreeMap::new() }
+        ConfigState::new(Membership { committed, pending }, true)
+    }
+
+    fn new(membership: Membership, is_dynamic: bool) -> ConfigState {
+        let foreign = BTreeMap::new();
+        ConfigState { membership, is_dynamic, foreign, has_oracle: false, lone_voter: None }
+    }
+
+    /// Adds an [oracle](crate::Input::OracleAnswered). It counts whenever the committed
+    /// configuration is a majority of two voters.
+    #[must_use]
+    pub fn with_oracle(self) -> ConfigState {
+        ConfigState { has_oracle: true, ..self }
     }
 
     pub(crate) fn is_dynamic(&self) -> bool {
@@ -92,6 +107,7 @@ impl ConfigState {
             return false;
         }
         self.membership.pending.take_if(|pending| pending.version <= config.version);
+        self.lone_voter.take_if(|(voter, absent)| partner_in(&config, *voter) != Some(*absent));
         self.membership.committed = config;
         self.foreign.clear();
         true
@@ -132,8 +148,8 @@ impl ConfigState {
 
     /// True if a quorum of the committed configuration agrees, and one of the pending.
     pub(crate) fn is_quorum(&self, agrees: impl Fn(ServerId) -> bool) -> bool {
-        self.committed().quorum.is_met(&agrees)
-            && self.pending().is_none_or(|pending| pending.quorum.is_met(&agrees))
+        self.is_met(self.committed(), &agrees)
+            && self.pending().is_none_or(|pending| self.is_met(pending, &agrees))
     }
 
     /// True if the servers that agree can elect a leader.
@@ -158,11 +174,37 @@ impl ConfigState {
     /// it, needs the joint quorum.
     pub(crate) fn is_commit_quorum(&self, zxid: Zxid, logged: impl Fn(ServerId) -> bool) -> bool {
         let Some(pending) = self.pending().filter(|pending| pending.version <= zxid) else {
-            return self.committed().quorum.is_met(logged);
+            return self.is_met(self.committed(), logged);
         };
         mutant!(CommitIgnoresNewQuorum, return self.committed().quorum.is_met(logged));
         mutant!(CommitIgnoresOldQuorum, return pending.quorum.is_met(logged));
-        self.committed().quorum.is_met(&logged) && pending.quorum.is_met(&logged)
+        self.is_met(self.committed(), &logged) && self.is_met(pending, &logged)
+    }
+
+    /// True if the servers that agree are a quorum of `config`. The oracle speaks only for the two
+    /// voters that it was asked about.
+    pub(crate) fn is_met(&self, config: &QuorumConfig, agrees: impl Fn(ServerId) -> bool) -> bool {
+        config.quorum.is_met(&agrees)
+            || self.lone_voter.is_some_and(|(voter, absent)| {
+                partner_in(config, voter) == Some(absent) && agrees(voter)
+            })
+    }
+
+    // --- the oracle
+
+    /// True if one voter may lead alone, as far as the oracle allows.
+    pub(crate) fn is_oracle_active(&self) -> bool {
+        self.committed().quorum.voters().next().and_then(|it| self.oracle_partner(it)).is_some()
+    }
+
+    /// The other voter, if the oracle is active and this server is a voter.
+    pub(crate) fn oracle_partner(&self, voter: ServerId) -> Option<ServerId> {
+        self.has_oracle.then(|| partner_in(self.committed(), voter))?
+    }
+
+    /// Lets the first voter be a quorum without the second. Returns true if that is a change.
+    pub(crate) fn set_lone_voter(&mut self, lone_voter: Option<(ServerId, ServerId)>) -> bool {
+        core::mem::replace(&mut self.lone_voter, lone_voter) != lone_voter
     }
 
     // --- foreign lists
@@ -219,4 +261,11 @@ impl ConfigState {
     pub(crate) fn expire_lists(&mut self, before_ms: i64) {
         self.foreign.retain(|_, (_, reported_ms)| *reported_ms >= before_ms);
     }
+}
+
+/// The other voter, if the configuration is a majority of `voter` and one more.
+fn partner_in(config: &QuorumConfig, voter: ServerId) -> Option<ServerId> {
+    let Quorum::Majority(voters) = &config.quorum else { return None };
+    let is_pair = voters.len() == 2 && voters.contains(&voter);
+    voters.iter().copied().find(|other| is_pair && *other != voter)
 }

@@ -8,7 +8,8 @@
 //! # Invariants
 //! - Within a round a server's vote only improves, and the round number never decreases while it is
 //!   looking.
-//! - A server is elected only if a quorum, itself included, voted for it in one round.
+//! - A server is elected only if a quorum, itself included, voted for it in one round. With an
+//!   oracle, it may be that quorum alone.
 
 #[cfg(test)]
 mod tests;
@@ -32,6 +33,10 @@ pub struct ElectionTimeouts {
     /// an outage. Java uses one minute.
     pub resend_ms_max: i64,
 }
+
+/// How many times longer the final wait is if only the oracle makes the quorum. The other voter may
+/// have a newer history, and its connection may still be opening.
+const ORACLE_SETTLE_FACTOR: i64 = 5;
 
 impl Default for ElectionTimeouts {
     fn default() -> ElectionTimeouts {
@@ -195,6 +200,13 @@ impl Election {
         }
     }
 
+    /// Counts the votes again, after the rule for a quorum has changed.
+    pub fn recount(&mut self, ctx: ElectionContext<'_>) {
+        if let Some(search) = self.take_search() {
+            self.try_decide(search, ctx);
+        }
+    }
+
     /// Only voters are waited for. Any id may connect, so the set must not grow with the others.
     fn mark_lost(&mut self, server: ServerId, ctx: ElectionContext<'_>) {
         if ctx.config.is_voter(server) {
@@ -335,6 +347,7 @@ impl Election {
             && (is_empty || ctx.config.is_voter(notification.vote.leader));
         // During the final wait, only a better candidate opens another round.
         let is_late = search.decide_at_ms.is_some()
+            && !ctx.config.is_oracle_active()
             && notification.round != self.round
             && !is_better(notification.vote, search.vote, ctx);
         match notification.state {
@@ -386,7 +399,11 @@ impl Election {
         notification: Notification,
         ctx: ElectionContext<'_>,
     ) -> bool {
-        let Notification { vote, round, .. } = notification;
+        let Notification { vote, round, state } = notification;
+        // With an oracle, a leader may have no follower that could vouch for it.
+        if ctx.config.is_oracle_active() && state == State::Leading && from == vote.leader {
+            return true;
+        }
         let quorum = &ctx.config.config_of(vote.leader).quorum;
         let leads = |votes: &BTreeMap<ServerId, Notification>| match vote.leader == self.me {
             true => round == self.round,
@@ -456,7 +473,8 @@ impl Election {
             if voters.all(|voter| has_agreed(voter) || self.lost.contains(&voter)) {
                 return self.decide(&search, search.vote, self.round, ctx);
             }
-            search.decide_at_ms.get_or_insert(ctx.now_ms + self.timeouts.settle_ms);
+            let factor = if ctx.config.is_oracle_active() { ORACLE_SETTLE_FACTOR } else { 1 };
+            search.decide_at_ms.get_or_insert(ctx.now_ms + self.timeouts.settle_ms * factor);
         } else {
             search.decide_at_ms = None;
         }

@@ -39,7 +39,7 @@ impl Leader {
     }
 
     /// Confirms the highest ping that a quorum has answered.
-    fn check_ping_quorum<P>(&mut self, ctx: &mut Context<'_, P>) {
+    pub(super) fn check_ping_quorum<P>(&mut self, ctx: &mut Context<'_, P>) {
         let last_ping = self.learners.last_ping();
         let is_answered = |ping_seq: &PingSeq| {
             has_quorum(true, self.learners.select(|it| it.acked_ping() >= *ping_seq), ctx)

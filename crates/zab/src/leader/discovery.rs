@@ -32,7 +32,7 @@ const EPOCHS_AHEAD_MAX: u32 = 1 << 16;
 
 /// True if the zxid names a transaction of a standalone run. Equal zxids then do not imply equal
 /// history.
-pub(super) fn is_standalone_zxid(zxid: Zxid) -> bool {
+pub(crate) fn is_standalone_zxid(zxid: Zxid) -> bool {
     zxid.epoch() == Epoch::ZERO && zxid > Zxid::ZERO
 }
 
@@ -121,6 +121,13 @@ impl Leader {
                 highest = highest.max(ctx.config.latest_version().epoch());
             }
             self.epoch = highest.next();
+            // Voters with an oracle choose epochs without each other. The lower id takes the odd
+            // ones, so that even after a wrong answer no zxid names two transactions (C-103).
+            if let Some(partner) = ctx.config.oracle_partner(ctx.me)
+                && self.epoch.0.is_multiple_of(2) == (ctx.me < partner)
+            {
+                self.epoch = self.epoch.next();
+            }
             mutant!(EpochUsedAgain, self.epoch = highest);
             mutant!(OldEpochJoined, self.epoch = self.initial.epoch().next());
             self.enter(Phase::SavingAcceptedEpoch, ctx);

@@ -23,8 +23,10 @@ use alloc::collections::BTreeSet;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
+pub(crate) use self::discovery::is_standalone_zxid;
+use self::learners::AckTimer;
 pub use self::learners::LearnerStatus;
-use self::learners::{AckTimer, LearnerSet};
+pub(crate) use self::learners::{AckKind, LearnerSet};
 use crate::ahead::AheadLearners;
 use crate::history::History;
 use crate::packet::{Packet, PingSeq};
@@ -207,6 +209,22 @@ impl Leader {
             | Packet::Ping(_) => self.drop_learner(from, Some(PeerFault::UnexpectedPacket), ctx),
         }
         Ok(())
+    }
+
+    /// True if the server is a synchronized follower that has sent something since that time.
+    pub(crate) fn has_live_follower(&self, server: ServerId, since_ms: i64) -> bool {
+        self.has_synced_follower(server)
+            && self.learners.select(|learner| learner.was_seen_since(since_ms))(server)
+    }
+
+    /// Repeats each decision that waits for a quorum, after the rule for one has changed.
+    pub(crate) fn recount<P: Clone>(&mut self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
+        if self.is_leading() {
+            self.advance_commit(history, ctx);
+            self.check_ping_quorum(ctx);
+        } else {
+            self.advance_discovery(history, ctx);
+        }
     }
 
     /// Forgets a learner whose link has ended.

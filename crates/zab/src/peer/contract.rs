@@ -58,6 +58,9 @@ pub enum Input<P> {
     Shutdown,
     /// The tree is corrupt. A learner stops serving, and asks its leader for a snapshot.
     Resync,
+    /// The oracle authorizes this server until this time, on the monotonic clock, or does not. It
+    /// has no effect without [`ConfigState::with_oracle`](crate::ConfigState::with_oracle).
+    OracleAnswered(Option<i64>),
     /// The deadline from [`Peer::poll_timeout`](crate::Peer::poll_timeout) has passed.
     Tick,
 }
@@ -70,6 +73,8 @@ pub enum Effect<P> {
     Notify(ServerId, Notification),
     /// Opens a link to a leader.
     Connect(ServerId),
+    /// Opens a link to a follower's observer master port. Otherwise like [`Effect::Connect`].
+    ConnectToMaster(ServerId),
     /// Sends a packet on a link.
     Send(ServerId, Packet<P>),
     /// Brings a learner up to a zxid, in order with the other packets on its link. The caller sends
@@ -143,6 +148,11 @@ pub enum PeerFault {
     Timeout,
     /// The peer responds, but has not acknowledged a proposal within `syncLimit`.
     NotAcking,
+    /// The peer is an observer with a newer history or configuration than this observer master.
+    AheadOfMaster,
+    /// The peer is an observer, and too many of the requests that this observer master has relayed
+    /// await the leader's reply.
+    RelayFull,
 }
 
 /// Why a server's role has ended.

@@ -3,8 +3,8 @@
 //!
 //! This file holds the state, the public methods and the dispatch of inputs. [`contract`] defines
 //! the inputs and effects, [`transitions`] changes the role, [`disk`] handles completed disk
-//! operations, [`reconfig`] changes the membership, and [`context`] lends the state to the current
-//! role.
+//! operations, [`reconfig`] changes the membership, [`oracle`] lets one of two voters go on alone,
+//! and [`context`] lends the state to the current role.
 //!
 //! # Invariant
 //! The peer alone owns what outlives a role: the configuration, the epochs and the history.
@@ -12,6 +12,7 @@
 mod context;
 mod contract;
 mod disk;
+mod oracle;
 mod reconfig;
 mod transitions;
 
@@ -25,9 +26,11 @@ pub use self::contract::{Effect, ElectionCause, Input, PeerFault};
 use self::disk::DiskHealth;
 use crate::config::{ConfigState, Membership, QuorumConfig};
 use crate::election::{Election, ElectionContext};
+use crate::follower::Follower;
 use crate::history::History;
 use crate::leader::{Leader, LearnerStatus};
 use crate::link::LeaderLostReason;
+use crate::master::{MasterRotation, ObserverMaster};
 use crate::packet::{LearnerInfo, Packet, PingSeq};
 use crate::role::Role;
 use crate::vote::{Notification, State};
@@ -54,6 +57,10 @@ pub struct Peer<P> {
     /// The epoch in which this server cannot synchronize from its own data, and asks for a
     /// snapshot.
     needs_snapshot_in: Option<Epoch>,
+    /// `None` unless followers serve observers.
+    masters: Option<MasterRotation>,
+    /// When the oracle's last yes expires; `None` after a no.
+    authorized_until_ms: Option<i64>,
     disk: DiskHealth,
     is_shutting_down: bool,
     /// True once this server has been found [ahead](LeaderLostReason::Ahead) of a confirmed leader.
@@ -89,6 +96,8 @@ impl<P: Clone> Peer<P> {
             early_learners: BTreeMap::new(),
             failures: 0,
             needs_snapshot_in: None,
+            masters: None,
+            authorized_until_ms: None,
             disk: DiskHealth::Healthy,
             is_shutting_down: false,
             is_quarantined: false,
@@ -105,6 +114,18 @@ impl<P: Clone> Peer<P> {
         self.effects.clear();
         self.election = Election::new(self.me, self.timing.election);
         self.start_election(now_ms, None);
+    }
+
+    /// Makes this server serve observers while it follows, and connect to a follower while it is an
+    /// observer. `seed` decides the order in which it tries them.
+    pub fn enable_observer_masters(&mut self, seed: u64) {
+        self.masters = Some(MasterRotation::new(seed));
+    }
+
+    /// True if this server follows, and serves the observers that connect to it.
+    #[must_use]
+    pub fn is_observer_master(&self) -> bool {
+        self.masters.is_some() && matches!(self.role, Role::Following(_))
     }
 
     /// True if this server stays out of the ensemble until an operator intervenes.
@@ -130,7 +151,8 @@ impl<P: Clone> Peer<P> {
         self.role.leader().map(Leader::epoch)
     }
 
-    /// The leader that this server follows or observes, once synchronization is complete.
+    /// The leader that this server follows or observes, or its observer master, once
+    /// synchronization is complete.
     #[must_use]
     pub fn followed_leader(&self) -> Option<ServerId> {
         self.role.serving_link().map(|link| link.leader)
@@ -174,10 +196,11 @@ impl<P: Clone> Peer<P> {
         self.config.membership()
     }
 
-    /// The connected learners.
+    /// The connected learners of a leader, or the observers of an observer master.
     pub fn learners(&self) -> impl Iterator<Item = LearnerStatus> {
         let leader = if let Role::Leading(leader) = &self.role { Some(leader) } else { None };
-        leader.into_iter().flat_map(Leader::learners)
+        let observers = self.role.master().into_iter().flat_map(ObserverMaster::observers);
+        leader.into_iter().flat_map(Leader::learners).chain(observers)
     }
 
     /// Returns the next effect.
@@ -222,11 +245,13 @@ impl<P: Clone> Peer<P> {
     /// unnoticed. [`Effect::Confirmed`] reports success. Returns `None` if this server does not
     /// lead.
     pub fn confirm_leadership(&mut self, now_ms: i64) -> Option<PingSeq> {
+        self.consult_oracle(now_ms);
         self.with_role(now_ms, |role, _, ctx| Some(role.leader_mut()?.confirm_leadership(ctx)))
     }
 
     /// Handles an event.
     pub fn handle(&mut self, now_ms: i64, input: Input<P>) {
+        self.consult_oracle(now_ms);
         match input {
             // Following a leader would revoke the abstention.
             Input::Notified(..) | Input::NotifiedWithConfig(..) if self.abstains() => {}
@@ -251,13 +276,17 @@ impl<P: Clone> Peer<P> {
             Input::SnapshotSending(server) => self.with_role(now_ms, |role, _, ctx| {
                 if let Role::Leading(leader) = role {
                     leader.handle_sync_progress(server, ctx);
+                } else if let Role::Following(follower) = role {
+                    follower.master.record_activity(server, now_ms);
                 }
             }),
             Input::SnapshotReceived(snapshot) => self.handle_snapshot_received(snapshot),
             Input::Shutdown => self.handle_shutdown(now_ms),
             Input::Resync => self.handle_resync(now_ms),
+            Input::OracleAnswered(until_ms) => self.authorized_until_ms = until_ms,
             Input::Tick => self.tick(now_ms),
         }
+        self.consult_oracle(now_ms);
         self.end_hand_over(now_ms);
         self.drain_election(now_ms);
         // Replies to looking servers carry the established epoch.
@@ -301,6 +330,13 @@ impl<P: Clone> Peer<P> {
         {
             self.early_learners.insert(from, *info);
             return;
+        }
+        if self.is_observer_master() && !self.role.is_linked_to(from) {
+            return self.with_role(now_ms, |role, history, ctx| {
+                if let Role::Following(Follower { link, master, .. }) = role {
+                    master.receive(from, &packet, link.epoch, history, ctx);
+                }
+            });
         }
         if let (Role::Leading(_), Packet::LearnerInfo { .. }) = (&self.role, &packet) {
             self.election.record_follower(from);

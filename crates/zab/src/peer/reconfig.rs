@@ -33,11 +33,8 @@ impl<P: Clone> Peer<P> {
         }
         let next = self.config().changed(change, rules, leader.end(&self.history).next())?;
         // A change cannot be withdrawn, so it would block all writes until its quorum appears.
-        if next.quorum.is_met(|server| server == self.me || leader.has_synced_follower(server)) {
-            Ok(next)
-        } else {
-            Err(ReconfigError::NoQuorum)
-        }
+        let is_synced = |server| server == self.me || leader.has_synced_follower(server);
+        if self.config.is_met(&next, is_synced) { Ok(next) } else { Err(ReconfigError::NoQuorum) }
     }
 
     /// Proposes the transaction that carries the result of [`Peer::check_reconfig`]. Returns `None`

@@ -26,6 +26,9 @@ const BACKOFF_MS: i64 = 25;
 /// Caps the exponent, at more doublings than the maximum backoff needs.
 const BACKOFF_DOUBLINGS: u32 = 10;
 
+/// The number of backoffs that are shorter than a second.
+const SHORT_BACKOFFS: u32 = 5;
+
 impl<P: Clone> Peer<P> {
     /// Ends the current role. An election follows, unless a reconfiguration has named the leader.
     pub(super) fn start_election(&mut self, now_ms: i64, cause: Option<ElectionCause>) {
@@ -112,17 +115,32 @@ impl<P: Clone> Peer<P> {
         }
         let early = core::mem::take(&mut self.early_learners).into_keys();
         self.effects.extend(early.map(|server| Effect::Disconnect(server, None)));
-        self.connect(now_ms, leader);
+        let upstream = self.choose_master(leader).unwrap_or(leader);
+        self.connect(now_ms, upstream, leader);
     }
 
-    fn connect(&mut self, now_ms: i64, leader: ServerId) {
+    /// The server that an observer tries next, if it uses observer masters. After failing for about
+    /// `initLimit`, it also tries the leader.
+    fn choose_master(&mut self, leader: ServerId) -> Option<ServerId> {
+        let masters = self.masters.as_mut().filter(|_| self.config.is_observer(self.me))?;
+        let full_backoffs = i64::from(self.failures.saturating_sub(SHORT_BACKOFFS));
+        let tries_leader = full_backoffs * self.timing.backoff_ms_max >= self.timing.init_ms;
+        Some(masters.advance(self.config.committed(), leader, tries_leader))
+    }
+
+    /// Connects to `leader`, which is the `elected` leader or an observer master.
+    fn connect(&mut self, now_ms: i64, leader: ServerId, elected: ServerId) {
         self.role.change_to(Role::Connecting(LeaderLink {
             leader,
+            elected,
             epoch: Epoch::ZERO,
             is_observer: self.is_observer(),
             due_ms: now_ms + self.timing.init_ms,
         }));
-        self.effects.push_back(Effect::Connect(leader));
+        self.effects.push_back(match leader == elected {
+            true => Effect::Connect(leader),
+            false => Effect::ConnectToMaster(leader),
+        });
     }
 
     fn start_leading(&mut self, now_ms: i64) {
@@ -153,15 +171,20 @@ impl<P: Clone> Peer<P> {
     ) {
         let Err(cause) = self.with_role(now_ms, act) else { return };
         match self.role.link().copied() {
-            Some(LeaderLink { leader, epoch, .. })
+            Some(LeaderLink { leader, elected, epoch, .. })
                 if cause == ElectionCause::LeaderLost(LeaderLostReason::NeedsSnapshot) =>
             {
                 self.needs_snapshot_in = Some(epoch);
                 self.effects.push_back(Effect::Disconnect(leader, None));
-                self.connect(now_ms, leader);
+                self.connect(now_ms, leader, elected);
             }
             Some(LeaderLink { epoch, .. })
-                if cause == ElectionCause::LeaderLost(LeaderLostReason::Gap) =>
+                if matches!(
+                    cause,
+                    ElectionCause::LeaderLost(
+                        LeaderLostReason::Gap | LeaderLostReason::CommitsLost
+                    )
+                ) =>
             {
                 self.needs_snapshot_in = Some(epoch);
                 self.start_election(now_ms, Some(cause));
@@ -195,8 +218,10 @@ impl<P: Clone> Peer<P> {
     pub(super) fn handle_connected(&mut self, now_ms: i64, to: ServerId) {
         let needs_snapshot_in = self.needs_snapshot_in;
         self.with_role(now_ms, |role, _, ctx| {
-            if matches!(role, Role::Connecting(link) if link.leader == to) {
-                role.change_to(Role::Learning(Learner::start(to, needs_snapshot_in, ctx)));
+            if let Role::Connecting(link) = *role
+                && link.leader == to
+            {
+                role.change_to(Role::Learning(Learner::start(link, needs_snapshot_in, ctx)));
             }
         });
     }

@@ -133,6 +133,9 @@ pub(super) struct Cluster {
     pub(super) changes: BTreeMap<Zxid, Arc<QuorumConfig>>,
     /// True if an operator has put old data on a quorum.
     pub(super) was_restored: bool,
+    /// The seed of the observers' choice, if followers serve them.
+    pub(super) observer_masters: Option<u64>,
+    pub(super) has_oracle: bool,
 }
 
 /// The data for a learner that lags beyond the retained history: sometimes a DIFF from the log on
@@ -172,6 +175,8 @@ impl Cluster {
             proposed: 0,
             changes: BTreeMap::new(),
             was_restored: false,
+            observer_masters: None,
+            has_oracle: false,
         }
     }
 
@@ -268,7 +273,11 @@ impl Cluster {
             false => History::recovered(base, entries, Zxid::ZERO, limits),
         };
         let config = server.config.clone().unwrap_or_else(|| ensemble.into());
+        let config = if self.has_oracle { config.with_oracle() } else { config };
         let mut peer = Peer::new(id, config, timing, server.epochs, history, now_ms);
+        if let Some(seed) = self.observer_masters {
+            peer.enable_observer_masters(seed + id.0.cast_unsigned());
+        }
         if server.is_quarantined {
             peer.restore_quarantine(now_ms);
         }
@@ -353,6 +362,7 @@ impl Cluster {
                     self.last_sent.insert((id, to), notification);
                 }
                 Effect::Connect(leader) => self.connect(id, leader),
+                Effect::ConnectToMaster(master) => self.connect_to_master(id, master),
                 Effect::Send(to, packet) => {
                     server.check(&packet);
                     self.send(id, to, Frame::Packet(packet));
@@ -409,6 +419,13 @@ impl Cluster {
                     self.end_links(id);
                 }
             }
+        }
+    }
+
+    fn connect_to_master(&mut self, id: ServerId, master: ServerId) {
+        match self.servers[&master].peer.as_ref().is_some_and(Peer::is_observer_master) {
+            true => self.connect(id, master),
+            false => self.handle(id, Input::Disconnected(master)),
         }
     }
 

@@ -28,7 +28,10 @@ fn network_input(prng: &mut Prng, peer: &Peer<u32>, epoch: Epoch) -> Input<u32> 
             return Input::Notified(from, Notification { state, vote, round });
         }
         4 => return pick(prng, &[Input::Unreachable as fn(_) -> _, Input::Disconnected])(from),
-        5 | 6 => Packet::LearnerInfo(LearnerInfo::follower(epoch)),
+        5 | 6 => Packet::LearnerInfo(LearnerInfo {
+            is_observer: from == ServerId(3),
+            ..LearnerInfo::follower(epoch)
+        }),
         7 | 8 => Packet::AckEpoch { current: pick(prng, &[None, Some(Epoch::ZERO)]), last: zxid },
         9 | 10 => Packet::Ack(zxid),
         11 => pick(prng, &[Packet::Pong as fn(_) -> _, Packet::Ping])(zxid.0),
@@ -55,6 +58,9 @@ fn no_input_from_the_network_causes_a_panic() {
         let history =
             History::recovered(Zxid::ZERO, [], Zxid::ZERO, Retention { count: 3, bytes: 9 });
         let mut peer = Peer::new(ServerId(1), config, TIMING, Epochs::default(), history, 0);
+        if seed % 2 == 0 {
+            peer.enable_observer_masters(seed);
+        }
         let (mut epoch, mut completions) = (Epoch::ZERO, VecDeque::new());
         let vote = Vote { epoch, zxid: Zxid::ZERO, leader: ServerId(pick(&mut prng, &[1, 2])) };
         peer.handle(

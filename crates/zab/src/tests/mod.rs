@@ -11,6 +11,8 @@ mod fingerprint;
 mod invalid_input;
 mod known_faults;
 mod learner;
+mod observer_masters;
+mod oracle;
 mod random;
 mod reconfig;
 mod restores;

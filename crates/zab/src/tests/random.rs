@@ -69,6 +69,7 @@ impl Run {
     /// True if any one server can lose its log without the loss of a committed transaction.
     fn can_lose_a_log(&self) -> bool {
         self.voters > 2
+            && !self.cluster.has_oracle
             && self.cluster.changes.is_empty()
             && self.cluster.servers.values().all(|server| !server.is_lost)
     }

@@ -10,15 +10,15 @@ use super::cluster::{Action, Cluster};
 use super::random::{Run, TIMING};
 use crate::{ConfigChange, ConfigState, Peer, QuorumConfig, ReconfigError};
 
-fn line(id: i64, role: &str) -> String {
+pub(super) fn line(id: i64, role: &str) -> String {
     format!("server.{id}=h{id}:1:2:{role};3")
 }
 
-fn members(ids: impl IntoIterator<Item = i64>) -> String {
+pub(super) fn members(ids: impl IntoIterator<Item = i64>) -> String {
     ids.into_iter().map(|id| line(id, "participant")).collect::<Vec<_>>().join(",")
 }
 
-fn list(ids: impl IntoIterator<Item = i64>) -> QuorumConfig {
+pub(super) fn list(ids: impl IntoIterator<Item = i64>) -> QuorumConfig {
     QuorumConfig::parse(&members(ids).replace(',', "\n")).unwrap()
 }
 
@@ -36,13 +36,13 @@ impl Run {
         run
     }
 
-    fn restart(&mut self, id: i64, config: ConfigState) {
+    pub(super) fn restart(&mut self, id: i64, config: ConfigState) {
         self.cluster.act(Action::Crash(ServerId(id)));
         self.cluster.servers.get_mut(&ServerId(id)).unwrap().config = Some(config);
         self.cluster.act(Action::Start(ServerId(id)));
     }
 
-    fn converge(&mut self) {
+    pub(super) fn converge(&mut self) {
         for _ in 0..150 {
             self.settle();
             self.pass_time();
@@ -50,21 +50,21 @@ impl Run {
         self.settle();
     }
 
-    fn peers(&self) -> impl Iterator<Item = &Peer<u32>> {
+    pub(super) fn peers(&self) -> impl Iterator<Item = &Peer<u32>> {
         self.cluster.servers.values().filter_map(|server| server.peer.as_ref())
     }
 
-    fn leaders(&self) -> Vec<i64> {
+    pub(super) fn leaders(&self) -> Vec<i64> {
         self.peers().filter(|peer| peer.leading_epoch().is_some()).map(|peer| peer.id().0).collect()
     }
 
-    fn change_to(&mut self, members: &str) -> Result<(), ReconfigError> {
+    pub(super) fn change_to(&mut self, members: &str) -> Result<(), ReconfigError> {
         let change = ConfigChange { members: Some(members), ..ConfigChange::default() };
         self.cluster.reconfigure(ServerId(self.leaders()[0]), &change)
     }
 
     /// Asserts that all running servers follow one leader, and get its next transaction.
-    fn assert_one_history(&mut self, seed: u64) {
+    pub(super) fn assert_one_history(&mut self, seed: u64) {
         let [leader] = self.leaders()[..] else { panic!("seed {seed}: {:#?}", self.cluster) };
         let committed = self.cluster.committed.len();
         self.cluster.act(Action::Propose(ServerId(leader)));

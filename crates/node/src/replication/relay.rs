@@ -1,0 +1,69 @@
+//! What an observer master remembers about the requests that it relays to the leader.
+//!
+//! The leader takes the master for the owner of every session behind it. So the master alone can
+//! tell that a session has moved from one of its observers to another, or to the master itself.
+
+use alloc::collections::{BTreeMap, VecDeque};
+
+use base::{ServerId, SessionId};
+
+#[derive(Default)]
+pub(crate) struct Relay {
+    /// The server, an observer or the master, that a session has last connected to. Only open
+    /// sessions that have been on an observer have an entry.
+    owners: BTreeMap<SessionId, ServerId>,
+    /// The unanswered revalidations, oldest first, each with its observer unless that has left.
+    revalidations: VecDeque<(SessionId, Option<ServerId>)>,
+}
+
+impl Relay {
+    /// Records that a session was created on an observer.
+    pub(crate) fn record_created(&mut self, session: SessionId, observer: ServerId) {
+        self.owners.insert(session, observer);
+    }
+
+    /// Records that a session moves to an observer, which awaits the leader's verdict.
+    pub(crate) fn record_revalidation(&mut self, session: SessionId, observer: ServerId) {
+        self.owners.insert(session, observer);
+        self.revalidations.push_back((session, Some(observer)));
+    }
+
+    /// Records that a session moves to the master itself.
+    pub(crate) fn record_reconnect(&mut self, session: SessionId, master: ServerId) {
+        self.owners.entry(session).and_modify(|owner| *owner = master);
+    }
+
+    pub(crate) fn forget_session(&mut self, session: SessionId) {
+        self.owners.remove(&session);
+    }
+
+    /// True if the session is known to have left this observer.
+    pub(crate) fn has_moved(&self, session: SessionId, observer: ServerId) -> bool {
+        self.owners.get(&session).is_some_and(|owner| *owner != observer)
+    }
+
+    /// True if the leader's verdict on this session answers an observer, not the master itself.
+    pub(crate) fn awaits_verdict(&self, session: SessionId) -> bool {
+        self.revalidations.front().is_some_and(|(oldest, _)| *oldest == session)
+    }
+
+    /// Completes the oldest revalidation, and returns its observer unless that has left.
+    pub(crate) fn take_revalidation(&mut self, is_valid: bool) -> Option<ServerId> {
+        let (session, observer) = self.revalidations.pop_front()?;
+        if !is_valid {
+            self.forget_session(session);
+        }
+        observer
+    }
+
+    pub(crate) fn pending_revalidations(&self) -> usize {
+        self.revalidations.len()
+    }
+
+    /// Keeps verdicts that are still to come off the observer's next link.
+    pub(crate) fn forget_observer(&mut self, observer: ServerId) {
+        for (_, waiter) in &mut self.revalidations {
+            waiter.take_if(|waiter| *waiter == observer);
+        }
+    }
+}
