@@ -14,6 +14,8 @@ mod kubernetes;
 mod libraries;
 mod mixed;
 mod multi_address;
+mod observer_master;
+mod oracle;
 mod recovery;
 mod requests;
 mod rolling;

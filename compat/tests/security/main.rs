@@ -2,6 +2,7 @@
 
 mod client_sasl;
 mod kerberos;
+mod observer_master;
 mod our_client;
 mod quorum_sasl;
 mod tls;

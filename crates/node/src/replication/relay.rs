@@ -67,3 +67,34 @@ impl Relay {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SESSION: SessionId = SessionId(7);
+    const FIRST: ServerId = ServerId(4);
+    const SECOND: ServerId = ServerId(5);
+
+    #[test]
+    fn verdicts_go_to_their_observers_in_order_and_skip_a_link_that_has_ended() {
+        let mut relay = Relay::default();
+        for observer in [FIRST, SECOND, FIRST] {
+            relay.record_revalidation(SESSION, observer);
+        }
+        assert!(relay.awaits_verdict(SESSION) && !relay.awaits_verdict(SessionId(8)));
+        assert_eq!(relay.take_revalidation(true), Some(FIRST));
+        relay.forget_observer(SECOND);
+        assert_eq!([true; 2].map(|it| relay.take_revalidation(it)), [None, Some(FIRST)]);
+        assert!(relay.has_moved(SESSION, SECOND) && !relay.has_moved(SESSION, FIRST));
+    }
+
+    #[test]
+    fn only_live_sessions_that_have_been_on_an_observer_take_memory() {
+        let mut relay = Relay::default();
+        relay.record_reconnect(SessionId(8), ServerId(1));
+        relay.record_revalidation(SESSION, FIRST);
+        relay.take_revalidation(false);
+        assert!(relay.owners.is_empty() && relay.revalidations.is_empty());
+    }
+}

@@ -363,7 +363,8 @@ fn quorum_gauges(driver: &Driver, state: &DriverState, now_ms: i64) -> Option<Qu
         uptime_ms: u64::try_from(now_ms - leadership.since_ms).unwrap_or(0),
         proposal_bytes: leadership.proposal_bytes.map(|bytes| bytes.map(|bytes| bytes as u64)),
     });
-    Some(QuorumGauges { size: state.engine.core.voters()? as u64, leader })
+    let served_observers = state.engine.core.served_observers().map(|count| count as u64);
+    Some(QuorumGauges { size: state.engine.core.voters()? as u64, leader, served_observers })
 }
 
 /// Logs the server's status on SIGQUIT, in place of a JVM's thread dump.

@@ -1,5 +1,6 @@
 //! The ensemble configuration, from the `server.N` lines and related keys.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use base::ServerId;
@@ -10,7 +11,7 @@ use super::dynamic::ConfigFiles;
 use super::error::ConfigError;
 use super::number::is_true;
 use super::quorum_sasl::QuorumSasl;
-use super::settings::Settings;
+use super::settings::{Setting, Settings};
 
 /// Default `commitLogCount`. Java keeps 500 and then reads its log; this default must cover a
 /// restart under load.
@@ -68,6 +69,10 @@ pub struct Ensemble {
     /// `rookeeper.strictMembership`: refuse servers that no `server.N` line names, instead of
     /// letting them follow without a vote.
     pub strict_membership: bool,
+    /// `observerMasterPort`: where followers serve observers.
+    pub observer_master_port: Option<u16>,
+    /// `oraclePath`: the file that may authorize this server to go on without the other voter.
+    pub oracle_path: Option<PathBuf>,
 }
 
 /// The settings for members with several addresses.
@@ -127,6 +132,8 @@ impl Ensemble {
             strict_membership: false,
             local_sessions: local_sessions(settings),
             listen_on_all_ips: settings.flag_in_file("quorumListenOnAllIPs", false),
+            observer_master_port: observer_master_port(settings)?,
+            oracle_path: settings.in_file("oraclePath").map(|setting| setting.value.into()),
         })
     }
 
@@ -147,6 +154,15 @@ impl Ensemble {
     pub fn member_count(&self) -> usize {
         self.membership.committed.addresses.len()
     }
+}
+
+/// As in Java, a number below 1 turns the port off.
+fn observer_master_port(settings: &Settings) -> Result<Option<u16>, ConfigError> {
+    let port = settings.number_in_file("observerMasterPort").filter(|(port, _)| *port > 0);
+    let check = |(port, setting): (i32, Setting)| {
+        u16::try_from(port).map_err(|_| setting.invalid("write a port from 1 to 65535"))
+    };
+    port.map(check).transpose()
 }
 
 fn local_sessions(settings: &Settings) -> LocalSessions {

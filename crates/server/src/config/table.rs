@@ -275,6 +275,8 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("cnxTimeout", member("ms", "`5000`", "Timeout for each attempt to connect to another member.")),
         file("quorumListenOnAllIPs", Bool, member("boolean", "`false`", "Bind the quorum and election ports on all addresses instead of the host in `server.N`.")),
         property("electionPortBindRetry", member("attempts", "`3`", "Attempts to bind those ports, one per second, while the host's name or address is unavailable; 0 is unlimited.")),
+        file("observerMasterPort", Int, member("port", "none", "Port on which followers [serve observers](../operations/observer-masters.md), and to which observers connect.")),
+        file("oraclePath", Text, member("file", "none", "File that authorizes one of two voters to [continue alone](../operations/oracle.md) while it starts with `1`.")),
         property("leaderServes", member("yes, no", "`yes`", "Accept clients while this server leads.")),
         property("commitLogCount", member("transactions", "`50000`", "Recent transactions kept in memory to synchronize learners by DIFF; at least 500.")),
         property("snapshotSizeFactor", member("fraction", "`1`", "A learner that lags further gets a DIFF from the log if that is at most this share of a snapshot's size; at most 1. A negative value never reads the log.")),
@@ -297,9 +299,7 @@ const INACTIVE: &[Key] = &[
     // Keys that only zoo.cfg can set.
     file("connectToLearnerMasterLimit", Int, NOT_FOR_ENSEMBLES),
     file("syncEnabled", Bool, NOT_FOR_ENSEMBLES),
-    file("observerMasterPort", Int, NOT_FOR_ENSEMBLES),
     file("quorum.cnxn.threads.size", Int, JAVA_INTERNAL),
-    file("oraclePath", Text, NOT_FOR_ENSEMBLES),
     file("jvm.pause.monitor", Bool, JVM),
     file("jvm.pause.sleep.time.ms", Long, JVM),
     file("jvm.pause.info-threshold.ms", Long, JVM),
@@ -368,7 +368,10 @@ const INACTIVE: &[Key] = &[
     property("observer.syncEnabled", NOT_FOR_ENSEMBLES),
     property("observer.reconnectDelayMs", NOT_FOR_ENSEMBLES),
     property("observer.election.DelayMs", NOT_FOR_ENSEMBLES),
-    property("observerMaster.sizeLimit", NOT_FOR_ENSEMBLES),
+    property(
+        "observerMaster.sizeLimit",
+        Unsupported("an observer master keeps no cache of its own; see commitLogCount"),
+    ),
     property(
         "kerberos.canonicalizeHostNames",
         Unsupported("hosts are compared as the server.N lines write them"),

@@ -19,7 +19,8 @@ const SASL_KEYS: &[&str] = &[
 ];
 
 /// The keys that only `zoo.cfg` can set.
-const FILE_KEYS: &[&str] = &["reconfigEnabled", "multiAddress.enabled"];
+const FILE_KEYS: &[&str] =
+    &["reconfigEnabled", "multiAddress.enabled", "observerMasterPort", "oraclePath"];
 
 /// Returns one line for each such key that is set.
 pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> {
@@ -74,6 +75,12 @@ fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Optio
         "multiAddress.enabled" if is_member && is_true(&setting.value) => {
             "members listen on and connect to all addresses of a server line"
         }
+        "observerMasterPort"
+            if config.ensemble.as_ref().is_some_and(|it| it.observer_master_port.is_some()) =>
+        {
+            "followers listen on this port, and observers connect to them instead of the leader"
+        }
+        "oraclePath" if is_member => "this file can let one of two voters commit alone",
         "tcpKeepAlive" if is_member => "links between members use keepalive, whatever the value",
         "globalOutstandingLimit" if is_member => {
             let limit = config.limits.global_outstanding_limit;
@@ -116,6 +123,8 @@ mod tests {
             "superUser.1=admin",
             "allowSaslFailedClients=true",
             "tcpKeepAlive=true",
+            "observerMasterPort=2191",
+            "oraclePath=/oracle",
             "reconfigEnabled=true",
             "multiAddress.enabled=true",
             "rookeeper.memoryLimit=1g",

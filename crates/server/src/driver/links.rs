@@ -15,12 +15,15 @@ use tree::{Tree, View};
 
 use crate::driver::membership::{MembershipView, log_awaited_quorum, log_pending};
 use crate::driver::{Event, Message};
+use crate::memory::MemoryBudget;
 use crate::net::link::{Link, SyncWriter};
 
 /// Work that takes too long to run under the driver's lock.
 pub(crate) enum BackgroundJob {
     /// Connect to a leader.
     Connect(ServerId, Attempt),
+    /// Connect to a follower's observer master port.
+    ConnectToMaster(ServerId, Attempt),
     /// Synchronize a learner up to `view`. If the link is gone, only release the view.
     SyncLearner {
         to: Option<SyncWriter>,
@@ -40,6 +43,8 @@ pub(crate) struct PeerLinks {
     left: Condvar,
     /// The membership, for the tasks. It changes only while `votes` is locked.
     view: watch::Sender<MembershipView>,
+    /// The leader, while this server follows it.
+    pub(crate) followed: watch::Sender<Option<ServerId>>,
     /// The vote to send to each member. A newer vote replaces an unsent one.
     votes: Mutex<BTreeMap<ServerId, watch::Sender<Option<Notification>>>>,
     /// Bounded in practice: each link has one sync transfer, and only one connection attempt is
@@ -58,8 +63,8 @@ impl PeerLinks {
         if let Some(pending) = &view.borrow().membership.pending {
             log_pending(me, pending);
         }
-        let (table, votes, transfer) = Default::default();
-        PeerLinks { me, table, left: Condvar::new(), view, votes, jobs, transfer }
+        let (table, followed, votes, transfer) = Default::default();
+        PeerLinks { me, table, left: Condvar::new(), view, followed, votes, jobs, transfer }
     }
 
     /// The current membership.
@@ -92,6 +97,13 @@ impl PeerLinks {
         self.table.lock().iter().filter(|(server, _)| is_counted(*server)).count()
     }
 
+    /// True while so much is unsent to the followed leader that no more requests should be relayed.
+    pub(crate) fn is_leader_link_full(&self) -> bool {
+        let leader = *self.followed.borrow();
+        let link = leader.and_then(|leader| self.link_to(leader));
+        link.is_some_and(|link| link.unsent_bytes() > MemoryBudget::IN_FLIGHT_SOFT.bytes())
+    }
+
     /// Changes the table, and closes the links that have left it.
     fn update<R>(&self, change: impl FnOnce(&mut LinkTable<Arc<Link>>) -> R) -> R {
         let mut table = self.table.lock();
@@ -120,7 +132,11 @@ impl PeerLinks {
             Effect::AwaitingQuorum { config, reported_by } => {
                 log_awaited_quorum(self.me, &config, reported_by);
             }
-            Effect::Connect(leader) | Effect::ConnectToMaster(leader) => {
+            Effect::ConnectToMaster(master) => {
+                let attempt = self.update(LinkTable::begin_attempt);
+                self.spawn_job(BackgroundJob::ConnectToMaster(master, attempt));
+            }
+            Effect::Connect(leader) => {
                 self.spawn_job(BackgroundJob::Connect(
                     leader,
                     self.update(LinkTable::begin_attempt),

@@ -62,6 +62,8 @@ impl Shell for DriverShell<'_> {
         if let Some(links) = &driver.links {
             if matches!(effect, Effect::StartElection(_) | Effect::StartServing(..)) {
                 driver.is_looking.store(core.mode() == ServerMode::Looking, Ordering::Relaxed);
+                let follows = matches!(effect, Effect::StartServing(ServerMode::Following, _));
+                links.followed.send_replace(core.leader().filter(|_| follows));
             }
             self.state_log.record(&effect, links.me, core, now_ms);
             self.quorum_metrics.record_effect(&effect, now_ms, self.recorder);

@@ -9,7 +9,7 @@ pub const GAUGES: &[(&str, &str)] = &[
     ("version", "Version and build date."),
     ("server_state", "`standalone`, `leader`, `follower`, `observer` or `read-only`."),
     ("peer_state", "Members only: the role and the Zab phase, such as `following - broadcast`."),
-    ("observer_master_id", "Observers only: the id of the leader."),
+    ("observer_master_id", "Observers only: the id of its leader or observer master."),
     ("uptime", "Time since the server started."),
     ("znode_count", "Znodes in the tree."),
     ("ephemerals_count", "Ephemeral znodes."),
@@ -39,7 +39,7 @@ pub const GAUGES: &[(&str, &str)] = &[
     ("learners", "Leader only: connected learners."),
     ("synced_followers", "Leader only: synchronized followers that vote."),
     ("synced_non_voting_followers", "Leader only: synchronized followers without a vote."),
-    ("synced_observers", "Leader only: synchronized observers."),
+    ("synced_observers", "Leader and observer masters only: their own synchronized observers."),
     ("pending_syncs", "Leader only: unanswered `sync` requests."),
     ("leader_uptime", "Leader only: time since it became leader."),
     ("last_proposal_size", "Leader only: size of the last proposal; -1 before the first."),
@@ -84,6 +84,8 @@ pub struct QuorumGauges {
     pub size: u64,
     /// Leader gauges; `None` unless this server leads.
     pub leader: Option<LeaderGauges>,
+    /// Synchronized observers; `None` unless this server is an observer master.
+    pub served_observers: Option<u64>,
 }
 
 /// The gauges of a leader. There are none per learner (C-043).
@@ -108,6 +110,7 @@ pub struct LeaderGauges {
 impl QuorumGauges {
     fn entries(&self) -> Vec<Entry> {
         let mut named: Vec<(&str, Value)> = vec![("quorum_size", self.size.into())];
+        named.extend(self.served_observers.map(|count| ("synced_observers", count.into())));
         if let Some(leader) = &self.leader {
             let size = |index: usize| {
                 let bytes = leader.proposal_bytes.map(|bytes| bytes[index]);
@@ -294,7 +297,11 @@ mod tests {
     fn every_gauge_is_documented() {
         let gauges = GaugeValues {
             quotas: vec![NamespaceQuota { namespace: "KEY".into(), ..NamespaceQuota::default() }],
-            quorum: Some(QuorumGauges { size: 3, leader: Some(LeaderGauges::default()) }),
+            quorum: Some(QuorumGauges {
+                size: 3,
+                leader: Some(LeaderGauges::default()),
+                served_observers: None,
+            }),
             client_port_cert_expiry_seconds: Some(1),
             quorum_cert_expiry_seconds: Some(1),
             ..GaugeValues::default()

@@ -208,6 +208,10 @@ impl Link {
         }
     }
 
+    pub(crate) fn unsent_bytes(&self) -> usize {
+        self.outbox.lock().unsent_bytes()
+    }
+
     pub(crate) fn is_closed(&self) -> bool {
         self.outbox.lock().is_closed
     }

@@ -1,10 +1,12 @@
-//! The I/O that only an ensemble member needs: the election and quorum ports, and learner
-//! synchronization.
+//! The I/O that only an ensemble member needs: the election, quorum and observer master ports,
+//! learner synchronization, and the oracle file.
 
 mod auth;
 mod directory;
 mod election_link;
 mod election_port;
+mod master_port;
+mod oracle;
 mod quorum_port;
 mod setup;
 mod snapshot;

@@ -39,17 +39,23 @@ const DRAIN_TIMEOUT: Duration = Duration::from_millis(10);
 /// How long a learner is held for a hand-over to this server that may be in progress.
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How often a paused observer's link checks whether the link to the leader has room again.
+const RELAY_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
 /// The role of the server at the other end of a link.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum PeerRole {
+pub(super) enum PeerRole {
     Learner,
+    /// An observer on the observer master port.
+    Observer,
+    /// A leader or an observer master.
     Leader,
 }
 
 impl PeerRole {
     fn message(self, packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
         match self {
-            PeerRole::Learner => PeerMessage::decode_from_learner(packet),
+            PeerRole::Learner | PeerRole::Observer => PeerMessage::decode_from_learner(packet),
             PeerRole::Leader => PeerMessage::decode_from_leader(packet),
         }
     }
@@ -68,6 +74,8 @@ pub(crate) struct QuorumContext {
     pub(crate) limits: Limits,
     /// See [`SyncSource`].
     pub(crate) log_share: Option<u32>,
+    /// `observerMasterPort`.
+    pub(super) master_port: Option<u16>,
 }
 
 impl QuorumContext {
@@ -86,6 +94,25 @@ impl QuorumContext {
             let mut links = self.leader_links.subscribe();
             // After a timeout, the core refuses the learner.
             let _ = timeout(HAND_OVER_TIMEOUT, links.wait_for(|count| *count == 0)).await;
+        }
+    }
+
+    /// Checks that a learner has come to the right port. A follower serves only observers, and only
+    /// on the observer master port.
+    fn check_port(
+        &self,
+        peer: ServerId,
+        is_observer: bool,
+        role: PeerRole,
+    ) -> Result<(), &'static str> {
+        let leader = self.driver.links.as_ref().and_then(|links| *links.followed.borrow());
+        match role {
+            PeerRole::Observer if !is_observer => Err("it is not an observer"),
+            PeerRole::Observer if leader == Some(peer) => Err("it has the leader's id"),
+            PeerRole::Learner if is_observer && leader.is_some() && self.master_port.is_some() => {
+                Err("it is an observer, and this server is not the leader")
+            }
+            PeerRole::Observer | PeerRole::Learner | PeerRole::Leader => Ok(()),
         }
     }
 
@@ -111,8 +138,9 @@ impl QuorumContext {
 pub(super) async fn admit_learner(
     quorum: Rc<QuorumContext>,
     transport: Transport,
+    role: PeerRole,
 ) -> io::Result<()> {
-    let (link, message, remainder) = read_handshake(&quorum, transport).await?;
+    let (link, message, remainder) = read_handshake(&quorum, transport, role).await?;
     if !quorum.directory.is_listed(link.peer) {
         tracing::info!(
             server = link.peer.0,
@@ -123,7 +151,7 @@ pub(super) async fn admit_learner(
         let Some(links) = &quorum.driver.links else { return };
         links.add_pending(&link, message, &quorum.driver.inbox);
         quorum.driver.drive();
-        serve(&quorum, link, PeerRole::Learner, remainder).await;
+        serve(&quorum, link, role, remainder).await;
     });
     Ok(())
 }
@@ -132,6 +160,7 @@ pub(super) async fn admit_learner(
 async fn read_handshake(
     quorum: &QuorumContext,
     transport: Transport,
+    role: PeerRole,
 ) -> io::Result<(Arc<Link>, PeerMessage, BytesMut)> {
     let mut received = BytesMut::new();
     quorum.auth.accept(&transport, &mut received).await?;
@@ -153,7 +182,10 @@ async fn read_handshake(
                 return Err(io::Error::other("it is a ZooKeeper before 3.4, too old to join"));
             }
             let is_follower = kind == Some(PacketKind::FollowerInfo);
-            quorum.wait_for_hand_over().await;
+            if role == PeerRole::Learner {
+                quorum.wait_for_hand_over().await;
+            }
+            quorum.check_port(learner, !is_follower, role).map_err(io::Error::other)?;
             quorum.check_learner(learner, !is_follower).map_err(io::Error::other)?;
             let message = PeerMessage::decode_from_learner(&packet).map_err(io::Error::other)?;
             let link = Link::new(learner, transport);
@@ -244,6 +276,11 @@ async fn read(
             // Only learners apply backpressure. A leader must read acknowledgments even while its
             // own disk is slow, and learners limit the requests that they forward.
             wait_for_disk(&quorum.driver, link).await;
+        } else if role == PeerRole::Observer {
+            // Several observers together could overflow the link to the leader.
+            while quorum.driver.links.as_ref().is_some_and(PeerLinks::is_leader_link_full) {
+                sleep(RELAY_POLL_INTERVAL).await;
+            }
         }
         let more = link.transport.read_more(&mut received).await;
         more.map_err(|error| WrongProtocol::detect(&received).map_or(error, io::Error::other))?;
@@ -268,6 +305,10 @@ pub(crate) async fn run_jobs(
         let started = match job {
             BackgroundJob::Connect(leader, attempt) => {
                 tokio::task::spawn_local(follow(quorum.clone(), leader, attempt));
+                Ok(())
+            }
+            BackgroundJob::ConnectToMaster(master, attempt) => {
+                tokio::task::spawn_local(observe(quorum.clone(), master, attempt));
                 Ok(())
             }
             BackgroundJob::SyncLearner { to, since, view } => {
@@ -301,16 +342,7 @@ async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
             return;
         }
         match connect(&quorum, &endpoints()).await {
-            Ok((transport, received)) => {
-                let link = Link::new(leader, transport);
-                if links.on_connected(&link, attempt, &driver.inbox) {
-                    driver.drive();
-                    quorum.leader_links.send_modify(|count| *count += 1);
-                    serve(&quorum, link, PeerRole::Leader, received).await;
-                    quorum.leader_links.send_modify(|count| *count -= 1);
-                }
-                return;
-            }
+            Ok(connected) => return learn(&quorum, leader, attempt, connected).await,
             Err(error) => {
                 last_error = Some(error);
                 sleep(Duration::from_millis(backoff_ms)).await;
@@ -323,6 +355,39 @@ async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
     }
     links.on_connect_failed(leader, attempt, &driver.inbox);
     driver.drive();
+}
+
+/// Connects to an observer master, and runs the link until it ends. There is no retry, because the
+/// core tries the next master.
+async fn observe(quorum: Rc<QuorumContext>, master: ServerId, attempt: Attempt) {
+    let driver = &quorum.driver;
+    let (Some(links), Some(port)) = (&driver.links, quorum.master_port) else { return };
+    let endpoints = quorum.directory.endpoints(master, |_| port);
+    match connect(&quorum, &endpoints).await {
+        Ok(connected) => learn(&quorum, master, attempt, connected).await,
+        Err(error) => {
+            let address = describe(&endpoints);
+            tracing::warn!(server = master.0, address, %error, "cannot connect to observer master");
+            links.on_connect_failed(master, attempt, &driver.inbox);
+            driver.drive();
+        }
+    }
+}
+
+/// Runs a new link to a leader or an observer master, unless the attempt is obsolete.
+async fn learn(
+    quorum: &QuorumContext,
+    from: ServerId,
+    attempt: Attempt,
+    (transport, received): (Transport, BytesMut),
+) {
+    let (driver, link) = (&quorum.driver, Link::new(from, transport));
+    if driver.links.as_ref().is_some_and(|it| it.on_connected(&link, attempt, &driver.inbox)) {
+        driver.drive();
+        quorum.leader_links.send_modify(|count| *count += 1);
+        serve(quorum, link, PeerRole::Leader, received).await;
+        quorum.leader_links.send_modify(|count| *count -= 1);
+    }
 }
 
 /// Opens a connection to a quorum port. Returns it with the bytes received after authentication.

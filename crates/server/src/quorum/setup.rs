@@ -1,12 +1,13 @@
 //! Sets up an ensemble member: its quorum settings, its two ports, and their tasks.
 
 use std::cell::RefCell;
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use node::QuorumSettings;
-use node::zab::{ElectionTimeouts, MemberAddress, PeerAddress, ReconfigRules, Timing};
+use node::zab::{ElectionTimeouts, MemberAddress, PeerAddress, Quorum, ReconfigRules, Timing};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, spawn_local};
@@ -16,7 +17,9 @@ use super::auth::PeerAuth;
 use super::directory::Directory;
 use super::election_link::LinkContext;
 use super::election_port::ElectionPort;
-use super::quorum_port::{QuorumContext, admit_learner, run_jobs};
+use super::master_port::MasterPort;
+use super::oracle;
+use super::quorum_port::{PeerRole, QuorumContext, admit_learner, run_jobs};
 use crate::config::{Ensemble, ServerConfig};
 use crate::driver::Driver;
 use crate::driver::links::{BackgroundJob, PeerLinks};
@@ -92,8 +95,10 @@ pub(crate) fn quorum_settings(ensemble: &Ensemble, config: &ServerConfig) -> Quo
             voters_min: if ensemble.standalone_enabled { 2 } else { 1 },
             allows_multi_address: ensemble.multi_address.allows_lines,
         }),
-        has_oracle: false,
-        observer_master_seed: None,
+        has_oracle: ensemble.oracle_path.is_some(),
+        observer_master_seed: ensemble
+            .observer_master_port
+            .map(|port| RandomState::new().hash_one(port)),
         timing: Timing {
             tick_ms,
             init_ms: ticks(ensemble.init_limit),
@@ -160,9 +165,24 @@ impl QuorumTasks {
             leader_links: watch::Sender::new(0),
             limits,
             log_share: ensemble.diff_limit_permille,
+            master_port: ensemble.observer_master_port,
         });
         spawn_local(run_jobs(quorum.clone(), jobs));
-        (PeerAcceptors { election, quorum, listens_everywhere: ensemble.listen_on_all_ips }, ports)
+        let listens_everywhere = ensemble.listen_on_all_ips;
+        if let Some(port) = ensemble.observer_master_port {
+            let (quorum, stage) = (quorum.clone(), election.stage.clone());
+            spawn_local(Rc::new(MasterPort { quorum, port, listens_everywhere, stage }).run());
+        }
+        if let Some(path) = ensemble.oracle_path {
+            let voters = &ensemble.membership.committed.quorum;
+            if !matches!(voters, Quorum::Majority(voters) if voters.len() == 2) {
+                tracing::warn!(
+                    "the oracle has no effect unless there are two voters and no groups"
+                );
+            }
+            oracle::spawn(quorum.driver.clone(), path);
+        }
+        (PeerAcceptors { election, quorum, listens_everywhere }, ports)
     }
 }
 
@@ -189,7 +209,7 @@ impl PeerAcceptors {
     pub(crate) fn spawn_quorum(&self, listener: TcpListener) -> JoinHandle<()> {
         let quorum = self.quorum.clone();
         let (stage, tls) = (self.election.stage.clone(), quorum.driver.tls.peers.clone());
-        let admit = move |transport| admit_learner(quorum.clone(), transport);
+        let admit = move |transport| admit_learner(quorum.clone(), transport, PeerRole::Learner);
         spawn_local(accept_peers(listener, "quorum", stage, tls, admit))
     }
 }

@@ -219,11 +219,9 @@ impl Leader {
 
     /// Repeats each decision that waits for a quorum, after the rule for one has changed.
     pub(crate) fn recount<P: Clone>(&mut self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
+        self.recheck_quorums(history, ctx);
         if self.is_leading() {
-            self.advance_commit(history, ctx);
             self.check_ping_quorum(ctx);
-        } else {
-            self.advance_discovery(history, ctx);
         }
     }
 
