@@ -65,6 +65,8 @@ impl Jaas {
 
     /// Parses the text of a file. `properties` supplies the values of `${name}`.
     pub fn parse(text: &str, properties: Properties<'_>) -> Result<Self> {
+        // Java makes a byte order mark part of the first section's name, which turns SASL off.
+        let text = text.trim_start_matches('\u{feff}');
         let mut parser = Parser { chars: text.chars().peekable(), line: 1, properties };
         parser.file().map_err(|error| error.context(format_args!("line {}", parser.line)))
     }
@@ -292,6 +294,11 @@ mod tests {
             let jaas = parse(&format!("S {{ a.B REQUIRED k={written}; }};")).unwrap();
             assert_eq!(jaas.section("S").unwrap().option("k"), Some(value), "{written}");
         }
+    }
+
+    #[test]
+    fn a_byte_order_mark_does_not_hide_the_first_section() {
+        assert!(parse("\u{feff}S { B required; };\r\n").unwrap().section("S").is_some());
     }
 
     #[test]

@@ -91,6 +91,7 @@ impl Config {
         include: fn(&mut Self, Include<'_>) -> Result<()>,
     ) -> Result<()> {
         let (mut section, mut depth) = (Section::Other, 0_usize);
+        let text = text.trim_start_matches('\u{feff}');
         let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty()).peekable();
         while let Some(line) = lines.next() {
             if line.starts_with(['#', ';']) {

@@ -199,6 +199,14 @@ fn krb5_conf_follows_includes() {
 }
 
 #[test]
+fn a_byte_order_mark_does_not_hide_the_first_section_of_krb5_conf() {
+    let (mut config, text) =
+        (Config::default(), "\u{feff}[libdefaults]\r\npermitted_enctypes = aes256-sha2\r\n");
+    config.parse(text, |_, _| Ok(())).unwrap();
+    assert_eq!(config.enctypes("permitted_enctypes"), Ok(vec![20]));
+}
+
+#[test]
 fn a_silent_kdc_times_out() {
     let silent = UdpSocket::bind("127.0.0.1:0").unwrap();
     let address = silent.local_addr().unwrap();
