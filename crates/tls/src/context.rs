@@ -236,7 +236,14 @@ impl<T: Default> Reloadable<T> {
         }
         *last_read = hash;
         Some(read.and_then(|(bytes, password)| {
-            let parsed = (self.parse)(&bytes, &password);
+            let parsed = (self.parse)(&bytes, &password).or_else(|problem| {
+                // The exact text comes first, because a store may have been made with it.
+                let bare = password.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+                match file.password {
+                    Password::File(_) if bare != password => (self.parse)(&bytes, bare),
+                    _ => Err(problem),
+                }
+            });
             let parsed = parsed.map_err(|problem| self.error("location", &file.path, problem))?;
             *lock(&self.current) = Arc::new(parsed);
             Ok(file.path.clone())

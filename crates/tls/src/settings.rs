@@ -80,7 +80,8 @@ pub enum ClientAuth {
 pub enum Password {
     /// The password itself; empty if none is set.
     Text(String),
-    /// A UTF-8 file with the password. One trailing newline is dropped.
+    /// A UTF-8 file with the password. One trailing newline is dropped. If that fails, it is tried
+    /// without a byte order mark and any trailing line endings.
     File(PathBuf),
 }
 

@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::PathBuf;
 
+use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use rcgen::{
     BasicConstraints, CertificateParams, CustomExtension, DnType, ExtendedKeyUsagePurpose,
     GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose, NameConstraints, date_time_ymd,
@@ -259,6 +260,43 @@ fn a_broken_store_is_reported_once_and_the_old_one_stays() {
     assert_eq!((server.context.reload(), subject()), (vec![], "CN=old".into()));
     fs::write(&path, new.key_store()).unwrap();
     assert_eq!((server.context.reload(), subject()), (vec![Ok(path)], "CN=new".into()));
+}
+
+#[test]
+fn pem_files_may_be_joined_without_a_newline() {
+    let (first, second) = (Party::new("a", None, as_ca), Party::new("b", None, as_ca));
+    for mark in ["", "\u{feff}"] {
+        let joined = format!("{mark}{}{mark}{}", first.chain.trim_end(), second.chain);
+        let client = endpoint(Purpose::Client, None, &joined, "");
+        assert_eq!(client.context.trusted_certificates().len(), 2);
+    }
+}
+
+/// A JKS file with one trusted certificate.
+fn jks_trust_store(der: &[u8], password: &str) -> Vec<u8> {
+    let length = u32::try_from(der.len()).unwrap().to_be_bytes();
+    let header = [0xfeed_feed, 2, 1, 2].map(u32::to_be_bytes).concat();
+    let body = [&header[..], &[0; 10], b"\0\x05X.509", &length, der].concat();
+    let password: Vec<_> = password.encode_utf16().flat_map(u16::to_be_bytes).collect();
+    let signed = [&password[..], b"Mighty Aphrodite", &body].concat();
+    [&body[..], digest(&SHA1_FOR_LEGACY_USE_ONLY, &signed).as_ref()].concat()
+}
+
+#[test]
+fn a_password_file_may_have_a_byte_order_mark_and_any_line_ending() {
+    let (dir, root) = (TempDir::new().unwrap(), Party::new("root", None, as_ca));
+    let path = dir.path().display();
+    let lines = format!("ssl.trustStore.location={path}/jks ssl.trustStore.passwordPath={path}/pw");
+    let load = |password: &str, saved: &str| {
+        fs::write(dir.path().join("jks"), jks_trust_store(&root.der, password)).unwrap();
+        fs::write(dir.path().join("pw"), saved).unwrap();
+        Context::load(parse(Purpose::Client, &lines).unwrap())
+    };
+    for saved in ["pw", "pw\n", "pw\r\n", "\u{feff}pw\n\n"] {
+        load("pw", saved).unwrap();
+    }
+    load("pw\r", "pw\r\n").unwrap();
+    assert_refused(load("pw", "other\r\n"), "the password is wrong");
 }
 
 #[test]

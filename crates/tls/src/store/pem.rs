@@ -23,9 +23,10 @@ const UNSUPPORTED: &str =
 
 fn parse_blocks(bytes: &[u8]) -> Result<Vec<Pem>, String> {
     // Java finds blocks after a byte order mark and in indented text.
-    let text = String::from_utf8_lossy(bytes);
-    let lines = text.lines().map(|line| line.trim_start_matches('\u{feff}').trim());
-    let text = lines.collect::<Vec<_>>().join("\n");
+    let text = String::from_utf8_lossy(bytes).replace('\u{feff}', "");
+    // `cat` joins two blocks on one line if the first file has no final newline.
+    let text = text.replace("----------BEGIN ", "-----\n-----BEGIN ");
+    let text = text.lines().map(str::trim).collect::<Vec<_>>().join("\n");
     if text.contains("Proc-Type: 4,ENCRYPTED") {
         return Err(UNSUPPORTED.into());
     }
