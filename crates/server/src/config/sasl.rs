@@ -192,6 +192,14 @@ mod tests {
     }
 
     #[test]
+    fn an_empty_x509_super_user_names_no_subject() {
+        for (value, expected) in [("", None), ("CN=a", Some("CN=a"))] {
+            let config = read(&format!("X509AuthenticationProvider.superUser={value}"), None);
+            assert_eq!(config.unwrap().tls.x509_super_user.as_deref(), expected);
+        }
+    }
+
+    #[test]
     fn enforcement_keys_select_the_required_schemes() {
         for (lines, expected) in [
             ("enforce.auth.schemes=nonsense", &[][..]),

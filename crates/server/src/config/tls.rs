@@ -73,7 +73,8 @@ impl ServerConfig {
         });
         self.tls.has_x509_scheme = is_registered || self.tls.client.is_some();
         let super_user = settings.property("zookeeper.X509AuthenticationProvider.superUser");
-        self.tls.x509_super_user = super_user.map(|setting| setting.value);
+        // An empty value would match every certificate that has only alternative names.
+        self.tls.x509_super_user = super_user.map(|it| it.value).filter(|it| !it.is_empty());
         Ok(())
     }
 
