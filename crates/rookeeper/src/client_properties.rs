@@ -132,10 +132,7 @@ fn credentials(options: &SecurityOptions) -> Result<Option<SaslBuilder>, String>
     }
     let password = match (&options.sasl_user, &options.sasl_password_file) {
         (None, None) => return Ok(options.kerberos.then(|| Sasl::ticket_cache(None))),
-        (_, Some(file)) => {
-            let text = String::from_utf8_lossy(&read_file(file)?).into_owned();
-            text.strip_suffix('\n').unwrap_or(&text).to_owned()
-        }
+        (_, Some(file)) => read_password(file)?,
         (_, None) => env::var("ROOKEEPER_SASL_PASSWORD")
             .map_err(|_| "--sasl-user needs --sasl-password-file or ROOKEEPER_SASL_PASSWORD")?,
     };
@@ -161,6 +158,12 @@ fn warn(security: &Security, properties: &Sources) {
     }
 }
 
+fn read_password(file: &Path) -> Result<String, String> {
+    let text = decode_text(&read_file(file)?);
+    let text = text.map_err(|problem| format!("{}: {problem}", file.display()))?;
+    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
+}
+
 fn read_file(file: &Path) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     match fs::File::open(file).and_then(|it| it.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)) {
@@ -180,4 +183,28 @@ fn parse_size(text: &str) -> Option<u32> {
     };
     let size = i32::from_str_radix(digits, radix).ok()?;
     u32::try_from(size).ok().filter(|size| *size > 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_password_file_may_have_a_byte_order_mark_and_any_line_ending() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for saved in ["p w ", "p w \n", "p w \r\n", "\u{feff}p w \n\n"] {
+            fs::write(&file, saved).unwrap();
+            assert_eq!(read_password(file.path()).unwrap(), "p w ");
+        }
+    }
+
+    #[test]
+    fn the_trust_store_of_the_jvm_is_the_default() {
+        let jvm = [(SECURE, "true"), ("javax.net.ssl.trustStore", "/missing/jvm")];
+        let own = ("zookeeper.ssl.trustStore.location", "/missing/own");
+        for (own, used) in [(None, "/missing/jvm"), (Some(own), "/missing/own")] {
+            let error = Security::from_properties(jvm.into_iter().chain(own)).unwrap_err();
+            assert!(error.to_string().contains(used), "{error}");
+        }
+    }
 }

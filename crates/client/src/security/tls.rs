@@ -12,6 +12,9 @@ use super::{Lookup, Properties, Security, SecurityError, unblock};
 use crate::address::Server;
 use crate::runtime::{Tokio, Transport};
 
+const JVM_TRUST_STORE: &str = "javax.net.ssl.trustStore";
+const JVM_TRUST_STORE_PASSWORD: &str = "javax.net.ssl.trustStorePassword";
+
 /// TLS settings with their stores loaded. Clones share them.
 ///
 /// Stores are JKS, PKCS12 or PEM files. Each new connection uses their current content, or the last
@@ -58,7 +61,17 @@ impl Tls {
     }
 
     fn load(get: Lookup<'_>) -> Result<Tls, SecurityError> {
-        let settings = Settings::parse(Purpose::Client, &|key| get(&format!("zookeeper.{key}")));
+        // Without a trust store of its own, Java's client uses the JVM's, not the public CAs.
+        let location = get("zookeeper.ssl.trustStore.location").unwrap_or_default();
+        let jvm_store = location.trim().is_empty().then(|| get(JVM_TRUST_STORE)).flatten();
+        let settings = Settings::parse(Purpose::Client, &|key| {
+            let own = get(&format!("zookeeper.{key}"));
+            match (key, &jvm_store) {
+                ("ssl.trustStore.location", Some(path)) => Some(path.clone()),
+                ("ssl.trustStore.password", Some(_)) => get(JVM_TRUST_STORE_PASSWORD).or(own),
+                _ => own,
+            }
+        });
         let context = settings.and_then(Context::load);
         Ok(Tls(Arc::new(context.map_err(|error| SecurityError(error.to_string()))?)))
     }
