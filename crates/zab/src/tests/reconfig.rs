@@ -128,6 +128,20 @@ fn a_removed_leader_names_a_successor_that_leads_without_an_election() {
     run.assert_one_history(1);
 }
 
+/// The leader drops the writes that arrive while the change is pending, and its caller has given
+/// them zxids. So the epoch cannot go on.
+#[test]
+fn a_sole_voter_that_changes_its_port_begins_a_new_epoch() {
+    let mut run = Run::with_joiners(1, 3);
+    let leader = run.leaders()[0];
+    for members in [members([leader]), format!("server.{leader}=h{leader}:7:2:participant;3")] {
+        run.change_to(&members).unwrap();
+        run.converge();
+    }
+    assert_eq!(run.cluster.leaders.len(), 2);
+    run.assert_one_history(1);
+}
+
 #[test]
 fn the_old_quorum_alone_does_not_serve_while_a_change_is_pending() {
     let mut run = Run::with_joiners(1, 6);
