@@ -138,6 +138,9 @@ mutants! {
     ElectionIgnoresPending "a leader is established without a quorum of the pending configuration"
     ActivatedWhenProposed "the leader activates a configuration as soon as it proposes it"
     PendingNotSaved "a pending configuration is lost in a restart"
+    ActivationNotSaved "a server that follows a change does not save the activation"
+    OlderConfigAdopted "a server adopts an older configuration that another reports"
+    ReconfigIgnoresVersion "a conditional `reconfig` takes effect at any version"
     ForeignListIgnored "a new leader ignores the different member lists that its voters report"
 
     // Authentication.

@@ -7,8 +7,9 @@ use storage::{Error, FakeDisk, FrozenTree, send_snapshot};
 use tree::{ConnId, Tree};
 use wire::{CreateTxn, LogEntry, Txn, TxnHeader};
 
+use crate::model::members::MemberList;
 use crate::process::sasl::SaslPolicy;
-use crate::process::{Capacity, HostEffect, Process, Profile, Topology};
+use crate::process::{Capacity, HostEffect, Lists, MembershipMode, Process, Profile, Topology};
 
 const CONN: ConnId = ConnId(1);
 
@@ -89,6 +90,7 @@ pub struct MemberHarness {
     /// True if a SNAP is followed by the snapshot of an empty tree, false if by nothing.
     pub delivers_snapshots: bool,
     disk: FakeDisk,
+    mode: MembershipMode,
     process: Process,
     prng: Prng,
     now: Now,
@@ -103,25 +105,32 @@ impl MemberHarness {
     /// Starts a server on an empty disk, in the LOOKING state.
     #[must_use]
     pub fn start() -> MemberHarness {
-        MemberHarness::start_on(FakeDisk::new())
+        MemberHarness::start_on(FakeDisk::new(), MembershipMode::Fixed)
+    }
+
+    /// Starts a server with `reconfigEnabled`. Server N is `hostN:2888:3888`. A restart forgets the
+    /// changes of membership.
+    #[must_use]
+    pub fn start_reconfigurable() -> MemberHarness {
+        MemberHarness::start_on(FakeDisk::new(), MembershipMode::Reconfigured { voters_min: 1 })
     }
 
     /// Kills the server and starts it again from its disk. Panics if it does not start.
     #[must_use]
     pub fn restart(self) -> MemberHarness {
         drop(self.process);
-        MemberHarness::start_on(self.disk)
+        MemberHarness::start_on(self.disk, self.mode)
     }
 
-    fn start_on(disk: FakeDisk) -> MemberHarness {
-        let me = MemberHarness::ME;
-        let topology =
-            Topology { me, voters: 3, observers: 1, epoch_txns_max: u32::MAX, groups: &[] };
+    fn start_on(disk: FakeDisk, mode: MembershipMode) -> MemberHarness {
+        let lists = Lists { committed: MemberList::new(3, 1, &[]), pending: None };
+        let topology = Topology { me: MemberHarness::ME, lists, mode, epoch_txns_max: u32::MAX };
         let mut prng = Prng::new(1);
         let process = start(&disk, START, &mut prng, Some(&topology), SaslPolicy::Optional);
         MemberHarness {
             delivers_snapshots: true,
             disk,
+            mode,
             process,
             prng,
             now: START,

@@ -19,11 +19,14 @@ mod workload;
 
 pub use harness::{MemberHarness, StandaloneHarness, create_txn};
 pub use history::trace::Trace;
+pub use model::members::MemberList;
 pub use model::network::LinkId;
 pub use model::partition::PartitionShape;
 pub use model::sync_step::SyncStep;
+pub use plan::change::{Change, ReconfigTrigger};
 pub use plan::fault::{Action, Fault, TriggeredFault};
 pub use plan::{Plan, Recipe};
+pub use process::MembershipMode;
 pub use process::sasl::{SaslPolicy, sasl_response};
 pub use runner::batch::{Summary, run_many};
 pub use runner::mutation::{Detection, find_seed, plan_for_mutant, with_mutant};

@@ -34,6 +34,12 @@ struct Arguments {
     /// Run clients that authenticate with SASL, or fail to, on servers that may enforce it
     #[arg(long, conflicts_with_all = ["recipe", "restore"])]
     sasl: bool,
+    /// Change the membership with reconfig requests, under all other faults
+    #[arg(long, conflicts_with_all = ["recipe", "restore", "sasl", "voters", "clients"])]
+    reconfig: bool,
+    /// Grow from three to five voters by a rolling restart with static member lists
+    #[arg(long, conflicts_with_all = ["recipe", "restore", "sasl", "reconfig", "voters", "clients"])]
+    grow: bool,
     /// Run only seeds with this number of voters (1 to 7)
     #[arg(long, value_name = "COUNT", value_parser = within(1..=7))]
     voters: Option<usize>,
@@ -65,6 +71,8 @@ fn main() -> ExitCode {
     let make_plan = |seed| match arguments.recipe {
         None if arguments.restore => Plan::for_restore(seed),
         None if arguments.sasl => Plan::for_sasl(seed),
+        None if arguments.reconfig => Plan::for_reconfig(seed),
+        None if arguments.grow => Plan::for_growth(seed),
         None => Plan::from_seed(seed),
         Some(None) => Plan::for_any_recipe(seed),
         Some(Some(recipe)) => Plan::for_recipe(seed, recipe),
@@ -109,7 +117,8 @@ fn replay(plan: Plan) -> ExitCode {
 
 fn run_seeds(make_plan: impl Fn(u64) -> Plan + Sync, seeds: &[u64]) -> ExitCode {
     let started = Instant::now();
-    let Summary { seconds, checked, failed, .. } = run_many(make_plan, seeds.iter().copied());
+    let Summary { seconds, checked, reconfigs, failed, .. } =
+        run_many(make_plan, seeds.iter().copied());
     let took = started.elapsed().as_secs_f64();
     failed.iter().for_each(|(seed, violation)| println!("seed {seed}: {violation}"));
     println!(
@@ -117,6 +126,9 @@ fn run_seeds(make_plan: impl Fn(u64) -> Plan + Sync, seeds: &[u64]) -> ExitCode 
         seeds.len(),
         failed.len()
     );
+    if reconfigs > 0 {
+        println!("{reconfigs} reconfigurations took effect");
+    }
     let (seconds, checked) = (seconds as f64 / took, checked as f64 / took);
     println!("per second: {seconds:.0} simulated seconds, {checked:.0} replies");
     if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }

@@ -59,6 +59,19 @@ fn serving_members_have_one_history_after_a_majority_is_restored() {
 }
 
 #[test]
+fn an_ensemble_passes_all_checks_while_it_reconfigures() {
+    let count = (run_count(RUNS) / 5).max(8);
+    let Summary { reconfigs, .. } = run_seeds(Plan::for_reconfig, " --reconfig", seeds(count));
+    assert!(reconfigs as u64 > 2 * count, "only {reconfigs} reconfigurations took effect");
+    assert_deterministic(Plan::for_reconfig, 1);
+}
+
+#[test]
+fn growth_by_rolling_restart_keeps_one_history() {
+    run_seeds(Plan::for_growth, " --grow", seeds((run_count(RUNS) / 10).max(4)));
+}
+
+#[test]
 fn clients_are_served_only_as_the_users_that_they_have_authenticated_as() {
     // Eight consecutive seeds run each policy on a server and on an ensemble.
     let count = (run_count(RUNS) / 10).max(8);

@@ -1,6 +1,6 @@
 //! The leader's handling of `reconfig` requests.
 
-use base::{Now, Zxid};
+use base::{Now, Zxid, mutant};
 use tree::Tree;
 use wire::{ErrorCode, ReconfigRequest, WriteRequest};
 use zab::{ConfigChange, ReconfigError};
@@ -33,6 +33,7 @@ impl ServerCore {
             members: request.new_members.as_deref(),
             expected_version: (request.config_id != -1).then_some(Zxid(request.config_id)),
         };
+        mutant!(ReconfigIgnoresVersion, let change = ConfigChange { expected_version: None, ..change });
         let next = match member.peer.check_reconfig(&change, rules) {
             Ok(next) => next,
             Err(error) => return preparer.prepare_error(now, caller, error_code(error)),

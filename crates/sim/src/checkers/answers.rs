@@ -14,6 +14,7 @@ use super::Violation;
 use super::model::{Model, Node, WriteResult, parent};
 use crate::history::operation::Operation;
 use crate::history::{History, SessionEvent, SessionHistory};
+use crate::model::members::MemberList;
 
 /// A reply, with its request and session.
 struct Exchange<'h> {
@@ -114,6 +115,10 @@ fn decode_write_result(seen: &Exchange<'_>) -> Option<WriteResult> {
             WriteResult::Set(input.read().ok()?)
         }
         Operation::Delete { .. } => WriteResult::Deleted,
+        Operation::Reconfig(_) => {
+            let DataResponse { data, stat } = input.read().ok()?;
+            WriteResult::Reconfigured(MemberList::parse(data?), stat.mzxid)
+        }
         Operation::Multi(_) => WriteResult::Multi(
             read_results(&mut input).ok()?.iter().map(WriteResult::from_multi_result).collect(),
         ),

@@ -1,10 +1,11 @@
 //! Checkers, one file per property.
 //!
-//! `online`, `protocol` and `delivery` watch the servers during a run. The others check its history
-//! afterward, and are independent of the server's code. They use only what clients observed, the
-//! order of writes in the log, and the final tree.
+//! `online`, `protocol`, `delivery` and `membership` watch the servers during a run. The others
+//! check its history afterward, and are independent of the server's code. They use only what clients
+//! observed, the order of writes in the log, each epoch's first configuration, and the final tree.
 
 mod delivery;
+pub(crate) mod membership;
 pub(crate) mod online;
 pub(crate) mod protocol;
 
@@ -12,6 +13,7 @@ mod answers;
 mod events;
 mod model;
 mod order;
+mod reconfigs;
 #[cfg(test)]
 mod tests;
 mod tree;
@@ -53,6 +55,7 @@ pub fn check(history: &History) -> Result<usize, Violation> {
     let log = log.map_err(|error| Violation::new("log", error.to_string()))?;
     order::check(history, &log)?;
     let (checked, model) = answers::check(history, &log)?;
+    reconfigs::check(history, &log)?;
     events::check(history, &model.changes)?;
     tree::check(history, &model)?;
     Ok(checked)

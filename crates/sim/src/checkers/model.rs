@@ -11,6 +11,7 @@ use wire::{
 
 use super::Violation;
 use crate::history::operation::{Operation, Permissions};
+use crate::model::members::MemberList;
 
 /// The result code of a multi operation that is rolled back because a later one failed.
 const ROLLED_BACK: i32 = 0;
@@ -22,6 +23,8 @@ pub(crate) enum WriteResult {
     Deleted,
     Set(Stat),
     Checked,
+    /// The new membership, and the `mzxid` of its znode.
+    Reconfigured(Option<MemberList>, Zxid),
     Failed(i32),
     Multi(Vec<WriteResult>),
     Nothing,
@@ -185,8 +188,8 @@ impl Model {
             }
             Txn::Error(code) => WriteResult::Failed(*code),
             Txn::Multi(parts) => WriteResult::Multi(self.multi(header, parts)?),
-            Txn::Reconfig(_) => {
-                return Err(Violation::new("log", format!("{txn:?} was never requested")));
+            Txn::Reconfig(set) => {
+                WriteResult::Reconfigured(MemberList::parse(set.data.unwrap_or_default()), zxid)
             }
         })
     }

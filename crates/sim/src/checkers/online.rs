@@ -7,11 +7,13 @@ use base::{Now, SessionId, Zxid};
 use node::AppendBatch;
 use storage::{FakeDisk, SnapshotContent, SnapshotFile, load_snapshot};
 use tree::{Owner, Tree};
-use wire::{Limits, OpCode, Reader, TxnHeader};
+use wire::{Limits, LogEntry, OpCode, Reader, Txn, TxnHeader};
 
 use crate::checkers::Violation;
 use crate::checkers::delivery::DeliveryChecker;
+use crate::checkers::membership::MembershipChecker;
 use crate::checkers::protocol::ProtocolChecker;
+use crate::model::members::MemberList;
 use crate::model::ms;
 use crate::plan::{CLOCK_DRIFT_MAX, TIMEOUT_MS};
 use crate::process::REAP_INTERVAL_MS;
@@ -75,6 +77,8 @@ pub(crate) struct OnlineChecker {
     /// Injected delays of peer messages: the maximum delay and the time at which it ended.
     pub(crate) delays: Vec<(u64, u64)>,
     pub(crate) protocol: ProtocolChecker,
+    /// Present if reconfiguration is enabled.
+    pub(crate) membership: Option<MembershipChecker>,
     pub(crate) violation: Option<Violation>,
 }
 
@@ -89,8 +93,15 @@ impl OnlineChecker {
             started_us: 0,
             delays: Vec::new(),
             protocol: ProtocolChecker::default(),
+            membership: None,
             violation: None,
         }
+    }
+
+    /// Creates a checker for an ensemble that reconfigures, and starts with these members.
+    pub(crate) fn with_reconfig(servers: usize, initial: MemberList) -> OnlineChecker {
+        let membership = Some(MembershipChecker::new(initial));
+        OnlineChecker { membership, ..OnlineChecker::new(servers) }
     }
 
     /// Creates a checker for an ensemble that starts from restored files.
@@ -154,8 +165,19 @@ impl OnlineChecker {
                 None => {
                     self.log.insert(*zxid, payload.to_vec());
                     self.check_expiry(payload, now_us);
+                    self.record_reconfig(server, payload);
                 }
             }
+        }
+    }
+
+    fn record_reconfig(&mut self, server: usize, payload: &[u8]) {
+        if let Some(checker) = &mut self.membership
+            && let Ok(LogEntry { header, txn: Txn::Reconfig(set), .. }) =
+                LogEntry::decode(payload, Limits::default())
+        {
+            let result = checker.on_proposed(header.zxid, set.data.unwrap_or_default());
+            self.record_result(server, result);
         }
     }
 

@@ -10,8 +10,11 @@ use wire::{CloseSessionTxn, ErrorCode, EventType, Limits, LogEntry, Stat, Txn, T
 
 use super::{Violation, check};
 use crate::history::operation::Operation;
+use crate::history::reconfig::{Edit, Reconfig};
 use crate::history::{History, SessionEvent, SessionHistory};
+use crate::model::members::MemberList;
 use crate::plan::Plan;
+use crate::plan::fault::Fault;
 use crate::simulation;
 
 /// A valid history without faults that contains every kind of operation.
@@ -311,10 +314,62 @@ const CORRUPTIONS: &[Corruption] = &[
     }),
 ];
 
+/// Applies `change` to every reconfig request.
+fn corrupt_reconfigs(history: &mut History, change: fn(&mut Reconfig)) {
+    for (_, event) in history.sessions.iter_mut().flat_map(|session| &mut session.events) {
+        if let SessionEvent::Requested(_, Operation::Reconfig(request)) = event {
+            change(request);
+        }
+    }
+}
+
+/// Changes the last digit of the version in a reply with the configuration.
+fn corrupt_version(reply: &mut Reply) {
+    let length = i32::from_be_bytes(*reply.body.first_chunk().unwrap());
+    let digit = &mut reply.body[3 + usize::try_from(length).unwrap()];
+    *digit = if *digit == b'1' { b'2' } else { b'1' };
+}
+
+const RECONFIG_CORRUPTIONS: &[Corruption] = &[
+    ("answers", "a reconfig returns another configuration", |history| {
+        corrupt_reply(history, |it| matches!(it, Operation::Reconfig(_)), corrupt_version);
+    }),
+    ("reconfig", "a read returns another configuration", |history| {
+        corrupt_reply(history, |it| *it == Operation::GetConfig, corrupt_version);
+    }),
+    ("reconfig", "a condition is ignored", |history| {
+        corrupt_reconfigs(history, |request| request.if_version = Some(Zxid(7)));
+    }),
+    ("reconfig", "anyone may reconfigure", |history| {
+        corrupt_reconfigs(history, |request| request.is_authorized = false);
+    }),
+    ("reconfig", "other members were requested", |history| {
+        corrupt_reconfigs(history, |request| request.edit = Edit::Bulk(MemberList::new(9, 0, &[])));
+    }),
+    ("reconfig", "too few voters remain", |history| history.voters_min = 9),
+    ("reconfig", "an epoch starts with an old configuration", |history| {
+        let first = history.configs.values().next().unwrap().clone();
+        history.configs.insert(1000, first);
+    }),
+];
+
 #[test]
 fn every_corrupted_history_is_rejected() {
-    let history = history();
-    for (rule, what, corrupt) in CORRUPTIONS {
+    assert_rejected(&history(), CORRUPTIONS);
+    assert!(CORRUPTIONS.len() >= 20);
+}
+
+#[test]
+fn every_corrupted_history_of_reconfigurations_is_rejected() {
+    let mut plan = Plan::for_reconfig(1);
+    plan.faults.retain(|(_, fault)| matches!(fault, Fault::Operator(_)));
+    let history = simulation::history(&plan);
+    check(&history).expect("a valid history");
+    assert_rejected(&history, RECONFIG_CORRUPTIONS);
+}
+
+fn assert_rejected(history: &History, corruptions: &[Corruption]) {
+    for (rule, what, corrupt) in corruptions {
         let mut corrupted = history.clone();
         corrupt(&mut corrupted);
         match check(&corrupted) {
@@ -322,5 +377,4 @@ fn every_corrupted_history_is_rejected() {
             other => panic!("{what}: {other:?} instead of {rule}"),
         }
     }
-    assert!(CORRUPTIONS.len() >= 20);
 }

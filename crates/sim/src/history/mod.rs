@@ -1,6 +1,7 @@
 //! The input of the checkers: what clients observed, the log, and the final tree.
 
 pub mod operation;
+pub mod reconfig;
 pub(crate) mod trace;
 
 use std::collections::BTreeMap;
@@ -11,6 +12,7 @@ use session::{Outcome, RequestId, State, WatchEvent};
 use wire::{ErrorCode, Stat};
 
 use self::operation::Operation;
+use crate::model::members::MemberList;
 
 /// An action or observation of a client.
 #[derive(Clone, Debug)]
@@ -45,6 +47,10 @@ pub struct History {
     pub tree: BTreeMap<String, (Vec<u8>, Stat)>,
     /// True if there was only one server. In an ensemble, reads may be stale.
     pub is_standalone: bool,
+    /// The configuration with which each epoch began. Empty if reconfiguration is disabled.
+    pub configs: BTreeMap<i64, MemberList>,
+    /// The fewest voters that a reconfiguration may leave.
+    pub voters_min: usize,
 }
 
 /// An outcome is printed without its request, which the caller adds.

@@ -11,6 +11,11 @@ use wire::{
     SetAclRequest, SetDataRequest, WatchRequest, WatchedKind, WriteRequest,
 };
 
+use super::reconfig::Reconfig;
+
+/// The znode that publishes the membership.
+pub(crate) const CONFIG_PATH: &str = "/zookeeper/config";
+
 /// Time to live of TTL nodes, in milliseconds.
 pub(crate) const TTL_MS: i64 = 3000;
 
@@ -171,6 +176,10 @@ pub enum Operation {
     },
     /// sync.
     Sync,
+    /// reconfig.
+    Reconfig(Reconfig),
+    /// getData of `/zookeeper/config`.
+    GetConfig,
 }
 
 const PATHS: &[&str] = &["/a", "/b", "/c", "/a/x", "/a/y", "/b/x", "/a/x/z", "/a/x/w"];
@@ -299,6 +308,7 @@ impl Operation {
             | Operation::SetData { .. }
             | Operation::SetAcl { .. }
             | Operation::Check { .. }
+            | Operation::Reconfig(_)
             | Operation::Multi(_) => true,
             Operation::Exists { .. }
             | Operation::GetData { .. }
@@ -309,6 +319,7 @@ impl Operation {
             | Operation::CountDescendants { .. }
             | Operation::AddWatch { .. }
             | Operation::RemoveWatches { .. }
+            | Operation::GetConfig
             | Operation::Sync => false,
         }
     }
@@ -336,18 +347,12 @@ impl Operation {
                 read(path, *watch, WatchKind::Children);
                 OpCode::GetChildren2
             }
+            Operation::GetConfig => {
+                read(CONFIG_PATH, false, WatchKind::Data);
+                OpCode::GetData
+            }
             Operation::MultiRead(parts) => {
-                for part in parts {
-                    // A multiRead uses getChildren, which returns no stat.
-                    let (path, op) = match part {
-                        Operation::GetData { path, .. } => (path, OpCode::GetData),
-                        Operation::GetChildren { path, .. } => (path, OpCode::GetChildren),
-                        other => unreachable!("{other} cannot be part of a multi"),
-                    };
-                    MultiHeader { op: op.code(), done: false, err: -1 }.write(&mut body);
-                    WatchRequest { path: path.into(), watch: false }.write(&mut body);
-                }
-                MultiHeader::END.write(&mut body);
+                write_multi_read(parts, &mut body);
                 OpCode::MultiRead
             }
             Operation::GetAcl { path } => return path_request(OpCode::GetAcl, path),
@@ -416,6 +421,7 @@ impl Operation {
             Operation::Check { path, version } => {
                 WriteRequest::Check(CheckVersionRequest { path: path.into(), version: *version })
             }
+            Operation::Reconfig(reconfig) => WriteRequest::Reconfig(reconfig.request()),
             Operation::Multi(parts) => {
                 WriteRequest::Multi(parts.iter().map(Operation::write_request).collect())
             }
@@ -428,9 +434,24 @@ impl Operation {
             | Operation::CountDescendants { .. }
             | Operation::AddWatch { .. }
             | Operation::RemoveWatches { .. }
+            | Operation::GetConfig
             | Operation::Sync => unreachable!("{self} is not a write"),
         }
     }
+}
+
+fn write_multi_read(parts: &[Operation], body: &mut Vec<u8>) {
+    for part in parts {
+        // A multiRead uses getChildren, which returns no stat.
+        let (path, op) = match part {
+            Operation::GetData { path, .. } => (path, OpCode::GetData),
+            Operation::GetChildren { path, .. } => (path, OpCode::GetChildren),
+            other => unreachable!("{other} cannot be part of a multi"),
+        };
+        MultiHeader { op: op.code(), done: false, err: -1 }.write(body);
+        WatchRequest { path: path.into(), watch: false }.write(body);
+    }
+    MultiHeader::END.write(body);
 }
 
 /// Builds a request whose body is only a path.
@@ -481,6 +502,8 @@ impl fmt::Display for Operation {
             }
             Operation::RemoveWatches { path, kind } => write!(f, "removeWatches {path} {kind:?}"),
             Operation::Sync => write!(f, "sync"),
+            Operation::Reconfig(reconfig) => reconfig.fmt(f),
+            Operation::GetConfig => write!(f, "get {CONFIG_PATH}"),
         }
     }
 }

@@ -5,6 +5,7 @@ use std::fmt;
 use base::Prng;
 use storage::SilentFault;
 
+use super::change::{Change, ReconfigTrigger};
 use crate::model::partition::PartitionShape;
 use crate::model::sync_step::SyncStep;
 
@@ -120,7 +121,9 @@ pub enum Fault {
     Blackout,
     /// A fault is injected at a chosen step of the next learner synchronization.
     Triggered(TriggeredFault),
-    /// An operator works on the servers' files.
+    /// A fault is injected at a chosen step of the next reconfiguration.
+    AtReconfig(ReconfigTrigger),
+    /// An operator works on the ensemble.
     Operator(Action),
     /// The server's disk stalls.
     DiskStall {
@@ -196,6 +199,11 @@ impl Fault {
                 Fault::ClockJump { by_ms }
             }
         }
+    }
+
+    /// True if the disk may lose durable data.
+    pub(crate) fn loses_data(&self) -> bool {
+        matches!(self, Fault::BitRot | Fault::SilentDiskFault(_))
     }
 
     /// Generates a client partition, in which the holder of a lock must detect the loss by itself.
@@ -274,6 +282,7 @@ impl fmt::Display for Fault {
                 write!(f, "the leader's connections break, undetected for {for_us} us")
             }
             Fault::Stop => write!(f, "the server shuts down gracefully"),
+            Fault::AtReconfig(trigger) => trigger.fmt(f),
             Fault::Operator(action) => action.fmt(f),
             Fault::Blackout => write!(f, "power is cut on all hosts"),
             Fault::DiskStall { for_us } => write!(f, "the disk stalls for {for_us} us"),
@@ -295,6 +304,17 @@ pub enum Action {
     ReturnStale,
     /// Runs `rookeeper recover resync` on each quarantined member.
     Resync,
+    /// Starts the joiners of a change, and requests it a moment later.
+    Reconfigure(Change),
+    /// Restarts a server, or starts a spare one, with the longer list of a growing ensemble.
+    Grow {
+        /// The server's index.
+        server: usize,
+        /// The longest time for which it is down, in microseconds.
+        down_us: u64,
+        /// True for a kill, false for a graceful shutdown.
+        is_killed: bool,
+    },
 }
 
 impl fmt::Display for Action {
@@ -304,6 +324,10 @@ impl fmt::Display for Action {
             Action::Restore => "the operator restores or wipes a majority",
             Action::ReturnStale => "the operator starts the stale members",
             Action::Resync => "the operator resyncs the quarantined members",
+            Action::Reconfigure(change) => return change.fmt(f),
+            Action::Grow { server, .. } => {
+                return write!(f, "the operator restarts server {server} with the longer list");
+            }
         })
     }
 }

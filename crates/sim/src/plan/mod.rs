@@ -1,6 +1,8 @@
 //! The plan of a run: its topology, workload and fault schedule, derived from a seed.
 
+pub(crate) mod change;
 pub(crate) mod fault;
+pub(crate) mod membership;
 
 use std::mem::{Discriminant, discriminant};
 
@@ -8,8 +10,9 @@ use base::{Prng, ServerId};
 use clap::ValueEnum;
 
 use self::fault::{Action, Fault, TriggeredFault};
+use crate::model::members::MemberList;
 use crate::process::sasl::SaslPolicy;
-use crate::process::{Capacity, Profile, Topology};
+use crate::process::{Capacity, Lists, MembershipMode, Profile, Topology};
 
 /// The longest time from a restore until the stale members return, in microseconds.
 pub(crate) const RETURN_US_MAX: u64 = 15_000_000;
@@ -64,6 +67,10 @@ pub struct Plan {
     pub voters: usize,
     /// The number of observers.
     pub observers: usize,
+    /// The number of hosts that are not members at first.
+    pub spares: usize,
+    /// How the membership changes.
+    pub mode: MembershipMode,
     /// Number of clients.
     pub clients: usize,
     /// The duration of the run, in simulated seconds.
@@ -113,10 +120,8 @@ impl Plan {
         let is_ensemble = voters + observers > 1;
         if is_ensemble && voters <= 2 {
             // Such an ensemble needs every voter, and a voter that has lost data cannot vote.
-            let damages =
-                |fault: &&mut Fault| matches!(fault, Fault::BitRot | Fault::SilentDiskFault(_));
             let all = faults.iter_mut().map(|(_, fault)| fault);
-            all.filter(damages).for_each(|fault| *fault = Fault::PowerCut);
+            all.filter(|fault| fault.loses_data()).for_each(|fault| *fault = Fault::PowerCut);
         }
         if is_ensemble {
             for _ in 0..2 + prng.below(5) {
@@ -134,6 +139,8 @@ impl Plan {
             seed,
             voters,
             observers,
+            spares: 0,
+            mode: MembershipMode::Fixed,
             clients,
             seconds,
             rate,
@@ -214,6 +221,8 @@ impl Plan {
             seed,
             voters: [3, 3, 5][prng.pick(3)],
             observers: prng.pick(2),
+            spares: 0,
+            mode: MembershipMode::Fixed,
             clients: 2,
             seconds: SETTLED_US / SECOND_US + 20 + QUIET_S,
             rate: 12,
@@ -240,7 +249,12 @@ impl Plan {
 
     /// The number of servers.
     pub(crate) fn servers(&self) -> usize {
-        self.voters + self.observers
+        self.voters + self.observers + self.spares
+    }
+
+    /// The members at the start.
+    pub(crate) fn members(&self) -> MemberList {
+        MemberList::new(self.voters, self.observers, self.groups())
     }
 
     /// The ensemble as server `number` is configured with it, or `None` for a standalone server.
@@ -248,10 +262,9 @@ impl Plan {
         let signed = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
         (self.servers() > 1).then(|| Topology {
             me: ServerId(signed(number) + 1),
-            voters: signed(self.voters),
-            observers: signed(self.observers),
+            lists: Lists { committed: self.members(), pending: None },
+            mode: self.mode,
             epoch_txns_max: self.epoch_txns_max(),
-            groups: self.groups(),
         })
     }
 

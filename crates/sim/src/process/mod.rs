@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use base::{Now, Prng, ServerId, SessionId, Zxid};
 use engine::{DiskWorker, Engine, Message, Work};
+use node::zab::Membership;
 use node::{
     ClientConnection, ClientInput, ConnectionState, Input, PeerInput, PeerMessage, Replica,
     ServerMode, Settings,
@@ -28,13 +29,16 @@ use connections::Connection;
 pub(crate) use settings::{Capacity, Profile, REAP_INTERVAL_MS};
 pub(crate) use shell::{HostEffect, PeerLink};
 use shell::{LearnerConnected, SimShell};
-pub(crate) use topology::Topology;
+pub use topology::MembershipMode;
+pub(crate) use topology::{Lists, Topology};
 
 /// A running server.
 pub(crate) struct Process {
     engine: Engine<LearnerConnected>,
     pub(crate) worker: DiskWorker,
     pub(crate) shell: SimShell,
+    /// The membership as the network knows it. `None` for a standalone server.
+    pub(crate) membership: Option<Membership>,
     settings: Arc<Settings>,
     snapshots_received: u64,
 }
@@ -75,7 +79,8 @@ impl Process {
         }
         let (engine, worker) = engine::boot(directory, &settings, recovered, now, prng.bits())?;
         let (shell, settings) = (SimShell::new(engine.shared().clone()), Arc::new(settings.core));
-        Ok(Process { engine, worker, shell, settings, snapshots_received: 0 })
+        let membership = topology.map(Topology::membership);
+        Ok(Process { engine, worker, shell, membership, settings, snapshots_received: 0 })
     }
 
     pub(crate) fn replica(&self) -> impl Deref<Target = Replica> {

@@ -3,11 +3,12 @@
 use engine::{DiskSettings, EngineSettings};
 use node::{Load, LoadLimits, RequestThrottle, SessionLimits, Settings};
 use storage::{LogOptions, RecoveryOptions};
-use tree::{Authenticator, ExtendedTypes, Rules, SaslScheme, X509Scheme};
+use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules, SaslScheme, X509Scheme};
 use wire::Limits;
 
 use super::sasl::{SUPER_USER, SaslPolicy};
 use super::topology::Topology;
+use crate::history::reconfig::OPERATOR_CREDENTIALS;
 
 /// Width of an expiry bucket, in milliseconds.
 const TICK_MS: i64 = 1000;
@@ -44,11 +45,14 @@ pub(super) fn settings(
     Profile { capacity, sasl }: Profile,
     hash_seed: u64,
 ) -> EngineSettings {
+    let reconfig_enabled = topology.is_some_and(|topology| topology.mode.is_reconfigured());
+    let super_digest =
+        reconfig_enabled.then(|| DigestScheme::default().identity(OPERATOR_CREDENTIALS));
     let schemes = Authenticator {
+        digest: Some(DigestScheme { super_digest, ..DigestScheme::default() }),
         sasl: sasl.map(|_| SaslScheme::default()),
         x509: sasl.map(|_| X509Scheme::default()),
         sasl_super_users: vec![SUPER_USER.into()],
-        ..Authenticator::built_in()
     };
     let types = ExtendedTypes { enabled: true, ..ExtendedTypes::default() };
     let max_requests = if capacity == Capacity::Throttled { 4 } else { 0 };
@@ -62,7 +66,7 @@ pub(super) fn settings(
             server_id: topology.map_or(1, |topology| topology.me.0.to_le_bytes()[0]),
             tick_ms: TICK_MS,
             sessions: SessionLimits { timeout_ms_min: 2000, timeout_ms_max: 20_000 },
-            rules: Rules { schemes, ..Rules::default() },
+            rules: Rules { schemes, reconfig_enabled, ..Rules::default() },
             limits: Limits::default(),
             reap_interval_ms: REAP_INTERVAL_MS,
             reap_per_minute: 10_000,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid};
 use engine::{Attempt, DiskHost, Inbox, LinkTable, LiveSnapshot, Message, Shared, Shell};
-use node::zab::Input as ZabInput;
+use node::zab::{Input as ZabInput, Membership};
 use node::{AppendBatch, Effect, Input, LogPosition, PeerInput, PeerMessage, ServerCore, Sink};
 use storage::{EpochFile, SnapshotFile, Unthrottled};
 use tree::ConnId;
@@ -59,6 +59,8 @@ pub(crate) struct SimShell {
     pub(crate) applied: Vec<(Option<Zxid>, Zxid)>,
     /// The last transaction whose digest did not match this server's tree.
     pub(crate) digest_mismatch: Option<Zxid>,
+    /// The membership that the last disk operation has made durable.
+    pub(crate) saved_membership: Option<Membership>,
 }
 
 impl SimShell {
@@ -75,6 +77,7 @@ impl SimShell {
             logged: Vec::new(),
             applied: Vec::new(),
             digest_mismatch: None,
+            saved_membership: None,
         }
     }
 
@@ -126,10 +129,11 @@ impl Shell for SimShell {
                 self.effects.push_back(HostEffect::Core(effect));
                 self.update_links(LinkTable::disconnect_all);
             }
-            Effect::Notify(..) | Effect::StartServing(..) => {
-                self.effects.push_back(HostEffect::Core(effect))
-            }
-            Effect::DropTree(_) | Effect::MembershipChanged(_) | Effect::AwaitingQuorum { .. } => {}
+            Effect::Notify(..)
+            | Effect::StartServing(..)
+            | Effect::MembershipChanged(_)
+            | Effect::AwaitingQuorum { .. } => self.effects.push_back(HostEffect::Core(effect)),
+            Effect::DropTree(_) => {}
         }
     }
 }
@@ -166,10 +170,6 @@ impl DiskHost for SimShell {
         self.inbox.put([Message::Core(Input::Persisted(position))]);
     }
 
-    fn save_membership(&mut self, _: &node::zab::Membership) {
-        unreachable!("a static membership never changes");
-    }
-
     fn report(&mut self, input: PeerInput) {
         self.effects.extend(match input {
             PeerInput::Zab(ZabInput::AcceptedEpochSaved(epoch)) => {
@@ -181,6 +181,10 @@ impl DiskHost for SimShell {
             _ => None,
         });
         self.inbox.put([input.into()]);
+    }
+
+    fn save_membership(&mut self, membership: &Membership) {
+        self.saved_membership = Some(membership.clone());
     }
 
     fn spawn_snapshot(&mut self, snapshot: LiveSnapshot) {

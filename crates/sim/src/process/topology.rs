@@ -1,54 +1,105 @@
-//! The configuration of a simulated ensemble.
+//! The configuration files of an ensemble member.
+
+use std::sync::Arc;
 
 use base::ServerId;
-use node::zab::{ElectionTimeouts, Quorum, QuorumConfig, Timing, WeightedVoter};
+use node::zab::{ElectionTimeouts, Membership, QuorumConfig, ReconfigRules, Timing};
 use node::{LocalSessions, QuorumSettings};
 
-/// The ensemble's configuration, and this server's id in it.
+use crate::model::members::{Member, MemberList};
+
+/// How the membership of an ensemble changes during a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MembershipMode {
+    /// It never changes. The servers' lists have no addresses, and each can reach all others.
+    Fixed,
+    /// An operator rewrites the servers' lists (`reconfigEnabled=false`).
+    Rewritten,
+    /// An operator sends `reconfig` requests.
+    Reconfigured {
+        /// The fewest voters that a new configuration may have.
+        voters_min: usize,
+    },
+}
+
+impl MembershipMode {
+    pub(crate) fn is_reconfigured(self) -> bool {
+        matches!(self, MembershipMode::Reconfigured { .. })
+    }
+}
+
+/// A server's committed and pending configuration, as the checkers and the operator read them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Lists {
+    pub(crate) committed: MemberList,
+    pub(crate) pending: Option<MemberList>,
+}
+
+impl Lists {
+    /// Panics if a list has lines that no operator of the simulator has written.
+    pub(crate) fn of(membership: &Membership) -> Lists {
+        let read = |config: &QuorumConfig| {
+            let text = config.to_text();
+            MemberList::parse(text.as_bytes()).unwrap_or_else(|| panic!("unknown members: {text}"))
+        };
+        let pending = membership.pending.as_deref().map(read);
+        Lists { committed: read(&membership.committed), pending }
+    }
+
+    /// The server's committed line, or else its pending one.
+    pub(crate) fn line(&self, server: usize) -> Option<Member> {
+        self.both().find_map(|list| list.members.get(&server)).copied()
+    }
+
+    /// The committed list, and then the pending one.
+    pub(crate) fn both(&self) -> impl Iterator<Item = &MemberList> {
+        std::iter::once(&self.committed).chain(&self.pending)
+    }
+}
+
+impl std::fmt::Display for Lists {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}", self.committed)?;
+        self.pending.iter().try_for_each(|pending| write!(f, ", pending {pending}"))
+    }
+}
+
+/// What a member reads at startup.
 #[derive(Clone, Debug)]
 pub(crate) struct Topology {
     pub(crate) me: ServerId,
-    pub(crate) voters: i64,
-    pub(crate) observers: i64,
+    pub(crate) lists: Lists,
+    pub(crate) mode: MembershipMode,
     pub(crate) epoch_txns_max: u32,
-    /// The voters' weights by group. Empty for a majority quorum.
-    pub(crate) groups: &'static [&'static [u32]],
 }
 
 impl Topology {
-    /// True if the voters whose indices satisfy `agrees` form a quorum. Computed independently of
-    /// `zab`.
-    pub(crate) fn is_quorum(&self, agrees: impl Fn(usize) -> bool) -> bool {
-        let voters = usize::try_from(self.voters).unwrap_or(0);
-        let mut votes = (0..voters).map(agrees);
-        if self.groups.is_empty() {
-            return 2 * votes.filter(|agrees| *agrees).count() > voters;
+    fn config(&self, list: &MemberList) -> QuorumConfig {
+        let text = format!("{}\nversion={:x}", list.lines().join("\n"), list.version.0);
+        let mut config = QuorumConfig::parse(&text).expect("an operator's list is valid");
+        if self.mode == MembershipMode::Fixed {
+            config.addresses.clear();
         }
-        let agreeing = self.groups.iter().filter(|weights| {
-            let agreeing = weights.iter().zip(&mut votes).filter(|(_, agrees)| *agrees);
-            2 * agreeing.map(|(weight, _)| weight).sum::<u32>() > weights.iter().sum()
-        });
-        2 * agreeing.count() > self.groups.len()
+        config
     }
 
-    fn quorum(&self) -> Quorum {
-        let voters = (1..=self.voters).map(ServerId);
-        if self.groups.is_empty() {
-            return Quorum::Majority(voters.collect());
-        }
-        let members = (0..).zip(self.groups).flat_map(|(group, weights)| {
-            weights.iter().map(move |weight| WeightedVoter { group, weight: *weight })
-        });
-        Quorum::Hierarchical(voters.zip(members).collect())
+    pub(crate) fn membership(&self) -> Membership {
+        let config = |list| Arc::new(self.config(list));
+        let Lists { committed, pending } = &self.lists;
+        Membership { committed: config(committed), pending: pending.as_ref().map(config) }
     }
 
     pub(super) fn quorum_settings(&self) -> QuorumSettings {
-        let observers = (1..=self.observers).map(|number| ServerId(self.voters + number));
         QuorumSettings {
             me: self.me,
-            ensemble: QuorumConfig::new(self.quorum(), observers.collect()),
-            pending: None,
-            reconfig: None,
+            ensemble: self.config(&self.lists.committed),
+            pending: self.lists.pending.as_ref().map(|list| self.config(list)),
+            reconfig: match self.mode {
+                MembershipMode::Fixed | MembershipMode::Rewritten => None,
+                MembershipMode::Reconfigured { voters_min } => {
+                    Some(ReconfigRules { voters_min, allows_multi_address: false })
+                }
+            },
             has_oracle: false,
             observer_master_seed: None,
             timing: Timing {

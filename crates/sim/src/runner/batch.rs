@@ -16,6 +16,8 @@ pub struct Summary {
     pub checked: usize,
     /// The number of server starts.
     pub starts: usize,
+    /// The number of reconfigurations that took effect.
+    pub reconfigs: usize,
     /// The seeds that failed, in ascending order.
     pub failed: Vec<(u64, Violation)>,
 }
@@ -26,6 +28,7 @@ impl Summary {
         self.seconds += plan.seconds;
         self.checked += report.checked;
         self.starts += report.starts;
+        self.reconfigs += report.reconfigs;
         self.failed.extend(report.violation.map(|violation| (plan.seed, violation)));
     }
 
@@ -33,6 +36,7 @@ impl Summary {
         self.seconds += other.seconds;
         self.checked += other.checked;
         self.starts += other.starts;
+        self.reconfigs += other.reconfigs;
         self.failed.extend(other.failed);
     }
 }

@@ -26,6 +26,17 @@ const CLIENT_MUTANTS: &[(Mutant, Recipe)] = &[
 const SASL_MUTANTS: &[Mutant] =
     &[Mutant::UnauthenticatedReadsServed, Mutant::ClaimedNameTrusted, Mutant::SuperNotForwarded];
 
+const RECONFIG_MUTANTS: &[Mutant] = &[
+    Mutant::CommitIgnoresNewQuorum,
+    Mutant::CommitIgnoresOldQuorum,
+    Mutant::ElectionIgnoresPending,
+    Mutant::ActivatedWhenProposed,
+    Mutant::PendingNotSaved,
+    Mutant::ActivationNotSaved,
+    Mutant::OlderConfigAdopted,
+    Mutant::ReconfigIgnoresVersion,
+];
+
 /// Runs `work` with the mutant enabled, and then disables it.
 pub fn with_mutant<R>(mutant: Mutant, work: impl FnOnce() -> R) -> R {
     plant(Some(mutant));
@@ -40,6 +51,8 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
     match CLIENT_MUTANTS.iter().find(|(candidate, _)| *candidate == mutant) {
         Some((_, recipe)) => Plan::for_recipe(seed, *recipe),
         None if mutant == Mutant::AheadMemberDeposes => Plan::for_restore(seed),
+        None if mutant == Mutant::ForeignListIgnored => Plan::for_growth(seed),
+        None if RECONFIG_MUTANTS.contains(&mutant) => Plan::for_reconfig(seed),
         None if SASL_MUTANTS.contains(&mutant) => Plan::for_sasl(seed),
         None => Plan::from_seed(seed),
     }

@@ -10,10 +10,18 @@ use super::{Event, Simulation, Step};
 use crate::model::network::End;
 use crate::model::partition::PartitionShape;
 use crate::model::sync_step::SyncStep;
+use crate::plan::change::ReconfigTrigger;
 use crate::plan::fault::{Fault, TriggeredFault};
 use crate::process::Process;
 
 impl Simulation {
+    /// Injects a fault into this server or, if its host is spare, into the next one in use.
+    pub(super) fn inject_into_used_host(&mut self, server: usize, fault: Fault) {
+        let mut order = (server..self.hosts.len()).chain(0..server);
+        let used = order.find(|server| !self.hosts[*server].is_spare);
+        self.inject(used.unwrap_or(server), fault);
+    }
+
     pub(super) fn inject(&mut self, server: usize, fault: Fault) {
         self.trace.line(self.now_us, || format!("FAULT at server {server}: {fault}"));
         // Corrupt only one disk at a time, because two servers may hold the only copies of a
@@ -111,6 +119,9 @@ impl Simulation {
             Fault::Triggered(trigger) => {
                 self.triggered_faults.push((trigger, self.now_us + TriggeredFault::ARMED_US))
             }
+            Fault::AtReconfig(trigger) => {
+                self.reconfig_triggers.push((trigger, self.now_us + ReconfigTrigger::ARMED_US));
+            }
             Fault::Reset => self.reset_peers(server),
             Fault::UnnoticedReset { for_us } => {
                 let leads = |host: &Host| host.process.is_some() && host.last_committed.is_some();
@@ -152,8 +163,9 @@ impl Simulation {
         if blocked_until_us > self.now_us {
             return self.queue.schedule(blocked_until_us, Event::Fault(server, Fault::Stop));
         }
+        let voters = host.lists.as_ref().map_or(1, |lists| lists.committed.voters().count());
         match &mut host.process {
-            Some(process) if host.topology.as_ref().is_some_and(|entry| entry.voters > 1) => {
+            Some(process) if voters > 1 => {
                 process.push_input(PeerInput::Zab(ZabInput::Shutdown));
                 self.flush_server(server);
             }

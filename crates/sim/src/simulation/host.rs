@@ -1,16 +1,31 @@
 //! A simulated host: its disk, clock, server process and active faults.
 
-use base::Zxid;
+use base::{Epoch, Zxid};
 use storage::{FakeDisk, QUARANTINE_FILE};
 
 use super::{Event, Step};
+use crate::model::members::Ports;
 use crate::model::{WALL_START_MS, ms};
-use crate::process::{Process, Topology};
+use crate::process::{Lists, Process, Topology};
 
 /// A host, and the server process that runs on it.
 pub(super) struct Host {
-    /// The ensemble's configuration, or `None` for a standalone server.
+    /// The configuration files, or `None` for a standalone server.
     pub(super) topology: Option<Topology>,
+    /// The membership in the core, while a member runs.
+    pub(super) lists: Option<Lists>,
+    /// The ports on which the server listens, or did last.
+    pub(super) ports: Ports,
+    /// True while the host is not in use: before it joins, and after it is retired.
+    pub(super) is_spare: bool,
+    /// True if the operator must write a member list before the server starts again.
+    pub(super) needs_list: bool,
+    /// The time until which the operator keeps the server running, even if it is no member.
+    pub(super) needed_until_us: u64,
+    /// The number of consecutive inspections at which the server could not find the ensemble.
+    pub(super) stranded_inspections: u32,
+    /// The established epoch that the server leads.
+    pub(super) led_epoch: Option<Epoch>,
     pub(super) disk: FakeDisk,
     pub(super) backup: Option<FakeDisk>,
     /// True if the host kept its files when a majority was restored.
@@ -43,10 +58,17 @@ pub(super) struct Host {
 }
 
 impl Host {
-    pub(super) fn new(topology: Option<Topology>, drift: i64) -> Host {
+    pub(super) fn new(topology: Option<Topology>, drift: i64, is_spare: bool) -> Host {
         Host {
             drift,
+            needs_list: is_spare && topology.as_ref().is_some_and(|it| it.mode.is_reconfigured()),
             topology,
+            lists: None,
+            ports: Ports::DEFAULT,
+            is_spare,
+            needed_until_us: 0,
+            stranded_inspections: 0,
+            led_epoch: None,
             disk: FakeDisk::new(),
             backup: None,
             is_stale: false,
@@ -76,7 +98,14 @@ impl Host {
             && self.disk.paths().iter().any(|path| path.ends_with(QUARANTINE_FILE))
     }
 
-    pub(super) fn is_voter(&self) -> bool {
-        self.topology.as_ref().is_none_or(|topology| topology.me.0 <= topology.voters)
+    /// The membership in the host's files.
+    pub(super) fn stored(&self) -> Option<&Lists> {
+        self.topology.as_ref().map(|topology| &topology.lists)
+    }
+
+    /// True if the host's files make it an observer. `server` is its index.
+    pub(super) fn is_observer(&self, server: usize) -> bool {
+        let member = self.stored().and_then(|lists| lists.committed.members.get(&server));
+        member.is_some_and(|member| member.is_observer)
     }
 }

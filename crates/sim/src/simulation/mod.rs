@@ -5,11 +5,14 @@
 //! - All randomness derives from the plan's seed, and time advances only through the event queue.
 //! - A server step runs only in the process generation that scheduled it.
 
+mod addresses;
 mod faults;
 mod host;
 mod links;
+mod membership;
 mod operator;
 mod peers;
+mod reconfig;
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -21,19 +24,23 @@ use storage::Error;
 
 use crate::checkers::online::{self, LIVENESS_TIMEOUT_US, OnlineChecker};
 use crate::checkers::{self, Violation};
+use crate::history::reconfig::Reconfig;
 use crate::history::trace::Trace;
 use crate::history::{History, SessionHistory};
 use crate::model::event_queue::EventQueue;
+use crate::model::members::MemberList;
 use crate::model::network::{End, LinkId, Network};
 use crate::plan::Plan;
+use crate::plan::change::ReconfigTrigger;
 use crate::plan::fault::{Fault, TriggeredFault};
-use crate::process::{Process, Profile};
+use crate::process::{MembershipMode, Process, Profile};
 use crate::workload::client::Client;
 use crate::workload::programs::{Oracle, Program};
 use crate::workload::sasl_client::SaslClient;
 use crate::workload::sim_client::{ClientEvent, SimClient};
 use host::Host;
 use peers::{PeerEvent, Peers};
+use reconfig::{INSPECTION_US, OPERATOR_SESSIONS};
 
 /// No client may lose its connection within this time before the end, in microseconds.
 const QUIET_US: u64 = 5_000_000;
@@ -57,6 +64,8 @@ pub struct Report {
     pub checked: usize,
     /// The number of server starts.
     pub starts: usize,
+    /// The number of reconfigurations that took effect.
+    pub reconfigs: usize,
     /// The trace of the run.
     pub trace: Trace,
 }
@@ -92,6 +101,10 @@ enum Event {
     Peer(usize, Box<PeerEvent>),
     /// A fault is injected. The server index is ignored for client faults.
     Fault(usize, Fault),
+    /// A client sends a reconfig request.
+    Reconfig(usize, Box<Reconfig>),
+    /// The operator of a reconfigured ensemble looks at the servers.
+    Inspect,
     /// A client's pause ends.
     ResumeClient(usize),
     /// A server's pause ends.
@@ -131,6 +144,8 @@ struct ClientSlot {
 
 struct Simulation {
     now_us: u64,
+    /// The planned end of the run.
+    end_us: u64,
     queue: EventQueue<Event>,
     prng: Prng,
     network: Network,
@@ -140,10 +155,15 @@ struct Simulation {
     rate: u64,
     profile: Profile,
     hosts: Vec<Host>,
+    mode: MembershipMode,
+    initial_members: MemberList,
+    /// True if a disk may lose durable data in this run.
+    loses_data: bool,
     /// The network between the servers.
     peers: Peers,
     /// The armed triggers, each with its expiry time.
     triggered_faults: Vec<(TriggeredFault, u64)>,
+    reconfig_triggers: Vec<(ReconfigTrigger, u64)>,
     /// The time of the last zxid rollover.
     rollover_us: u64,
     checker: OnlineChecker,
@@ -187,9 +207,9 @@ impl Simulation {
         let mut queue = EventQueue::new();
         let servers = plan.servers();
         (0..servers).for_each(|server| queue.schedule(0, Event::Start(server)));
-        queue.schedule(plan.seconds * 1_000_000, Event::End);
-        queue
-            .schedule((plan.seconds * 1_000_000).saturating_sub(STOP_FAULTS_US), Event::StopFaults);
+        let end_us = plan.seconds * 1_000_000;
+        queue.schedule(end_us, Event::End);
+        queue.schedule(end_us.saturating_sub(STOP_FAULTS_US), Event::StopFaults);
         for (at_us, fault) in &plan.faults {
             // The target has its own generator, so it does not depend on the other faults.
             let server = plan.fault_target(*at_us);
@@ -207,13 +227,24 @@ impl Simulation {
                 (None, None) => Box::new(Client::new(number, servers, prng.bits(), 0)),
             }
         };
-        let clients = (0..plan.clients).map(user).map(ClientSlot::new).collect();
-        for number in 0..plan.clients {
+        let mut clients: Vec<_> = (0..plan.clients).map(user).map(ClientSlot::new).collect();
+        let mut checker = OnlineChecker::new(servers);
+        if plan.mode.is_reconfigured() {
+            for number in plan.clients..plan.clients + OPERATOR_SESSIONS {
+                let operator = Client::operator(number, servers, prng.bits());
+                clients.push(ClientSlot::new(Box::new(operator)));
+            }
+            queue.schedule(INSPECTION_US, Event::Inspect);
+            checker = OnlineChecker::with_reconfig(servers, plan.members());
+        }
+        for number in 0..clients.len() {
             queue.schedule(prng.below(100_000), Event::Request(number));
             queue.schedule(prng.below(1000), Event::Timer(number));
         }
+        let host = |it| Host::new(plan.topology(it), plan.drift(it), it + plan.spares >= servers);
         Simulation {
             now_us: 0,
+            end_us,
             queue,
             prng,
             network: Network::default(),
@@ -221,11 +252,15 @@ impl Simulation {
             oracle,
             rate: plan.rate,
             profile: plan.profile(),
-            hosts: (0..servers).map(|it| Host::new(plan.topology(it), plan.drift(it))).collect(),
+            hosts: (0..servers).map(host).collect(),
+            mode: plan.mode,
+            initial_members: plan.members(),
+            loses_data: plan.loses_data(),
             peers: Peers::new(plan.seed, servers),
             triggered_faults: Vec::new(),
+            reconfig_triggers: Vec::new(),
             rollover_us: 0,
-            checker: OnlineChecker::new(servers),
+            checker,
             trace: Trace::new(plan.is_traced),
         }
     }
@@ -308,7 +343,9 @@ impl Simulation {
             }
             Event::Start(server) => self.start(server),
             Event::Peer(server, peer_event) => self.deliver(server, *peer_event),
-            Event::Fault(server, fault) => self.inject(server, fault),
+            Event::Fault(server, fault) => self.inject_into_used_host(server, fault),
+            Event::Reconfig(client, request) => self.send_reconfig(client, *request),
+            Event::Inspect => self.inspect(),
             Event::ResumeClient(client) => self.resume_client(client),
             Event::ResumeServer(server) => self.resume_server(server),
             Event::StopFaults => {
@@ -335,6 +372,7 @@ impl Simulation {
         let client = match event {
             Event::Request(client)
             | Event::Timer(client)
+            | Event::Reconfig(client, _)
             | Event::Open { client, .. }
             | Event::Arrive { client, to: End::Client, .. }
             | Event::Broken { client, to: End::Client, .. } => *client,
@@ -359,10 +397,15 @@ impl Simulation {
 
     fn start(&mut self, server: usize) {
         let now = self.now(server);
-        let host = &mut self.hosts[server];
-        if host.process.is_some() || host.is_held_down {
+        let host = &self.hosts[server];
+        if host.process.is_some()
+            || host.is_held_down
+            || host.is_spare
+            || !self.provide_list(server)
+        {
             return;
         }
+        let host = &mut self.hosts[server];
         match Process::start(&host.disk, now, &mut self.prng, host.topology.as_ref(), self.profile)
         {
             Ok(process) => {
@@ -371,6 +414,9 @@ impl Simulation {
                 let last = process.last_zxid();
                 host.durable = last;
                 host.process = Some(process);
+                host.lists = host.stored().cloned();
+                let own = host.stored().and_then(|lists| lists.line(server));
+                host.ports = own.map_or(host.ports, |member| member.ports);
                 self.trace.line(self.now_us, || format!("server {server} starts at {last}"));
                 let seen = self.newest_seen_zxid();
                 self.checker.on_start(last, seen, self.now_us);
@@ -410,7 +456,7 @@ impl Simulation {
     /// Removes the process, breaks its connections, and schedules a restart.
     fn stop(&mut self, server: usize) {
         let host = &mut self.hosts[server];
-        host.process = None;
+        (host.process, host.lists, host.led_epoch) = (None, None, None);
         host.generation += 1;
         host.paused_until_us = 0;
         host.deferred.clear();
@@ -462,6 +508,8 @@ impl Simulation {
                 Err(error) => self.trace.line(self.now_us, || format!("snapshot failed: {error}")),
             },
         }
+        self.record_saved_membership(server);
+        let host = &mut self.hosts[server];
         if step == Step::Write && done.is_ok() && std::mem::take(&mut host.power_cut_before_fsync) {
             return self.cut_power(server);
         }
@@ -546,6 +594,7 @@ impl Simulation {
         // Each start and each stop increments the generation.
         let starts: u64 = self.hosts.iter().map(|host| host.generation.div_ceil(2)).sum();
         let starts = usize::try_from(starts).unwrap_or(0);
+        let reconfigs = self.checker.membership.as_ref().map_or(0, |it| it.completed());
         let found = self.checker.violation.take().map_or_else(|| self.check_final_state(), Err);
         let sessions = self.take_histories();
         self.trace.add_client_events(&sessions);
@@ -565,7 +614,7 @@ impl Simulation {
         if let Some(violation) = &violation {
             self.trace.line(self.now_us, || format!("VIOLATION {violation}"));
         }
-        Report { violation, checked, starts, trace: self.trace }
+        Report { violation, checked, starts, reconfigs, trace: self.trace }
     }
 
     /// Checks the state after the fault-free period: liveness, agreement, session expiry and
@@ -584,6 +633,7 @@ impl Simulation {
             return Err(Violation::new(rule, what));
         }
         self.check_agreement()?;
+        self.check_memberships_converged()?;
         let Some((server, process)) = self.primary() else { return Ok(()) };
         self.checker.check_sessions_expired(&process.replica().tree, self.now_us)?;
         if let Some(oracle) = &self.oracle {
@@ -608,6 +658,11 @@ impl Simulation {
         let tree = decider.map(Process::tree).unwrap_or_default();
         let log = self.checker.log_until(applied);
         let is_alone = self.hosts.len() == 1;
-        History { sessions, log, tree, is_standalone: is_alone }
+        let configs = self.checker.membership.take().map(|it| it.epochs).unwrap_or_default();
+        let voters_min = match self.mode {
+            MembershipMode::Reconfigured { voters_min } => voters_min,
+            MembershipMode::Fixed | MembershipMode::Rewritten => 1,
+        };
+        History { sessions, log, tree, is_standalone: is_alone, configs, voters_min }
     }
 }

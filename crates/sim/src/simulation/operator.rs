@@ -31,18 +31,20 @@ impl Simulation {
                 }
             }
             Action::Resync => (0..self.hosts.len()).for_each(|server| self.resync(server)),
+            Action::Reconfigure(change) => self.prepare_change(change),
+            Action::Grow { server, down_us, is_killed } => self.grow(server, down_us, is_killed),
         }
     }
 
     /// Restores a majority of the voters. `first` selects which ones.
     fn restore(&mut self, first: usize) {
-        let voters = self.hosts.iter().filter(|host| host.is_voter()).count();
+        let voters = self.initial_members.voters().count();
         for server in 0..self.hosts.len() {
             self.inject(server, Fault::Kill);
             let host = &mut self.hosts[server];
             (host.power_cut_before_fsync, host.power_cut_before_epoch) = (false, false);
             host.disk.kill();
-            host.is_stale = !host.is_voter() || (server + first) % voters > voters / 2;
+            host.is_stale = host.is_observer(server) || (server + first) % voters > voters / 2;
             host.is_held_down = host.is_stale;
             if !host.is_stale {
                 host.disk = host.backup.take().unwrap_or_default();

@@ -3,28 +3,30 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use base::{Prng, ServerId, Zxid};
+use base::{Epoch, Prng, ServerId, Zxid};
 use bytes::Bytes;
 use engine::{Attempt, LiveSnapshot};
 use node::zab::{
     ElectionCause, Input as ZabInput, LeaderLostReason, Notification, Packet, StepDownReason,
 };
 use node::{Effect, PeerInput, PeerMessage, ServerMode};
-use storage::{SnapshotSource, send_snapshot};
-use wire::{Limits, Packets};
+use storage::{EpochFile, SnapshotSource, send_snapshot};
+use wire::{ElectionNotification, Limits, Packets};
 
 use super::{Event, Simulation, Step};
 use crate::checkers::Violation;
 use crate::model::partition::PartitionShape;
 use crate::model::sync_step::SyncStep;
-use crate::process::{HostEffect, PeerLink, Process};
+use crate::plan::change::ReconfigStep;
+use crate::process::{HostEffect, MembershipMode, PeerLink, Process};
 
 /// A pair of server indices: the sender or owner, and its peer.
 type Ends = (usize, usize);
 
 /// A network event that a server receives.
 pub(super) enum PeerEvent {
-    Vote(usize, Notification),
+    /// A vote, with its sender and the receiver's process generation when it was sent.
+    Vote(usize, u64, Box<ElectionNotification>),
     Unreachable(usize),
     /// The result of an attempt to connect to a leader. `link` is `None` if it failed.
     ConnectResult {
@@ -48,7 +50,9 @@ pub(super) struct Peers {
     /// The arrival time of the last message, by sender and receiver.
     last_us: BTreeMap<Ends, u64>,
     /// The last vote sent, by sender and receiver.
-    votes: BTreeMap<Ends, Notification>,
+    pub(super) votes: BTreeMap<Ends, Notification>,
+    /// The election connections, with the smaller index first. Empty if the membership is fixed.
+    pub(super) election_links: BTreeSet<Ends>,
     /// The number of servers.
     servers: usize,
     /// The end of the partition in microseconds, by sender and receiver.
@@ -75,6 +79,7 @@ impl Peers {
             unread: BTreeMap::new(),
             last_us: BTreeMap::new(),
             votes: BTreeMap::new(),
+            election_links: BTreeSet::new(),
             blocked_until_us: BTreeMap::new(),
         }
     }
@@ -119,7 +124,7 @@ impl Peers {
 }
 
 impl Simulation {
-    fn send_to_peer(&mut self, from: usize, to: usize, event: PeerEvent) {
+    pub(super) fn send_to_peer(&mut self, from: usize, to: usize, event: PeerEvent) {
         if let PeerEvent::Message(_, link, PeerMessage::Zab(packet)) = &event {
             let result =
                 self.checker.protocol.on_packet(link.number, packet, self.hosts[from].durable);
@@ -130,7 +135,7 @@ impl Simulation {
     }
 
     /// Encodes and decodes a message, as the two ends of a real link do.
-    fn transmit(&self, from: usize, link: PeerLink, message: &PeerMessage) -> PeerMessage {
+    fn transmit(from: usize, link: PeerLink, message: &PeerMessage) -> PeerMessage {
         let (server, mut bytes) = (id(from), Vec::new());
         message.write(server, &mut bytes);
         let packet = Packets::new(&bytes, Limits::default()).next_packet().ok().flatten();
@@ -142,7 +147,7 @@ impl Simulation {
     }
 
     /// Notifies `to` shortly that `server` refuses connections.
-    fn schedule_unreachable(&mut self, server: usize, to: usize) {
+    pub(super) fn schedule_unreachable(&mut self, server: usize, to: usize) {
         let at_us = self.now_us + 200 + self.peers.prng.below(2000);
         self.queue.schedule(at_us, Event::Peer(to, PeerEvent::Unreachable(server).into()));
     }
@@ -153,11 +158,13 @@ impl Simulation {
             for append in process.shell.logged.drain(..) {
                 self.checker.on_append(server, &append, self.now_us);
             }
-            for (before, zxid) in process.shell.applied.drain(..) {
-                self.checker.on_delivery(server, before, zxid);
-            }
+            let applied = std::mem::take(&mut process.shell.applied);
             let (mismatch, host_effect) =
                 (process.shell.digest_mismatch.take(), process.shell.effects.pop_front());
+            for (before, zxid) in applied {
+                self.checker.on_delivery(server, before, zxid);
+                self.check_joint_commit(server, zxid);
+            }
             if let Some(zxid) = mismatch {
                 self.check_may_diverge(server, &format!("differs from its leader at {zxid}"));
             }
@@ -167,7 +174,7 @@ impl Simulation {
                     self.connect(server, number(leader), attempt)
                 }
                 Some(HostEffect::Send(to, link, message)) => {
-                    let message = self.transmit(server, link, &message);
+                    let message = Simulation::transmit(server, link, &message);
                     self.send_to_peer(
                         server,
                         number(to),
@@ -182,13 +189,7 @@ impl Simulation {
                     self.send_to_peer(server, number(peer), PeerEvent::Closed(server, link));
                 }
                 Some(HostEffect::EpochSaved(file, epoch)) => {
-                    let host = &self.hosts[server];
-                    if host.is_voter() {
-                        let protocol = &mut self.checker.protocol;
-                        let result =
-                            protocol.on_epoch_saved(server, (file, epoch.into()), host.durable);
-                        self.checker.record_result(server, result);
-                    }
+                    self.on_epoch_saved(server, file, epoch.into())
                 }
                 None => break,
             }
@@ -196,17 +197,27 @@ impl Simulation {
         self.drain_unread(server);
     }
 
+    fn on_epoch_saved(&mut self, server: usize, file: EpochFile, epoch: i64) {
+        if let Some(checker) = &mut self.checker.membership {
+            checker.on_epoch_saved(server, epoch, file == EpochFile::Current);
+        }
+        let host = &self.hosts[server];
+        if !host.is_observer(server) {
+            let result = self.checker.protocol.on_epoch_saved(server, (file, epoch), host.durable);
+            self.checker.record_result(server, result);
+        }
+    }
+
     fn run_effect(&mut self, server: usize, effect: Effect) {
         match effect {
-            Effect::Notify(to, message) => {
-                let to = number(to);
-                self.peers.votes.insert((server, to), message);
-                match self.hosts[to].process {
-                    Some(_) => self.send_to_peer(server, to, PeerEvent::Vote(server, message)),
-                    None => self.schedule_unreachable(to, server),
-                }
-            }
+            Effect::Notify(to, vote) => self.notify(server, number(to), vote),
+            Effect::MembershipChanged(membership) => self.on_membership_changed(server, membership),
+            Effect::AwaitingQuorum { config, .. } => self.trace.line(self.now_us, || {
+                let voters: Vec<usize> = config.quorum.voters().map(number).collect();
+                format!("server {server} also awaits a quorum of {voters:?}")
+            }),
             Effect::StartElection(cause) => {
+                self.hosts[server].led_epoch = None;
                 match cause {
                     Some(ElectionCause::LeaderLost(LeaderLostReason::Resync)) => {
                         self.check_may_diverge(server, "resyncs");
@@ -239,13 +250,13 @@ impl Simulation {
             Effect::StartServing(mode, epoch) => {
                 self.trace
                     .line(self.now_us, || format!("server {server} serves: {mode:?} {epoch}"));
-                self.on_serving(server, mode, epoch.into());
+                self.on_serving(server, mode, epoch);
             }
             _ => unreachable!("the process executes all other effects itself"),
         }
     }
 
-    fn on_serving(&mut self, server: usize, mode: ServerMode, epoch: i64) {
+    fn on_serving(&mut self, server: usize, mode: ServerMode, epoch: Epoch) {
         let Some(last) = self.hosts[server].process.as_ref().map(Process::last_zxid) else {
             return;
         };
@@ -254,9 +265,17 @@ impl Simulation {
                 .record_violation("agreement", format!("server {server} serves in quarantine"));
         }
         if mode == ServerMode::Leading {
-            self.checker.on_leader(server, epoch, last, self.now_us);
+            let host = &mut self.hosts[server];
+            host.led_epoch = Some(epoch);
+            self.checker.on_leader(server, epoch.into(), last, self.now_us);
+            if let Some((checker, lists)) =
+                self.checker.membership.as_mut().zip(host.lists.as_ref())
+            {
+                let result = checker.on_leader(epoch.into(), &lists.committed);
+                self.checker.record_result(server, result);
+            }
         } else {
-            let result = self.checker.deliveries.on_learner(epoch, last);
+            let result = self.checker.deliveries.on_learner(epoch.into(), last);
             self.checker.record_result(server, result);
         }
     }
@@ -294,7 +313,9 @@ impl Simulation {
             .peers
             .reachable_at_us(server, leader)
             .max(self.peers.reachable_at_us(leader, server));
-        let is_there = self.hosts[leader].process.is_some() && free_us <= self.now_us;
+        let is_there = self.hosts[leader].process.is_some()
+            && free_us <= self.now_us
+            && self.can_dial(server, leader, |ports| ports.quorum);
         self.peers.count += 1;
         let link = is_there.then_some(PeerLink { number: self.peers.count, leader: id(leader) });
         let at_us = match link {
@@ -339,22 +360,7 @@ impl Simulation {
             process.shell.links.take_dropped();
         }
         self.peers.unread.remove(&server);
-        self.peers.votes.retain(|(from, _), _| *from != server);
-        for other in (0..self.hosts.len()).filter(|other| *other != server) {
-            if self.hosts[other].process.is_some() {
-                self.schedule_unreachable(server, other);
-            }
-        }
-    }
-
-    /// Resends the peers' current votes to a server that has just started.
-    pub(super) fn resend_votes(&mut self, server: usize) {
-        let votes = self.peers.votes.iter().filter(|((_, to), _)| *to == server);
-        let votes: Vec<(usize, Notification)> =
-            votes.map(|((from, _), message)| (*from, *message)).collect();
-        for (from, message) in votes {
-            self.send_to_peer(from, server, PeerEvent::Vote(from, message));
-        }
+        self.close_election_links(server);
     }
 
     /// Delivers a held snapshot and the events after it, once the core asks for the snapshot.
@@ -385,6 +391,9 @@ impl Simulation {
                 format!("  server {server} receives from {from}: {packet:?}")
             });
             self.fire_trigger(sync_step, *from, server);
+            if self.checker.membership.as_ref().is_some_and(|it| !it.active().contains(server)) {
+                self.fire_reconfig_triggers(server, ReconfigStep::JoinerSync);
+            }
         }
         if let Some(input) = self.translate(server, event)
             && let Some(process) = &mut self.hosts[server].process
@@ -397,12 +406,19 @@ impl Simulation {
     /// Passes an event through the server's link table. Returns the input for its core, if any.
     fn translate(&mut self, server: usize, event: PeerEvent) -> Option<PeerInput> {
         let is_up: Vec<bool> = self.hosts.iter().map(|host| host.process.is_some()).collect();
+        let is_linked =
+            matches!(event, PeerEvent::Unreachable(it) if self.has_election_link(server, it));
         let host = &mut self.hosts[server];
         let (process, zab) = (host.process.as_mut()?, |input| Some(PeerInput::Zab(input)));
         let links = &mut process.shell.links;
         match event {
-            PeerEvent::Vote(from, vote) => zab(ZabInput::Notified(id(from), vote)),
-            PeerEvent::Unreachable(other) if !is_up[other] => zab(ZabInput::Unreachable(id(other))),
+            // Without connections, a vote may even reach the next process.
+            PeerEvent::Vote(from, generation, vote) => {
+                let is_delivered =
+                    generation == host.generation || self.mode == MembershipMode::Fixed;
+                is_delivered.then(|| PeerInput::Notified(id(from), vote))
+            }
+            PeerEvent::Unreachable(other) if !is_linked => zab(ZabInput::Unreachable(id(other))),
             PeerEvent::ConnectResult { leader, attempt: (generation, attempt), link }
                 if generation == host.generation && links.is_current_attempt(attempt) =>
             {
@@ -456,7 +472,7 @@ impl Simulation {
     }
 
     /// Checks that a transaction is durable on a quorum when the leader applies it. This is checked
-    /// only then, because a disk may lose it later.
+    /// only then, because a disk may lose it later. `check_joint_commit` covers reconfigurations.
     pub(super) fn check_committed(&mut self, server: usize) {
         let host = &mut self.hosts[server];
         let leader = host.process.as_ref().filter(|it| it.mode() == ServerMode::Leading);
@@ -464,7 +480,8 @@ impl Simulation {
         let before = std::mem::replace(&mut host.last_committed, led);
         let Some(committed) = led.filter(|_| led != before) else { return };
         let keeps = |voter: usize| self.hosts[voter].durable >= committed;
-        if !self.hosts[server].topology.as_ref().is_some_and(|topology| topology.is_quorum(keeps)) {
+        let lists = self.hosts[server].lists.as_ref().filter(|_| !self.mode.is_reconfigured());
+        if lists.is_some_and(|lists| !lists.committed.is_quorum(keeps)) {
             let keep: Vec<usize> = (0..self.hosts.len()).filter(|it| keeps(*it)).collect();
             let what = format!(
                 "server {server} has committed {committed}, but it is durable only on {keep:?}"
@@ -478,7 +495,7 @@ impl Simulation {
     pub(super) fn check_agreement(&self) -> Result<(), Violation> {
         let mut digests: BTreeMap<Zxid, BTreeSet<u64>> = BTreeMap::new();
         let hosts = self.hosts.iter().enumerate();
-        for (number, host) in hosts.filter(|(_, host)| !host.is_quarantined()) {
+        for (number, host) in hosts.filter(|(_, host)| !host.is_quarantined() && !host.is_spare) {
             let mode = host.process.as_ref().map(|process| process.mode());
             if matches!(mode, None | Some(ServerMode::Looking)) {
                 let what = format!("server {number} does not serve after the faults have stopped");

@@ -8,6 +8,7 @@ use session::{Effect, Input, RequestId, Session, Settings, State};
 use wire::{Limits, Record, RequestHeader, begin_frame, end_frame};
 
 use crate::history::operation::{Operation, USER_CREDENTIALS};
+use crate::history::reconfig::OPERATOR_CREDENTIALS;
 use crate::history::{SessionEvent, SessionHistory};
 use crate::model::ms;
 use crate::model::network::LinkId;
@@ -24,6 +25,8 @@ pub struct Client {
     number: usize,
     /// The number of servers.
     servers: usize,
+    /// The `digest` credentials, if the client authenticates.
+    credentials: Option<&'static str>,
     session: Session,
     link: Option<LinkId>,
     prng: Prng,
@@ -70,11 +73,28 @@ impl Client {
     /// Creates client `number` for an ensemble of `servers` servers.
     #[must_use]
     pub fn new(number: usize, servers: usize, seed: u64, now_ms: i64) -> Client {
+        let credentials = (number % 2 == 1).then_some(USER_CREDENTIALS);
+        Client::with_credentials(number, servers, credentials, seed, now_ms)
+    }
+
+    /// Creates a client of the super user, which by itself only reads the configuration.
+    pub(crate) fn operator(number: usize, servers: usize, seed: u64) -> Client {
+        Client::with_credentials(number, servers, Some(OPERATOR_CREDENTIALS), seed, 0)
+    }
+
+    fn with_credentials(
+        number: usize,
+        servers: usize,
+        credentials: Option<&'static str>,
+        seed: u64,
+        now_ms: i64,
+    ) -> Client {
         let mut prng = Prng::new(seed);
-        let is_authenticated = number % 2 == 1;
+        let is_authenticated = credentials == Some(USER_CREDENTIALS);
         Client {
             number,
-            session: session(servers, is_authenticated, &mut prng, now_ms),
+            credentials,
+            session: session(servers, credentials, &mut prng, now_ms),
             servers,
             link: None,
             prng,
@@ -93,11 +113,9 @@ impl Client {
         &self.history
     }
 
-    fn submit(&mut self, now_us: u64, operation: Operation) {
-        let request_id = RequestId(self.request_count);
-        if self.session.submit(ms(now_us), request_id, operation.request()).is_ok() {
-            self.history.events.push((now_us, SessionEvent::Requested(request_id, operation)));
-        }
+    /// A value for the next request that no other request has.
+    fn next_name(&self) -> String {
+        format!("{}:{}", self.number, self.request_count + 1)
     }
 
     fn is_connected(&self) -> bool {
@@ -152,7 +170,7 @@ impl SimClient for Client {
             self.past_sessions.push(std::mem::replace(&mut self.history, next));
             self.losses = ConnectionLosses::default();
             self.protocol_errors += self.session.protocol_errors();
-            self.session = session(self.servers, is_authenticated, &mut self.prng, ms(now_us));
+            self.session = session(self.servers, self.credentials, &mut self.prng, ms(now_us));
             return self.poll_action(now_us);
         }
         None
@@ -193,11 +211,17 @@ impl SimClient for Client {
 
     /// Issues a random operation, unless the session's queue is full.
     fn issue_request(&mut self, now_us: u64) {
-        self.request_count += 1;
-        if self.number == IDLE_CLIENT && !self.prng.one_in(32) {
+        if self.credentials == Some(OPERATOR_CREDENTIALS) {
+            if self.prng.one_in(4) {
+                self.submit(now_us, Operation::GetConfig);
+            }
             return;
         }
-        let name = format!("{}:{}", self.number, self.request_count);
+        if self.number == IDLE_CLIENT && !self.prng.one_in(32) {
+            self.request_count += 1;
+            return;
+        }
+        let name = self.next_name();
         let mut operation = Operation::random(&mut self.prng, &name);
         while self.number == READ_ONLY_CLIENT && operation.is_write() {
             operation = Operation::random(&mut self.prng, &name);
@@ -205,13 +229,20 @@ impl SimClient for Client {
         self.submit(now_us, operation);
     }
 
+    fn submit(&mut self, now_us: u64, operation: Operation) {
+        self.request_count += 1;
+        let request_id = RequestId(self.request_count);
+        if self.session.submit(ms(now_us), request_id, operation.request()).is_ok() {
+            self.history.events.push((now_us, SessionEvent::Requested(request_id, operation)));
+        }
+    }
+
     /// Sends a write, closes the session, and sends another write after the close.
     fn close_session(&mut self, now_us: u64) {
         if !self.is_connected() {
             return;
         }
-        self.request_count += 1;
-        let name = format!("{}:{}", self.number, self.request_count);
+        let name = self.next_name();
         self.submit(now_us, Operation::final_ephemeral(&name));
         self.session.handle(ms(now_us), Input::Closed);
         let late = Operation::final_ephemeral(&format!("{name} late")).request();
@@ -250,7 +281,7 @@ impl SimClient for Client {
     }
 }
 
-fn session(servers: usize, is_authenticated: bool, prng: &mut Prng, now_ms: i64) -> Session {
+fn session(servers: usize, credentials: Option<&str>, prng: &mut Prng, now_ms: i64) -> Session {
     let settings = Settings {
         servers,
         timeout_ms: TIMEOUT_MS,
@@ -261,8 +292,8 @@ fn session(servers: usize, is_authenticated: bool, prng: &mut Prng, now_ms: i64)
         limits: Limits::default(),
     };
     let mut session = Session::new(settings, prng.bits(), now_ms);
-    if is_authenticated {
-        session.authenticate(now_ms, "digest", USER_CREDENTIALS.as_bytes());
+    if let Some(credentials) = credentials {
+        session.authenticate(now_ms, "digest", credentials.as_bytes());
     }
     session
 }

@@ -3,6 +3,7 @@
 use base::Zxid;
 
 use crate::history::SessionHistory;
+use crate::history::operation::Operation;
 use crate::model::network::LinkId;
 
 /// A sans-IO client. The simulation passes it events and polls it for actions. Times are in
@@ -31,6 +32,11 @@ pub trait SimClient {
 
     /// Issues a request, unless the client generates its own workload.
     fn issue_request(&mut self, now_us: u64);
+
+    /// Issues this request. Panics for a client that does not record a history of operations.
+    fn submit(&mut self, _now_us: u64, operation: Operation) {
+        unreachable!("{operation} is given to a client with its own workload");
+    }
 
     /// Closes the session, if the client supports that fault.
     fn close_session(&mut self, now_us: u64);

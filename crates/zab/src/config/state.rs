@@ -115,6 +115,10 @@ impl ConfigState {
 
     /// True if this server would replace its committed configuration with `config`.
     pub(crate) fn is_newer(&self, config: &QuorumConfig) -> bool {
+        mutant!(
+            OlderConfigAdopted,
+            return self.is_dynamic && config.version != self.committed().version
+        );
         self.is_dynamic && config.version > self.committed().version
     }
 

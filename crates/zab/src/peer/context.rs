@@ -94,6 +94,7 @@ impl<P> Context<'_, P> {
             return false;
         };
         self.config.activate(pending.clone());
+        mutant!(ActivationNotSaved, return true);
         self.effects.push_back(Effect::SaveMembership(self.config.membership().clone()));
         true
     }
