@@ -2,6 +2,7 @@
 //! that no acknowledged write is lost and all members converge.
 
 mod addresses;
+mod backups;
 mod deployments;
 mod digests;
 mod handshakes;

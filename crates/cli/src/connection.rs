@@ -29,11 +29,11 @@ pub struct ConnectionOptions {
         default_value = "localhost:2181",
         value_name = "SERVERS"
     )]
-    pub(crate) server: String,
+    pub server: String,
 
     /// Credentials, such as digest:user:password.
     #[arg(long, env = "ROOKEEPER_AUTH", hide_env_values = true, value_name = "SCHEME:ID")]
-    pub(crate) auth: Option<Credentials>,
+    pub auth: Option<Credentials>,
 
     /// Session timeout in seconds [default: 10; in the shell 30].
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]

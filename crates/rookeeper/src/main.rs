@@ -1,6 +1,7 @@
 //! The `rookeeper` binary: the server, the clients and the tools, each as a subcommand.
 
 mod allocator;
+mod backup;
 mod bench;
 mod certs;
 mod client_properties;
@@ -10,11 +11,13 @@ mod logging;
 mod quorum_dump;
 mod recover;
 mod reference;
+mod restore;
 mod serve;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
 
+use clap::parser::ValueSource::DefaultValue;
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use rustix::process::{Resource, Signal, getrlimit, setrlimit};
 use tools::ClosedOutput;
@@ -56,6 +59,19 @@ enum Command {
     /// The first run creates one CA for members and one for clients, and later runs add
     /// certificates from them. No file is overwritten. Apache ZooKeeper reads the files too.
     Certs(certs::Arguments),
+
+    /// Write a verified archive of a server's data.
+    ///
+    /// Reads the data directory, also while its server runs, or downloads a snapshot from the
+    /// AdminServer. With the zoo.cfg of a running member, or with --server, the archive holds every
+    /// write that the ensemble has acknowledged.
+    Backup(Box<backup::Arguments>),
+
+    /// Build a data directory from an archive of `rookeeper backup`.
+    ///
+    /// Run it with the same archive and options on every member. The restored data has no sessions
+    /// and no ephemeral znodes. If the command fails, nothing has changed.
+    Restore(restore::Arguments),
 
     /// Repair the data directory of a stopped server.
     #[command(subcommand)]
@@ -208,6 +224,12 @@ fn main() -> ExitCode {
         Command::Ensemble(arguments) => ensemble::run(&arguments),
         Command::Doctor(arguments) => doctor::run(&arguments),
         Command::Certs(arguments) => certs::run(&arguments),
+        Command::Backup(arguments) => {
+            let is_named = |it: &ArgMatches| it.value_source("server") != Some(DefaultValue);
+            let has_server = matches.subcommand().is_some_and(|(_, it)| is_named(it));
+            run_client(&matches, |settings| backup::run(*arguments, has_server, settings))
+        }
+        Command::Restore(arguments) => restore::run(&arguments),
         Command::Recover(command) => recover::run(&command),
         Command::QuorumDump(arguments) => quorum_dump::run(&arguments),
         Command::Txnlog(tool_arguments) => run_tool(tools::txnlog, &tool_arguments),

@@ -15,6 +15,7 @@
 //! Assertions check the order of writes and of calls, also in release builds. A failed one is a bug
 //! in this crate or its caller; file contents and peers can only cause errors.
 
+mod backup;
 mod directory;
 mod disk;
 mod epochs;
@@ -31,6 +32,7 @@ mod staging;
 #[cfg(test)]
 mod tests;
 
+pub use backup::{BackupFile, BackupFiles, BackupRange, BackupStart, Rebuild, RestorePoint};
 pub use directory::{DataDirectory, DirectoryOptions, Layout, QUARANTINE_FILE};
 #[cfg(any(test, feature = "fakes"))]
 pub use disk::fake::{FakeDisk, Fault, SilentFault};

@@ -49,7 +49,7 @@ fn staged_prefix(number: u64) -> String {
     format!("{STAGED_PREFIX}{number}.")
 }
 
-const JOURNAL: &str = "taken.epoch";
+pub(crate) const JOURNAL: &str = "taken.epoch";
 const JOURNAL_TMP: &str = "taken.epoch.tmp";
 const JOURNAL_BYTES_MAX: usize = 256;
 

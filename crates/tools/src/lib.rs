@@ -1,6 +1,8 @@
 //! Tools for the data files of Rookeeper and Apache ZooKeeper: print logs and snapshots, repair and
 //! truncate logs, and purge old files. Arguments, output and exit codes match ZooKeeper's toolkits.
+//! [`backup`] writes and restores archives.
 
+pub mod backup;
 pub mod dates;
 mod encoding;
 mod escape;

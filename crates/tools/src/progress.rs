@@ -27,6 +27,12 @@ impl Progress {
         Progress::new(label, total, "{msg} [{wide_bar}] {bytes}/{total_bytes}, {eta} left")
     }
 
+    /// A count of bytes, for a stream of unknown length.
+    #[must_use]
+    pub fn stream(label: &'static str) -> Progress {
+        Progress::new(label, 0, "{msg} {bytes}")
+    }
+
     /// A line of text, for work without a known total. It is shown without a delay.
     #[must_use]
     pub fn message() -> Progress {

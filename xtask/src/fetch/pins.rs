@@ -64,6 +64,16 @@ pub const JARS: &[Jars] = &[
             "org.jline:jline:3.25.1",
         ],
     },
+    // The libraries of the admin server and the Prometheus endpoint. They are apart from "3.9",
+    // because every Java server that finds them opens port 8080.
+    Jars {
+        name: "http",
+        artifacts: &[
+            "org.apache.zookeeper:zookeeper-prometheus-metrics:3.9.4",
+            "org.eclipse.jetty:jetty-servlet:9.4.58.v20250814",
+            "com.fasterxml.jackson.core:jackson-databind:2.15.2",
+        ],
+    },
     Jars {
         name: "curator",
         artifacts: &[

@@ -8,6 +8,7 @@ mod four_letter;
 mod membership;
 mod read;
 mod status;
+mod sync;
 mod write;
 
 use std::time::Duration;
@@ -20,6 +21,7 @@ use crate::connection::{
 };
 use crate::security::ClientSettings;
 use error::Error;
+pub use sync::synced_zxid;
 
 /// The session timeout, and the time to wait for a server, unless `--timeout` is given.
 const TIMEOUT: Duration = Duration::from_secs(10);

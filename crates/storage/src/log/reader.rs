@@ -113,6 +113,11 @@ impl LogReader {
         &self.path
     }
 
+    /// Returns the open file, which stays readable after a purge.
+    pub(crate) fn into_file(self) -> Box<dyn DiskFile> {
+        self.file
+    }
+
     /// The last transaction before this file, if the header records it, or else 0. Only a file that
     /// starts a new epoch records it.
     #[must_use]

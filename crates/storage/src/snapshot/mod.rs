@@ -27,8 +27,8 @@ mod writer;
 
 pub(crate) use files::{Candidate, candidates};
 pub use files::{SnapshotFile, valid_snapshots};
-pub(crate) use reader::verify_snapshot;
 pub use reader::{SnapshotContent, load_snapshot, receive_snapshot};
+pub(crate) use reader::{load_snapshot_stream, verify_snapshot, verify_snapshot_stream};
 pub use throttle::{ChunkSynced, SharedDiskThrottle, Throttle, ThrottleStep, Unthrottled};
 pub use tree_source::{FrozenTree, SnapshotSource};
 pub(crate) use writer::write_snapshot_with_prefix;

@@ -47,8 +47,26 @@ pub fn load_snapshot(
     options: tree::Options,
     progress: &mut dyn FnMut(u64),
 ) -> Result<SnapshotContent, Error> {
+    load(open(disk, snapshot)?, snapshot, options, progress)
+}
+
+/// Like [`load_snapshot`], for the content of `snapshot` in a stream.
+pub(crate) fn load_snapshot_stream(
+    input: impl Read + Send,
+    snapshot: &SnapshotFile,
+    options: tree::Options,
+) -> Result<SnapshotContent, Error> {
+    load(input, snapshot, options, &mut |_| {})
+}
+
+fn load(
+    input: impl Read + Send,
+    snapshot: &SnapshotFile,
+    options: tree::Options,
+    progress: &mut dyn FnMut(u64),
+) -> Result<SnapshotContent, Error> {
     let mut loader = Loader::new(options);
-    let (trailer, end) = read_file(disk, snapshot, progress, |part| part.load(&mut loader))?;
+    let (trailer, end) = read_file(input, snapshot, progress, |part| part.load(&mut loader))?;
     Ok(SnapshotContent {
         missing_acls: loader.missing_acls().to_vec(),
         tree: loader.finish(snapshot.zxid).map_err(load_error(snapshot, end))?,
@@ -94,21 +112,37 @@ pub fn receive_snapshot(
 /// # Errors
 /// See [`load_snapshot`].
 pub(crate) fn verify_snapshot(disk: &dyn Disk, snapshot: &SnapshotFile) -> Result<(), Error> {
-    read_file(disk, snapshot, &mut |_| {}, |_| Ok(())).map(|_| ())
+    verify_snapshot_stream(open(disk, snapshot)?, snapshot, &mut |_| {}).map(|_| ())
+}
+
+/// Like [`verify_snapshot`], for a stream. Returns the highest zxid in its name and trailer, up to
+/// which a fuzzy snapshot may hold parts of transactions.
+pub(crate) fn verify_snapshot_stream(
+    input: impl Read + Send,
+    snapshot: &SnapshotFile,
+    progress: &mut dyn FnMut(u64),
+) -> Result<Zxid, Error> {
+    let (trailer, _) = read_file(input, snapshot, progress, |_| Ok(()))?;
+    let recorded = trailer.digest.map(|(zxid, _)| zxid).max(trailer.last_zxid);
+    Ok(recorded.map_or(snapshot.zxid, |zxid| zxid.max(snapshot.zxid)))
+}
+
+fn open(disk: &dyn Disk, snapshot: &SnapshotFile) -> Result<FileSource, Error> {
+    let path = &snapshot.path;
+    disk.open(path, Access::Read).map(FileSource::new).map_err(Error::io("open", path))
 }
 
 /// Reads a snapshot file and passes its parts to `consume`, in order. Returns the trailer and the
 /// length of the content.
 fn read_file(
-    disk: &dyn Disk,
+    mut input: impl Read + Send,
     snapshot: &SnapshotFile,
     progress: &mut dyn FnMut(u64),
     mut consume: impl FnMut(&Part) -> Result<(), LoadError>,
 ) -> Result<(Trailer, u64), Error> {
     let path = &snapshot.path;
-    let file = disk.open(path, Access::Read).map_err(Error::io("open", path))?;
     let file_bytes = AtomicU64::new(0);
-    let counted = CountingReader { file: FileSource::new(file), read: &file_bytes };
+    let counted = CountingReader { file: &mut input, read: &file_bytes };
     let reading = |ahead: &ReadAhead<PartAt>| read_parts(counted, snapshot, ahead);
     read_ahead(path, reading, |(offset, part)| {
         progress(file_bytes.load(Ordering::Relaxed));
@@ -146,7 +180,7 @@ fn read_error(cause: ReadError, snapshot: &SnapshotFile, offset: u64) -> Error {
 
 /// Counts the bytes read from a file.
 struct CountingReader<'a> {
-    file: FileSource,
+    file: &'a mut (dyn Read + Send),
     read: &'a AtomicU64,
 }
 

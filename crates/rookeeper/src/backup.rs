@@ -1,0 +1,165 @@
+//! `rookeeper backup`: its arguments, and the `sync` that tells how far the archive must reach.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use cli::{ClientSettings, ConnectionOptions};
+use server::config::ServerConfig;
+use tls::rustls::StreamOwned;
+use tools::backup::{
+    AdminUrl, Backup, BackupStart, DirectoryOptions, Download, Output, Result, Source, Stream,
+};
+
+use crate::serve::configure;
+
+/// How long the check whether a member is running may take.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(clap::Args)]
+#[command(after_help = "Examples:
+  rookeeper backup --config conf/zoo.cfg backup.tar
+  rookeeper backup --data-dir /var/lib/zookeeper - | gzip > backup.tar.gz
+  rookeeper backup --url http://zk1:8080 --auth digest:root:secret --server zk1:2181 backup.tar")]
+#[command(group = clap::ArgGroup::new("source").required(true).args(["config", "data_dir", "url"]))]
+pub(crate) struct Arguments {
+    /// The archive to write, or - for standard output.
+    archive: PathBuf,
+
+    #[command(flatten)]
+    location: Location,
+
+    /// Download a snapshot from this AdminServer, with the credentials of --auth.
+    #[arg(long, conflicts_with_all = ["history", "data_log_dir"])]
+    url: Option<AdminUrl>,
+
+    /// Start at the oldest snapshot, so that earlier points can be restored.
+    #[arg(long)]
+    history: bool,
+
+    /// Do not ask the ensemble how far it has committed. Use this if it has no quorum.
+    #[arg(long)]
+    no_sync: bool,
+
+    /// Replace the archive if it exists.
+    #[arg(long)]
+    overwrite: bool,
+
+    #[command(flatten)]
+    connection: ConnectionOptions,
+}
+
+// The directories of a server. A doc comment would replace the help of the subcommand.
+#[derive(clap::Args)]
+pub(crate) struct Location {
+    /// The server's zoo.cfg, which names its directories.
+    #[arg(long, value_name = "ZOO.CFG")]
+    config: Option<String>,
+
+    /// The server's dataDir.
+    #[arg(long, value_name = "DIR")]
+    data_dir: Option<PathBuf>,
+
+    /// The server's dataLogDir [default: --data-dir].
+    #[arg(long, value_name = "DIR", requires = "data_dir", conflicts_with = "config")]
+    data_log_dir: Option<PathBuf>,
+}
+
+impl Location {
+    /// The configuration, if one is named, and the directories.
+    pub(crate) fn resolve(&self) -> Result<(Option<ServerConfig>, Option<DirectoryOptions>)> {
+        if let Some(path) = &self.config {
+            let config = configure(std::slice::from_ref(path)).map_err(|it| it.to_string())?;
+            let dirs = config.dirs.options();
+            return Ok((Some(config), Some(dirs)));
+        }
+        let Some(data_dir) = &self.data_dir else { return Ok((None, None)) };
+        let absolute = |dir: &Path| std::path::absolute(dir).map_err(|error| error.to_string());
+        let data_log_dir = absolute(self.data_log_dir.as_ref().unwrap_or(data_dir))?;
+        let data_dir = absolute(data_dir)?;
+        Ok((None, Some(DirectoryOptions { data_dir, data_log_dir, autocreate: true })))
+    }
+}
+
+/// `has_server` is true if `--server` or its variable is set.
+pub(crate) fn run(mut arguments: Arguments, has_server: bool, settings: ClientSettings) -> u8 {
+    arguments.connection.settings = settings;
+    let Err(error) = back_up(&arguments, has_server) else { return 0 };
+    tools::eprint_line(&format!("backup failed: {error}"));
+    1
+}
+
+fn back_up(arguments: &Arguments, has_server: bool) -> Result<()> {
+    let (config, dirs) = arguments.location.resolve()?;
+    let connection = &arguments.connection;
+    let secure = |socket| secure(socket, arguments);
+    let source = match (&arguments.url, dirs) {
+        (Some(url), _) => {
+            if url.is_https != connection.settings.security.tls().is_some() {
+                return Err("an https URL needs --tls or --trust-store, and they need one".into());
+            }
+            let authorization =
+                connection.auth.as_ref().map(|it| format!("{} {}", it.scheme, it.id));
+            // Without --auth, the caller's certificate or address is its identity.
+            let fallback = if url.is_https { "x509" } else { "ip" };
+            let authorization = authorization.or_else(|| Some(fallback.into()));
+            Source::Server(Download { url: url.clone(), authorization, secure: &secure })
+        }
+        (None, Some(dirs)) if arguments.history => Source::Directory(dirs, BackupStart::Oldest),
+        (None, Some(dirs)) => Source::Directory(dirs, BackupStart::Newest),
+        (None, None) => return Err("name --config, --data-dir or --url".into()),
+    };
+    let server = match &config {
+        _ if arguments.no_sync => None,
+        _ if has_server => Some(connection.server.clone()),
+        Some(config) if config.ensemble.is_some() => running_member(config, arguments),
+        _ => None,
+    };
+    let synced = server.map(|server| {
+        let mut options = connection.clone();
+        options.server = server;
+        cli::direct::synced_zxid(&options).map_err(|error| {
+            format!("{error}; to back up whatever this server has, pass --no-sync")
+        })
+    });
+    let output = match arguments.archive.to_str() {
+        Some("-") => Output::Stdout,
+        _ => Output::File { path: arguments.archive.clone(), overwrite: arguments.overwrite },
+    };
+    if arguments.url.is_some() && synced.is_none() && !arguments.no_sync {
+        tools::eprint_line(
+            "note: without --server, a lagging member's snapshot lacks recent writes",
+        );
+    }
+    tools::backup::backup(&Backup {
+        source,
+        output,
+        synced: synced.transpose()?,
+        is_standalone: config.is_some_and(|config| config.ensemble.is_none()),
+        version: server::version::full_version(),
+    })
+}
+
+/// The member's client address, or `None` if it refuses connections and so is stopped.
+fn running_member(config: &ServerConfig, arguments: &Arguments) -> Option<String> {
+    let (listen, has_tls) =
+        (&config.listen, arguments.connection.settings.security.tls().is_some());
+    let (ip, port) = match listen.secure {
+        Some(secure) if has_tls || !listen.has_plain_port => (secure.ip, secure.port),
+        _ => (listen.ip, listen.port),
+    };
+    let ip = ip.filter(|ip| !ip.is_unspecified()).unwrap_or(Ipv4Addr::LOCALHOST.into());
+    let address = SocketAddr::new(ip, port);
+    match TcpStream::connect_timeout(&address, PROBE_TIMEOUT) {
+        Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => None,
+        _ => Some(address.to_string()),
+    }
+}
+
+fn secure(socket: TcpStream, arguments: &Arguments) -> io::Result<Box<dyn Stream>> {
+    let tls = arguments.connection.settings.security.tls();
+    let Some((tls, url)) = tls.zip(arguments.url.as_ref()) else { return Ok(Box::new(socket)) };
+    let connection = tls.context().connect(&url.host, socket.peer_addr()?.ip());
+    Ok(Box::new(StreamOwned::new(connection.map_err(io::Error::other)?, socket)))
+}

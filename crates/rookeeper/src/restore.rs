@@ -1,0 +1,61 @@
+//! `rookeeper restore`.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use rookeeper_client::Zxid;
+use tools::backup::{Restore, RestorePoint, Result, SnapshotOptions, parse_time, parse_zxid};
+
+use crate::backup::Location;
+
+#[derive(clap::Args)]
+#[command(after_help = "Examples:
+  rookeeper restore --config conf/zoo.cfg backup.tar
+  rookeeper restore --data-dir /var/lib/zookeeper --time 2026-03-01T14:30:00Z backup.tar
+  gunzip < backup.tar.gz | rookeeper restore --check -")]
+#[command(group = clap::ArgGroup::new("target").required(true).args(["config", "data_dir", "check"]))]
+pub(crate) struct Arguments {
+    /// The archive to read, or - for standard input.
+    archive: PathBuf,
+
+    #[command(flatten)]
+    location: Location,
+
+    /// Only verify the archive and load its data.
+    #[arg(long, conflicts_with = "data_log_dir")]
+    check: bool,
+
+    /// Stop after this transaction.
+    #[arg(long, value_parser = parse_zxid, conflicts_with = "time")]
+    zxid: Option<Zxid>,
+
+    /// Stop before the first transaction after this time, such as 2026-03-01T14:30:00Z.
+    #[arg(long, value_parser = parse_time)]
+    time: Option<i64>,
+
+    /// The new epoch, above any that an old member has seen [default: the archive's + 10000].
+    #[arg(long)]
+    epoch: Option<u32>,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> ExitCode {
+    let Err(error) = restore(arguments) else { return ExitCode::SUCCESS };
+    tools::eprint_line(&format!("restore failed, and changed nothing: {error}"));
+    ExitCode::FAILURE
+}
+
+fn restore(arguments: &Arguments) -> Result<()> {
+    let (config, dirs) = arguments.location.resolve()?;
+    let point = arguments.zxid.map(RestorePoint::Zxid).or(arguments.time.map(RestorePoint::Time));
+    tools::backup::restore(&Restore {
+        archive: Some(arguments.archive.clone()).filter(|path| path.as_os_str() != "-"),
+        dirs,
+        point: point.unwrap_or(RestorePoint::End),
+        epoch: arguments.epoch,
+        snapshot: config.map_or_else(SnapshotOptions::default, |config| SnapshotOptions {
+            compression: config.snapshots.compression,
+            digest: config.features.digest,
+            last_zxid: config.snapshots.serialize_last_processed_zxid,
+        }),
+    })
+}

@@ -1,0 +1,12 @@
+//! The data of a backup: one snapshot and the log after it, without gaps.
+//!
+//! [`BackupFiles`] selects and verifies that data in a data directory, and [`Rebuild`] turns it
+//! into a tree again. Both check the order of the log with one `Sequence`. The container is not
+//! this crate's concern.
+
+mod rebuild;
+mod select;
+mod sequence;
+
+pub use rebuild::{Rebuild, RestorePoint};
+pub use select::{BackupFile, BackupFiles, BackupRange, BackupStart};

@@ -1,0 +1,135 @@
+//! Builds the tree of a backup from streams, up to a zxid or a time.
+
+use std::io::{self, Read};
+use std::path::Path;
+
+use base::Zxid;
+use tree::{Replayed, Tree};
+
+use super::sequence::Sequence;
+use crate::error::Error;
+use crate::file_name::Compression;
+use crate::log::{END_OF_ENTRY, LogEntryBytes, MAGIC, PREFIX_LEN, VERSION, checksum};
+use crate::snapshot::{SnapshotFile, load_snapshot_stream};
+
+/// Where a restore stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestorePoint {
+    /// After the last transaction.
+    End,
+    /// After this transaction.
+    Zxid(Zxid),
+    /// Before the first transaction with a later time, in milliseconds since 1970.
+    Time(i64),
+}
+
+/// A tree that is being built from a snapshot and its logs.
+pub struct Rebuild {
+    /// The tree as of the last applied transaction.
+    pub tree: Tree,
+    /// The highest zxid of which the snapshot shows an effect. The tree is exact from there on.
+    pub exact_from: Zxid,
+    /// False if the last recorded digest differs from the tree's.
+    pub matches_digest: bool,
+    missing_acls: Vec<String>,
+    sequence: Sequence,
+    point: RestorePoint,
+    has_stopped: bool,
+}
+
+impl Rebuild {
+    /// Loads the snapshot with this zxid. `name` stands for the stream in errors.
+    ///
+    /// # Errors
+    /// Returns an error if the stream fails or is damaged.
+    pub fn from_snapshot(
+        input: impl Read + Send,
+        name: &Path,
+        (zxid, compression): (Zxid, Compression),
+        point: RestorePoint,
+    ) -> Result<Rebuild, Error> {
+        let origin = SnapshotFile { path: name.to_owned(), zxid, compression, bytes: 0 };
+        // The hash seed is fixed, so that each member writes the same snapshot.
+        let mut loaded = load_snapshot_stream(input, &origin, tree::Options::default())?;
+        let mut exact_from = zxid.max(loaded.digest.map_or(zxid, |(at, _)| at));
+        let mut view = loaded.tree.view();
+        view.visit(&loaded.tree, |node| {
+            // The configuration node carries a version that need not be a zxid of this log.
+            if node.path != "/zookeeper/config" {
+                exact_from = exact_from.max(node.stat.mzxid).max(node.stat.pzxid);
+            }
+            true
+        });
+        drop(loaded.tree.end_view(&view));
+        Ok(Rebuild {
+            matches_digest: loaded.digest.is_none_or(|(_, sum)| sum == loaded.tree.digest()),
+            tree: loaded.tree,
+            exact_from,
+            missing_acls: loaded.missing_acls,
+            sequence: Sequence::after(zxid),
+            point,
+            has_stopped: false,
+        })
+    }
+
+    /// Reads the next log, which has no padding. Entries after the restore point are only checked.
+    ///
+    /// # Errors
+    /// Returns an error if the stream fails, is damaged, or does not continue the earlier ones.
+    pub fn replay(&mut self, input: impl Read) -> io::Result<()> {
+        let invalid = |text: String| io::Error::new(io::ErrorKind::InvalidData, text);
+        let mut input = io::BufReader::new(input);
+        let mut header = [0; 16];
+        input.read_exact(&mut header)?;
+        if header[..4] != MAGIC || header[4..8] != VERSION {
+            return Err(invalid("it is not a transaction log".into()));
+        }
+        let mut payload = Vec::new();
+        while !io::BufRead::fill_buf(&mut input)?.is_empty() {
+            let mut prefix = [0; PREFIX_LEN];
+            input.read_exact(&mut prefix)?;
+            let [written @ .., a, b, c, d] = prefix;
+            let length = u64::from(u32::from_be_bytes([a, b, c, d]));
+            payload.clear();
+            let read = input.by_ref().take(length + 1).read_to_end(&mut payload)?;
+            let is_whole = read as u64 > length && payload.pop() == Some(END_OF_ENTRY);
+            let sum = checksum(&payload);
+            if !is_whole || sum.to_be_bytes() != written {
+                let last = self.sequence.last();
+                return Err(invalid(format!("the entry after {last} fails its checksum")));
+            }
+            let entry = self.sequence.accept(LogEntryBytes { offset: 0, payload: &payload, sum });
+            let (entry, is_new) = entry.map_err(|(_, detail)| invalid(detail))?;
+            if is_new {
+                self.apply(&entry);
+            }
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, entry: &wire::LogEntry<'_>) {
+        self.has_stopped |= match self.point {
+            RestorePoint::End => false,
+            RestorePoint::Zxid(zxid) => entry.header.zxid > zxid,
+            RestorePoint::Time(time_ms) => entry.header.time_ms > time_ms,
+        };
+        if !self.has_stopped {
+            // A digest covers the whole tree, so only the last comparison counts.
+            self.matches_digest = self.tree.replay(entry) == Replayed::Applied;
+        }
+    }
+
+    /// The last transaction that was read, whether applied or not.
+    #[must_use]
+    pub fn last_read(&self) -> Zxid {
+        self.sequence.last()
+    }
+
+    /// The znodes that deny all access, because neither snapshot nor log has their ACL.
+    pub fn lost_acls(&self) -> impl Iterator<Item = &str> {
+        let is_closed = |path: &&str| {
+            self.tree.node(path).is_some_and(|node| node.acl()[..] == tree::deny_all_acl())
+        };
+        self.missing_acls.iter().map(String::as_str).filter(is_closed)
+    }
+}

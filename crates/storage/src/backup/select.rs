@@ -1,0 +1,314 @@
+//! Selects and verifies the files of a backup, in a directory whose server may be running.
+//!
+//! The files are opened before they are read and stay open, so a purge cannot take them away. No
+//! lock is taken, nothing is written, and no tree is built.
+//!
+//! # Invariant
+//! The selection holds every transaction that was in the log when [`BackupFiles::select`] was
+//! called.
+
+use std::io::{self, Read};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use base::{Epoch, Zxid};
+
+use super::sequence::Sequence;
+use crate::directory::Layout;
+use crate::disk::{Access, Disk, DiskFile};
+use crate::epochs::EpochFile;
+use crate::error::Error;
+use crate::file_name::FileName;
+use crate::log::{LogReader, LogStep, Watermark, header_after, list_logs};
+use crate::recovery::{Case, Finding};
+use crate::snapshot::{SnapshotFile, candidates, verify_snapshot_stream};
+use crate::staging::JOURNAL;
+
+/// A running server can purge a file between its listing and its opening, and a read can overlap
+/// an append. Damage shows in every attempt.
+const ATTEMPTS: usize = 3;
+
+/// The snapshot at which a backup starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BackupStart {
+    /// The newest intact one.
+    Newest,
+    /// The oldest one that the log connects with all later ones.
+    Oldest,
+}
+
+/// The points to which a backup can be restored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BackupRange {
+    /// The earliest exact state. It is after the snapshot's name if the snapshot is fuzzy, and
+    /// after `last` if the log does not complete such a snapshot.
+    pub first: Zxid,
+    /// The last transaction.
+    pub last: Zxid,
+    /// The times of the first logged transaction from `first` on, and of the last, in milliseconds
+    /// since 1970. `None` if the log has none.
+    pub times_ms: Option<(i64, i64)>,
+}
+
+/// A snapshot, or the needed entries of a log file after a header. Read it once.
+#[derive(Debug)]
+pub struct BackupFile {
+    /// The name under which a server would load this content.
+    pub name: FileName,
+    header: io::Cursor<Vec<u8>>,
+    file: Box<dyn DiskFile>,
+    unread: Range<u64>,
+}
+
+impl BackupFile {
+    /// The length of the unread content in bytes.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        let header = self.header.get_ref().len() as u64 - self.header.position();
+        header + self.unread.end - self.unread.start
+    }
+}
+
+impl Read for BackupFile {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        let from_header = self.header.read(into)?;
+        let left = usize::try_from(self.unread.end - self.unread.start).unwrap_or(usize::MAX);
+        let wanted = left.min(into.len());
+        if from_header > 0 || wanted == 0 {
+            return Ok(from_header);
+        }
+        let read = self.file.read_at(&mut into[..wanted], self.unread.start)?;
+        if read == 0 {
+            let text = format!("the server truncated {} during the backup", self.name);
+            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, text));
+        }
+        self.unread.start += read as u64;
+        Ok(read)
+    }
+}
+
+/// The verified data of a backup.
+#[derive(Debug)]
+pub struct BackupFiles {
+    /// The snapshot, and then the logs in order.
+    pub files: Vec<BackupFile>,
+    /// What the files cover.
+    pub range: BackupRange,
+    /// The highest epoch that the server has logged or accepted.
+    pub epoch: Epoch,
+    /// True if the directory has the epoch files of an ensemble member.
+    pub is_member: bool,
+    /// False if the log directory has no log at all.
+    pub has_log: bool,
+}
+
+impl BackupFiles {
+    /// Selects the files, and verifies their checksums and the order of the log. `progress`
+    /// receives the number of bytes read since its last call.
+    ///
+    /// # Errors
+    /// Returns an error if a file cannot be read, or if transactions are damaged or missing.
+    pub fn select(
+        disk: &dyn Disk,
+        layout: &Layout,
+        start: BackupStart,
+        progress: &mut dyn FnMut(u64),
+    ) -> Result<BackupFiles, Error> {
+        let mut selected = select_once(disk, layout, start, progress);
+        for _ in 1..ATTEMPTS {
+            if selected.is_err() {
+                selected = select_once(disk, layout, start, progress);
+            }
+        }
+        selected
+    }
+}
+
+fn select_once(
+    disk: &dyn Disk,
+    layout: &Layout,
+    start: BackupStart,
+    progress: &mut dyn FnMut(u64),
+) -> Result<BackupFiles, Error> {
+    let unusable = |what: &str, remedy| Error::Directory {
+        path: layout.snap_dir.clone(),
+        what: what.to_owned(),
+        remedy,
+    };
+    if disk.open(&layout.snap_dir.join(JOURNAL), Access::Read).is_ok() {
+        let what = "the server is installing a leader's snapshot";
+        return Err(unusable(what, "let it finish, or back up another member"));
+    }
+    let mut all = candidates(disk, &layout.snap_dir)?;
+    if start == BackupStart::Oldest {
+        all.reverse();
+    }
+    // The error of the newest snapshot is the one that explains the most.
+    let mut newest_error: Option<(Zxid, Error)> = None;
+    for snapshot in all.iter().filter(|it| it.looks_valid).map(|it| &it.file) {
+        let later = all.iter().map(|it| it.file.zxid).filter(|zxid| *zxid > snapshot.zxid);
+        match select_from(disk, layout, snapshot, later.collect(), progress) {
+            Ok(selected) => return Ok(selected),
+            Err(_) if newest_error.as_ref().is_some_and(|(zxid, _)| *zxid > snapshot.zxid) => {}
+            // An older snapshot needs the same log entries.
+            Err(error @ Error::Refused(_)) if start == BackupStart::Newest => return Err(error),
+            Err(error) => newest_error = Some((snapshot.zxid, error)),
+        }
+    }
+    let none = || unusable("there is no complete snapshot", "check dataDir");
+    Err(newest_error.map_or_else(none, |(_, error)| error))
+}
+
+/// Selects this snapshot and the log after it. The log must contain the zxid of each of the `later`
+/// snapshots: a learner that received one of them has a gap before it.
+fn select_from(
+    disk: &dyn Disk,
+    layout: &Layout,
+    snapshot: &SnapshotFile,
+    later: Vec<Zxid>,
+    progress: &mut dyn FnMut(u64),
+) -> Result<BackupFiles, Error> {
+    // A watermark is read before the log, which only grows beyond it.
+    let watermark = Watermark::read(disk, &layout.log_dir)?;
+    let newest_named = Watermark::read(disk, &layout.snap_dir)?.map(|watermark| watermark.log);
+    let path = &snapshot.path;
+    let file = disk.open(path, Access::Read).map_err(Error::io("open", path))?;
+    let names = list_logs(disk, &layout.log_dir)?;
+    if layout.log_dir != layout.snap_dir
+        && let Some(named) = newest_named.filter(|named| names.last() < Some(named))
+    {
+        return Err(refusal(Case::LogAbsent, &layout.log(named), None, String::new()));
+    }
+    let logs = open_logs(disk, layout, &names, (snapshot.zxid, watermark))?;
+    let name = FileName::Snapshot(snapshot.zxid, snapshot.compression);
+    let unread = 0..snapshot.bytes;
+    let mut base = BackupFile { name, header: io::Cursor::default(), file, unread: unread.clone() };
+    let mut reported = 0;
+    let first = verify_snapshot_stream(&mut base, snapshot, &mut |read| {
+        progress(read - std::mem::replace(&mut reported, read));
+    })?;
+    let mut scan = LogScan {
+        sequence: Sequence::after(snapshot.zxid),
+        first,
+        times_ms: None,
+        unseen: later,
+        files: vec![BackupFile { unread, ..base }],
+    };
+    logs.into_iter().try_for_each(|log| scan.read(log, progress))?;
+    let last = scan.sequence.last();
+    if let Some(unseen) = scan.unseen.first() {
+        let detail = format!("the log does not contain {unseen}, the zxid of a later snapshot");
+        return Err(refusal(Case::LogGap, &layout.log_dir, None, detail));
+    }
+    if let Some(watermark) = watermark.filter(|watermark| watermark.last > last) {
+        let detail = format!("the log ends at {last}, and was durable up to {}", watermark.last);
+        return Err(refusal(Case::SyncedLost, &layout.log(watermark.log), None, detail));
+    }
+    let read_epoch = |file: EpochFile| file.read(disk, layout).ok().flatten().map(Epoch::clamped);
+    let stored = read_epoch(EpochFile::Accepted).max(read_epoch(EpochFile::Current));
+    Ok(BackupFiles {
+        files: scan.files,
+        range: BackupRange { first, last, times_ms: scan.times_ms },
+        epoch: stored.unwrap_or_default().max(last.max(first).epoch()),
+        is_member: stored.is_some(),
+        has_log: !names.is_empty(),
+    })
+}
+
+struct OpenLog {
+    name: Zxid,
+    reader: LogReader,
+    /// The offset from which damage is a torn write, if a watermark gives it.
+    torn_from: Option<u64>,
+}
+
+/// Opens the logs that may hold transactions from `after` on.
+fn open_logs(
+    disk: &dyn Disk,
+    layout: &Layout,
+    names: &[Zxid],
+    (after, watermark): (Zxid, Option<Watermark>),
+) -> Result<Vec<OpenLog>, Error> {
+    let first = names.partition_point(|name| *name <= after.next()).saturating_sub(1);
+    let mut logs = Vec::new();
+    for &name in &names[first..] {
+        let path = layout.log(name);
+        let reader = match LogReader::open(disk, &path) {
+            // The server has only just created this file.
+            Err(Error::Refused(finding))
+                if names.last() == Some(&name)
+                    && matches!(finding.case, Case::LogHeaderShort | Case::LogBlank) =>
+            {
+                continue;
+            }
+            opened => opened?,
+        };
+        let torn_from = match watermark {
+            Some(it) if names.last() == Some(&it.log) && it.log == name => {
+                it.matches_log(disk, &path)?.then_some(it.bytes)
+            }
+            _ => None,
+        };
+        logs.push(OpenLog { name, reader, torn_from });
+    }
+    Ok(logs)
+}
+
+struct LogScan {
+    sequence: Sequence,
+    first: Zxid,
+    times_ms: Option<(i64, i64)>,
+    /// The zxids of later snapshots that the log has not shown yet.
+    unseen: Vec<Zxid>,
+    files: Vec<BackupFile>,
+}
+
+impl LogScan {
+    fn read(&mut self, log: OpenLog, progress: &mut dyn FnMut(u64)) -> Result<(), Error> {
+        let OpenLog { name, mut reader, torn_from } = log;
+        let (path, last, before) =
+            (reader.path().to_owned(), self.sequence.last(), reader.prev_zxid());
+        if name > last && !self.sequence.continues_with(name) || last < before && before < name {
+            let detail = format!("the log before this file ends at {last}");
+            return Err(refusal(Case::LogGap, &path, None, detail));
+        }
+        // The first needed entry, by zxid and offset.
+        let mut needed = None;
+        let end = loop {
+            let entry = match reader.step() {
+                Ok(LogStep::Entry(entry)) => entry,
+                Ok(LogStep::End { offset, .. }) => break offset,
+                Err(Error::Refused(it)) if torn_from.is_some() && it.offset >= torn_from => {
+                    break it.offset.unwrap_or_default();
+                }
+                Err(error) => return Err(error),
+            };
+            progress(entry.payload.len() as u64);
+            let accepted = self.sequence.accept(entry);
+            let refuse = |(case, detail)| refusal(case, &path, Some(entry.offset), detail);
+            let (decoded, is_new) = accepted.map_err(refuse)?;
+            let (zxid, time_ms) = (decoded.header.zxid, decoded.header.time_ms);
+            if zxid >= self.first {
+                self.times_ms.get_or_insert((time_ms, time_ms)).1 = time_ms;
+            }
+            if is_new {
+                needed.get_or_insert((zxid, entry.offset));
+                self.unseen.retain(|unseen| *unseen != zxid);
+            }
+        };
+        if let Some((first, offset)) = needed {
+            let before = if first == last.next() { Zxid::ZERO } else { last };
+            self.files.push(BackupFile {
+                name: FileName::Log(first),
+                header: io::Cursor::new(header_after(before).to_vec()),
+                file: reader.into_file(),
+                unread: offset..end,
+            });
+        }
+        Ok(())
+    }
+}
+
+fn refusal(case: Case, file: &Path, offset: Option<u64>, detail: String) -> Error {
+    Finding { case, file: PathBuf::from(file), offset, zxid: None, detail }.into()
+}

@@ -1,0 +1,55 @@
+//! Checks that log entries continue a snapshot without a gap, by the rules of recovery.
+
+use base::Zxid;
+use wire::{Limits, LogEntry, Txn};
+
+use crate::log::LogEntryBytes;
+use crate::recovery::Case;
+
+/// The position in a log that is read after a snapshot.
+pub(super) struct Sequence {
+    start: Zxid,
+    last: Zxid,
+    last_checksum: u64,
+}
+
+impl Sequence {
+    pub(super) fn after(start: Zxid) -> Sequence {
+        Sequence { start, last: start, last_checksum: 0 }
+    }
+
+    /// The last accepted transaction, or else the snapshot's zxid.
+    pub(super) fn last(&self) -> Zxid {
+        self.last
+    }
+
+    /// True if `zxid` may come next. A standalone server lets the counter overflow into the epoch.
+    pub(super) fn continues_with(&self, zxid: Zxid) -> bool {
+        zxid == self.last.next() || zxid.follows(self.last)
+    }
+
+    /// Decodes the next entry. The flag is false if the snapshot or an earlier entry covers it.
+    pub(super) fn accept<'a>(
+        &mut self,
+        entry: LogEntryBytes<'a>,
+    ) -> Result<(LogEntry<'a>, bool), (Case, String)> {
+        // The entry is already in memory and bounds its fields.
+        let decoded = LogEntry::decode(entry.payload, Limits::new(u32::MAX, 0));
+        let decoded = decoded.map_err(|error| (Case::LogUndecodable, error.to_string()))?;
+        let zxid = decoded.header.zxid;
+        let is_repeated = entry.sum == self.last_checksum || matches!(decoded.txn, Txn::Error(_));
+        if self.last == self.start && zxid <= self.start || zxid == self.last && is_repeated {
+            return Ok((decoded, false));
+        }
+        if !self.continues_with(zxid) {
+            let case = match zxid.cmp(&self.last) {
+                std::cmp::Ordering::Less => Case::LogBackwards,
+                std::cmp::Ordering::Equal => Case::LogConflict,
+                std::cmp::Ordering::Greater => Case::LogGap,
+            };
+            return Err((case, format!("{zxid} follows {}", self.last)));
+        }
+        (self.last, self.last_checksum) = (zxid, entry.sum);
+        Ok((decoded, true))
+    }
+}

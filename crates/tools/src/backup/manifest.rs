@@ -1,0 +1,125 @@
+//! The manifest of an archive, and the notation of its zxids and times.
+
+use base::Zxid;
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::Result;
+
+/// The version of the archive format. It changes only if an older reader would restore wrongly.
+pub(super) const FORMAT: u32 = 1;
+
+/// The content of `manifest.json`. Readers ignore unknown keys.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Manifest {
+    pub(super) format: u32,
+    pub(super) created_ms: i64,
+    pub(super) created_by: String,
+    pub(super) source: String,
+    pub(super) epoch: u32,
+    pub(super) first_zxid: HexZxid,
+    pub(super) last_zxid: HexZxid,
+    /// Later transactions may not have been committed. `None` if nothing is known.
+    pub(super) committed_zxid: Option<HexZxid>,
+    pub(super) first_time_ms: Option<i64>,
+    pub(super) last_time_ms: Option<i64>,
+}
+
+/// A zxid as a string, because many JSON readers round large numbers.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub(super) struct HexZxid(pub(super) Zxid);
+
+impl From<HexZxid> for String {
+    fn from(zxid: HexZxid) -> String {
+        zxid.0.to_string()
+    }
+}
+
+impl TryFrom<String> for HexZxid {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<HexZxid> {
+        parse_zxid(&text).map(HexZxid)
+    }
+}
+
+impl Manifest {
+    pub(super) fn parse(json: &[u8]) -> Result<Manifest> {
+        #[derive(Deserialize)]
+        struct Versioned {
+            format: u32,
+        }
+        let damaged = |error| format!("the archive is damaged: invalid manifest: {error}");
+        let Versioned { format } = serde_json::from_slice(json).map_err(damaged)?;
+        if format != FORMAT {
+            return Err(format!(
+                "the archive has format {format}, and this version reads format {FORMAT}"
+            ));
+        }
+        serde_json::from_slice(json).map_err(damaged)
+    }
+
+    /// The points that can be restored, for messages.
+    pub(super) fn coverage(&self) -> String {
+        let (first, last) = (self.first_zxid.0, self.last_zxid.0);
+        let zxids = match first < last {
+            true => format!("zxids {first} to {last}"),
+            false => format!("zxid {last}"),
+        };
+        match self.first_time_ms.zip(self.last_time_ms) {
+            Some((from, to)) => format!("{zxids}, from {} to {}", show_time(from), show_time(to)),
+            None => zxids,
+        }
+    }
+
+    /// What an operator should know about the state at `zxid`.
+    pub(super) fn caveats(&self, zxid: Zxid) -> Vec<String> {
+        let uncommitted = match self.committed_zxid {
+            Some(HexZxid(committed)) if committed >= zxid => None,
+            Some(HexZxid(committed)) => Some(format!(
+                "note: transactions up to {committed} were committed; later ones may never have been"
+            )),
+            None => Some(
+                "warning: the backup was not synced with the ensemble; it lacks acknowledged writes \
+                 if the member lagged, and may end with transactions that were never committed"
+                    .to_owned(),
+            ),
+        };
+        let fuzzy = (self.first_zxid.0 > zxid).then(|| {
+            format!(
+                "warning: the snapshot is fuzzy; it holds all writes up to {zxid}, and parts of \
+                 those up to {}",
+                self.first_zxid.0
+            )
+        });
+        uncommitted.into_iter().chain(fuzzy).collect()
+    }
+}
+
+/// Parses a zxid: hexadecimal after `0x`, or else decimal.
+///
+/// # Errors
+/// Returns an error if the text is no such number, or is negative.
+pub fn parse_zxid(text: &str) -> Result<Zxid> {
+    let number = match text.strip_prefix("0x") {
+        Some(digits) => i64::from_str_radix(digits, 16),
+        None => text.parse(),
+    };
+    let zxid = number.ok().filter(|number| *number >= 0).map(Zxid);
+    zxid.ok_or_else(|| "expected a zxid, such as 0x30000002a".to_owned())
+}
+
+/// Parses an RFC 3339 time into milliseconds since 1970. The offset is required, so that members
+/// in different time zones restore the same state.
+///
+/// # Errors
+/// Returns an error if the text is no such time.
+pub fn parse_time(text: &str) -> Result<i64> {
+    let time = text.parse().map(Timestamp::as_millisecond);
+    time.map_err(|_| "expected a time with an offset, such as 2026-03-01T14:30:00Z".to_owned())
+}
+
+pub(super) fn show_time(ms: i64) -> String {
+    Timestamp::from_millisecond(ms).map_or_else(|_| format!("{ms} ms"), |time| time.to_string())
+}

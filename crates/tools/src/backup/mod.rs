@@ -1,0 +1,24 @@
+//! `rookeeper backup` and `rookeeper restore`. `docs/reference/backup-format.md` defines the
+//! archive.
+//!
+//! # Invariants
+//! - An archive file gets its name only when it is complete, durable and read back.
+//! - A restore touches its directories only after it has verified the whole archive.
+
+mod archive;
+mod create;
+mod download;
+mod manifest;
+mod restore;
+mod target;
+#[cfg(test)]
+mod tests;
+
+pub use create::{Backup, Output, Source, backup};
+pub use download::{AdminUrl, Download, Stream};
+pub use manifest::{parse_time, parse_zxid};
+pub use restore::{Restore, restore};
+pub use storage::{BackupStart, DirectoryOptions, RestorePoint, SnapshotOptions};
+
+/// A result whose error is a message for the operator.
+pub type Result<T> = std::result::Result<T, String>;

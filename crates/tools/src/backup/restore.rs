@@ -1,0 +1,162 @@
+//! Reads an archive into a tree, and makes that tree the start of a new history.
+//!
+//! The result is one snapshot at the start of a far later epoch, without a log (C-113). No zxid of
+//! the old history is in it, so every leader sends a returning old member a snapshot, and that
+//! member is not ahead of the leader.
+
+use std::fs::File;
+use std::io::{self, BufReader, IsTerminal, Read};
+use std::path::{Path, PathBuf};
+
+use base::Epoch;
+use storage::{DirectoryOptions, FileName, Rebuild, RestorePoint, SnapshotOptions};
+
+use super::archive::{ArchiveReader, DATA_PREFIX, damaged};
+use super::manifest::{Manifest, show_time};
+use super::{Result, target};
+use crate::escape::escape_field;
+use crate::progress::Progress;
+use crate::terminal::eprint_line;
+
+/// How far the new epoch is above the archive's, since elections may have followed the backup.
+const EPOCH_GAP: u32 = 10_000;
+
+/// The description of a restore.
+pub struct Restore {
+    /// The archive; `None` for standard input.
+    pub archive: Option<PathBuf>,
+    /// The directories to fill; `None` only verifies the archive.
+    pub dirs: Option<DirectoryOptions>,
+    /// Where to stop.
+    pub point: RestorePoint,
+    /// The new epoch, if not the default.
+    pub epoch: Option<u32>,
+    /// The format of the new snapshot.
+    pub snapshot: SnapshotOptions,
+}
+
+/// Restores the archive, and reports the result on stderr.
+///
+/// # Errors
+/// Returns an error if the archive is damaged or does not cover the restore point, or if a
+/// directory is not empty or fails. Nothing has changed then.
+pub fn restore(restore: &Restore) -> Result<()> {
+    restore.dirs.iter().try_for_each(target::check_empty)?;
+    let (input, progress) = open(restore.archive.as_deref())?;
+    let (reader, manifest) = ArchiveReader::open(BufReader::new(input), progress)?;
+    check_coverage(&manifest, restore.point)?;
+    let epoch = choose_epoch(manifest.epoch, restore.epoch)?;
+    let (created, coverage) = (show_time(manifest.created_ms), manifest.coverage());
+    eprint_line(&format!("reading the backup of {created}: {coverage}"));
+    let mut rebuild = rebuild(reader, &manifest, restore.point)?;
+    let zxid = rebuild.tree.last_zxid();
+    manifest.caveats(zxid).iter().for_each(|caveat| eprint_line(caveat));
+    if !rebuild.matches_digest && manifest.first_zxid.0 <= zxid {
+        eprint_line("warning: digest mismatch; the backed-up server's tree may have been wrong");
+    }
+    for path in rebuild.lost_acls() {
+        let path = escape_field(path);
+        eprint_line(&format!("warning: the ACL of {path} is lost; only the super user has access"));
+    }
+    let (tree, start) = (&mut rebuild.tree, epoch.start_zxid());
+    let (sessions, nodes) = (tree.sessions().count(), tree.node_count());
+    tree.restart_without_sessions(start);
+    let summary = format!(
+        "zxid {zxid} in epoch {epoch}: {} znodes, digest {:#x}; dropped {sessions} sessions and \
+         {} ephemeral znodes",
+        tree.node_count() - 1,
+        tree.digest(),
+        nodes - tree.node_count(),
+    );
+    match &restore.dirs {
+        Some(dirs) => {
+            target::write(dirs, tree, restore.snapshot)?;
+            eprint_line(&format!("restored {summary}"));
+        }
+        None => eprint_line(&format!("the archive is intact, and would restore {summary}")),
+    }
+    Ok(())
+}
+
+fn open(archive: Option<&Path>) -> Result<(Box<dyn Read + Send>, Progress)> {
+    let Some(path) = archive else {
+        if io::stdin().is_terminal() {
+            return Err("standard input is a terminal; redirect it, or name a file".into());
+        }
+        return Ok((Box::new(io::stdin()), Progress::stream("reading")));
+    };
+    let failed = |error| format!("cannot open {}: {error}", path.display());
+    let file = File::open(path).map_err(failed)?;
+    let bytes = file.metadata().map_err(failed)?.len();
+    Ok((Box::new(file), Progress::bytes("reading", bytes)))
+}
+
+fn not_covered(manifest: &Manifest, point: RestorePoint) -> String {
+    let wanted = match point {
+        RestorePoint::Zxid(zxid) => format!("zxid {zxid}"),
+        RestorePoint::Time(ms) => show_time(ms),
+        RestorePoint::End => "its own end".to_owned(),
+    };
+    format!("the archive does not cover {wanted}; it has {}", manifest.coverage())
+}
+
+fn check_coverage(manifest: &Manifest, point: RestorePoint) -> Result<()> {
+    let times = manifest.first_time_ms.zip(manifest.last_time_ms);
+    let is_covered = match point {
+        RestorePoint::End => true,
+        RestorePoint::Zxid(zxid) => (manifest.first_zxid.0..=manifest.last_zxid.0).contains(&zxid),
+        RestorePoint::Time(ms) => times.is_some_and(|(first, last)| (first..=last).contains(&ms)),
+    };
+    if is_covered { Ok(()) } else { Err(not_covered(manifest, point)) }
+}
+
+fn choose_epoch(archived: u32, wanted: Option<u32>) -> Result<Epoch> {
+    let epoch = wanted.unwrap_or(archived.saturating_add(EPOCH_GAP));
+    if epoch <= archived || epoch >= Epoch::MAX.0 {
+        return Err(format!(
+            "epoch {epoch} is out of range; --epoch must be above the archive's epoch {archived} \
+             and below {}",
+            Epoch::MAX
+        ));
+    }
+    Ok(Epoch(epoch))
+}
+
+fn rebuild(
+    reader: ArchiveReader<impl Read + Send>,
+    manifest: &Manifest,
+    point: RestorePoint,
+) -> Result<Rebuild> {
+    let mut rebuild: Option<Rebuild> = None;
+    reader.read_files(|name, input| {
+        match (name.strip_prefix(DATA_PREFIX).and_then(FileName::parse), &mut rebuild) {
+            (Some(FileName::Snapshot(zxid, compression)), None) => {
+                let name = Path::new(name);
+                let loaded = Rebuild::from_snapshot(input, name, (zxid, compression), point);
+                rebuild = Some(loaded.map_err(damaged)?);
+                Ok(())
+            }
+            (Some(FileName::Log(_)), Some(rebuild)) => {
+                rebuild.replay(input).map_err(|error| damaged(format_args!("{name}: {error}")))
+            }
+            _ => Err(damaged(format_args!("unexpected file {name}"))),
+        }
+    })?;
+    let rebuild = rebuild.ok_or_else(|| damaged("it has no snapshot"))?;
+    if rebuild.last_read() != manifest.last_zxid.0 {
+        return Err(damaged(format_args!("its log ends at {}", rebuild.last_read())));
+    }
+    let reached = rebuild.tree.last_zxid();
+    let is_exact = reached >= rebuild.exact_from.max(manifest.first_zxid.0);
+    match point {
+        RestorePoint::Zxid(zxid) if zxid != reached => {
+            Err(format!("the archive has no transaction {zxid}; its epoch ends at {reached}"))
+        }
+        RestorePoint::Zxid(_) | RestorePoint::Time(_) if !is_exact => Err(format!(
+            "{}, but its fuzzy snapshot is exact only from {}",
+            not_covered(manifest, point),
+            rebuild.exact_from
+        )),
+        _ => Ok(rebuild),
+    }
+}

@@ -1,0 +1,267 @@
+//! Backups and restores of small directories, without a server.
+
+use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+
+use base::{SessionId, Zxid};
+use storage::{
+    BackupFiles, FrozenTree, Layout, RealDisk, Recovered, RecoveryOptions, Unthrottled,
+    frame_entry, write_snapshot,
+};
+use tempfile::TempDir;
+use tree::Tree;
+use wire::{CreateTxn, LogEntry, Txn, TxnHeader};
+
+use super::*;
+
+const EPOCH_1: i64 = 1 << 32;
+const EPOCH_2: i64 = 2 << 32;
+
+/// A data directory with snapshots at 0 and after two transactions, and five logged ones. Each
+/// creates `/n<number>` at `<number>` seconds. The fourth is ephemeral, and starts epoch 2.
+struct Fixture(TempDir);
+
+impl Fixture {
+    fn new() -> Fixture {
+        let fixture = Fixture(tempfile::tempdir().unwrap());
+        let dir = fixture.path("data/version-2");
+        fs::create_dir_all(&dir).unwrap();
+        let mut tree = Tree::new(tree::Options::default());
+        let zxids = [EPOCH_1 + 1, EPOCH_1 + 2, EPOCH_1 + 3, EPOCH_2 + 1, EPOCH_2 + 2];
+        let mut log = Vec::new();
+        for (number, zxid) in (1..).zip(zxids) {
+            if matches!(number, 1 | 3) {
+                let (mut source, options) = (FrozenTree::new(&mut tree), Default::default());
+                write_snapshot(&RealDisk, &dir, &mut source, options, &mut Unthrottled).unwrap();
+            }
+            if matches!(number, 1 | 4) {
+                log = b"ZKLG\0\0\0\x02\0\0\0\0\0\0\0\0".to_vec();
+            }
+            let txn = Txn::Create(CreateTxn {
+                path: wire::Text::Owned(format!("/n{number}")),
+                data: None,
+                acl: None,
+                ephemeral: number == 4,
+                parent_cversion: -1,
+            });
+            let (session, op, time_ms) = (SessionId(1), txn.op().code(), number * 1000);
+            let header = TxnHeader { session, cxid: 1, zxid: Zxid(zxid), time_ms, op };
+            let (entry, mut payload) = (LogEntry { header, txn, digest: None }, Vec::new());
+            tree.replay(&entry);
+            entry.write(&mut payload);
+            frame_entry(&payload, &mut log);
+            let name = format!("log.{:x}", (zxid >> 32 << 32) + 1);
+            fs::write(dir.join(name), [&log[..], &[0; 100]].concat()).unwrap();
+        }
+        fixture
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn dirs(&self, name: &str) -> DirectoryOptions {
+        let dir = self.path(name);
+        DirectoryOptions { data_dir: dir.clone(), data_log_dir: dir, autocreate: true }
+    }
+
+    fn back_up_from(&self, source: Source<'_>) -> Result<()> {
+        let output = Output::File { path: self.path("archive"), overwrite: true };
+        backup(&Backup { source, output, synced: None, is_standalone: false, version: "test" })
+    }
+
+    fn back_up(&self, start: BackupStart) -> Result<()> {
+        self.back_up_from(Source::Directory(self.dirs("data"), start))
+    }
+
+    fn restore(&self, name: &str, point: RestorePoint, epoch: Option<u32>) -> Result<()> {
+        let (archive, dirs) = (Some(self.path("archive")), Some(self.dirs(name)));
+        restore(&Restore { archive, dirs, point, epoch, snapshot: SnapshotOptions::default() })
+    }
+
+    /// The numbers of the znodes that a restore to `point` brings back.
+    fn restored(&self, point: RestorePoint) -> Result<Vec<u32>> {
+        let result = self.restore("new", point, None);
+        assert_eq!(self.path("new").exists(), result.is_ok());
+        result?;
+        let tree = recover(&self.path("new")).tree;
+        fs::remove_dir_all(self.path("new")).unwrap();
+        Ok((1..=5).filter(|number| tree.node(&format!("/n{number}")).is_some()).collect())
+    }
+}
+
+fn recover(dir: &Path) -> Recovered {
+    let (layout, options) = (Layout::new(dir, dir), RecoveryOptions::default());
+    storage::recover(&RealDisk, &layout, &options, &mut |_| {}).unwrap()
+}
+
+/// C-113
+#[test]
+fn each_restore_writes_the_same_state_in_a_far_later_epoch() {
+    let fixture = Fixture::new();
+    fs::write(fixture.path("data/version-2/acceptedEpoch"), "7").unwrap();
+    fixture.back_up(BackupStart::Newest).unwrap();
+    assert_eq!(fixture.restored(RestorePoint::End).unwrap(), [1, 2, 3, 5]);
+    let [a, b] = ["a", "b"].map(|name| {
+        fixture.restore(name, RestorePoint::End, None).unwrap();
+        fs::read(fixture.path(name).join("version-2/snapshot.271700000000")).unwrap()
+    });
+    assert_eq!(a, b);
+    let epochs = recover(&fixture.path("a")).epochs;
+    assert_eq!((epochs.accepted, epochs.current), (Some(10_007), Some(10_007)));
+    for epoch in [7, u32::MAX] {
+        let error = fixture.restore("c", RestorePoint::End, Some(epoch)).unwrap_err();
+        assert!(error.contains("out of range"), "{error}");
+    }
+    fixture.restore("c", RestorePoint::End, Some(8)).unwrap();
+    assert_eq!(recover(&fixture.path("c")).tree.last_zxid(), Zxid(8 << 32));
+}
+
+/// Every release must restore this archive. Never replace it.
+#[test]
+fn an_archive_of_format_1_is_restored() {
+    let fixture = Fixture::new();
+    fs::write(fixture.path("archive"), include_bytes!("fixtures/format-1.tar")).unwrap();
+    fixture.restore("new", RestorePoint::End, None).unwrap();
+    let tree = recover(&fixture.path("new")).tree;
+    assert_eq!(tree.node("/greeting").unwrap().data(), Some(&b"hello"[..]));
+}
+
+#[test]
+fn a_restore_stops_at_a_covered_zxid_or_time() {
+    let fixture = Fixture::new();
+    let at = |zxid| RestorePoint::Zxid(Zxid(zxid));
+    fixture.back_up(BackupStart::Newest).unwrap();
+    assert_eq!(fixture.restored(at(EPOCH_1 + 2)).unwrap(), [1, 2]);
+    assert_eq!(fixture.restored(RestorePoint::Time(3999)).unwrap(), [1, 2, 3]);
+    assert_eq!(fixture.restored(RestorePoint::Time(5000)).unwrap(), [1, 2, 3, 5]);
+    let times = [1999, 5001].map(RestorePoint::Time);
+    for point in times.into_iter().chain([at(EPOCH_1 + 1), at(EPOCH_2 + 3)]) {
+        assert!(fixture.restored(point).unwrap_err().contains("does not cover"), "{point:?}");
+    }
+    assert!(fixture.restored(at(EPOCH_1 + 4)).unwrap_err().contains("no transaction"));
+    fixture.back_up(BackupStart::Oldest).unwrap();
+    assert_eq!(fixture.restored(at(EPOCH_1 + 1)).unwrap(), [1]);
+}
+
+#[test]
+fn every_damaged_byte_and_truncation_is_refused() {
+    let fixture = Fixture::new();
+    fixture.back_up(BackupStart::Newest).unwrap();
+    let intact = fs::read(fixture.path("archive")).unwrap();
+    let is_refused = |bytes: &[u8]| {
+        fs::write(fixture.path("archive"), bytes).unwrap();
+        fixture.restored(RestorePoint::End).is_err()
+    };
+    // The steps are prime, so that they reach every part of a tar block.
+    for at in (0..intact.len()).step_by(7) {
+        let mut flipped = intact.clone();
+        flipped[at] ^= 1;
+        assert!(is_refused(&flipped), "byte {at}");
+    }
+    for length in (0..intact.len()).step_by(61).chain((0..intact.len()).step_by(512)) {
+        assert!(is_refused(&intact[..length]), "length {length}");
+    }
+    assert!(is_refused(&intact.repeat(2)));
+    assert!(!is_refused(&[&intact[..], &[0; 512]].concat()));
+}
+
+#[test]
+fn only_a_provisioned_directory_counts_as_empty() {
+    let fixture = Fixture::new();
+    fixture.back_up(BackupStart::Newest).unwrap();
+    for (name, file, is_empty) in
+        [("a", "myid", true), ("b", "x", false), ("c", "version-2/x", false)]
+    {
+        fs::create_dir_all(fixture.path(name).join("version-2")).unwrap();
+        fs::write(fixture.path(name).join(file), "1").unwrap();
+        assert_eq!(fixture.restore(name, RestorePoint::End, None).is_ok(), is_empty, "{file}");
+        assert_eq!(fixture.path(name).join("version-2/currentEpoch").exists(), is_empty);
+    }
+}
+
+#[test]
+fn a_damaged_snapshot_is_skipped_only_if_the_log_covers_it() {
+    let fixture = Fixture::new();
+    fs::write(fixture.path("data/version-2/snapshot.100000002"), "damaged\0\0\0\x01/").unwrap();
+    fixture.back_up(BackupStart::Newest).unwrap();
+    assert_eq!(fixture.restored(RestorePoint::End).unwrap(), [1, 2, 3, 5]);
+    fs::remove_file(fixture.path("archive")).unwrap();
+    fs::remove_file(fixture.path("data/version-2/log.100000001")).unwrap();
+    assert!(fixture.back_up(BackupStart::Newest).unwrap_err().contains("is damaged"));
+    assert_eq!(fs::read_dir(fixture.path("")).unwrap().count(), 1);
+}
+
+#[test]
+fn a_damaged_log_fails_the_backup() {
+    let fixture = Fixture::new();
+    let path = fixture.path("data/version-2/log.100000001");
+    let mut log = fs::read(&path).unwrap();
+    log[40] ^= 1;
+    fs::write(path, log).unwrap();
+    assert!(fixture.back_up(BackupStart::Newest).unwrap_err().contains("checksum"));
+}
+
+#[test]
+fn selected_files_outlive_a_purge() {
+    let fixture = Fixture::new();
+    let layout = Layout::new(&fixture.path("data"), &fixture.path("data"));
+    let selected = BackupFiles::select(&RealDisk, &layout, BackupStart::Newest, &mut |_| {
+        drop(fs::remove_dir_all(fixture.path("data")));
+    });
+    let mut selected = selected.unwrap();
+    assert_eq!((selected.range.last, selected.files.len()), (Zxid(EPOCH_2 + 2), 3));
+    for file in &mut selected.files {
+        assert_eq!(file.bytes(), std::io::copy(file, &mut std::io::sink()).unwrap());
+    }
+}
+
+/// Backs up from a server that sends this response. Returns the result and the request.
+fn download(fixture: &Fixture, response: Vec<u8>) -> (Result<()>, String) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
+    let server = std::thread::spawn(move || {
+        let (mut socket, _) = listener.accept().unwrap();
+        let lines = BufReader::new(&socket).lines().map(|line| line.unwrap());
+        let request: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+        socket.write_all(&response).unwrap();
+        request.join("\n")
+    });
+    let authorization = Some("digest root:secret".to_owned());
+    let download = Download { url, authorization, secure: &|socket| Ok(Box::new(socket)) };
+    (fixture.back_up_from(Source::Server(download)), server.join().unwrap())
+}
+
+#[test]
+fn a_download_is_archived_only_if_it_is_whole() {
+    let fixture = Fixture::new();
+    let snapshot = fs::read(fixture.path("data/version-2/snapshot.100000002")).unwrap();
+    let head = "HTTP/1.1 200 OK\r\nlast_zxid: 0x100000002\r\nTransfer-Encoding: chunked\r\n\r\n";
+    let mut response = head.as_bytes().to_vec();
+    for chunk in snapshot.chunks(100).chain([&[][..]]) {
+        response.extend([format!("{:x}\r\n", chunk.len()).as_bytes(), chunk, b"\r\n"].concat());
+    }
+    assert!(download(&fixture, response[..300].to_vec()).0.is_err());
+    let denied = b"HTTP/1.1 403 Forbidden\r\n\r\n{\"error\" : \"Not authorized\"}";
+    let error = download(&fixture, denied.to_vec()).0.unwrap_err();
+    assert!(error.contains("403 (Not authorized); pass --auth"), "{error}");
+    assert_eq!(fs::read_dir(fixture.path("")).unwrap().count(), 1);
+    let (result, request) = download(&fixture, response);
+    assert_eq!(result, Ok(()));
+    assert!(request.starts_with("GET /commands/snapshot?streaming=true HTTP/1.1\n"), "{request}");
+    assert!(request.contains("\nAuthorization: digest root:secret"), "{request}");
+    assert_eq!(fixture.restored(RestorePoint::End).unwrap(), [1, 2]);
+}
+
+#[test]
+fn urls_are_parsed_strictly() {
+    let parse = |text: &str| text.parse::<AdminUrl>().map(|url| format!("{} {url}", url.host));
+    assert_eq!(parse("https://[::1]:8443/").unwrap(), "::1 https://[::1]:8443/commands");
+    assert_eq!(parse("http://zk/admin/snapshot").unwrap(), "zk http://zk/admin");
+    for text in ["zk:8080", "ftp://zk", "http://", "http://a:b@zk", "http://zk:x", "http://zk/a b"]
+    {
+        assert!(parse(text).is_err(), "{text}");
+    }
+}
