@@ -31,9 +31,10 @@ mod replication;
 mod server_core;
 
 pub use client::{
-    Backpressure, ClientConnection, ClientError, ClientInput, Completion, ConnectionEvent,
-    ConnectionHost, ConnectionState, Decision, DirectReads, Handshake, Load, LoadLimits,
-    ReadContext, ReadGate, SaslExchange, SaslStep, Sink, WordMatch, WrongProtocol, read,
+    Backpressure, ClientConnection, ClientError, ClientInput, ClientWrite, Completion,
+    ConnectionEvent, ConnectionHost, ConnectionState, Decision, DirectReads, Handshake, Load,
+    LoadLimits, ReadContext, ReadGate, SaslExchange, SaslStep, Sink, WordMatch, WrongProtocol,
+    read,
 };
 pub use primary::AppendBatch;
 pub use replica::{Replica, SharedWatches, WatchLock};

@@ -16,7 +16,7 @@ use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use tracing_subscriber::prelude::*;
 
 use self::file::LogFile;
-use self::queue::LogQueue;
+use self::queue::{LogQueue, QueueWriter};
 use self::rate_limit::RateLimit;
 
 /// The target of the lines that report lost lines. They are never rate-limited.
@@ -31,6 +31,8 @@ static RATE_LIMIT: RateLimit = RateLimit::new();
 /// Starts logging, as text or JSON, to a file or to standard error. `RUST_LOG` selects the lines.
 pub(crate) fn start(json: bool, file: Option<&Path>) -> io::Result<()> {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info"));
+    let audit = format!("{}=info", server::AUDIT_TARGET).parse().map_err(io::Error::other)?;
+    let filter = filter.add_directive(audit);
     let is_file = fstat(io::stderr()).is_ok_and(|it| FileType::from_raw_mode(it.st_mode).is_file());
     let writer = match file {
         Some(path) if path.metadata().is_ok_and(|it| !it.is_file()) => {
@@ -73,7 +75,7 @@ fn start_queue(mut out: impl Write + Send + 'static) -> io::Result<BoxMakeWriter
         QUEUE.push(format!("{panic}\n{backtrace}\n").as_bytes());
         QUEUE.wait_until_written(FLUSH_TIMEOUT);
     }));
-    Ok(BoxMakeWriter::new(|| &QUEUE))
+    Ok(BoxMakeWriter::new(QueueWriter::new(&QUEUE)))
 }
 
 /// Reports the lines that the rate limit has suppressed, if a report is due.

@@ -109,6 +109,11 @@ impl Section {
         if self.kerberos_module().is_some() { Mechanism::Kerberos } else { Mechanism::DigestMd5 }
     }
 
+    /// The Kerberos principal that the section names, if any.
+    pub fn principal(&self) -> Option<&str> {
+        self.kerberos_module()?.option("principal")
+    }
+
     pub(crate) fn kerberos_module(&self) -> Option<&Module> {
         self.modules.iter().find(|module| module.class.ends_with(KERBEROS_MODULE))
     }

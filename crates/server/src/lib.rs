@@ -16,6 +16,7 @@ mod admin;
 
 mod driver;
 
+mod audit;
 mod net;
 
 pub mod config;
@@ -27,6 +28,7 @@ mod runtime;
 pub mod version;
 
 pub use admin::four_letter;
+pub use audit::AUDIT_TARGET;
 pub use lifecycle::doctor::DoctorReport;
 pub use lifecycle::signals::{Signals, is_not_ignored};
 pub use lifecycle::{ExitReason, Server, ServerError};

@@ -35,7 +35,7 @@ pub use read::{ReadContext, read};
 pub(crate) use reply::{error_of, write_outcome};
 pub use session::Handshake;
 pub(crate) use session::SessionIds;
-pub use sink::{Completion, Sink};
+pub use sink::{ClientWrite, Completion, Sink};
 pub use state::ConnectionState;
 pub(crate) use table::Connections;
 pub use wrong_protocol::WrongProtocol;

@@ -1,10 +1,11 @@
 //! The interface through which the core writes to connections and reports events to the shell.
 
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use base::{SessionId, Zxid};
-use tree::{Change, ConnId};
-use wire::{EventType, OpCode, TxnHeader};
+use tree::{Change, ConnId, Outcome, Tree};
+use wire::{EventType, Id, LogEntry, OpCode, TxnHeader, WriteRequest};
 
 use super::admission::Decision;
 
@@ -23,6 +24,20 @@ pub struct Completion {
     pub bytes: usize,
     /// When the request was received, on the monotonic clock, in milliseconds.
     pub received_ms: i64,
+}
+
+/// A write of one of this server's clients, for the audit log.
+pub struct ClientWrite<'a> {
+    /// The client's session.
+    pub session: SessionId,
+    /// The identities of its connection.
+    pub identities: &'a Arc<[Id<'static>]>,
+    /// The request's xid.
+    pub xid: i32,
+    /// The operation.
+    pub op: OpCode,
+    /// The request; `None` if it cannot be decoded.
+    pub request: Option<&'a WriteRequest<'a>>,
 }
 
 /// The outboxes of the client connections, and the hooks for logs and metrics.
@@ -54,6 +69,18 @@ pub trait Sink {
 
     /// Called before a committed transaction is applied.
     fn on_commit(&mut self, _header: &TxnHeader) {}
+
+    /// Called before a write is prepared or forwarded to the leader.
+    fn on_write_started(&mut self, _write: &ClientWrite<'_>) {}
+
+    /// Called when a write is rejected without a transaction.
+    fn on_write_rejected(&mut self, _write: &ClientWrite<'_>) {}
+
+    /// Called with the tree before a transaction.
+    fn on_applying(&mut self, _entry: &LogEntry<'_>, _tree: &Tree) {}
+
+    /// Called with the result of a transaction.
+    fn on_applied(&mut self, _header: &TxnHeader, _outcome: &Outcome<'_>) {}
 
     /// Called for each change to a node.
     fn on_change(&mut self, _change: &Change<'_>) {}

@@ -64,10 +64,12 @@ impl ServerCore {
         let (header, zxid, watches) = (entry.header, entry.header.zxid, watches.0.get_mut());
         assert!(zxid > tree.last_zxid(), "{zxid} is applied after {}", tree.last_zxid());
         sink.on_commit(&header);
+        sink.on_applying(&entry, tree);
         let outcome = tree.apply(&header, &entry.txn, &mut |change| {
             sink.on_change(&change);
             self.trigger_watches(watches, &change, zxid, sink);
         });
+        sink.on_applied(&header, &outcome);
         if let Some(digest) = entry.digest {
             let is_expected = digest.tree_digest.cast_unsigned() == tree.digest();
             let is_own = || self.role.preparer().is_some() && self.replication.has_prepared(zxid);

@@ -4,7 +4,9 @@ use base::mutant;
 use wire::{DecodeError, ErrorCode, OpCode, WriteRequest};
 
 use super::{Context, ServerCore};
-use crate::client::{Candidate, ClientInput, ClientRequest, Decision, PendingRequest, RequestMeta};
+use crate::client::{
+    Candidate, ClientInput, ClientRequest, ClientWrite, Decision, PendingRequest, RequestMeta,
+};
 use crate::primary::Caller;
 
 impl ServerCore {
@@ -109,7 +111,8 @@ impl ServerCore {
         } else if op == OpCode::Sync && self.replication.member().is_some() {
             return self.start_sync(request);
         } else if !op.is_write() {
-            PendingRequest::Read(meta, request.body)
+            self.connections.enqueue(conn, PendingRequest::Read(meta, request.body));
+            return self.drain_requests(cx, conn);
         } else {
             match WriteRequest::decode(op, &request.body, self.settings.limits) {
                 // As in Java, an undecodable multi consumes a zxid.
@@ -119,8 +122,20 @@ impl ServerCore {
                 write => return self.start_write(cx, &request, write.as_ref().ok()),
             }
         };
+        if op.is_write() && matches!(pending, PendingRequest::Rejected(..)) {
+            self.report_rejected(cx, &request);
+        }
         self.connections.enqueue(conn, pending);
         self.drain_requests(cx, conn);
+    }
+
+    fn report_rejected(&self, cx: &mut Context<'_>, request: &ClientRequest) {
+        let Some(connection) = self.connections.get(request.conn) else { return };
+        let (session, identities) = (connection.session, &connection.identities);
+        let RequestMeta { xid, op, .. } = request.meta;
+        let write = WriteRequest::decode(op, &request.body, self.settings.limits).ok();
+        let request = write.as_ref();
+        cx.sink.on_write_rejected(&ClientWrite { session, identities, xid, op, request });
     }
 
     /// Prepares a write, or forwards it to the leader.
@@ -132,6 +147,8 @@ impl ServerCore {
     ) {
         let Some((connection, totals)) = self.connections.get_mut(request.conn) else { return };
         let (session, meta) = (connection.session, request.meta);
+        let (identities, xid, op) = (&connection.identities, meta.xid, meta.op);
+        cx.sink.on_write_started(&ClientWrite { session, identities, xid, op, request: write });
         if meta.op == OpCode::CloseSession {
             self.sessions.set_closing(session);
         }

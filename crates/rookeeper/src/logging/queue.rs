@@ -4,8 +4,14 @@ use std::io::{self, Write};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tracing::Metadata;
+use tracing_subscriber::fmt::MakeWriter;
+
 /// Beyond this many queued bytes, lines are dropped and counted.
 const BYTES_MAX: usize = 256 << 10;
+
+/// How long an audit line waits for room.
+const ROOM_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct LogQueue {
     state: Mutex<State>,
@@ -60,9 +66,38 @@ impl LogQueue {
     }
 }
 
-impl Write for &LogQueue {
+/// Writes to a queue. Audit lines come from a thread that may wait, so they leave half of the queue
+/// to the other lines, and back up into the audit log's own queue.
+pub(super) struct QueueWriter {
+    queue: &'static LogQueue,
+    waits: bool,
+}
+
+impl QueueWriter {
+    pub(super) fn new(queue: &'static LogQueue) -> QueueWriter {
+        QueueWriter { queue, waits: false }
+    }
+}
+
+impl MakeWriter<'_> for QueueWriter {
+    type Writer = QueueWriter;
+
+    fn make_writer(&self) -> QueueWriter {
+        QueueWriter::new(self.queue)
+    }
+
+    fn make_writer_for(&self, statement: &Metadata<'_>) -> QueueWriter {
+        QueueWriter { queue: self.queue, waits: statement.target() == server::AUDIT_TARGET }
+    }
+}
+
+impl Write for QueueWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        self.push(line);
+        if self.waits {
+            let is_full = |state: &mut State| state.bytes.len() >= BYTES_MAX / 2;
+            drop(self.queue.changed.wait_timeout_while(self.queue.lock(), ROOM_TIMEOUT, is_full));
+        }
+        self.queue.push(line);
         Ok(line.len())
     }
 

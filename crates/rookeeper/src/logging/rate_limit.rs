@@ -1,7 +1,8 @@
 //! Limits how often each log statement prints, so that no client or peer can flood the log.
 //!
 //! Each statement at INFO or above has a token bucket. The limit applies to all of them, because
-//! any list of the statements that a client can trigger would go out of date.
+//! any list of the statements that a client can trigger would go out of date. Only audit lines are
+//! exempt.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -70,7 +71,8 @@ impl RateLimit {
 impl<S: Subscriber> Layer<S> for &'static RateLimit {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
         let statement = event.metadata();
-        if *statement.level() > Level::INFO || statement.target() == OWN_TARGET {
+        let is_exempt = [OWN_TARGET, server::AUDIT_TARGET].contains(&statement.target());
+        if *statement.level() > Level::INFO || is_exempt {
             return true;
         }
         let now = Instant::now();

@@ -3,6 +3,7 @@
 use storage::Compression;
 use tree::DigestAlgorithm;
 
+use super::audit::Audit;
 use super::ensemble::{Ensemble, MultiAddress};
 use super::error::ConfigError;
 use super::members::multi_address;
@@ -29,6 +30,7 @@ impl ServerConfig {
         self.txn_log.apply(settings);
         self.snapshots.apply(settings);
         self.access.apply(settings)?;
+        self.audit = Audit::from_settings(settings)?;
         self.apply_tls(settings)?;
         self.apply_client_auth(settings)?;
         self.features.apply(settings);

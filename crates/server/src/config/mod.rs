@@ -8,6 +8,7 @@
 
 mod address;
 mod apply;
+mod audit;
 mod command_line;
 mod diagnostics;
 pub(crate) mod dynamic;
@@ -35,6 +36,7 @@ mod word;
 
 pub use self::sasl::{ClientSasl, SaslLogin};
 pub use self::tls::{ClientTls, QuorumTls, Tls};
+pub use audit::Audit;
 pub use command_line::CommandLine;
 pub use dynamic::ConfigFiles;
 pub use ensemble::{Ensemble, MultiAddress};

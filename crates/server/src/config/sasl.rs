@@ -40,6 +40,11 @@ impl PartialEq for SaslLogin {
 impl Eq for SaslLogin {}
 
 impl SaslLogin {
+    /// The server's Kerberos principal, if it has one.
+    pub(crate) fn principal(&self) -> Option<&str> {
+        self.section.principal()
+    }
+
     /// The only mechanism that clients can use.
     #[must_use]
     pub fn mechanism(&self) -> Mechanism {

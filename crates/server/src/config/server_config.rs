@@ -13,6 +13,7 @@ use tree::DigestAlgorithm;
 
 pub use node::RequestThrottle;
 
+use super::audit::Audit;
 use super::ensemble::Ensemble;
 use super::notice::Notice;
 use super::sasl::ClientSasl;
@@ -47,6 +48,8 @@ pub struct ServerConfig {
     pub purge: Purge,
     /// ACL and authentication settings.
     pub access: Access,
+    /// The audit log; `None` if it is disabled.
+    pub audit: Option<Audit>,
     /// TLS for clients and between servers.
     pub tls: Tls,
     /// Feature flags for the tree and its transactions.
@@ -80,6 +83,7 @@ impl ServerConfig {
             snapshots: Snapshots::default(),
             purge: Purge::default(),
             access: Access::default(),
+            audit: None,
             tls: Tls::default(),
             features: Features::default(),
             reaper: Reaper::default(),

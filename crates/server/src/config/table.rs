@@ -123,7 +123,6 @@ const NOT_FOR_ENSEMBLES: Support = Unsupported("this ensemble feature is not imp
 const TICKETS: Support = Ignored("tickets are requested from the keytab when they are needed");
 const ADMIN: Support = Unsupported("there is no admin server, so no HTTP port is opened");
 const METRICS: Support = Unsupported("there is no metrics endpoint; mntr reports all metrics");
-const AUDIT: Support = Unsupported("this version writes no audit log");
 const LOGS: Support = Ignored("use --log-file and RUST_LOG to configure logging");
 const JAVA_INTERNAL: Support = Ignored("it tunes internals of the Java server");
 const CACHE: Support =
@@ -238,6 +237,11 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("security.auth_to_local", any("rules", "`DEFAULT`", "Rules that map a Kerberos principal to a short name.")),
         property("kerberos.removeHostFromPrincipal", any("boolean", "`false`", "Leave the host out of a client's id.")),
         property("kerberos.removeRealmFromPrincipal", any("boolean", "`false`", "Leave the realm out of a client's id.")),
+    ]),
+    ("Audit log", &[
+        property("audit.enable", any("boolean", "`false`", "Log each write of this server's clients in the [audit log](../operations/audit.md).")),
+        property("audit.impl.class", any("class", "Java's own logger", "With the audit log enabled, any class but Java's own logger stops the start.")),
+        property("rookeeper.audit.file", any("path", "the server's log", "A separate file for the audit lines.")),
     ]),
     ("TLS", &[
         file("secureClientPort", Int, any("port", "none", "Port for clients that serves only [TLS](../operations/tls.md).")),
@@ -390,8 +394,6 @@ const INACTIVE: &[Key] = &[
     ),
     // Operations.
     property("admin.*", ADMIN),
-    property("audit.enable", AUDIT),
-    property("audit.impl.class", AUDIT),
     property("jmx.log4j.disable", LOGS),
     property("jmx.log4j.mbean", LOGS),
     property("log.dir", LOGS),

@@ -65,6 +65,8 @@ fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Optio
         _ if key == "superUser" || key.starts_with("superUser.") => {
             "this SASL user passes every ACL check"
         }
+        "audit.enable" if config.audit.is_some() => "each write of a client adds a line to the log",
+        "rookeeper.audit.file" if config.audit.is_some() => "audit lines go to this file",
         "letAnySaslUserDoX" => "every SASL user matches this ACL id",
         _ if SASL_KEYS.contains(&key) => "it applies to clients that use SASL",
         "rookeeper.memoryLimit" => "the server keeps within this much memory",

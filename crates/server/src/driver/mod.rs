@@ -39,6 +39,7 @@ use self::quorum_metrics::QuorumMetrics;
 use self::shell::{Connections, DriverShell};
 use self::state_log::StateLog;
 use self::throttle::{ConnectKind, ConnectionThrottle};
+use crate::audit::Tracker;
 use crate::config::ServerConfig;
 use crate::memory::Memory;
 use crate::metrics::{Counter, Metrics, Recorder, Summary};
@@ -131,6 +132,8 @@ pub(crate) struct Driver {
     pub(crate) metrics: Metrics,
     pub(crate) connect_limiter: Mutex<ConnectRateLimiter>,
     pub(crate) memory: Memory,
+    /// `None` if the audit log is disabled.
+    pub(crate) audit: Option<Arc<Mutex<Tracker>>>,
     pub(crate) auth_failed: AtomicU64,
     pub(crate) tls: ServerTls,
     next_timeout_ms: AtomicI64,
@@ -176,6 +179,7 @@ impl Driver {
             connect_limiter: Mutex::new(connect_limiter),
             memory: Memory::of_process(shared.backpressure.clone()),
             shared,
+            audit: None,
             auth_failed: AtomicU64::new(0),
             tls: ServerTls::default(),
             next_timeout_ms: AtomicI64::new(0),

@@ -7,12 +7,15 @@ use std::sync::atomic::Ordering;
 
 use base::{Now, SessionId, Zxid};
 use engine::Shell;
-use node::{Completion, Decision, Effect, Input, PeerInput, ServerCore, ServerMode, Sink};
-use tree::{Change, ConnId};
-use wire::{EventType, TxnHeader};
+use node::{
+    ClientWrite, Completion, Decision, Effect, Input, PeerInput, ServerCore, ServerMode, Sink,
+};
+use tree::{Change, ConnId, Outcome, Tree};
+use wire::{EventType, LogEntry, TxnHeader};
 
 use super::quorum_metrics::QuorumMetrics;
 use super::state_log::StateLog;
+use crate::audit::Tracker;
 use crate::driver::{Driver, Event};
 use crate::metrics::{Counter, CounterSet, Recorder, Summary, namespace};
 use crate::net::connection_handle::ConnectionHandle;
@@ -35,6 +38,15 @@ pub(crate) struct DriverShell<'d> {
     pub(crate) state_log: &'d mut StateLog,
     /// Connections with new output to flush, each listed once.
     pub(crate) dirty: &'d mut Vec<Arc<ConnectionHandle>>,
+}
+
+impl DriverShell<'_> {
+    /// Runs `record` if the audit log is enabled.
+    fn audit(&self, record: impl FnOnce(&mut Tracker)) {
+        if let Some(tracker) = &self.driver.audit {
+            record(&mut tracker.lock());
+        }
+    }
 }
 
 impl Shell for DriverShell<'_> {
@@ -64,6 +76,7 @@ impl Shell for DriverShell<'_> {
                 driver.is_looking.store(core.mode() == ServerMode::Looking, Ordering::Relaxed);
                 let follows = matches!(effect, Effect::StartServing(ServerMode::Following, _));
                 links.followed.send_replace(core.leader().filter(|_| follows));
+                self.audit(Tracker::abandon_all);
             }
             self.state_log.record(&effect, links.me, core, now_ms);
             self.quorum_metrics.record_effect(&effect, now_ms, self.recorder);
@@ -162,7 +175,24 @@ impl Sink for DriverShell<'_> {
         }
     }
 
+    fn on_write_started(&mut self, write: &ClientWrite<'_>) {
+        self.audit(|tracker| tracker.handle_started(write));
+    }
+
+    fn on_write_rejected(&mut self, write: &ClientWrite<'_>) {
+        self.audit(|tracker| tracker.handle_rejected(write));
+    }
+
+    fn on_applying(&mut self, entry: &LogEntry<'_>, tree: &Tree) {
+        self.audit(|tracker| tracker.handle_applying(entry, tree));
+    }
+
+    fn on_applied(&mut self, header: &TxnHeader, outcome: &Outcome<'_>) {
+        self.audit(|tracker| tracker.handle_applied(header, outcome));
+    }
+
     fn on_change(&mut self, change: &Change<'_>) {
+        self.audit(|tracker| tracker.handle_change(change));
         record_write(self.recorder, change);
     }
 

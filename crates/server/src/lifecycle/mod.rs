@@ -2,6 +2,7 @@
 //! shut down.
 
 mod acceptors;
+mod audit;
 mod auth_gaps;
 pub(crate) mod doctor;
 mod io_threads;
@@ -28,6 +29,7 @@ use self::recovery::recover;
 use self::settings::{connection_context, engine_settings};
 use self::signals::Signals;
 use crate::admin::status::log_status;
+use crate::audit::AuditLog;
 use crate::config::ServerConfig;
 use crate::disk::DiskThread;
 use crate::disk::purge::spawn_purge;
@@ -68,6 +70,14 @@ pub enum ServerError {
     /// A key store or trust store is unusable (C-060).
     #[error(transparent)]
     Tls(#[from] tls::Error),
+    /// The file of the audit log cannot be opened.
+    #[error("cannot open the audit log {}: {source}; check rookeeper.audit.file", path.display())]
+    AuditFile {
+        /// The file.
+        path: std::path::PathBuf,
+        /// The operating system's error.
+        source: std::io::Error,
+    },
     /// A thread or runtime cannot be created.
     #[error("cannot start a thread: {0}")]
     Thread(#[from] std::io::Error),
@@ -83,6 +93,7 @@ impl ServerError {
             | ServerError::Unformatted(_)
             | ServerError::Listen { .. }
             | ServerError::Tls(_)
+            | ServerError::AuditFile { .. }
             | ServerError::Thread(_) => 1,
         }
     }
@@ -96,6 +107,7 @@ pub struct Server {
     failed: mpsc::Receiver<storage::Error>,
     disk: JoinHandle<()>,
     threads: Vec<JoinHandle<()>>,
+    audit: Option<AuditLog>,
 }
 
 /// The reason that the server stopped serving.
@@ -132,6 +144,13 @@ impl Server {
     /// left unchanged.
     pub fn start(config: &ServerConfig) -> Result<Server, ServerError> {
         config.memory_limit_bytes.into_iter().for_each(crate::memory::configure);
+        let audit = audit::start_audit(config)?;
+        let started = Server::start_parts(config, audit.as_ref());
+        audit.iter().for_each(|audit| audit.record_start(started.is_ok()));
+        started.map(|server| Server { audit, ..server })
+    }
+
+    fn start_parts(config: &ServerConfig, audit: Option<&AuditLog>) -> Result<Server, ServerError> {
         let clock = Clock::start();
         let metrics = Metrics::new();
         let tls = ServerTls::load(&config.tls)?;
@@ -150,6 +169,7 @@ impl Server {
             tasks.map(|(ensemble, ports)| QuorumTasks::new(ensemble, ports)).unzip();
         let mut driver = Driver::new(engine, clock, metrics, config, links);
         driver.tls = tls;
+        driver.audit = audit.map(|audit| audit.tracker.clone());
         let driver = Arc::new(driver);
 
         let (fail, failed) = mpsc::channel(1);
@@ -166,7 +186,7 @@ impl Server {
             Arc::new(connection_context(config, &driver, settings.core, address));
         let listeners = Listeners { runtime, ports: client_ports, members: tasks };
         let threads = io_threads(config, &connection_context, listeners, &stage)?;
-        Ok(Server { address, driver, stages, failed, disk, threads })
+        Ok(Server { address, driver, stages, failed, disk, threads, audit: None })
     }
 
     /// Returns the address of the plain client port, or of the secure one if there is no other.
@@ -201,6 +221,7 @@ impl Server {
     /// Stops accepting connections, persists and answers the requests in flight, and joins the
     /// threads.
     pub fn stop(self) {
+        self.audit.iter().for_each(AuditLog::record_stop);
         let voters = self.driver.lock().engine.core.voters();
         if let Some(links) = self.driver.links.as_ref().filter(|_| voters > Some(1)) {
             // A leader hands over first, so that the others elect at once and clients reconnect

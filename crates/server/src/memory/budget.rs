@@ -31,6 +31,9 @@ impl MemoryBudget {
     pub(crate) const LINK: MemoryBudget = MemoryBudget(4, 512);
     /// Unsent packets for one learner while the memory limit is almost reached.
     pub(crate) const LINK_UNDER_PRESSURE: MemoryBudget = MemoryBudget(32, UNLIMITED);
+    /// Audit records that wait to be written. Beyond it, records are dropped. The writes that wait
+    /// for their result, and the records that are being written, may each take as much.
+    pub(crate) const AUDIT: MemoryBudget = MemoryBudget(64, 32);
     /// Client input between two memory checks, so that a flood is detected before the next tick.
     pub(crate) const CHECK_INTERVAL: MemoryBudget = MemoryBudget(512, UNLIMITED);
     /// How much the tree must shrink before it is compacted again.

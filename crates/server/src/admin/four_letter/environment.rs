@@ -66,7 +66,7 @@ impl Environment {
 
 /// The name of the process's user. `/etc/passwd` takes precedence, because `USER` may be unset or
 /// name the login user.
-fn user_name() -> Option<String> {
+pub(crate) fn user_name() -> Option<String> {
     let users = fs::read_to_string("/etc/passwd").ok()?;
     name_in(&users, rustix::process::getuid().as_raw()).or_else(|| env::var("USER").ok())
 }

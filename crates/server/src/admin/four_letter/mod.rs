@@ -16,6 +16,7 @@ pub use address::JavaAddress;
 pub use connections::{ConnectionView, SessionView, cons, stat};
 pub use dump::{ConnectionEntry, ExpirySet, ExpirySets, SessionEntry, Sessions, dump};
 pub use environment::Environment;
+pub(crate) use environment::user_name;
 pub use server::{
     ConfView, DirsView, LatencyView, Mode, ProposalSizes, QuorumConf, ServerView, conf, dirs, hash,
     mntr, srvr,
