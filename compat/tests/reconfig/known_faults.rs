@@ -55,10 +55,10 @@ fn fault_37_2080_2778_change_after_change_with_members_down_never_hangs() -> Res
         if round % 10 == 0 {
             ensemble.respawn(&[1])?;
         }
-        ensemble.ports.insert(4, Ports::free());
+        let absent = [4, 5].map(|id| ensemble.ports[&id].line(4, "observer"));
         let change = match round % 3 {
             2 => Change::remove(&[4]),
-            _ => Change::add(&[ensemble.observer(4)]),
+            n => Change::add(&absent[n..=n]),
         };
         config = change.if_version(config.version).send(&mut session)?.0;
     }

@@ -11,7 +11,7 @@ use compat::dynamic::{Change, Config, DynamicEnsemble, Id, Ports};
 use rustix::process::Signal;
 
 use crate::support::{
-    NEXT, assert_present, assert_settled, leave_pending, signal, three, write_through,
+    NEXT, assert_present, assert_settled, leave_pending, signal, three, three_of, write_through,
 };
 
 /// Stopped servers that share one history. The tests write the files that a crash would leave.
@@ -121,6 +121,23 @@ fn the_next_leader_completes_the_change_of_a_killed_one() -> Result<()> {
     signal(&mut ensemble, &[4, 5], Signal::CONT)?;
     assert_settled(&ensemble, &[1, 2, 4, 5], &pending)?;
     assert_present(&ensemble, &[1, 4, 5], &written)
+}
+
+/// Only the pending configuration names server 4, so Apache ZooKeeper would not start (C-097).
+#[test]
+fn a_joiner_restarts_from_its_own_files_while_its_change_is_pending() -> Result<()> {
+    let kind = Kind::rookeeper();
+    let mut ensemble = three_of([&kind; 3], |_, settings| settings)?;
+    ensemble.join(&[4, 5], &kind)?;
+    let written = write_through(&ensemble, &[1, 2, 3, 4])?;
+    let change = Change::bulk(&ensemble.voters(&[4, 5]));
+    let _waiting = leave_pending(&mut ensemble, &change, &[5], &[1, 2, 4])?;
+    let pending = Config::parse(&fs::read_to_string(ensemble.folder(4).join(NEXT))?)?;
+    ensemble.kill(&[1, 2, 3, 4, 5])?;
+    ensemble.respawn(&[1, 2, 4])?;
+    ensemble.launch(5, &kind, &ensemble.voters(&[1, 2, 3, 5]))?;
+    assert_settled(&ensemble, &[4, 5], &pending)?;
+    assert_present(&ensemble, &[4, 5], &written)
 }
 
 /// Server 1 knows only server 2 of the new members, and needs the others for a quorum.
