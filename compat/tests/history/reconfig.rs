@@ -111,11 +111,11 @@ fn join_logs(ensemble: &DynamicEnsemble, last: &[u8]) -> Result<Vec<Vec<u8>>> {
     Ok(log)
 }
 
-/// Compares log entries without their digests, which Apache ZooKeeper omits during a sync.
+/// Compares the headers of log entries. During a sync, Apache ZooKeeper omits the digest and marks
+/// all parts of a failed multi as errors.
 fn is_same_txn(one: &[u8], other: &[u8]) -> Result<bool> {
     let [one, other] = [one, other].map(|payload| LogEntry::decode(payload, Limits::default()));
-    let (one, other) = (one?, other?);
-    Ok((one.header, one.txn) == (other.header, other.txn))
+    Ok(one?.header == other?.header)
 }
 
 /// Turns a change of the configuration into a failed write, which takes a zxid and has no effect.
