@@ -2,12 +2,15 @@
 
 use anyhow::Result;
 use compat::Kind;
-use compat::dynamic::{Change, Ports};
+use compat::dynamic::{Change, DynamicEnsemble, Ports};
+use rustix::process::Signal;
 use wire::CreateMode;
 
 use crate::JAVA;
 use crate::changes::move_peer_ports;
-use crate::support::{assert_present, assert_settled, three_of, write_through};
+use crate::support::{
+    assert_present, assert_settled, leave_pending, signal, three_of, write_through,
+};
 
 /// Server 3 leads and is of the kind `leading`. Server 1 and the joiner 4 are of the `other` kind,
 /// and one of them succeeds it.
@@ -53,4 +56,20 @@ fn our_members_follow_the_changes_of_a_java_leader() -> Result<()> {
 #[test]
 fn java_members_follow_the_changes_of_our_leader() -> Result<()> {
     run_changes(&Kind::under_test(), &JAVA)
+}
+
+/// The restarted voter begins with the first election round, and the joiners are in a later one.
+#[test]
+fn our_joiners_elect_with_a_java_voter_that_restarts_during_their_change() -> Result<()> {
+    let mut ensemble = DynamicEnsemble::start(&[JAVA])?;
+    ensemble.join(&[2, 3], &Kind::rookeeper())?;
+    let written = write_through(&ensemble, &[1, 2, 3])?;
+    let change = Change::add(&ensemble.voters(&[2, 3]));
+    let _waiting = leave_pending(&mut ensemble, &change, &[2, 3], &[1])?;
+    ensemble.kill(&[1])?;
+    signal(&mut ensemble, &[2, 3], Signal::CONT)?;
+    ensemble.respawn(&[1])?;
+    let config = ensemble.wait_for_config(1, |config| config.ids() == [1, 2, 3])?;
+    assert_settled(&ensemble, &[1, 2, 3], &config)?;
+    assert_present(&ensemble, &[1, 2, 3], &written)
 }

@@ -372,9 +372,12 @@ impl Election {
         notification: Notification,
         ctx: ElectionContext<'_>,
     ) {
+        // Java ignores an empty vote, and so never learns a joiner's later round from it. The
+        // joiner therefore considers a vote of an earlier round, until it has cast one.
+        let is_undecided = search.vote == Vote::NONE && !ctx.config.is_observer(self.me);
         if has_no_database(search.own)
             || has_no_database(notification.vote)
-            || notification.round < self.round
+            || notification.round < self.round && !is_undecided
         {
             return;
         }
