@@ -240,8 +240,8 @@ fn a_leader_that_succeeds_itself_at_a_new_port_starts_a_new_epoch() {
     assert_eq!((run.leaders(), run.cluster.leaders.len()), ([leader].into(), 2));
 }
 
-#[test]
-fn a_joiner_with_commits_that_all_old_voters_lack_becomes_the_leader() {
+/// The leader has crashed during a change, and only joiner 4 has its last commit.
+fn with_joiner_ahead() -> Run {
     let mut run = Run::with_joiners(1, 5);
     let leader = ServerId(run.leaders()[0]);
     let old: Vec<ServerId> = (1..=3).map(ServerId).filter(|id| *id != leader).collect();
@@ -253,8 +253,24 @@ fn a_joiner_with_commits_that_all_old_voters_lack_becomes_the_leader() {
     run.settle_without(&[1, 2, 3, 4, 5].map(|id| Action::Deliver(leader, ServerId(id))));
     assert_eq!(run.cluster.committed.len(), 2);
     run.cluster.act(Action::Crash(leader));
+    run
+}
+
+#[test]
+fn a_joiner_with_commits_that_all_old_voters_lack_becomes_the_leader() {
+    let mut run = with_joiner_ahead();
     run.converge();
     assert_eq!((run.leaders(), run.cluster.leaders.len()), ([4].into(), 2));
+    run.assert_one_history(1);
+}
+
+/// A container writes its configuration anew at each start, which discards the pending one.
+#[test]
+fn a_joiner_that_restarts_with_its_first_list_recovers_the_change_in_its_log() {
+    let mut run = with_joiner_ahead();
+    run.restart(4, ConfigState::dynamic(list(1..=4).into()));
+    run.converge();
+    assert_eq!(run.leaders(), [4]);
     run.assert_one_history(1);
 }
 
